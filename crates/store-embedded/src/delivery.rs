@@ -22,6 +22,7 @@ use crate::queue::enqueue;
 use crate::rows::{MaildropRow, MessageOwner, MessageRow, account_key};
 use crate::segment::{Chunk, Head, Kind, PIECE_HEADER, Record, encode_piece};
 use crate::shared::{Shared, engine};
+use crate::write_queue::Urgency;
 use crate::writer::{Group, PlacedChunk, Request, StepError};
 
 const WRITE: &str = "write a part of the message";
@@ -92,7 +93,9 @@ impl IncomingMessage {
         let length = record.payload.len();
         let (answer, placed) = oneshot::channel();
         let request = Request::Append(record, answer);
-        self.shared.ask(WRITE, length, request).await?;
+        self.shared
+            .ask(Urgency::Now, WRITE, length, request)
+            .await?;
         large.on_its_way = Some(placed);
         Ok(())
     }

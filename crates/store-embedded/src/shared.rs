@@ -16,7 +16,7 @@ use crate::index::{IndexError, Snapshot};
 use crate::listing_cache::ListingCache;
 use crate::segment_cache::SegmentCache;
 use crate::watchdog::Watchdog;
-use crate::write_queue::{QueueClosed, WriteQueue};
+use crate::write_queue::{QueueClosed, Urgency, WriteQueue};
 use crate::writer::{Checkpoint, ClosureStep, Group, MoreWork, Request, StepError};
 use crate::{Codec, OpenError, Pace, format_backup};
 
@@ -262,10 +262,24 @@ impl Shared {
         T: Send + 'static,
         F: FnOnce(&mut Group<'_>) -> Result<T, StepError> + Send + 'static,
     {
+        self.change_with(Urgency::Now, verb, octets, step).await
+    }
+
+    /// The same for a step that may not be urgent.
+    pub(crate) async fn change_with<T, F>(
+        &self,
+        urgency: Urgency,
+        verb: Verb,
+        octets: usize,
+        step: F,
+    ) -> StoreResult<T>
+    where
+        T: Send + 'static,
+        F: FnOnce(&mut Group<'_>) -> Result<T, StepError> + Send + 'static,
+    {
         let (answer, answered) = oneshot::channel();
-        let pending = ClosureStep::new(verb, step, answer);
-        self.ask(verb, octets, Request::Change(Box::new(pending)))
-            .await?;
+        let request = Request::Change(Box::new(ClosureStep::new(verb, step, answer)));
+        self.ask(urgency, verb, octets, request).await?;
         answered
             .await
             .unwrap_or_else(|_| Err(StoreError::new(ErrorKind::Indeterminate, verb)))
@@ -274,16 +288,23 @@ impl Shared {
     /// The store at one moment; no segment is removed as long as the result lives.
     pub(crate) async fn checkpoint(&self, verb: Verb) -> StoreResult<Checkpoint> {
         let (answer, answered) = oneshot::channel();
-        self.ask(verb, 0, Request::Checkpoint(answer)).await?;
+        self.ask(Urgency::Now, verb, 0, Request::Checkpoint(answer))
+            .await?;
         answered.await.map_err(|_| closing(verb))
     }
 
     /// Puts a request into the write queue.
-    pub(crate) async fn ask(&self, verb: Verb, octets: usize, request: Request) -> StoreResult<()> {
+    pub(crate) async fn ask(
+        &self,
+        urgency: Urgency,
+        verb: Verb,
+        octets: usize,
+        request: Request,
+    ) -> StoreResult<()> {
         if let State::Poisoned(_) = self.state() {
             return Err(engine(verb, "the store has failed"));
         }
-        let put = self.write_queue.put(request, octets).await;
+        let put = self.write_queue.put(request, octets, urgency).await;
         put.map_err(|QueueClosed| match self.state() {
             State::Poisoned(_) => engine(verb, "the store has failed"),
             _ => closing(verb),

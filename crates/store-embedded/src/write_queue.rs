@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -12,6 +13,19 @@ const OCTETS_WAITING: usize = 32 * 1024 * 1024;
 
 /// Bytes that a request without a body counts for.
 const SMALL: usize = 512;
+
+/// How long a request that is not urgent waits for others. A sync takes the same processor time
+/// for one request as for ten, and any network takes longer than this for a message.
+const GATHER: Duration = Duration::from_millis(1);
+
+/// When the writer begins with a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Urgency {
+    /// With the next urgent one, or after [`GATHER`]: no client waits for it.
+    Soon,
+    /// As soon as it is free.
+    Now,
+}
 
 /// A queue whose reader takes all requests at once.
 pub(crate) struct WriteQueue {
@@ -27,8 +41,19 @@ struct QueuedRequests {
     requests: Vec<Request>,
     /// Reserves room until the writer has finished the requests.
     room: Vec<OwnedSemaphorePermit>,
+    has_urgent: bool,
     maintenance_is_due: bool,
     end: Option<CloseMode>,
+    /// The least urgency for which the writer has to be woken; none while it is awake. Waking it
+    /// is a system call, also if it does not sleep.
+    wakes_for: Option<Urgency>,
+}
+
+impl QueuedRequests {
+    /// Whether the writer has to begin now.
+    fn is_urgent(&self) -> bool {
+        self.has_urgent || self.maintenance_is_due || self.end.is_some()
+    }
 }
 
 /// How the writer ends.
@@ -67,7 +92,12 @@ impl WriteQueue {
     /// Waits for room, then adds a request that counts for `octets` bytes.
     ///
     /// Cancel safe: the request is added or it is not.
-    pub(crate) async fn put(&self, request: Request, octets: usize) -> Result<(), QueueClosed> {
+    pub(crate) async fn put(
+        &self,
+        request: Request,
+        octets: usize,
+        urgency: Urgency,
+    ) -> Result<(), QueueClosed> {
         let octets = octets.clamp(SMALL, OCTETS_WAITING);
         let permits = u32::try_from(octets).unwrap_or(u32::MAX);
         let room = Arc::clone(&self.room).acquire_many_owned(permits).await;
@@ -78,8 +108,12 @@ impl WriteQueue {
         }
         waiting.requests.push(request);
         waiting.room.push(room);
+        waiting.has_urgent |= urgency == Urgency::Now;
+        let is_asleep = waiting.wakes_for.take_if(|least| urgency >= *least);
         drop(waiting);
-        self.changed.notify_all();
+        if is_asleep.is_some() {
+            self.changed.notify_all();
+        }
         Ok(())
     }
 
@@ -115,15 +149,33 @@ impl WriteQueue {
 
     /// Takes all waiting requests; blocks until there is work.
     pub(crate) fn wait(&self) -> WriterInput {
-        let is_idle = |waiting: &mut QueuedRequests| {
-            waiting.requests.is_empty() && !waiting.maintenance_is_due && waiting.end.is_none()
-        };
         if self.current_batch().is_some() {
             self.batches.fetch_add(1, Ordering::Relaxed);
         }
-        let waiting = self.changed.wait_while(self.lock(), is_idle);
+        let mut waiting = self.gather(self.wait_for_any(), GATHER);
         self.batches.fetch_add(1, Ordering::Relaxed);
-        Self::take_from(&mut waiting.unwrap_or_else(PoisonError::into_inner))
+        Self::take_from(&mut waiting)
+    }
+
+    fn wait_for_any(&self) -> MutexGuard<'_, QueuedRequests> {
+        let mut waiting = self.lock();
+        waiting.wakes_for = Some(Urgency::Soon);
+        let is_idle =
+            |queued: &mut QueuedRequests| queued.requests.is_empty() && !queued.is_urgent();
+        let waiting = self.changed.wait_while(waiting, is_idle);
+        waiting.unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits for something urgent, at most this long.
+    fn gather<'q>(
+        &self,
+        mut waiting: MutexGuard<'q, QueuedRequests>,
+        longest: Duration,
+    ) -> MutexGuard<'q, QueuedRequests> {
+        waiting.wakes_for = Some(Urgency::Now);
+        let can_wait = |queued: &mut QueuedRequests| !queued.is_urgent();
+        let waited = self.changed.wait_timeout_while(waiting, longest, can_wait);
+        waited.unwrap_or_else(PoisonError::into_inner).0
     }
 
     /// The number of the batch that the writer works on; none while it waits.
@@ -157,10 +209,48 @@ mod tests {
         let write_queue = WriteQueue::new();
         let (answer, answered) = tokio::sync::oneshot::channel();
         write_queue
-            .put(Request::Checkpoint(answer), 0)
+            .put(Request::Checkpoint(answer), 0, Urgency::Now)
             .await
             .unwrap();
         write_queue.end(CloseMode::Abrupt);
         assert!(answered.await.is_err());
+    }
+
+    async fn put(write_queue: &WriteQueue, urgency: Urgency) {
+        let (answer, _) = tokio::sync::oneshot::channel();
+        let put = write_queue.put(Request::Checkpoint(answer), 0, urgency);
+        put.await.unwrap();
+    }
+
+    fn until_asleep(write_queue: &WriteQueue, wakes_for: Urgency) {
+        while write_queue.lock().wakes_for != Some(wakes_for) {
+            std::thread::yield_now();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_request_that_is_not_urgent_is_written_without_another_one() {
+        let write_queue = Arc::new(WriteQueue::new());
+        let queue = Arc::clone(&write_queue);
+        let writer = std::thread::spawn(move || queue.wait().requests.len());
+        until_asleep(&write_queue, Urgency::Soon);
+        put(&write_queue, Urgency::Soon).await;
+        assert_eq!(writer.join().unwrap(), 1);
+    }
+
+    #[tokio::test]
+    async fn an_urgent_request_takes_those_along_that_wait() {
+        let write_queue = Arc::new(WriteQueue::new());
+        let queue = Arc::clone(&write_queue);
+        let writer = std::thread::spawn(move || {
+            let gathered = queue.gather(queue.wait_for_any(), Duration::from_hours(24));
+            gathered.requests.len()
+        });
+        put(&write_queue, Urgency::Soon).await;
+        until_asleep(&write_queue, Urgency::Now);
+        put(&write_queue, Urgency::Soon).await;
+        assert_eq!(write_queue.lock().wakes_for, Some(Urgency::Now));
+        put(&write_queue, Urgency::Now).await;
+        assert_eq!(writer.join().unwrap(), 3);
     }
 }

@@ -23,11 +23,13 @@ pub(crate) use rows::{
 use crate::decode::octets;
 use crate::index::{IndexRow, RowKey, Snapshot, Space};
 use crate::shared::{Verb, damaged_row, engine, unreadable};
+use crate::write_queue::Urgency;
 use crate::writer::{Group, StepError};
 use crate::{Embedded, reading};
 
 const LIST: Verb = "list the queue";
 const READ: Verb = "read the queue entry";
+const RECORD: Verb = "record the attempt";
 
 /// Bytes that a change of an entry counts for in the write queue.
 const OCTETS: usize = 1024;
@@ -66,7 +68,8 @@ impl Queue for Embedded {
             change_entry(group, id, |entry| entry.record(&attempt))?;
             Ok(())
         };
-        Box::pin(self.shared.change("record the attempt", OCTETS, step))
+        // The connections to other servers end their attempts one by one; they can share a sync.
+        Box::pin(self.shared.change_with(Urgency::Soon, RECORD, OCTETS, step))
     }
 
     fn postpone(&self, entries: Vec<DueEntry>) -> Work<'_, ()> {
