@@ -197,6 +197,7 @@ fn directory_options(settings: &Settings) -> DirectoryOptions {
 const CACHE_TTL: CacheTtl = CacheTtl {
     found: Duration::from_secs(30),
     unknown: Duration::from_secs(5),
+    foreign: Duration::from_secs(5),
     most: 100_000,
 };
 
@@ -206,6 +207,7 @@ const CACHE_TTL: CacheTtl = CacheTtl {
 const EMBEDDED_CACHE_TTL: CacheTtl = CacheTtl {
     found: Duration::from_secs(30),
     unknown: Duration::ZERO,
+    foreign: Duration::from_secs(30),
     most: 10_000,
 };
 

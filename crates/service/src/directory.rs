@@ -90,6 +90,8 @@ pub struct Directory {
     options: DirectoryOptions,
     recipients: Arc<LookupCache<Resolution>>,
     owners: Arc<LookupCache<Option<AccountId>>>,
+    /// Domains that are not served here. Users write to many addresses in few domains.
+    foreign: Arc<LookupCache<(), Domain>>,
     can_forward: bool,
 }
 
@@ -101,6 +103,10 @@ impl Directory {
             clock,
             recipients: Arc::new(LookupCache::new(options.cache_ttl)),
             owners: Arc::new(LookupCache::new(options.cache_ttl)),
+            foreign: Arc::new(LookupCache::new(CacheTtl {
+                unknown: options.cache_ttl.foreign,
+                ..options.cache_ttl
+            })),
             can_forward: false,
             options,
         }
@@ -126,6 +132,7 @@ impl Directory {
     pub(crate) fn clear_cache(&self) {
         self.recipients.clear();
         self.owners.clear();
+        self.foreign.clear();
     }
 
     /// The form in which addresses are compared; they are kept as [`Directory::entry`] finds them.
@@ -180,7 +187,15 @@ impl Directory {
             Ok(answer) => return Ok(answer),
             Err(cache_age) => cache_age,
         };
+        let domain = address.domain();
+        let Err(foreign_age) = self.foreign.get(domain, now) else {
+            return Ok(Resolution::NotLocal);
+        };
         let answer = self.look_up(address).await?;
+        if answer == Resolution::NotLocal {
+            self.foreign.put(foreign_age, domain, &(), false, now);
+            return Ok(answer);
+        }
         let is_found = matches!(answer, Resolution::Found(_));
         self.recipients
             .put(cache_age, address, &answer, is_found, now);

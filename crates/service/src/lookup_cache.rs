@@ -4,6 +4,7 @@
 //! late, at most by the lifetime of an answer. This does no harm: a login reads the account itself
 //! each time, and the store refuses or drops mail for an account that was removed.
 
+use std::hash::Hash;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -19,6 +20,8 @@ pub struct CacheTtl {
     pub found: Duration,
     /// For addresses that do not exist. It is shorter, since a new account is often tried at once.
     pub unknown: Duration,
+    /// For domains that are not served here.
+    pub foreign: Duration,
     /// How many answers are kept, the latest ones.
     pub most: usize,
 }
@@ -28,19 +31,20 @@ impl CacheTtl {
     pub const NONE: Self = Self {
         found: Duration::ZERO,
         unknown: Duration::ZERO,
+        foreign: Duration::ZERO,
         most: 0,
     };
 }
 
-/// The cache of answers by address.
-pub(crate) struct LookupCache<V> {
+/// The cache of answers by address, or by another key.
+pub(crate) struct LookupCache<V, K = Address> {
     ttl: CacheTtl,
-    state: Mutex<State<V>>,
+    state: Mutex<State<V, K>>,
 }
 
-struct State<V> {
+struct State<V, K> {
     /// Each with the end of its lifetime; none if it was removed.
-    answers: LruMap<Address, Option<(V, Moment)>>,
+    answers: LruMap<K, Option<(V, Moment)>>,
     /// Goes up whenever answers are removed.
     age: u64,
 }
@@ -50,7 +54,7 @@ struct State<V> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct CacheAge(u64);
 
-impl<V: Clone> LookupCache<V> {
+impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     pub(crate) fn new(ttl: CacheTtl) -> Self {
         Self {
             ttl,
@@ -62,8 +66,8 @@ impl<V: Clone> LookupCache<V> {
     }
 
     /// The cached answer, if it is still valid; else what [`LookupCache::put`] needs.
-    pub(crate) fn get(&self, address: &Address, now: Moment) -> Result<V, CacheAge> {
-        self.with(|state| match state.answers.peek(address) {
+    pub(crate) fn get(&self, key: &K, now: Moment) -> Result<V, CacheAge> {
+        self.with(|state| match state.answers.peek(key) {
             Some(Some((answer, until))) if now < *until => Ok(answer.clone()),
             _ => Err(CacheAge(state.age)),
         })
@@ -73,7 +77,7 @@ impl<V: Clone> LookupCache<V> {
     pub(crate) fn put(
         &self,
         cache_age: CacheAge,
-        address: &Address,
+        key: &K,
         answer: &V,
         is_found: bool,
         now: Moment,
@@ -88,16 +92,16 @@ impl<V: Clone> LookupCache<V> {
         }
         self.with(|state| {
             if state.age == cache_age.0 {
-                *state.answers.entry(address) = Some((answer.clone(), now.after(ttl)));
+                *state.answers.entry(key) = Some((answer.clone(), now.after(ttl)));
             }
         });
     }
 
-    /// Removes the answer for an address.
-    pub(crate) fn remove(&self, address: &Address) {
+    /// Removes the answer for a key.
+    pub(crate) fn remove(&self, key: &K) {
         self.with(|state| {
             state.age += 1;
-            if let Some(answer) = state.answers.find(address) {
+            if let Some(answer) = state.answers.find(key) {
                 *answer = None;
             }
         });
@@ -111,7 +115,7 @@ impl<V: Clone> LookupCache<V> {
         });
     }
 
-    fn with<T>(&self, step: impl FnOnce(&mut State<V>) -> T) -> T {
+    fn with<T>(&self, step: impl FnOnce(&mut State<V, K>) -> T) -> T {
         step(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
@@ -123,6 +127,7 @@ mod tests {
     const CACHE_TTL: CacheTtl = CacheTtl {
         found: Duration::from_secs(30),
         unknown: Duration::from_secs(5),
+        foreign: Duration::from_secs(5),
         most: 2,
     };
 

@@ -293,6 +293,7 @@ impl ServiceOptions {
                 cache_ttl: CacheTtl {
                     found: Duration::from_secs(30),
                     unknown: Duration::from_secs(5),
+                    foreign: Duration::from_secs(5),
                     most: 100,
                 },
             },

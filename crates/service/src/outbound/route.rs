@@ -213,8 +213,8 @@ impl Router {
         }))
     }
 
-    /// Whether the domain is served here. The directory has cached the answer for the address when
-    /// the message was accepted.
+    /// Whether the domain is served here. The directory has cached the answer when the message was
+    /// accepted.
     async fn is_local(&self, to: &Address) -> Result<bool, NoRoute> {
         let found = self.directory.resolve(to).await?;
         Ok(found != Resolution::NotLocal)

@@ -207,3 +207,20 @@ async fn changes_by_this_node_are_seen_at_once() {
     node.add_account("frank@here.example").await;
     assert_eq!(resolves_to(&node, "frank@here.example").await, ["frank"]);
 }
+
+#[tokio::test]
+async fn a_foreign_domain_is_cached_for_all_its_addresses() {
+    let here = TestNode::build().await;
+    let there = TestNode::beside(&here);
+    for node in [&here, &there] {
+        assert_eq!(resolves_to(node, "ann@new.example").await, ["NotLocal"]);
+    }
+    let added = there
+        .administration
+        .add_domain("new.example".parse().unwrap(), None);
+    added.await.unwrap();
+    assert_eq!(resolves_to(&there, "ann@new.example").await, ["Unknown"]);
+    assert_eq!(resolves_to(&here, "ben@new.example").await, ["NotLocal"]);
+    here.advance(Duration::from_secs(5));
+    assert_eq!(resolves_to(&here, "ben@new.example").await, ["Unknown"]);
+}
