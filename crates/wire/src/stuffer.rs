@@ -2,6 +2,9 @@
 
 use memchr::memmem;
 
+/// The most that [`Stuffer::finish`] appends.
+const LONGEST_END: usize = b"\r\n.\r\n".len();
+
 /// Writes a message so that no part of it can be taken for its end, and then the end.
 ///
 /// The message may be split into pieces anywhere; the output does not depend on it. Octets are
@@ -43,7 +46,8 @@ enum Position {
 impl Stuffer {
     /// Appends the next piece of the message.
     pub fn stuff(&mut self, piece: &[u8], output: &mut Vec<u8>) {
-        output.reserve(piece.len());
+        // With room for the end, or the whole text would be moved for it.
+        output.reserve(piece.len().saturating_add(LONGEST_END));
         if self.is_at_line_start() && piece.first() == Some(&b'.') {
             output.push(b'.');
         }
