@@ -8,13 +8,13 @@ use cassmail_store::{
     NewAccount, Profile, Quota, Retention,
 };
 
+use crate::Bench;
 use crate::addresses::{put_alias, resolve};
 use crate::bench::{cancelled_after, credentials, kind, new_account, submit, together};
 use crate::fixtures::{TIMEOUT, address, delivery, hello, noise, owner, text};
-use crate::{Bench, Subject};
 
 /// Accounts::create_account: enabled, with an empty maildrop.
-pub async fn a_new_account_is_enabled_and_empty<S: Subject>(bench: Bench<S>) {
+pub async fn a_new_account_is_enabled_and_empty(bench: Bench) {
     let new = new_account("alice@example.org", "first");
     let alice = bench.store().create_account(new.clone()).await.unwrap();
     let (profile, found) = bench.store().account(alice).await.unwrap().unwrap();
@@ -35,7 +35,7 @@ pub async fn a_new_account_is_enabled_and_empty<S: Subject>(bench: Bench<S>) {
 
 /// Accounts::create_account: a disabled account never exists in another state, not even for a
 /// moment.
-pub async fn a_new_account_has_the_requested_state_and_quota<S: Subject>(bench: Bench<S>) {
+pub async fn a_new_account_has_the_requested_state_and_quota(bench: Bench) {
     let new = NewAccount {
         state: AccountState::Disabled,
         quota: Quota {
@@ -52,15 +52,13 @@ pub async fn a_new_account_has_the_requested_state_and_quota<S: Subject>(bench: 
 
 /// Accounts::create_account: ids are derived from address and generation, so two nodes create the
 /// same one.
-pub async fn an_account_id_depends_on_address_and_generation<S: Subject>(bench: Bench<S>) {
+pub async fn an_account_id_depends_on_address_and_generation(bench: Bench) {
     let alice = bench.account("alice").await;
     assert_eq!(alice, AccountId::of(&address("alice@example.org"), 1));
 }
 
 /// Accounts::create_account, Retry.
-pub async fn creating_again_with_the_same_credentials_returns_the_same_account<S: Subject>(
-    bench: Bench<S>,
-) {
+pub async fn creating_again_with_the_same_credentials_returns_the_same_account(bench: Bench) {
     let first = bench.account("alice").await;
     bench.deliver(first, hello()).await;
     let second = bench.account("alice").await;
@@ -69,7 +67,7 @@ pub async fn creating_again_with_the_same_credentials_returns_the_same_account<S
 }
 
 /// Accounts::create_account, Errors.
-pub async fn creating_again_with_other_credentials_is_a_conflict<S: Subject>(bench: Bench<S>) {
+pub async fn creating_again_with_other_credentials_is_a_conflict(bench: Bench) {
     let alice = bench.account("alice").await;
     let other = new_account("alice@example.org", "second");
     let created = bench.store().create_account(other).await;
@@ -78,7 +76,7 @@ pub async fn creating_again_with_other_credentials_is_a_conflict<S: Subject>(ben
 }
 
 /// Accounts::create_account, Errors.
-pub async fn creating_an_account_at_an_alias_is_a_conflict<S: Subject>(bench: Bench<S>) {
+pub async fn creating_an_account_at_an_alias_is_a_conflict(bench: Bench) {
     put_alias(&bench, "alice", &["bob@example.org"]).await;
     let new = new_account("alice@example.org", "first");
     let created = bench.store().create_account(new).await;
@@ -88,7 +86,7 @@ pub async fn creating_an_account_at_an_alias_is_a_conflict<S: Subject>(bench: Be
 }
 
 /// Accounts::create_account, Cancel.
-pub async fn a_cancelled_creation_can_be_repeated<S: Subject>(bench: Bench<S>) {
+pub async fn a_cancelled_creation_can_be_repeated(bench: Bench) {
     for polls in 0..4 {
         let text = format!("user{polls}@example.org");
         let store = bench.store();
@@ -100,7 +98,7 @@ pub async fn a_cancelled_creation_can_be_repeated<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::create_account, Retry: also while the first call is still running.
-pub async fn two_equal_creations_at_once_create_one_account<S: Subject>(bench: Bench<S>) {
+pub async fn two_equal_creations_at_once_create_one_account(bench: Bench) {
     let creations = (0..2).map(|_| {
         let store = bench.store();
         async move {
@@ -115,7 +113,7 @@ pub async fn two_equal_creations_at_once_create_one_account<S: Subject>(bench: B
 }
 
 /// Accounts::create_account: many accounts that are created at once all exist.
-pub async fn many_accounts_created_at_once_all_exist<S: Subject>(bench: Bench<S>) {
+pub async fn many_accounts_created_at_once_all_exist(bench: Bench) {
     let ids = bench.accounts(100).await;
     for id in ids {
         assert!(bench.store().account(id).await.unwrap().is_some());
@@ -123,7 +121,7 @@ pub async fn many_accounts_created_at_once_all_exist<S: Subject>(bench: Bench<S>
 }
 
 /// Accounts: an address that is created again belongs to a new account, and starts empty.
-pub async fn a_re_created_address_starts_empty<S: Subject>(bench: Bench<S>) {
+pub async fn a_re_created_address_starts_empty(bench: Bench) {
     let first = bench.account("alice").await;
     bench.deliver(first, hello()).await;
     remove_account(&bench, "alice").await;
@@ -137,7 +135,7 @@ pub async fn a_re_created_address_starts_empty<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts: generations only grow, also when the address was an alias in between.
-pub async fn generations_only_grow<S: Subject>(bench: Bench<S>) {
+pub async fn generations_only_grow(bench: Bench) {
     bench.account("alice").await;
     remove_account(&bench, "alice").await;
     assert_eq!(generation(&bench, "alice").await, 1);
@@ -152,7 +150,7 @@ pub async fn generations_only_grow<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::remove_account, Promise: no login succeeds.
-pub async fn a_removed_account_cannot_be_found<S: Subject>(bench: Bench<S>) {
+pub async fn a_removed_account_cannot_be_found(bench: Bench) {
     let alice = bench.account("alice").await;
     remove_account(&bench, "alice").await;
     assert!(bench.store().account(alice).await.unwrap().is_none());
@@ -161,7 +159,7 @@ pub async fn a_removed_account_cannot_be_found<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::remove_account with Maildrops::list: an account that does not exist has no messages.
-pub async fn a_removed_account_has_no_messages<S: Subject>(bench: Bench<S>) {
+pub async fn a_removed_account_has_no_messages(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, hello()).await;
     remove_account(&bench, "alice").await;
@@ -172,7 +170,7 @@ pub async fn a_removed_account_has_no_messages<S: Subject>(bench: Bench<S>) {
 
 /// Accounts::remove_account, Promise: no mail is delivered, not even a message that was being
 /// received.
-pub async fn nothing_is_delivered_to_a_removed_account<S: Subject>(bench: Bench<S>) {
+pub async fn nothing_is_delivered_to_a_removed_account(bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     remove_account(&bench, "alice").await;
@@ -186,7 +184,7 @@ pub async fn nothing_is_delivered_to_a_removed_account<S: Subject>(bench: Bench<
 
 /// MessageWriter::commit, Errors: a message without owners is refused and leaves nothing, whatever
 /// its size. Without the error it would be acknowledged and lost.
-pub async fn a_message_whose_last_owner_was_removed_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_whose_last_owner_was_removed_is_missing(bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let mut writers = Vec::new();
@@ -209,7 +207,7 @@ pub async fn a_message_whose_last_owner_was_removed_is_missing<S: Subject>(bench
 }
 
 /// Accounts::remove_account: other owners keep their mail.
-pub async fn removing_an_account_leaves_the_mail_of_other_owners<S: Subject>(bench: Bench<S>) {
+pub async fn removing_an_account_leaves_the_mail_of_other_owners(bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let owners = vec![owner(alice), owner(bob)];
@@ -220,7 +218,7 @@ pub async fn removing_an_account_leaves_the_mail_of_other_owners<S: Subject>(ben
 }
 
 /// Accounts::remove_account, Retry.
-pub async fn removing_an_account_again_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn removing_an_account_again_is_missing(bench: Bench) {
     bench.account("alice").await;
     remove_account(&bench, "alice").await;
     let store = bench.store();
@@ -229,7 +227,7 @@ pub async fn removing_an_account_again_is_missing<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::remove_account, Errors.
-pub async fn removing_an_address_without_an_account_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn removing_an_address_without_an_account_is_missing(bench: Bench) {
     put_alias(&bench, "sales", &["bob@example.org"]).await;
     for text in ["sales@example.org", "unknown@example.org"] {
         let removed = bench.store().remove_account(address(text)).await;
@@ -240,7 +238,7 @@ pub async fn removing_an_address_without_an_account_is_missing<S: Subject>(bench
 }
 
 /// Accounts::account: read again each time, a change takes effect at once.
-pub async fn changed_credentials_take_effect_at_once<S: Subject>(bench: Bench<S>) {
+pub async fn changed_credentials_take_effect_at_once(bench: Bench) {
     let alice = bench.account("alice").await;
     let store = bench.store();
     let without_scram = Credentials {
@@ -256,7 +254,7 @@ pub async fn changed_credentials_take_effect_at_once<S: Subject>(bench: Bench<S>
 }
 
 /// Accounts::account: read again each time, a change takes effect at once.
-pub async fn a_changed_state_takes_effect_at_once<S: Subject>(bench: Bench<S>) {
+pub async fn a_changed_state_takes_effect_at_once(bench: Bench) {
     let alice = bench.account("alice").await;
     bench.deliver(alice, hello()).await;
     let store = bench.store();
@@ -274,7 +272,7 @@ pub async fn a_changed_state_takes_effect_at_once<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::put_credentials and Accounts::put_profile, Retry.
-pub async fn a_repeated_change_of_an_account_is_harmless<S: Subject>(bench: Bench<S>) {
+pub async fn a_repeated_change_of_an_account_is_harmless(bench: Bench) {
     let alice = bench.account("alice").await;
     let store = bench.store();
     let (mut profile, _) = store.account(alice).await.unwrap().unwrap();
@@ -289,7 +287,7 @@ pub async fn a_repeated_change_of_an_account_is_harmless<S: Subject>(bench: Benc
 }
 
 /// Accounts::put_credentials and Accounts::put_profile, Errors.
-pub async fn changing_an_account_that_does_not_exist_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn changing_an_account_that_does_not_exist_is_missing(bench: Bench) {
     let alice = bench.account("alice").await;
     let store = bench.store();
     let (profile, _) = store.account(alice).await.unwrap().unwrap();
@@ -309,7 +307,7 @@ fn upgraded(password: &str) -> Credentials {
 }
 
 /// Accounts::upgrade_credentials, Promise and Retry.
-pub async fn an_upgrade_replaces_the_credentials_that_it_is_based_on<S: Subject>(bench: Bench<S>) {
+pub async fn an_upgrade_replaces_the_credentials_that_it_is_based_on(bench: Bench) {
     let alice = bench.account("alice").await;
     for _ in 0..2 {
         let store = bench.store();
@@ -320,7 +318,7 @@ pub async fn an_upgrade_replaces_the_credentials_that_it_is_based_on<S: Subject>
 }
 
 /// Accounts::upgrade_credentials, Promise: a change that came before is not undone.
-pub async fn an_upgrade_of_credentials_that_were_changed_does_nothing<S: Subject>(bench: Bench<S>) {
+pub async fn an_upgrade_of_credentials_that_were_changed_does_nothing(bench: Bench) {
     let alice = bench.account("alice").await;
     let store = bench.store();
     let second = credentials("second");
@@ -331,7 +329,7 @@ pub async fn an_upgrade_of_credentials_that_were_changed_does_nothing<S: Subject
 }
 
 /// Accounts::upgrade_credentials, Promise: a change that comes later is not undone.
-pub async fn a_change_after_an_upgrade_stays<S: Subject>(bench: Bench<S>) {
+pub async fn a_change_after_an_upgrade_stays(bench: Bench) {
     let alice = bench.account("alice").await;
     let store = bench.store();
     let upgrade = store.upgrade_credentials(alice, credentials("first"), upgraded("first"));
@@ -342,7 +340,7 @@ pub async fn a_change_after_an_upgrade_stays<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::upgrade_credentials, Promise: nor is one that comes at the same time.
-pub async fn a_change_at_the_same_time_as_upgrades_stays<S: Subject>(bench: Bench<S>) {
+pub async fn a_change_at_the_same_time_as_upgrades_stays(bench: Bench) {
     for turn in 0..4 {
         let alice = bench.account(&format!("alice{turn}")).await;
         let change = |which: usize| {
@@ -367,7 +365,7 @@ pub async fn a_change_at_the_same_time_as_upgrades_stays<S: Subject>(bench: Benc
 }
 
 /// Accounts::upgrade_credentials, Errors.
-pub async fn upgrading_an_account_that_does_not_exist_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn upgrading_an_account_that_does_not_exist_is_missing(bench: Bench) {
     let alice = bench.account("alice").await;
     remove_account(&bench, "alice").await;
     let store = bench.store();
@@ -377,7 +375,7 @@ pub async fn upgrading_an_account_that_does_not_exist_is_missing<S: Subject>(ben
 }
 
 /// Accounts::put_credentials: all fields of the credentials are stored.
-pub async fn app_passwords_are_stored_unchanged<S: Subject>(bench: Bench<S>) {
+pub async fn app_passwords_are_stored_unchanged(bench: Bench) {
     let alice = bench.account("alice").await;
     let made = |name: &str, services: &[LoginService]| AppPassword {
         name: name.to_owned(),
@@ -399,13 +397,13 @@ pub async fn app_passwords_are_stored_unchanged<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::account: of an account that does not exist.
-pub async fn an_account_that_was_never_created_is_none<S: Subject>(bench: Bench<S>) {
+pub async fn an_account_that_was_never_created_is_none(bench: Bench) {
     let never = AccountId::of(&address("alice@example.org"), 1);
     assert!(bench.store().account(never).await.unwrap().is_none());
 }
 
 /// Maildrops::list, Promise: an account that does not exist has no messages.
-pub async fn an_account_that_was_never_created_has_no_messages<S: Subject>(bench: Bench<S>) {
+pub async fn an_account_that_was_never_created_has_no_messages(bench: Bench) {
     let never = AccountId::of(&address("alice@example.org"), 1);
     assert!(bench.list(never).await.is_empty());
     let id = bench.mint();
@@ -416,17 +414,17 @@ pub async fn an_account_that_was_never_created_has_no_messages<S: Subject>(bench
     assert!(bench.list(never).await.is_empty());
 }
 
-pub(crate) async fn remove_account<S: Subject>(bench: &Bench<S>, name: &str) {
+pub(crate) async fn remove_account(bench: &Bench, name: &str) {
     let gone = address(&format!("{name}@example.org"));
     bench.store().remove_account(gone).await.unwrap();
 }
 
-async fn generation<S: Subject>(bench: &Bench<S>, name: &str) -> u64 {
+async fn generation(bench: &Bench, name: &str) -> u64 {
     let entry = resolve(bench, &format!("{name}@example.org")).await;
     entry.expect("records are never dropped").generation()
 }
 
-async fn credentials_of<S: Subject>(bench: &Bench<S>, id: AccountId) -> Option<Credentials> {
+async fn credentials_of(bench: &Bench, id: AccountId) -> Option<Credentials> {
     let found = bench.store().account(id).await.unwrap();
     found.map(|(_, credentials)| credentials)
 }

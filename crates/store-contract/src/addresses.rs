@@ -3,12 +3,12 @@
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::{AddressEntry, AddressFilter, DomainEntry, ErrorKind, Records as _};
 
+use crate::Bench;
 use crate::bench::{kind, new_account, together};
 use crate::fixtures::address;
-use crate::{Bench, Subject};
 
 /// Accounts: address records are never dropped, even if their domain is removed.
-pub async fn a_removed_domain_keeps_its_address_records<S: Subject>(bench: Bench<S>) {
+pub async fn a_removed_domain_keeps_its_address_records(bench: Bench) {
     let store = bench.store();
     let entry = DomainEntry::new(domain("example.org"));
     store.put_record(&entry).await.unwrap();
@@ -24,7 +24,7 @@ pub async fn a_removed_domain_keeps_its_address_records<S: Subject>(bench: Bench
 }
 
 /// Accounts::resolve.
-pub async fn an_unknown_address_has_no_record<S: Subject>(bench: Bench<S>) {
+pub async fn an_unknown_address_has_no_record(bench: Bench) {
     bench.account("alice").await;
     let store = bench.store();
     for unknown in ["bob@example.org", "alice@example.net", "alic@example.org"] {
@@ -33,7 +33,7 @@ pub async fn an_unknown_address_has_no_record<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::resolve, Promise.
-pub async fn an_address_resolves_to_its_account<S: Subject>(bench: Bench<S>) {
+pub async fn an_address_resolves_to_its_account(bench: Bench) {
     let alice = bench.account("alice").await;
     let entry = resolve(&bench, "alice@example.org").await;
     let account = AddressEntry::Account {
@@ -44,7 +44,7 @@ pub async fn an_address_resolves_to_its_account<S: Subject>(bench: Bench<S>) {
 }
 
 /// Addresses must be in the directory's canonical form: here they are compared byte by byte.
-pub async fn addresses_are_compared_byte_by_byte<S: Subject>(bench: Bench<S>) {
+pub async fn addresses_are_compared_byte_by_byte(bench: Bench) {
     let upper = bench.account("Alice").await;
     let lower = bench.account("alice").await;
     assert_ne!(upper, lower);
@@ -52,7 +52,7 @@ pub async fn addresses_are_compared_byte_by_byte<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::resolve: the whole grammar of local parts is supported.
-pub async fn unusual_addresses_are_stored_unchanged<S: Subject>(bench: Bench<S>) {
+pub async fn unusual_addresses_are_stored_unchanged(bench: Bench) {
     let awkward = [
         r#""a b"@example.org"#,
         r#""a@b"@example.org"#,
@@ -73,7 +73,7 @@ pub async fn unusual_addresses_are_stored_unchanged<S: Subject>(bench: Bench<S>)
 }
 
 /// Accounts::addresses: the order, where one name is a prefix of another.
-pub async fn addresses_are_listed_in_the_order_of_their_local_parts<S: Subject>(bench: Bench<S>) {
+pub async fn addresses_are_listed_in_the_order_of_their_local_parts(bench: Bench) {
     for name in ["b", "a", "ab", "a.b", "a-b", "B", "\"a b\"", "\u{fc}", "z"] {
         bench.account(name).await;
     }
@@ -85,7 +85,7 @@ pub async fn addresses_are_listed_in_the_order_of_their_local_parts<S: Subject>(
 }
 
 /// Accounts::addresses: consecutive pages.
-pub async fn pages_of_addresses_have_no_gap_or_overlap<S: Subject>(bench: Bench<S>) {
+pub async fn pages_of_addresses_have_no_gap_or_overlap(bench: Bench) {
     bench.accounts(25).await;
     let mut seen = Vec::new();
     loop {
@@ -102,7 +102,7 @@ pub async fn pages_of_addresses_have_no_gap_or_overlap<S: Subject>(bench: Bench<
 }
 
 /// Accounts::addresses: after a name that does not exist (any more).
-pub async fn a_page_can_begin_after_a_name_that_does_not_exist<S: Subject>(bench: Bench<S>) {
+pub async fn a_page_can_begin_after_a_name_that_does_not_exist(bench: Bench) {
     for name in ["a", "c", "d"] {
         bench.account(name).await;
     }
@@ -113,7 +113,7 @@ pub async fn a_page_can_begin_after_a_name_that_does_not_exist<S: Subject>(bench
 }
 
 /// Accounts::addresses: of this domain only, also where one name is a prefix of another.
-pub async fn addresses_of_other_domains_are_not_listed<S: Subject>(bench: Bench<S>) {
+pub async fn addresses_of_other_domains_are_not_listed(bench: Bench) {
     bench.account("alice").await;
     for other in ["bob@example.orga", "bob@example.or", "bob@a.example.org"] {
         let created = bench.store().create_account(new_account(other, "p")).await;
@@ -123,7 +123,7 @@ pub async fn addresses_of_other_domains_are_not_listed<S: Subject>(bench: Bench<
 }
 
 /// Accounts::addresses: only those in use; the others do not shorten a page.
-pub async fn removed_addresses_do_not_shorten_a_page<S: Subject>(bench: Bench<S>) {
+pub async fn removed_addresses_do_not_shorten_a_page(bench: Bench) {
     bench.accounts(20).await;
     for n in 0..15 {
         let gone = address(&format!("user{n}@example.org"));
@@ -134,7 +134,7 @@ pub async fn removed_addresses_do_not_shorten_a_page<S: Subject>(bench: Bench<S>
 }
 
 /// Accounts::addresses: aliases are addresses in use.
-pub async fn aliases_are_listed_among_the_addresses<S: Subject>(bench: Bench<S>) {
+pub async fn aliases_are_listed_among_the_addresses(bench: Bench) {
     bench.account("alice").await;
     put_alias(&bench, "sales", &["alice@example.org"]).await;
     let listed = bench
@@ -157,7 +157,7 @@ pub async fn aliases_are_listed_among_the_addresses<S: Subject>(bench: Bench<S>)
 
 /// Accounts::addresses: only accounts or only aliases, in full pages, however many others are
 /// between.
-pub async fn a_filter_lists_only_accounts_or_only_aliases<S: Subject>(bench: Bench<S>) {
+pub async fn a_filter_lists_only_accounts_or_only_aliases(bench: Bench) {
     bench.accounts(30).await;
     for n in (0..30).step_by(3) {
         put_alias(&bench, &format!("user{n}-alias"), &["user1@example.org"]).await;
@@ -192,7 +192,7 @@ pub async fn a_filter_lists_only_accounts_or_only_aliases<S: Subject>(bench: Ben
 }
 
 /// Accounts::put_alias, Promise: targets in their order.
-pub async fn an_alias_resolves_to_its_targets<S: Subject>(bench: Bench<S>) {
+pub async fn an_alias_resolves_to_its_targets(bench: Bench) {
     let targets = [
         "zoe@example.org",
         "alice@example.org",
@@ -203,7 +203,7 @@ pub async fn an_alias_resolves_to_its_targets<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::put_alias, Retry, and a change.
-pub async fn an_alias_can_be_put_again_and_changed<S: Subject>(bench: Bench<S>) {
+pub async fn an_alias_can_be_put_again_and_changed(bench: Bench) {
     put_alias(&bench, "sales", &["alice@example.org"]).await;
     put_alias(&bench, "sales", &["alice@example.org"]).await;
     assert_eq!(targets_of(&bench, "sales").await, ["alice@example.org"]);
@@ -212,7 +212,7 @@ pub async fn an_alias_can_be_put_again_and_changed<S: Subject>(bench: Bench<S>) 
 }
 
 /// Accounts::put_alias, Errors.
-pub async fn an_alias_at_an_account_is_a_conflict<S: Subject>(bench: Bench<S>) {
+pub async fn an_alias_at_an_account_is_a_conflict(bench: Bench) {
     bench.account("alice").await;
     let before = resolve(&bench, "alice@example.org").await;
     let targets = vec![address("bob@example.org")];
@@ -225,7 +225,7 @@ pub async fn an_alias_at_an_account_is_a_conflict<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::remove_alias, Promise.
-pub async fn a_removed_alias_is_not_in_use<S: Subject>(bench: Bench<S>) {
+pub async fn a_removed_alias_is_not_in_use(bench: Bench) {
     put_alias(&bench, "sales", &["alice@example.org"]).await;
     let sales = address("sales@example.org");
     bench.store().remove_alias(sales).await.unwrap();
@@ -235,7 +235,7 @@ pub async fn a_removed_alias_is_not_in_use<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::remove_alias, Retry and Errors.
-pub async fn removing_an_alias_that_does_not_exist_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn removing_an_alias_that_does_not_exist_is_missing(bench: Bench) {
     let sales = address("sales@example.org");
     let store = bench.store();
     let never = store.remove_alias(sales.clone()).await;
@@ -246,7 +246,7 @@ pub async fn removing_an_alias_that_does_not_exist_is_missing<S: Subject>(bench:
 }
 
 /// Accounts::remove_alias, Errors: an account is no alias.
-pub async fn removing_an_alias_at_an_account_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn removing_an_alias_at_an_account_is_missing(bench: Bench) {
     let alice = bench.account("alice").await;
     let store = bench.store();
     let removed = store.remove_alias(address("alice@example.org"));
@@ -255,7 +255,7 @@ pub async fn removing_an_alias_at_an_account_is_missing<S: Subject>(bench: Bench
 }
 
 /// Accounts: simultaneous changes of different addresses do not disturb each other.
-pub async fn many_aliases_put_at_once_all_exist<S: Subject>(bench: Bench<S>) {
+pub async fn many_aliases_put_at_once_all_exist(bench: Bench) {
     let puts = (0..100).map(|n| {
         let store = bench.store();
         let alias = address(&format!("alias{n:03}@example.org"));
@@ -268,17 +268,17 @@ pub async fn many_aliases_put_at_once_all_exist<S: Subject>(bench: Bench<S>) {
     assert_eq!(page(&bench, None, 1000).await, expected);
 }
 
-pub(crate) async fn put_alias<S: Subject>(bench: &Bench<S>, name: &str, targets: &[&str]) {
+pub(crate) async fn put_alias(bench: &Bench, name: &str, targets: &[&str]) {
     let targets = targets.iter().map(|target| address(target)).collect();
     let alias = address(&format!("{name}@example.org"));
     bench.store().put_alias(alias, targets).await.unwrap();
 }
 
-pub(crate) async fn resolve<S: Subject>(bench: &Bench<S>, text: &str) -> Option<AddressEntry> {
+pub(crate) async fn resolve(bench: &Bench, text: &str) -> Option<AddressEntry> {
     bench.store().resolve(address(text)).await.unwrap()
 }
 
-async fn targets_of<S: Subject>(bench: &Bench<S>, name: &str) -> Vec<String> {
+async fn targets_of(bench: &Bench, name: &str) -> Vec<String> {
     match resolve(bench, &format!("{name}@example.org")).await {
         Some(AddressEntry::Alias { targets, .. }) => {
             targets.iter().map(Address::to_string).collect()
@@ -288,13 +288,13 @@ async fn targets_of<S: Subject>(bench: &Bench<S>, name: &str) -> Vec<String> {
 }
 
 /// The names on a page of example.org, after the last one of the previous page.
-async fn page<S: Subject>(bench: &Bench<S>, after: Option<&String>, limit: usize) -> Vec<String> {
+async fn page(bench: &Bench, after: Option<&String>, limit: usize) -> Vec<String> {
     page_of(bench, AddressFilter::InUse, after, limit).await
 }
 
 /// The same with a filter.
-async fn page_of<S: Subject>(
-    bench: &Bench<S>,
+async fn page_of(
+    bench: &Bench,
     filter: AddressFilter,
     after: Option<&String>,
     limit: usize,

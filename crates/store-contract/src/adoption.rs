@@ -8,13 +8,13 @@ use cassmail_store::{
     Records as _, Retention,
 };
 
+use crate::Bench;
 use crate::addresses::{domain, put_alias, resolve};
 use crate::bench::{cancelled_after, credentials, kind, new_account, submit, together};
 use crate::fixtures::{address, hello, owner};
-use crate::{Bench, Subject};
 
 /// Accounts::records, Promise: consecutive pages.
-pub async fn pages_of_records_have_every_address_once<S: Subject>(bench: Bench<S>) {
+pub async fn pages_of_records_have_every_address_once(bench: Bench) {
     bench.accounts(25).await;
     put_alias(&bench, "sales", &["user1@example.org"]).await;
     let other = new_account("user1@example.net", "first");
@@ -31,7 +31,7 @@ pub async fn pages_of_records_have_every_address_once<S: Subject>(bench: Bench<S
 }
 
 /// Accounts::records: removed addresses, and those of domains that are not served.
-pub async fn records_of_removed_addresses_and_domains_are_listed<S: Subject>(bench: Bench<S>) {
+pub async fn records_of_removed_addresses_and_domains_are_listed(bench: Bench) {
     let store = bench.store();
     let entry = DomainEntry::new(domain("example.org"));
     store.put_record(&entry).await.unwrap();
@@ -51,9 +51,7 @@ pub async fn records_of_removed_addresses_and_domains_are_listed<S: Subject>(ben
 }
 
 /// Accounts::adopt, Promise: the generation, the profile and the credentials.
-pub async fn an_adopted_account_keeps_generation_profile_and_credentials<S: Subject>(
-    bench: Bench<S>,
-) {
+pub async fn an_adopted_account_keeps_generation_profile_and_credentials(bench: Bench) {
     let id = adopt_alice(&bench, 3).await;
     let entry = AddressEntry::Account { id, generation: 3 };
     assert_eq!(resolve(&bench, "alice@example.org").await, Some(entry));
@@ -64,7 +62,7 @@ pub async fn an_adopted_account_keeps_generation_profile_and_credentials<S: Subj
 }
 
 /// Accounts::adopt: with an empty maildrop, which accepts mail.
-pub async fn an_adopted_account_starts_empty_and_gets_mail<S: Subject>(bench: Bench<S>) {
+pub async fn an_adopted_account_starts_empty_and_gets_mail(bench: Bench) {
     let id = adopt_alice(&bench, 3).await;
     assert!(bench.list(id).await.is_empty());
     let message = bench.mint();
@@ -75,7 +73,7 @@ pub async fn an_adopted_account_starts_empty_and_gets_mail<S: Subject>(bench: Be
 }
 
 /// Accounts::adopt: an alias.
-pub async fn an_adopted_alias_is_an_alias<S: Subject>(bench: Bench<S>) {
+pub async fn an_adopted_alias_is_an_alias(bench: Bench) {
     let adoption = alias("bob@example.org", 2);
     bench
         .store()
@@ -88,9 +86,7 @@ pub async fn an_adopted_alias_is_an_alias<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::adopt: a removed account; the next one at the address has the next generation.
-pub async fn the_account_after_an_adopted_removal_has_the_next_generation<S: Subject>(
-    bench: Bench<S>,
-) {
+pub async fn the_account_after_an_adopted_removal_has_the_next_generation(bench: Bench) {
     let removed = Adoption::Removed { generation: 4 };
     bench.store().adopt(alice(), removed).await.unwrap();
     let entry = resolve(&bench, "alice@example.org").await;
@@ -100,7 +96,7 @@ pub async fn the_account_after_an_adopted_removal_has_the_next_generation<S: Sub
 }
 
 /// Accounts::adopt, Retry.
-pub async fn adopting_again_changes_nothing<S: Subject>(bench: Bench<S>) {
+pub async fn adopting_again_changes_nothing(bench: Bench) {
     let id = adopt_alice(&bench, 3).await;
     let message = bench.deliver(id, hello()).await;
     assert_eq!(adopt_alice(&bench, 3).await, id);
@@ -121,7 +117,7 @@ pub async fn adopting_again_changes_nothing<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::adopt, Promise: an account has this profile.
-pub async fn adopting_again_updates_the_state_of_the_account<S: Subject>(bench: Bench<S>) {
+pub async fn adopting_again_updates_the_state_of_the_account(bench: Bench) {
     let id = adopt_alice(&bench, 3).await;
     let disabled = account(3, AccountState::Disabled, "first");
     bench.store().adopt(alice(), disabled).await.unwrap();
@@ -130,7 +126,7 @@ pub async fn adopting_again_updates_the_state_of_the_account<S: Subject>(bench: 
 }
 
 /// Accounts::adopt, Errors: other credentials.
-pub async fn adopting_an_account_with_other_credentials_is_a_conflict<S: Subject>(bench: Bench<S>) {
+pub async fn adopting_an_account_with_other_credentials_is_a_conflict(bench: Bench) {
     let id = bench.account("alice").await;
     let message = bench.deliver(id, hello()).await;
     let other = account(1, AccountState::Disabled, "second");
@@ -143,7 +139,7 @@ pub async fn adopting_an_account_with_other_credentials_is_a_conflict<S: Subject
 }
 
 /// Accounts::adopt, Errors: another generation.
-pub async fn adopting_another_generation_of_an_account_is_a_conflict<S: Subject>(bench: Bench<S>) {
+pub async fn adopting_another_generation_of_an_account_is_a_conflict(bench: Bench) {
     adopt_alice(&bench, 3).await;
     let before = resolve(&bench, "alice@example.org").await;
     for generation in [2, 4] {
@@ -157,7 +153,7 @@ pub async fn adopting_another_generation_of_an_account_is_a_conflict<S: Subject>
 }
 
 /// Accounts::adopt: an account as it was, also if it had another address when it was created.
-pub async fn an_adopted_account_keeps_its_id_after_a_rename<S: Subject>(bench: Bench<S>) {
+pub async fn an_adopted_account_keeps_its_id_after_a_rename(bench: Bench) {
     let id = AccountId::of(&address("ann@example.org"), 1);
     let mut renamed = account(2, AccountState::Enabled, "first");
     if let Adoption::Account { id: adopted, .. } = &mut renamed {
@@ -174,7 +170,7 @@ pub async fn an_adopted_account_keeps_its_id_after_a_rename<S: Subject>(bench: B
 }
 
 /// Accounts::adopt, Errors: in use in another way.
-pub async fn adopting_over_an_address_in_use_is_a_conflict<S: Subject>(bench: Bench<S>) {
+pub async fn adopting_over_an_address_in_use_is_a_conflict(bench: Bench) {
     bench.account("alice").await;
     put_alias(&bench, "bob", &["carol@example.org"]).await;
     let bob = address("bob@example.org");
@@ -201,7 +197,7 @@ pub async fn adopting_over_an_address_in_use_is_a_conflict<S: Subject>(bench: Be
 }
 
 /// Accounts::adopt, Errors: the account of that generation was removed here.
-pub async fn a_removed_generation_is_not_adopted_again<S: Subject>(bench: Bench<S>) {
+pub async fn a_removed_generation_is_not_adopted_again(bench: Bench) {
     let id = bench.account("alice").await;
     bench.store().remove_account(alice()).await.unwrap();
     let again = account(1, AccountState::Enabled, "first");
@@ -212,7 +208,7 @@ pub async fn a_removed_generation_is_not_adopted_again<S: Subject>(bench: Bench<
 }
 
 /// Accounts::adopt, Promise: generations never decrease.
-pub async fn an_adoption_never_decreases_the_generation<S: Subject>(bench: Bench<S>) {
+pub async fn an_adoption_never_decreases_the_generation(bench: Bench) {
     for generation in [5, 3] {
         let removed = Adoption::Removed { generation };
         bench.store().adopt(alice(), removed).await.unwrap();
@@ -225,7 +221,7 @@ pub async fn an_adoption_never_decreases_the_generation<S: Subject>(bench: Bench
 }
 
 /// Accounts::adopt: an account like any other.
-pub async fn an_adopted_account_can_be_removed<S: Subject>(bench: Bench<S>) {
+pub async fn an_adopted_account_can_be_removed(bench: Bench) {
     let id = adopt_alice(&bench, 3).await;
     bench.store().remove_account(alice()).await.unwrap();
     assert!(bench.store().account(id).await.unwrap().is_none());
@@ -233,7 +229,7 @@ pub async fn an_adopted_account_can_be_removed<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::adopt: simultaneous changes of different addresses do not disturb each other.
-pub async fn many_addresses_adopted_at_once_all_exist<S: Subject>(bench: Bench<S>) {
+pub async fn many_addresses_adopted_at_once_all_exist(bench: Bench) {
     let adoptions = (0..50).map(|n| {
         let store = bench.store();
         let address = address(&format!("user{n}@example.org"));
@@ -256,7 +252,7 @@ pub async fn many_addresses_adopted_at_once_all_exist<S: Subject>(bench: Bench<S
 }
 
 /// Accounts::adopt, Cancel: it may have happened; after a second call it certainly has.
-pub async fn a_cancelled_adoption_can_be_repeated<S: Subject>(bench: Bench<S>) {
+pub async fn a_cancelled_adoption_can_be_repeated(bench: Bench) {
     for polls in 0..6 {
         let store = bench.store();
         let adoption = account(3, AccountState::Enabled, "first");
@@ -267,7 +263,7 @@ pub async fn a_cancelled_adoption_can_be_repeated<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::adopt, Promise: durable. *Crash*: all of it or nothing.
-pub async fn adopted_addresses_survive_a_crash<S: Subject>(mut bench: Bench<S>) {
+pub async fn adopted_addresses_survive_a_crash(mut bench: Bench) {
     let id = adopt_alice(&bench, 3).await;
     let bob = address("bob@example.org");
     let removed = Adoption::Removed { generation: 7 };
@@ -312,20 +308,20 @@ fn alias(target: &str, generation: u64) -> Adoption {
     }
 }
 
-async fn adopt_alice<S: Subject>(bench: &Bench<S>, generation: u64) -> AccountId {
+async fn adopt_alice(bench: &Bench, generation: u64) -> AccountId {
     let adoption = account(generation, AccountState::Enabled, "first");
     bench.store().adopt(alice(), adoption).await.unwrap();
     AccountId::of(&alice(), generation)
 }
 
-async fn in_use<S: Subject>(bench: &Bench<S>) -> usize {
+async fn in_use(bench: &Bench) -> usize {
     let store = bench.store();
     let listed = store.addresses(domain("example.org"), AddressFilter::InUse, None, 10);
     listed.await.unwrap().len()
 }
 
 /// All records, in pages.
-async fn records<S: Subject>(bench: &Bench<S>, limit: usize) -> Vec<(Address, AddressEntry)> {
+async fn records(bench: &Bench, limit: usize) -> Vec<(Address, AddressEntry)> {
     let mut all: Vec<(Address, AddressEntry)> = Vec::new();
     // More pages than any test needs.
     for _ in 0..100 {

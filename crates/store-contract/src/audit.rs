@@ -5,8 +5,8 @@ use std::time::Duration;
 use cassmail_mail::{IdMinter, MessageId, NodeId, UnixTime};
 use cassmail_store::{AuditOutcome, AuditRecord, AuditSpan};
 
+use crate::Bench;
 use crate::bench::together;
-use crate::{Bench, Subject};
 
 const DAY: Duration = Duration::from_hours(24);
 const KEPT_FOR: Duration = Duration::from_hours(400 * 24);
@@ -52,17 +52,17 @@ fn days(count: u64) -> u64 {
     count * u64::try_from(DAY.as_micros()).unwrap()
 }
 
-async fn put<S: Subject>(bench: &Bench<S>, record: AuditRecord) {
+async fn put(bench: &Bench, record: AuditRecord) {
     bench.store().put_audit(record, KEPT_FOR).await.unwrap();
 }
 
-async fn ids<S: Subject>(bench: &Bench<S>, span: AuditSpan) -> Vec<MessageId> {
+async fn ids(bench: &Bench, span: AuditSpan) -> Vec<MessageId> {
     let read = bench.store().audit(span).await.unwrap();
     read.into_iter().map(|record| record.id).collect()
 }
 
 /// Audit::audit: the latest first, of the requested time span.
-pub async fn the_audit_log_lists_the_latest_record_first<S: Subject>(bench: Bench<S>) {
+pub async fn the_audit_log_lists_the_latest_record_first(bench: Bench) {
     let minter = minter();
     let times = [NOON, NOON + 1, NOON + days(1), NOON + days(40)];
     let made = times.map(|time| at(&minter, time));
@@ -92,7 +92,7 @@ pub async fn the_audit_log_lists_the_latest_record_first<S: Subject>(bench: Benc
 }
 
 /// Audit::audit, Promise: consecutive pages have each record once.
-pub async fn pages_of_the_audit_log_have_each_record_once<S: Subject>(bench: Bench<S>) {
+pub async fn pages_of_the_audit_log_have_each_record_once(bench: Bench) {
     let minter = minter();
     let mut made: Vec<_> = (0..25_u64)
         .map(|number| at(&minter, NOON + number / 5 * days(1)))
@@ -118,9 +118,7 @@ pub async fn pages_of_the_audit_log_have_each_record_once<S: Subject>(bench: Ben
 }
 
 /// Audit::put_audit, Promise: a record with an outcome is never replaced by one without.
-pub async fn a_record_without_outcome_never_replaces_one_with_an_outcome<S: Subject>(
-    bench: Bench<S>,
-) {
+pub async fn a_record_without_outcome_never_replaces_one_with_an_outcome(bench: Bench) {
     let id = at(&minter(), NOON);
     let all = span(NOON - days(30), NOON + days(1), 10);
     for (outcome, expected) in [
@@ -136,7 +134,7 @@ pub async fn a_record_without_outcome_never_replaces_one_with_an_outcome<S: Subj
 }
 
 /// Audit::put_audit, Promise: durable with the answer.
-pub async fn the_audit_log_survives_a_crash<S: Subject>(mut bench: Bench<S>) {
+pub async fn the_audit_log_survives_a_crash(mut bench: Bench) {
     let minter = minter();
     let [first, second] = [NOON, NOON + 5].map(|time| at(&minter, time));
     put(&bench, record(first, None)).await;

@@ -11,37 +11,43 @@ use cassmail_store::{
     BodyReader, Credentials, ErrorKind, NewAccount, Reason, Store, StoreError, StoreResult,
 };
 
-use crate::Subject;
+use crate::back_end::{AnySubject, BackEnd, Step};
 use crate::fixtures::{TIMEOUT, address, delivery, owner};
 
 /// A fresh store and a source of ids, for one test.
-pub struct Bench<S> {
-    subject: S,
+pub struct Bench {
+    subject: Box<dyn AnySubject>,
     minter: IdMinter,
+    pub(crate) has_queue: bool,
 }
 
-/// Runs one test on a fresh subject, as the macro does.
-pub fn run<S: Subject, F: Future<Output = ()>>(test: impl FnOnce(Bench<S>) -> F) {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .expect("a runtime");
-    runtime.block_on(async { test(Bench::fresh().await).await });
+/// Runs one test on a fresh subject.
+pub(crate) fn run(back_end: BackEnd, test: impl FnOnce(Bench) -> Step<'static, ()> + 'static) {
+    block_on(Box::pin(async move {
+        test(Bench::fresh(back_end).await).await;
+    }));
 }
 
 /// Runs a test that needs a queue; skips it for a store without one.
-pub fn run_with_queue<S: Subject, F: Future<Output = ()>>(test: impl FnOnce(Bench<S>) -> F) {
-    if S::HAS_QUEUE {
-        run(test);
+pub(crate) fn run_with_queue(back_end: BackEnd, test: fn(Bench) -> Step<'static, ()>) {
+    if back_end.has_queue {
+        run(back_end, test);
     }
 }
 
-impl<S: Subject> Bench<S> {
-    pub(crate) async fn fresh() -> Self {
-        let subject = S::fresh().await;
+fn block_on(test: Step<'static, ()>) {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = runtime.enable_all().build().expect("a runtime");
+    runtime.block_on(test);
+}
+
+impl Bench {
+    async fn fresh(back_end: BackEnd) -> Self {
+        let subject = (back_end.fresh)().await;
         Self {
             minter: IdMinter::new(subject.minted_by()),
             subject,
+            has_queue: back_end.has_queue,
         }
     }
 

@@ -10,13 +10,13 @@ use cassmail_store::{
     StoreResult, TraceQuery,
 };
 
+use crate::Bench;
 use crate::addresses::domain;
 use crate::bench::{CLOSING, cancelled_after, credentials, drain, kind, new_account, submit};
 use crate::fixtures::{TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner};
-use crate::{Bench, Subject};
 
 /// A new store has no data.
-pub async fn a_new_store_is_empty<S: Subject>(bench: Bench<S>) {
+pub async fn a_new_store_is_empty(bench: Bench) {
     let store = bench.store();
     let domains = store.list_rows(ListedKind::Domain).await;
     assert!(domains.unwrap().is_empty());
@@ -27,16 +27,14 @@ pub async fn a_new_store_is_empty<S: Subject>(bench: Bench<S>) {
 }
 
 /// Store::health.
-pub async fn a_new_store_is_healthy<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_new_store_is_healthy(mut bench: Bench) {
     assert_eq!(bench.store().health(), Health::Healthy);
     bench.reopen().await;
     assert_eq!(bench.store().health(), Health::Healthy);
 }
 
 /// Store::known_times, Promise.
-pub async fn a_restarted_store_knows_the_time_of_its_newest_message<S: Subject>(
-    mut bench: Bench<S>,
-) {
+pub async fn a_restarted_store_knows_the_time_of_its_newest_message(mut bench: Bench) {
     let owners = [bench.account("alice").await, bench.account("bob").await];
     let known = bench.store().known_times().await.unwrap();
     assert_eq!(known, [], "nothing was there before");
@@ -51,7 +49,7 @@ pub async fn a_restarted_store_knows_the_time_of_its_newest_message<S: Subject>(
 }
 
 /// Store::poisoned: resolves only when nothing can be promised any more.
-pub async fn a_healthy_store_is_not_poisoned<S: Subject>(bench: Bench<S>) {
+pub async fn a_healthy_store_is_not_poisoned(bench: Bench) {
     let store = bench.store();
     let alice = bench.account("alice").await;
     assert!(cancelled_after(3, store.poisoned()).await.is_none());
@@ -60,7 +58,7 @@ pub async fn a_healthy_store_is_not_poisoned<S: Subject>(bench: Bench<S>) {
 }
 
 /// Store::close, Promise, for the operations of Accounts.
-pub async fn a_closed_store_refuses_the_verbs_of_accounts<S: Subject>(bench: Bench<S>) {
+pub async fn a_closed_store_refuses_the_verbs_of_accounts(bench: Bench) {
     let alice = bench.account("alice").await;
     let store = bench.store();
     let (profile, _) = store.account(alice).await.unwrap().unwrap();
@@ -88,7 +86,7 @@ pub async fn a_closed_store_refuses_the_verbs_of_accounts<S: Subject>(bench: Ben
 }
 
 /// Store::close, Promise, for the operations of RecordRows.
-pub async fn a_closed_store_refuses_the_verbs_of_small_records<S: Subject>(bench: Bench<S>) {
+pub async fn a_closed_store_refuses_the_verbs_of_small_records(bench: Bench) {
     let store = bench.store();
     store.close().await.unwrap();
     let name = || "example.org".to_owned();
@@ -100,7 +98,7 @@ pub async fn a_closed_store_refuses_the_verbs_of_small_records<S: Subject>(bench
 }
 
 /// Store::close, Promise, for the operations of Maildrops.
-pub async fn a_closed_store_refuses_the_verbs_of_maildrops<S: Subject>(bench: Bench<S>) {
+pub async fn a_closed_store_refuses_the_verbs_of_maildrops(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, hello()).await;
     let store = bench.store();
@@ -116,7 +114,7 @@ pub async fn a_closed_store_refuses_the_verbs_of_maildrops<S: Subject>(bench: Be
 }
 
 /// Store::close, Promise, for the operations of Traces.
-pub async fn a_closed_store_refuses_the_verbs_of_traces<S: Subject>(bench: Bench<S>) {
+pub async fn a_closed_store_refuses_the_verbs_of_traces(bench: Bench) {
     let store = bench.store();
     store.close().await.unwrap();
     let at = bench.mint().minted_at();
@@ -133,7 +131,7 @@ pub async fn a_closed_store_refuses_the_verbs_of_traces<S: Subject>(bench: Bench
 }
 
 /// Store::close, Promise: a message that was begun before cannot be committed after.
-pub async fn a_writer_of_a_closed_store_is_refused<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_writer_of_a_closed_store_is_refused(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.mint();
     let mut writer = bench.store().begin(id).await.unwrap();
@@ -146,7 +144,7 @@ pub async fn a_writer_of_a_closed_store_is_refused<S: Subject>(mut bench: Bench<
 }
 
 /// Store::close, Retry: harmless.
-pub async fn closing_twice_is_harmless<S: Subject>(mut bench: Bench<S>) {
+pub async fn closing_twice_is_harmless(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, hello()).await;
     bench.store().close().await.unwrap();
@@ -156,7 +154,7 @@ pub async fn closing_twice_is_harmless<S: Subject>(mut bench: Bench<S>) {
 }
 
 /// Store::close, Cancel: the store still closes.
-pub async fn a_cancelled_close_still_closes_the_store<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_cancelled_close_still_closes_the_store(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, hello()).await;
     let store = bench.store();
@@ -169,7 +167,7 @@ pub async fn a_cancelled_close_still_closes_the_store<S: Subject>(mut bench: Ben
 }
 
 /// Store::close: finishes all running operations and answers their callers.
-pub async fn a_closing_store_answers_all_callers<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_closing_store_answers_all_callers(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let commits: Vec<_> = (0..50)
         .map(|_| {
@@ -202,7 +200,7 @@ pub async fn a_closing_store_answers_all_callers<S: Subject>(mut bench: Bench<S>
 }
 
 /// Durable with the answer, for every operation that promises it.
-pub async fn a_reopened_store_has_all_data<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_reopened_store_has_all_data(mut bench: Bench) {
     let data = fill(&bench).await;
     for _ in 0..2 {
         bench.reopen().await;
@@ -211,7 +209,7 @@ pub async fn a_reopened_store_has_all_data<S: Subject>(mut bench: Bench<S>) {
 }
 
 /// Durable with the answer, also after a crash: nothing needs an orderly end.
-pub async fn after_a_crash_all_acknowledged_data_exists<S: Subject>(mut bench: Bench<S>) {
+pub async fn after_a_crash_all_acknowledged_data_exists(mut bench: Bench) {
     let data = fill(&bench).await;
     for _ in 0..2 {
         bench.crash().await;
@@ -220,7 +218,7 @@ pub async fn after_a_crash_all_acknowledged_data_exists<S: Subject>(mut bench: B
 }
 
 /// A reopened store works like a new one: new ids continue, and listings have old and new messages.
-pub async fn a_store_can_be_reopened_again_and_again<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_store_can_be_reopened_again_and_again(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let mut ids = Vec::new();
     for life in 0..6 {
@@ -239,7 +237,7 @@ pub async fn a_store_can_be_reopened_again_and_again<S: Subject>(mut bench: Benc
 }
 
 /// Accounts: generations only grow, also after a restart.
-pub async fn generations_still_grow_after_reopening<S: Subject>(mut bench: Bench<S>) {
+pub async fn generations_still_grow_after_reopening(mut bench: Bench) {
     let alice = address("alice@example.org");
     for life in 1..=4 {
         assert_eq!(bench.account("alice").await, AccountId::of(&alice, life));
@@ -250,9 +248,7 @@ pub async fn generations_still_grow_after_reopening<S: Subject>(mut bench: Bench
 }
 
 /// Maildrops::remove, Promise: no reopening and no crash restores them.
-pub async fn removed_mail_stays_removed_after_reopening_and_a_crash<S: Subject>(
-    mut bench: Bench<S>,
-) {
+pub async fn removed_mail_stays_removed_after_reopening_and_a_crash(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let owners = vec![owner(alice), owner(bob)];
@@ -267,7 +263,7 @@ pub async fn removed_mail_stays_removed_after_reopening_and_a_crash<S: Subject>(
 }
 
 /// Maildrops::open: a reader does not keep a store from closing.
-pub async fn a_store_closes_while_a_reader_is_open<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_store_closes_while_a_reader_is_open(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, noise(1 << 20, 1)).await;
     let reader = bench.store().open(alice, id).await.unwrap();
@@ -285,7 +281,7 @@ struct StoredData {
     mail: Vec<(MessageId, Bytes)>,
 }
 
-async fn fill<S: Subject>(bench: &Bench<S>) -> StoredData {
+async fn fill(bench: &Bench) -> StoredData {
     let store = bench.store();
     let entry = DomainEntry {
         catch_all: Some(address("alice@example.org")),
@@ -322,7 +318,7 @@ async fn fill<S: Subject>(bench: &Bench<S>) -> StoredData {
     StoredData { mail }
 }
 
-async fn check<S: Subject>(bench: &Bench<S>, data: &StoredData) {
+async fn check(bench: &Bench, data: &StoredData) {
     let store = bench.store();
     let domains = store.list_records::<DomainEntry>().await.unwrap();
     assert_eq!(domains.len(), 1);

@@ -5,19 +5,19 @@ use std::sync::Arc;
 use cassmail_mail::{AccountId, MessageId};
 use cassmail_store::Store;
 
+use crate::Bench;
 use crate::bench::{drain, submit, together};
 use crate::fixtures::{TIMEOUT, assert_same_octets, cut, hello, noise, owner, text};
-use crate::{Bench, Subject};
 
 /// MessageWriter::commit: of many simultaneous messages each is listed.
-pub async fn many_messages_to_one_account_at_once_are_all_listed<S: Subject>(bench: Bench<S>) {
+pub async fn many_messages_to_one_account_at_once_are_all_listed(bench: Bench) {
     let alice = bench.account("alice").await;
     let ids = deliver_many(&bench, alice, 300).await;
     assert_eq!(bench.ids(alice).await, ids);
 }
 
 /// MessageWriter::commit: of many simultaneous messages each is listed for its own account.
-pub async fn many_messages_to_many_accounts_at_once_are_all_listed<S: Subject>(bench: Bench<S>) {
+pub async fn many_messages_to_many_accounts_at_once_are_all_listed(bench: Bench) {
     let accounts = bench.accounts(30).await;
     let deliveries = (0..300).map(|n: usize| {
         let (store, id) = (bench.store(), bench.mint());
@@ -37,7 +37,7 @@ pub async fn many_messages_to_many_accounts_at_once_are_all_listed<S: Subject>(b
 }
 
 /// MessageWriter::write: simultaneous large messages, among small ones, can be read completely.
-pub async fn large_messages_delivered_at_once_are_read_complete<S: Subject>(bench: Bench<S>) {
+pub async fn large_messages_delivered_at_once_are_read_complete(bench: Bench) {
     let alice = bench.account("alice").await;
     let body = |n: u64| noise(if n.is_multiple_of(4) { 2000 } else { 700_000 }, n);
     let deliveries = (0..24).map(|n| {
@@ -57,9 +57,7 @@ pub async fn large_messages_delivered_at_once_are_read_complete<S: Subject>(benc
 }
 
 /// Maildrops::list, Promise: every message whose commit was acknowledged before the call.
-pub async fn a_listing_during_deliveries_has_all_that_was_acknowledged<S: Subject>(
-    bench: Bench<S>,
-) {
+pub async fn a_listing_during_deliveries_has_all_that_was_acknowledged(bench: Bench) {
     let alice = bench.account("alice").await;
     let deliveries = (0..100).map(|_| {
         let (store, id) = (bench.store(), bench.mint());
@@ -75,7 +73,7 @@ pub async fn a_listing_during_deliveries_has_all_that_was_acknowledged<S: Subjec
 }
 
 /// Maildrops::list, Promise, and Maildrops::open: what is listed can be read.
-pub async fn messages_listed_during_deliveries_can_be_read<S: Subject>(bench: Bench<S>) {
+pub async fn messages_listed_during_deliveries_can_be_read(bench: Bench) {
     let alice = bench.account("alice").await;
     let works = (0..100).map(|n| {
         let (store, id) = (bench.store(), bench.mint());
@@ -93,7 +91,7 @@ pub async fn messages_listed_during_deliveries_can_be_read<S: Subject>(bench: Be
 }
 
 /// Maildrops::remove: simultaneous deliveries and removals do not disturb each other.
-pub async fn deliveries_and_removals_at_once_leave_exactly_the_rest<S: Subject>(bench: Bench<S>) {
+pub async fn deliveries_and_removals_at_once_leave_exactly_the_rest(bench: Bench) {
     let alice = bench.account("alice").await;
     let old = deliver_many(&bench, alice, 100).await;
     let mut new = Vec::new();
@@ -117,7 +115,7 @@ pub async fn deliveries_and_removals_at_once_leave_exactly_the_rest<S: Subject>(
 }
 
 /// Maildrops::open: during removals, readers get the whole message or `Missing`.
-pub async fn during_removals_readers_get_complete_messages_or_missing<S: Subject>(bench: Bench<S>) {
+pub async fn during_removals_readers_get_complete_messages_or_missing(bench: Bench) {
     let alice = bench.account("alice").await;
     let body = noise(300_000, 1);
     for _ in 0..5 {
@@ -145,7 +143,7 @@ pub async fn during_removals_readers_get_complete_messages_or_missing<S: Subject
 }
 
 /// Maildrops::list: the maildrop of an account that never removes mail.
-pub async fn twenty_thousand_messages_are_listed_in_order<S: Subject>(mut bench: Bench<S>) {
+pub async fn twenty_thousand_messages_are_listed_in_order(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let ids = deliver_many(&bench, alice, 20_000).await;
     assert!(bench.ids(alice).await == ids);
@@ -158,8 +156,8 @@ pub async fn twenty_thousand_messages_are_listed_in_order<S: Subject>(mut bench:
 }
 
 /// Delivers `count` small messages, many at once; returns their ids, in order.
-pub(crate) async fn deliver_many<S: Subject>(
-    bench: &Bench<S>,
+pub(crate) async fn deliver_many(
+    bench: &Bench,
     account: AccountId,
     count: usize,
 ) -> Vec<MessageId> {

@@ -7,15 +7,15 @@ use bytes::Bytes;
 use cassmail_mail::AccountId;
 use cassmail_store::AddressEntry;
 
+use crate::Bench;
 use crate::addresses::{put_alias, resolve};
 use crate::bench::{cancelled_after, new_account, submit};
 use crate::fixtures::{
     TIMEOUT, address, assert_same_octets, cut, delivery, hello, noise, owner, owner_named,
 };
-use crate::{Bench, Subject};
 
 /// Maildrops::begin, Crash: leaves nothing that is listed.
-pub async fn a_crash_while_a_message_is_received_leaves_nothing<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_crash_while_a_message_is_received_leaves_nothing(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.mint();
     let mut writer = bench.store().begin(id).await.unwrap();
@@ -31,7 +31,7 @@ pub async fn a_crash_while_a_message_is_received_leaves_nothing<S: Subject>(mut 
 }
 
 /// MessageWriter::commit, Crash: before the receipt, it is listed for all or for none.
-pub async fn a_crash_during_a_commit_lists_it_for_all_or_for_none<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_crash_during_a_commit_lists_it_for_all_or_for_none(mut bench: Bench) {
     let accounts = bench.accounts(3).await;
     for body in [hello(), noise(300_000, 1)] {
         for polls in 0..6 {
@@ -60,7 +60,7 @@ pub async fn a_crash_during_a_commit_lists_it_for_all_or_for_none<S: Subject>(mu
 }
 
 /// MessageWriter::commit, Crash, then Retry: whatever the crash left, in the end it is listed once.
-pub async fn a_commit_is_repeated_after_a_crash<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_commit_is_repeated_after_a_crash(mut bench: Bench) {
     let alice = bench.account("alice").await;
     for polls in 0..6 {
         let id = bench.mint();
@@ -78,7 +78,7 @@ pub async fn a_commit_is_repeated_after_a_crash<S: Subject>(mut bench: Bench<S>)
 
 /// Maildrops::remove, Crash: some may be removed, the rest is complete, and other owners keep
 /// theirs.
-pub async fn a_crash_during_a_removal_leaves_the_rest_complete<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_crash_during_a_removal_leaves_the_rest_complete(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let owners = vec![owner(alice), owner_named(bob, "bob@example.org")];
@@ -111,9 +111,7 @@ pub async fn a_crash_during_a_removal_leaves_the_rest_complete<S: Subject>(mut b
 }
 
 /// Accounts::create_account, Crash: all of it or nothing.
-pub async fn a_crash_during_account_creation_leaves_all_or_nothing<S: Subject>(
-    mut bench: Bench<S>,
-) {
+pub async fn a_crash_during_account_creation_leaves_all_or_nothing(mut bench: Bench) {
     for polls in 0..6 {
         let text = format!("user{polls}@example.org");
         let id = AccountId::of(&address(&text), 1);
@@ -141,7 +139,7 @@ pub async fn a_crash_during_account_creation_leaves_all_or_nothing<S: Subject>(
 }
 
 /// Accounts::remove_account, Promise: no crash restores the account or its mail.
-pub async fn a_crash_does_not_restore_a_removed_account<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_crash_does_not_restore_a_removed_account(mut bench: Bench) {
     let alice = bench.account("alice").await;
     bench.deliver(alice, hello()).await;
     crate::accounts::remove_account(&bench, "alice").await;
@@ -159,9 +157,7 @@ pub async fn a_crash_does_not_restore_a_removed_account<S: Subject>(mut bench: B
 }
 
 /// A crash during many deliveries loses no acknowledged message.
-pub async fn a_crash_during_many_deliveries_keeps_every_acknowledged_message<S: Subject>(
-    mut bench: Bench<S>,
-) {
+pub async fn a_crash_during_many_deliveries_keeps_every_acknowledged_message(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let commits: Vec<_> = (0..40)
         .map(|seed| {

@@ -7,45 +7,45 @@ use cassmail_mail::{
 };
 use cassmail_store::{ErrorKind, Reason};
 
+use crate::Bench;
 use crate::bench::{cancelled_after, kind, submit, submit_as};
 use crate::fixtures::{
     TIMEOUT, as_delivered, assert_same_octets, cut, delivery, hello, noise, owner, owner_named,
     text,
 };
 use crate::queue::{queued, remote};
-use crate::{Bench, Subject};
 
 /// Maildrops::open, Promise: the bytes are those that were written.
-pub async fn a_message_is_read_as_it_was_written<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_is_read_as_it_was_written(bench: Bench) {
     comes_back(&bench, &[hello()]).await;
 }
 
 /// MessageWriter::write: pieces are appended.
-pub async fn pieces_are_read_as_one_body<S: Subject>(bench: Bench<S>) {
+pub async fn pieces_are_read_as_one_body(bench: Bench) {
     for size in [2, 7, 64, 1000] {
         comes_back(&bench, &cut(&text(3000), size)).await;
     }
 }
 
 /// MessageWriter::write: however small they are.
-pub async fn pieces_of_one_byte_are_read_as_one_body<S: Subject>(bench: Bench<S>) {
+pub async fn pieces_of_one_byte_are_read_as_one_body(bench: Bench) {
     comes_back(&bench, &cut(&text(4000), 1)).await;
 }
 
 /// MessageWriter::write: an empty piece has no effect.
-pub async fn empty_pieces_change_nothing<S: Subject>(bench: Bench<S>) {
+pub async fn empty_pieces_change_nothing(bench: Bench) {
     let pieces = [Bytes::new(), text(500), Bytes::new(), Bytes::new()];
     comes_back(&bench, &pieces).await;
 }
 
 /// MessageWriter::commit: without any piece.
-pub async fn an_empty_message_is_read_empty<S: Subject>(bench: Bench<S>) {
+pub async fn an_empty_message_is_read_empty(bench: Bench) {
     comes_back(&bench, &[]).await;
     comes_back(&bench, &[Bytes::new()]).await;
 }
 
 /// Maildrops::open, Promise: no byte value is special to a store.
-pub async fn every_byte_value_is_stored_unchanged<S: Subject>(bench: Bench<S>) {
+pub async fn every_byte_value_is_stored_unchanged(bench: Bench) {
     let all: Bytes = (0..=u8::MAX).cycle().take(1024).collect();
     comes_back(&bench, &[all]).await;
     let bare = Bytes::from_static(b"\0\n\r\r\n\n.\r\n..\r\n\xff\xfe no line end at the end");
@@ -53,7 +53,7 @@ pub async fn every_byte_value_is_stored_unchanged<S: Subject>(bench: Bench<S>) {
 }
 
 /// Maildrops::open, Promise: also near the sizes at which stores switch their format.
-pub async fn messages_near_format_limits_are_read_complete<S: Subject>(bench: Bench<S>) {
+pub async fn messages_near_format_limits_are_read_complete(bench: Bench) {
     for limit in [1, 512, 4096, 32 * 1024, 64 * 1024, 128 * 1024, 256 * 1024] {
         for octets in [limit - 1, limit, limit + 1] {
             comes_back(&bench, &[text(octets)]).await;
@@ -63,23 +63,23 @@ pub async fn messages_near_format_limits_are_read_complete<S: Subject>(bench: Be
 }
 
 /// Maildrops::open, Promise: a message of many pieces, as read from a connection's buffer.
-pub async fn a_message_of_300_kib_is_read_complete<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_of_300_kib_is_read_complete(bench: Bench) {
     comes_back(&bench, &cut(&text(300 * 1024), 8 * 1024)).await;
     comes_back(&bench, &[noise(300 * 1024, 5)]).await;
 }
 
 /// Maildrops::open, Promise: a message with an attachment.
-pub async fn a_message_of_5_mib_is_read_complete<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_of_5_mib_is_read_complete(bench: Bench) {
     comes_back(&bench, &cut(&text(5 << 20), 64 * 1024)).await;
 }
 
 /// Maildrops::open, Promise: a body that does not compress is not damaged.
-pub async fn a_message_that_does_not_compress_is_read_complete<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_that_does_not_compress_is_read_complete(bench: Bench) {
     comes_back(&bench, &cut(&noise(5 << 20, 11), 50_000)).await;
 }
 
 /// MessageWriter::commit, Promise: the receipt.
-pub async fn the_receipt_has_the_id_of_the_message<S: Subject>(bench: Bench<S>) {
+pub async fn the_receipt_has_the_id_of_the_message(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.mint();
     let mut writer = bench.store().begin(id).await.unwrap();
@@ -90,7 +90,7 @@ pub async fn the_receipt_has_the_id_of_the_message<S: Subject>(bench: Bench<S>) 
 }
 
 /// Maildrops::list, Promise: with the receipt it is listed, once.
-pub async fn an_acknowledged_message_is_listed_once<S: Subject>(bench: Bench<S>) {
+pub async fn an_acknowledged_message_is_listed_once(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, hello()).await;
     let entry = MaildropEntry {
@@ -103,17 +103,17 @@ pub async fn an_acknowledged_message_is_listed_once<S: Subject>(bench: Bench<S>)
 }
 
 /// MessageWriter::commit, Promise: every owner lists it, once.
-pub async fn every_owner_lists_the_message_once<S: Subject>(bench: Bench<S>) {
+pub async fn every_owner_lists_the_message_once(bench: Bench) {
     listed_by_owners(&bench, 10).await;
 }
 
 /// MessageWriter::commit, Promise: as many owners as a transaction may have recipients.
-pub async fn a_thousand_owners_list_the_message<S: Subject>(bench: Bench<S>) {
+pub async fn a_thousand_owners_list_the_message(bench: Bench) {
     listed_by_owners(&bench, 1000).await;
 }
 
 /// Maildrops::list: other accounts do not see it.
-pub async fn a_message_is_listed_by_its_owners_only<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_is_listed_by_its_owners_only(bench: Bench) {
     let accounts = bench.accounts(5).await;
     let id = bench.deliver(accounts[2], hello()).await;
     for (at, &account) in accounts.iter().enumerate() {
@@ -123,7 +123,7 @@ pub async fn a_message_is_listed_by_its_owners_only<S: Subject>(bench: Bench<S>)
 }
 
 /// Maildrops::list: the order of ids, not of commits.
-pub async fn a_listing_is_in_the_order_of_ids<S: Subject>(bench: Bench<S>) {
+pub async fn a_listing_is_in_the_order_of_ids(bench: Bench) {
     let alice = bench.account("alice").await;
     let ids: Vec<_> = (0..50).map(|_| bench.mint()).collect();
     // Every seventh id, modulo 50: each id once, in mixed order.
@@ -135,7 +135,7 @@ pub async fn a_listing_is_in_the_order_of_ids<S: Subject>(bench: Bench<S>) {
 }
 
 /// Maildrops::list: a second call returns the same.
-pub async fn a_listing_can_be_repeated<S: Subject>(bench: Bench<S>) {
+pub async fn a_listing_can_be_repeated(bench: Bench) {
     let alice = bench.account("alice").await;
     for octets in 0..10 {
         bench.deliver(alice, text(octets * 100)).await;
@@ -146,7 +146,7 @@ pub async fn a_listing_can_be_repeated<S: Subject>(bench: Bench<S>) {
 }
 
 /// Maildrops::list: equal bodies are not merged.
-pub async fn the_same_body_delivered_twice_is_two_messages<S: Subject>(bench: Bench<S>) {
+pub async fn the_same_body_delivered_twice_is_two_messages(bench: Bench) {
     let alice = bench.account("alice").await;
     let first = bench.deliver(alice, hello()).await;
     let second = bench.deliver(alice, hello()).await;
@@ -156,7 +156,7 @@ pub async fn the_same_body_delivered_twice_is_two_messages<S: Subject>(bench: Be
 }
 
 /// Maildrops::list, Promise: the size of the body that open returns, for each owner.
-pub async fn the_listed_size_is_that_of_the_body_that_is_read<S: Subject>(bench: Bench<S>) {
+pub async fn the_listed_size_is_that_of_the_body_that_is_read(bench: Bench) {
     let accounts = bench.accounts(3).await;
     let owners = vec![
         owner(accounts[0]),
@@ -173,7 +173,7 @@ pub async fn the_listed_size_is_that_of_the_body_that_is_read<S: Subject>(bench:
 }
 
 /// Maildrops::open: with the Delivered-To line, spelled as the sender wrote the recipient.
-pub async fn each_owner_gets_their_own_delivered_to_line<S: Subject>(bench: Bench<S>) {
+pub async fn each_owner_gets_their_own_delivered_to_line(bench: Bench) {
     let accounts = bench.accounts(2).await;
     let named = ["Alice+news@example.org", "sales@example.org"];
     let owners = accounts.iter().zip(named);
@@ -186,7 +186,7 @@ pub async fn each_owner_gets_their_own_delivered_to_line<S: Subject>(bench: Benc
 }
 
 /// Maildrops::open: an imported message is returned unchanged.
-pub async fn an_owner_without_recipient_gets_no_line<S: Subject>(bench: Bench<S>) {
+pub async fn an_owner_without_recipient_gets_no_line(bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let owners = vec![owner(alice), owner_named(bob, "bob@example.org")];
@@ -195,7 +195,7 @@ pub async fn an_owner_without_recipient_gets_no_line<S: Subject>(bench: Bench<S>
 }
 
 /// Maildrops::open: after the first line, wherever the pieces are cut.
-pub async fn the_delivered_to_line_follows_the_first_line_for_any_cut<S: Subject>(bench: Bench<S>) {
+pub async fn the_delivered_to_line_follows_the_first_line_for_any_cut(bench: Bench) {
     let alice = bench.account("alice").await;
     let body = Bytes::from_static(b"Return-Path: <>\r\nSubject: x\r\n\r\nhi\r\n");
     for at in 0..=body.len() {
@@ -206,7 +206,7 @@ pub async fn the_delivered_to_line_follows_the_first_line_for_any_cut<S: Subject
 }
 
 /// Maildrops::open: a body of a single line, and one without any line end.
-pub async fn a_body_of_one_line_gets_its_delivered_to_line<S: Subject>(bench: Bench<S>) {
+pub async fn a_body_of_one_line_gets_its_delivered_to_line(bench: Bench) {
     let alice = bench.account("alice").await;
     for body in ["Return-Path: <>\r\n", "no end of line", "\n", ""] {
         let pieces = [Bytes::from_static(body.as_bytes())];
@@ -215,7 +215,7 @@ pub async fn a_body_of_one_line_gets_its_delivered_to_line<S: Subject>(bench: Be
 }
 
 /// Maildrops::open: the recipient is written with the quotes that it needs.
-pub async fn a_recipient_that_needs_quotes_is_named_with_them<S: Subject>(bench: Bench<S>) {
+pub async fn a_recipient_that_needs_quotes_is_named_with_them(bench: Bench) {
     let alice = bench.account("alice").await;
     for name in [
         r#""a b"@example.org"#,
@@ -228,7 +228,7 @@ pub async fn a_recipient_that_needs_quotes_is_named_with_them<S: Subject>(bench:
 }
 
 /// Maildrops::list: unique IDs of messages that were received here.
-pub async fn a_received_message_has_its_id_as_unique_id<S: Subject>(bench: Bench<S>) {
+pub async fn a_received_message_has_its_id_as_unique_id(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, hello()).await;
     let found = entry(&bench, alice, id).await;
@@ -237,7 +237,7 @@ pub async fn a_received_message_has_its_id_as_unique_id<S: Subject>(bench: Bench
 }
 
 /// Maildrops::list: unique IDs of messages that were imported.
-pub async fn an_imported_message_keeps_its_unique_id<S: Subject>(bench: Bench<S>) {
+pub async fn an_imported_message_keeps_its_unique_id(bench: Bench) {
     let alice = bench.account("alice").await;
     for uidl in ["1", "!\"#$%&'()*+,-./:;<=>?@[]^_`{|}~\\", &"Z".repeat(70)] {
         let id = bench.deliver_to(vec![imported(alice, uidl)], hello()).await;
@@ -248,7 +248,7 @@ pub async fn an_imported_message_keeps_its_unique_id<S: Subject>(bench: Bench<S>
 }
 
 /// Maildrops::list: the order of ids, also for an import into a mailbox that is in use.
-pub async fn a_message_with_an_id_of_years_ago_is_listed_first<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_with_an_id_of_years_ago_is_listed_first(bench: Bench) {
     let alice = bench.account("alice").await;
     let new = bench.deliver(alice, hello()).await;
     let received_at = UnixTime::from_micros(1_275_660_208_000_000);
@@ -263,7 +263,7 @@ pub async fn a_message_with_an_id_of_years_ago_is_listed_first<S: Subject>(bench
 }
 
 /// Maildrops::list: an imported unique ID belongs to one owner only.
-pub async fn owners_of_one_message_have_unique_ids_of_their_own<S: Subject>(bench: Bench<S>) {
+pub async fn owners_of_one_message_have_unique_ids_of_their_own(bench: Bench) {
     let accounts = bench.accounts(3).await;
     let owners = vec![
         imported(accounts[0], "first"),
@@ -279,7 +279,7 @@ pub async fn owners_of_one_message_have_unique_ids_of_their_own<S: Subject>(benc
 }
 
 /// MessageWriter::commit: a bounce has no reverse path and is a message like any other.
-pub async fn a_report_is_delivered_like_any_message<S: Subject>(bench: Bench<S>) {
+pub async fn a_report_is_delivered_like_any_message(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.mint();
     let mut writer = bench.store().begin(id).await.unwrap();
@@ -295,9 +295,7 @@ pub async fn a_report_is_delivered_like_any_message<S: Subject>(bench: Bench<S>)
 
 /// Maildrops::list, Promise: the size of the surrogate is that of each owner, for small and large
 /// messages, also after a restart.
-pub async fn the_size_of_a_surrogate_is_listed_as_it_was_committed<S: Subject>(
-    mut bench: Bench<S>,
-) {
+pub async fn the_size_of_a_surrogate_is_listed_as_it_was_committed(mut bench: Bench) {
     let accounts = bench.accounts(3).await;
     let line = u64::try_from("Delivered-To: Bob+x@x.example\r\n".len()).unwrap();
     let mut expected = Vec::new();
@@ -335,7 +333,7 @@ pub async fn the_size_of_a_surrogate_is_listed_as_it_was_committed<S: Subject>(
 
 /// Maildrops::list: an owner whose address some clients cannot show needs a surrogate, whatever the
 /// body is; for all others, a message without a surrogate lists none.
-pub async fn a_message_without_a_surrogate_lists_none<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_without_a_surrogate_lists_none(bench: Bench) {
     let accounts = bench.accounts(3).await;
     for body in [hello(), noise(300_000, 1)] {
         let id = bench.mint();
@@ -354,17 +352,14 @@ pub async fn a_message_without_a_surrogate_lists_none<S: Subject>(bench: Bench<S
     }
 }
 
-async fn commit_as<S: Subject>(bench: &Bench<S>, id: MessageId, body: &Bytes, delivery: Delivery) {
+async fn commit_as(bench: &Bench, id: MessageId, body: &Bytes, delivery: Delivery) {
     let mut writer = bench.store().begin(id).await.unwrap();
     writer.write(body.clone()).await.unwrap();
     let stored = writer.commit(delivery, TIMEOUT).await.unwrap();
     assert_eq!(stored.id(), id);
 }
 
-async fn assert_surrogates<S: Subject>(
-    bench: &Bench<S>,
-    expected: &[(AccountId, MessageId, Option<u64>)],
-) {
+async fn assert_surrogates(bench: &Bench, expected: &[(AccountId, MessageId, Option<u64>)]) {
     for &(account, id, size) in expected {
         let listed = entry(bench, account, id).await.surrogate_size;
         assert_eq!(listed.map(SurrogateSize::octets), size);
@@ -372,7 +367,7 @@ async fn assert_surrogates<S: Subject>(
 }
 
 /// Maildrops::begin, Promise: what is written belongs to no account until it is committed.
-pub async fn nothing_is_visible_before_the_commit<S: Subject>(bench: Bench<S>) {
+pub async fn nothing_is_visible_before_the_commit(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.mint();
     let mut writer = bench.store().begin(id).await.unwrap();
@@ -388,7 +383,7 @@ pub async fn nothing_is_visible_before_the_commit<S: Subject>(bench: Bench<S>) {
 }
 
 /// MessageWriter: dropping it without a commit leaves nothing that is listed.
-pub async fn a_dropped_writer_leaves_nothing<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_dropped_writer_leaves_nothing(mut bench: Bench) {
     let alice = bench.account("alice").await;
     for size in [0, 100, 1 << 20] {
         let mut writer = bench.store().begin(bench.mint()).await.unwrap();
@@ -401,7 +396,7 @@ pub async fn a_dropped_writer_leaves_nothing<S: Subject>(mut bench: Bench<S>) {
 }
 
 /// Maildrops::begin, Retry: starts over.
-pub async fn a_message_can_be_begun_again_with_the_same_id<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_can_be_begun_again_with_the_same_id(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.mint();
     let mut dropped = bench.store().begin(id).await.unwrap();
@@ -412,7 +407,7 @@ pub async fn a_message_can_be_begun_again_with_the_same_id<S: Subject>(bench: Be
 }
 
 /// Maildrops::begin, Cancel: nothing is left.
-pub async fn a_cancelled_begin_leaves_nothing<S: Subject>(bench: Bench<S>) {
+pub async fn a_cancelled_begin_leaves_nothing(bench: Bench) {
     let alice = bench.account("alice").await;
     for polls in 0..4 {
         let id = bench.mint();
@@ -425,7 +420,7 @@ pub async fn a_cancelled_begin_leaves_nothing<S: Subject>(bench: Bench<S>) {
 }
 
 /// MessageWriter::write, Cancel: the message cannot be committed, since a piece is missing.
-pub async fn a_message_whose_write_was_cancelled_cannot_be_committed<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_whose_write_was_cancelled_cannot_be_committed(bench: Bench) {
     let alice = bench.account("alice").await;
     for size in [10, 1 << 20] {
         let id = bench.mint();
@@ -440,7 +435,7 @@ pub async fn a_message_whose_write_was_cancelled_cannot_be_committed<S: Subject>
 }
 
 /// MessageWriter::commit, Cancel: as a crash, listed for all or for none.
-pub async fn a_cancelled_commit_is_listed_for_all_or_for_none<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_cancelled_commit_is_listed_for_all_or_for_none(mut bench: Bench) {
     let accounts = bench.accounts(3).await;
     let mut ids = Vec::new();
     for polls in 0..8 {
@@ -466,10 +461,10 @@ pub async fn a_cancelled_commit_is_listed_for_all_or_for_none<S: Subject>(mut be
 
 /// Store::queue: without a queue, such messages cannot be committed, and their mailboxes do not get
 /// them either.
-pub async fn without_a_queue_remote_recipients_are_refused<S: Subject>(bench: Bench<S>) {
+pub async fn without_a_queue_remote_recipients_are_refused(bench: Bench) {
     let store = bench.store();
-    assert_eq!(store.queue().is_some(), S::HAS_QUEUE);
-    if S::HAS_QUEUE {
+    assert_eq!(store.queue().is_some(), bench.has_queue);
+    if bench.has_queue {
         return;
     }
     let alice = bench.account("alice").await;
@@ -485,7 +480,7 @@ pub async fn without_a_queue_remote_recipients_are_refused<S: Subject>(bench: Be
 }
 
 /// Maildrops::begin: simultaneous writers share nothing.
-pub async fn messages_that_are_written_alternately_do_not_mix<S: Subject>(bench: Bench<S>) {
+pub async fn messages_that_are_written_alternately_do_not_mix(bench: Bench) {
     let alice = bench.account("alice").await;
     let bodies: Vec<_> = (1..=5).map(|seed| noise(200_000, seed)).collect();
     let ids: Vec<_> = bodies.iter().map(|_| bench.mint()).collect();
@@ -509,7 +504,7 @@ pub async fn messages_that_are_written_alternately_do_not_mix<S: Subject>(bench:
     }
 }
 
-async fn comes_back<S: Subject>(bench: &Bench<S>, pieces: &[Bytes]) {
+async fn comes_back(bench: &Bench, pieces: &[Bytes]) {
     let alice = bench.account("alice").await;
     let id = bench.mint();
     let stored = submit(&*bench.store(), id, pieces, vec![owner(alice)]).await;
@@ -519,12 +514,7 @@ async fn comes_back<S: Subject>(bench: &Bench<S>, pieces: &[Bytes]) {
     assert_eq!(entry(bench, alice, id).await.size, octets(&body));
 }
 
-async fn named_comes_back<S: Subject>(
-    bench: &Bench<S>,
-    account: AccountId,
-    pieces: &[Bytes],
-    name: &str,
-) {
+async fn named_comes_back(bench: &Bench, account: AccountId, pieces: &[Bytes], name: &str) {
     let owners = vec![owner_named(account, name)];
     let id = bench.mint();
     let stored = submit(&*bench.store(), id, pieces, owners).await;
@@ -534,7 +524,7 @@ async fn named_comes_back<S: Subject>(
     assert_eq!(entry(bench, account, id).await.size, octets(&expected));
 }
 
-async fn listed_by_owners<S: Subject>(bench: &Bench<S>, count: usize) {
+async fn listed_by_owners(bench: &Bench, count: usize) {
     let accounts = bench.accounts(count).await;
     let name = |at: usize| format!("user{at}@example.org");
     let owners = accounts.iter().enumerate();
@@ -549,14 +539,14 @@ async fn listed_by_owners<S: Subject>(bench: &Bench<S>, count: usize) {
     }
 }
 
-async fn commit<S: Subject>(bench: &Bench<S>, id: MessageId, body: &Bytes, owners: Vec<Owner>) {
+async fn commit(bench: &Bench, id: MessageId, body: &Bytes, owners: Vec<Owner>) {
     let pieces = std::slice::from_ref(body);
     let stored = submit(&*bench.store(), id, pieces, owners).await;
     assert_eq!(stored.unwrap(), id);
 }
 
 /// The entry of a message in a listing.
-async fn entry<S: Subject>(bench: &Bench<S>, account: AccountId, id: MessageId) -> MaildropEntry {
+async fn entry(bench: &Bench, account: AccountId, id: MessageId) -> MaildropEntry {
     let listed = bench.list(account).await;
     let mut of_id = listed.into_iter().filter(|entry| entry.id == id);
     let entry = of_id.next().expect("it is listed");

@@ -31,6 +31,7 @@ pub mod accounts;
 pub mod addresses;
 pub mod adoption;
 pub mod audit;
+mod back_end;
 mod bench;
 pub mod closing;
 pub mod concurrency;
@@ -50,5 +51,8 @@ mod subject;
 pub mod traces;
 pub mod usages;
 
-pub use bench::{Bench, run, run_with_queue};
+pub use back_end::BackEnd;
+pub use bench::Bench;
+#[doc(hidden)]
+pub use list::compiled;
 pub use subject::Subject;

@@ -25,34 +25,34 @@ use crate::bench::{cancelled_after, credentials, drain, new_account, run, submit
 use crate::fixtures::{TIMEOUT, address, delivery, noise, owner, owner_named, text};
 use crate::queue::{self, attempt, deferred, queued, remote};
 use crate::usages::assert_usage;
-use crate::{Bench, Subject};
+use crate::{BackEnd, Bench};
 
 /// All operations, nothing else.
-pub fn random_histories_agree_with_the_specification<S: Subject>() {
-    histories::<S>(1, verbs().boxed());
+pub fn random_histories_agree_with_the_specification(back_end: BackEnd) {
+    histories(back_end, 1, verbs().boxed());
 }
 
 /// All operations, with the store closed and opened in between.
-pub fn random_histories_with_reopening_agree_with_the_specification<S: Subject>() {
+pub fn random_histories_with_reopening_agree_with_the_specification(back_end: BackEnd) {
     let steps = prop_oneof![6 => verbs(), 1 => Just(HistoryStep::Reopen)];
-    histories::<S>(2, steps.boxed());
+    histories(back_end, 2, steps.boxed());
 }
 
 /// All operations, with crashes in between.
-pub fn random_histories_with_crashes_agree_with_the_specification<S: Subject>() {
+pub fn random_histories_with_crashes_agree_with_the_specification(back_end: BackEnd) {
     let crash = any::<bool>().prop_map(HistoryStep::Crash);
     let steps = prop_oneof![6 => verbs(), 1 => crash, 1 => Just(HistoryStep::Reopen)];
-    histories::<S>(3, steps.boxed());
+    histories(back_end, 3, steps.boxed());
 }
 
 /// All operations, some of them cancelled half way, followed by a crash or an orderly end.
-pub fn random_histories_with_cancelled_verbs_agree_with_the_specification<S: Subject>() {
+pub fn random_histories_with_cancelled_verbs_agree_with_the_specification(back_end: BackEnd) {
     let cancelled = (verbs(), 0..6_usize, any::<bool>()).prop_map(|(verb, polls, crash)| {
         let verb = Box::new(verb);
         HistoryStep::Cancelled { verb, polls, crash }
     });
     let steps = prop_oneof![4 => verbs(), 1 => cancelled];
-    histories::<S>(4, steps.boxed());
+    histories(back_end, 4, steps.boxed());
 }
 
 /// Number of account names, in one domain; small, so that the steps of a history affect each other.
@@ -162,9 +162,9 @@ fn verbs() -> impl Strategy<Value = HistoryStep> {
 /// Sizes of bodies in bytes; large ones are rare enough with these odds.
 const BODIES: [usize; 9] = [0, 1, 300, 700, 3000, 5000, 20_000, 40_000, 300_000];
 
-fn histories<S: Subject>(seed: u64, step: BoxedStrategy<HistoryStep>) {
+fn histories(back_end: BackEnd, seed: u64, step: BoxedStrategy<HistoryStep>) {
     let config = Config {
-        cases: S::HISTORIES,
+        cases: back_end.histories,
         failure_persistence: None,
         rng_seed: RngSeed::Fixed(seed),
         max_shrink_iters: 256,
@@ -172,7 +172,7 @@ fn histories<S: Subject>(seed: u64, step: BoxedStrategy<HistoryStep>) {
     };
     let steps = proptest::collection::vec(step, 1..40);
     let found = TestRunner::new(config).run(&steps, |steps| {
-        run(|bench: Bench<S>| History::new(bench).play(steps));
+        run(back_end, |bench| Box::pin(History::new(bench).play(steps)));
         Ok(())
     });
     match found {
@@ -183,8 +183,8 @@ fn histories<S: Subject>(seed: u64, step: BoxedStrategy<HistoryStep>) {
 }
 
 /// A store under test and its model, which have run the same steps.
-struct History<S> {
-    bench: Bench<S>,
+struct History {
+    bench: Bench,
     model: MemoryStore,
     sent: Vec<SentMessage>,
 }
@@ -215,8 +215,8 @@ enum Verb {
     Hold(EntryId, UnixTime),
 }
 
-impl<S: Subject> History<S> {
-    fn new(bench: Bench<S>) -> Self {
+impl History {
+    fn new(bench: Bench) -> Self {
         Self {
             bench,
             model: MemoryStore::new(),
@@ -326,7 +326,7 @@ impl<S: Subject> History<S> {
 }
 
 /// Resolves steps to operations.
-impl<S: Subject> History<S> {
+impl History {
     /// None if the step is impossible at this point.
     async fn verb(&self, step: HistoryStep) -> Option<Verb> {
         Some(match step {
@@ -375,7 +375,11 @@ impl<S: Subject> History<S> {
             } => {
                 let owners = self.owners(to, named).await;
                 let (id, body) = (self.bench.mint(), self.body(body));
-                let parts = if S::HAS_QUEUE { PARTS[parts] } else { &[] };
+                let parts = if self.bench.has_queue {
+                    PARTS[parts]
+                } else {
+                    &[]
+                };
                 let delivery = match parts {
                     [] => delivery(id, owners),
                     parts => queued(id, owners, remote(parts)),

@@ -14,9 +14,9 @@ use cassmail_store::{
     StoreResult,
 };
 
+use crate::Bench;
 use crate::bench::{cancelled_after, drain, kind, submit_as, together};
 use crate::fixtures::{TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner, text};
-use crate::{Bench, Subject};
 
 const ANN: &str = "ann@far.example";
 const BEN: &str = "ben@far.example";
@@ -31,7 +31,7 @@ const HINT: QueueHint = QueueHint {
 };
 
 /// Delivery::remote: each part is an entry, which is due when the message was received.
-pub async fn each_part_of_a_message_is_queued<S: Subject>(bench: Bench<S>) {
+pub async fn each_part_of_a_message_is_queued(bench: Bench) {
     let id = bench.mint();
     let mut remote = remote(&[&[ANN, BEN], &[CLO]]);
     remote.needs.eight_bit = true;
@@ -72,7 +72,7 @@ pub async fn each_part_of_a_message_is_queued<S: Subject>(bench: Bench<S>) {
 }
 
 /// Delivery::remote: no mailbox is needed, and none of its owners has to exist.
-pub async fn a_message_for_other_servers_needs_no_mailbox<S: Subject>(bench: Bench<S>) {
+pub async fn a_message_for_other_servers_needs_no_mailbox(bench: Bench) {
     let alice = bench.account("alice").await;
     crate::accounts::remove_account(&bench, "alice").await;
     for owners in [Vec::new(), vec![owner(alice)]] {
@@ -83,7 +83,7 @@ pub async fn a_message_for_other_servers_needs_no_mailbox<S: Subject>(bench: Ben
 }
 
 /// MessageWriter::commit, Promise: with the receipt it is in each mailbox and in the queue.
-pub async fn a_message_is_listed_and_queued_in_one_step<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_message_is_listed_and_queued_in_one_step(mut bench: Bench) {
     let accounts = bench.accounts(2).await;
     let owners: Vec<_> = accounts.iter().copied().map(owner).collect();
     let mut ids = Vec::new();
@@ -100,9 +100,7 @@ pub async fn a_message_is_listed_and_queued_in_one_step<S: Subject>(mut bench: B
 }
 
 /// MessageWriter::commit, Crash: before the receipt, it is there for all of them or for none.
-pub async fn a_crash_during_a_commit_lists_and_queues_it_or_neither<S: Subject>(
-    mut bench: Bench<S>,
-) {
+pub async fn a_crash_during_a_commit_lists_and_queues_it_or_neither(mut bench: Bench) {
     let alice = bench.account("alice").await;
     for body in [hello(), noise(300_000, 1)] {
         for polls in 0..6 {
@@ -127,7 +125,7 @@ pub async fn a_crash_during_a_commit_lists_and_queues_it_or_neither<S: Subject>(
 }
 
 /// MessageWriter::commit, Retry: nothing changes, whatever was sent meanwhile.
-pub async fn a_repeated_commit_does_not_queue_it_again<S: Subject>(bench: Bench<S>) {
+pub async fn a_repeated_commit_does_not_queue_it_again(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench
         .queue(vec![owner(alice)], &[&[ANN], &[CLO]], hello())
@@ -146,7 +144,7 @@ pub async fn a_repeated_commit_does_not_queue_it_again<S: Subject>(bench: Bench<
 }
 
 /// The queue owns a message like an account: removing it from the mailbox does not concern it.
-pub async fn a_removed_mailbox_copy_leaves_the_queued_body<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_removed_mailbox_copy_leaves_the_queued_body(mut bench: Bench) {
     let alice = bench.account("alice").await;
     for body in [hello(), noise(300_000, 1)] {
         let id = bench
@@ -161,7 +159,7 @@ pub async fn a_removed_mailbox_copy_leaves_the_queued_body<S: Subject>(mut bench
 }
 
 /// Queue::record: the queue releases its body, and mailboxes keep theirs.
-pub async fn a_completed_message_leaves_the_mailbox_copy<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_completed_message_leaves_the_mailbox_copy(mut bench: Bench) {
     let alice = bench.account("alice").await;
     for body in [hello(), noise(300_000, 1)] {
         let id = bench
@@ -175,7 +173,7 @@ pub async fn a_completed_message_leaves_the_mailbox_copy<S: Subject>(mut bench: 
 }
 
 /// Queue::record: with the last entry of a message, not earlier.
-pub async fn the_last_completed_entry_releases_the_body<S: Subject>(bench: Bench<S>) {
+pub async fn the_last_completed_entry_releases_the_body(bench: Bench) {
     let id = bench
         .queue(Vec::new(), &[&[ANN, BEN], &[CLO]], hello())
         .await;
@@ -193,7 +191,7 @@ pub async fn the_last_completed_entry_releases_the_body<S: Subject>(bench: Bench
 }
 
 /// Queue::due: in order; entries of the same time in the order of their IDs.
-pub async fn entries_are_listed_in_the_order_of_their_times<S: Subject>(bench: Bench<S>) {
+pub async fn entries_are_listed_in_the_order_of_their_times(bench: Bench) {
     let mut expected = Vec::new();
     for at in [500, 3, 70_000, 3] {
         let id = bench.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
@@ -207,7 +205,7 @@ pub async fn entries_are_listed_in_the_order_of_their_times<S: Subject>(bench: B
 }
 
 /// Queue::due: by `until`, behind `after`.
-pub async fn only_entries_of_the_time_range_are_listed<S: Subject>(bench: Bench<S>) {
+pub async fn only_entries_of_the_time_range_are_listed(bench: Bench) {
     let id = bench
         .queue(Vec::new(), &[&[ANN], &[BEN], &[CLO]], hello())
         .await;
@@ -222,7 +220,7 @@ pub async fn only_entries_of_the_time_range_are_listed<S: Subject>(bench: Bench<
 }
 
 /// Queue::due, Promise: consecutive pages have every entry whose time did not change.
-pub async fn pages_of_the_queue_have_every_entry_once<S: Subject>(bench: Bench<S>) {
+pub async fn pages_of_the_queue_have_every_entry_once(bench: Bench) {
     let mut ids = Vec::new();
     for _ in 0..25 {
         ids.push(bench.queue(Vec::new(), &[&[ANN]], hello()).await);
@@ -245,7 +243,7 @@ pub async fn pages_of_the_queue_have_every_entry_once<S: Subject>(bench: Bench<S
 }
 
 /// Queue::open_queued: the lines in front, then the message without its first line.
-pub async fn a_queued_message_is_read_as_it_is_sent<S: Subject>(bench: Bench<S>) {
+pub async fn a_queued_message_is_read_as_it_is_sent(bench: Bench) {
     for body in [
         hello(),
         text(40_000),
@@ -261,7 +259,7 @@ pub async fn a_queued_message_is_read_as_it_is_sent<S: Subject>(bench: Bench<S>)
 }
 
 /// Queue::open_queued, Promise: an open reader continues.
-pub async fn a_reader_continues_after_the_last_entry_is_completed<S: Subject>(bench: Bench<S>) {
+pub async fn a_reader_continues_after_the_last_entry_is_completed(bench: Bench) {
     let body = noise(2_000_000, 1);
     let id = bench.queue(Vec::new(), &[&[ANN]], body.clone()).await;
     let store = bench.store();
@@ -273,7 +271,7 @@ pub async fn a_reader_continues_after_the_last_entry_is_completed<S: Subject>(be
 }
 
 /// Queue::open_queued, Errors: `Missing` when the queue does not own the message.
-pub async fn opening_a_message_that_is_not_queued_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn opening_a_message_that_is_not_queued_is_missing(bench: Bench) {
     let alice = bench.account("alice").await;
     for id in [bench.mint(), bench.deliver(alice, hello()).await] {
         assert_eq!(kind(bench.read_queued(id).await), ErrorKind::Missing);
@@ -281,7 +279,7 @@ pub async fn opening_a_message_that_is_not_queued_is_missing<S: Subject>(bench: 
 }
 
 /// Queue::open_queued, Errors: `Corrupt` when the bytes do not verify.
-pub async fn a_damaged_queued_body_is_corrupt<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_damaged_queued_body_is_corrupt(mut bench: Bench) {
     let mut ids = Vec::new();
     for body in [hello(), noise(300_000, 1)] {
         ids.push(bench.queue(Vec::new(), &[&[ANN]], body).await);
@@ -296,7 +294,7 @@ pub async fn a_damaged_queued_body_is_corrupt<S: Subject>(mut bench: Bench<S>) {
 }
 
 /// Queue::record: the results, and when the entry is due again.
-pub async fn an_attempt_changes_the_recipients_that_were_tried<S: Subject>(bench: Bench<S>) {
+pub async fn an_attempt_changes_the_recipients_that_were_tried(bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN, BEN, CLO]], hello()).await;
     let results = vec![(ANN, sent()), (BEN, deferred())];
     bench.record(id, 0, 1, results).await;
@@ -319,7 +317,7 @@ pub async fn an_attempt_changes_the_recipients_that_were_tried<S: Subject>(bench
 }
 
 /// Queue::record, Promise: results of recipients that were completed before are ignored.
-pub async fn results_of_completed_recipients_are_ignored<S: Subject>(bench: Bench<S>) {
+pub async fn results_of_completed_recipients_are_ignored(bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN, BEN, CLO]], hello()).await;
     let results = vec![(ANN, sent()), (BEN, rejected())];
     bench.record(id, 0, 1, results).await;
@@ -336,7 +334,7 @@ pub async fn results_of_completed_recipients_are_ignored<S: Subject>(bench: Benc
 }
 
 /// Queue::record, Retry: an attempt whose number was recorded changes nothing.
-pub async fn an_attempt_that_is_recorded_again_changes_nothing<S: Subject>(bench: Bench<S>) {
+pub async fn an_attempt_that_is_recorded_again_changes_nothing(bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN, BEN]], hello()).await;
     bench.record(id, 0, 1, vec![(ANN, deferred())]).await;
     bench.record(id, 0, 2, vec![(ANN, sent())]).await;
@@ -348,7 +346,7 @@ pub async fn an_attempt_that_is_recorded_again_changes_nothing<S: Subject>(bench
 }
 
 /// Queue::record, Retry: neither does one of an entry that is completed.
-pub async fn an_attempt_of_a_completed_entry_changes_nothing<S: Subject>(bench: Bench<S>) {
+pub async fn an_attempt_of_a_completed_entry_changes_nothing(bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
     bench.record(id, 0, 1, vec![(ANN, sent())]).await;
     let before = bench.entries().await;
@@ -363,7 +361,7 @@ pub async fn an_attempt_of_a_completed_entry_changes_nothing<S: Subject>(bench: 
 }
 
 /// QueueEntry::history: the first attempt and the last ones.
-pub async fn the_first_and_the_last_attempts_are_kept<S: Subject>(bench: Bench<S>) {
+pub async fn the_first_and_the_last_attempts_are_kept(bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN]], hello()).await;
     for number in 1..=12 {
         bench.record(id, 0, number, vec![(ANN, deferred())]).await;
@@ -376,7 +374,7 @@ pub async fn the_first_and_the_last_attempts_are_kept<S: Subject>(bench: Bench<S
 }
 
 /// Queue::record, Queue::postpone and Queue::control, Promise: durable with the answer.
-pub async fn changes_of_entries_survive_a_crash<S: Subject>(mut bench: Bench<S>) {
+pub async fn changes_of_entries_survive_a_crash(mut bench: Bench) {
     let id = bench
         .queue(Vec::new(), &[&[ANN, BEN], &[CLO], &[ANN]], hello())
         .await;
@@ -393,7 +391,7 @@ pub async fn changes_of_entries_survive_a_crash<S: Subject>(mut bench: Bench<S>)
 }
 
 /// Queue::record, Crash: all of it or nothing; then Retry: in the end it is recorded once.
-pub async fn a_crash_during_a_record_leaves_all_of_it_or_nothing<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_crash_during_a_record_leaves_all_of_it_or_nothing(mut bench: Bench) {
     for polls in 0..6 {
         let id = bench.queue(Vec::new(), &[&[ANN, BEN]], hello()).await;
         let part = entry_of(id, 0);
@@ -416,7 +414,7 @@ pub async fn a_crash_during_a_record_leaves_all_of_it_or_nothing<S: Subject>(mut
 }
 
 /// Queue::record, Cancel, for the last recipient: the body is released once.
-pub async fn a_cancelled_completion_can_be_repeated<S: Subject>(bench: Bench<S>) {
+pub async fn a_cancelled_completion_can_be_repeated(bench: Bench) {
     let alice = bench.account("alice").await;
     for polls in 0..6 {
         let id = bench.queue(vec![owner(alice)], &[&[ANN]], hello()).await;
@@ -432,7 +430,7 @@ pub async fn a_cancelled_completion_can_be_repeated<S: Subject>(bench: Bench<S>)
 }
 
 /// Queue::record, at the same time for all entries of a message.
-pub async fn entries_that_are_completed_at_once_release_the_body<S: Subject>(bench: Bench<S>) {
+pub async fn entries_that_are_completed_at_once_release_the_body(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench
         .queue(vec![owner(alice)], &[&[ANN][..]; 20], hello())
@@ -457,7 +455,7 @@ pub async fn entries_that_are_completed_at_once_release_the_body<S: Subject>(ben
 }
 
 /// Queue::postpone: no attempt is recorded, and entries that are completed are no error.
-pub async fn postponing_changes_only_the_time_and_the_hint<S: Subject>(bench: Bench<S>) {
+pub async fn postponing_changes_only_the_time_and_the_hint(bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
     bench.record(id, 1, 1, vec![(CLO, sent())]).await;
     let before = bench.entry(entry_of(id, 0)).await.unwrap();
@@ -478,7 +476,7 @@ pub async fn postponing_changes_only_the_time_and_the_hint<S: Subject>(bench: Be
 }
 
 /// Queue::control: the state and the time; such entries are listed like others.
-pub async fn a_held_or_cancelled_entry_is_listed_at_its_new_time<S: Subject>(bench: Bench<S>) {
+pub async fn a_held_or_cancelled_entry_is_listed_at_its_new_time(bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN]], hello()).await;
     let part = entry_of(id, 0);
     for (at, state) in [
@@ -497,7 +495,7 @@ pub async fn a_held_or_cancelled_entry_is_listed_at_its_new_time<S: Subject>(ben
 
 /// Queue::record, Promise: an entry that is not active stays due at its time. An attempt may have
 /// been running when an administrator cancelled the entry.
-pub async fn an_attempt_does_not_change_when_a_cancelled_entry_is_due<S: Subject>(bench: Bench<S>) {
+pub async fn an_attempt_does_not_change_when_a_cancelled_entry_is_due(bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN]], hello()).await;
     let part = entry_of(id, 0);
     let cancelled = EntryState::Cancelled(Notify::Sender);
@@ -509,7 +507,7 @@ pub async fn an_attempt_does_not_change_when_a_cancelled_entry_is_due<S: Subject
 }
 
 /// Queue::control, Errors: `Missing` when the entry does not exist or is completed.
-pub async fn controlling_a_completed_entry_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn controlling_a_completed_entry_is_missing(bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
     bench.record(id, 0, 1, vec![(ANN, sent())]).await;
     let store = bench.store();
@@ -521,7 +519,7 @@ pub async fn controlling_a_completed_entry_is_missing<S: Subject>(bench: Bench<S
 }
 
 /// Queue: it works while the store is full, since that frees space.
-pub async fn the_queue_works_while_the_store_is_full<S: Subject>(mut bench: Bench<S>) {
+pub async fn the_queue_works_while_the_store_is_full(mut bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
     bench.exhaust().await;
     assert_eq!(bench.read_queued(id).await.unwrap(), as_sent(&hello()));
@@ -534,7 +532,7 @@ pub async fn the_queue_works_while_the_store_is_full<S: Subject>(mut bench: Benc
 }
 
 /// Store::close, Promise, for the operations of Queue.
-pub async fn a_closed_store_refuses_the_verbs_of_the_queue<S: Subject>(bench: Bench<S>) {
+pub async fn a_closed_store_refuses_the_verbs_of_the_queue(bench: Bench) {
     let id = bench.queue(Vec::new(), &[&[ANN]], hello()).await;
     let part = entry_of(id, 0);
     let store = bench.store();
@@ -554,13 +552,13 @@ pub async fn a_closed_store_refuses_the_verbs_of_the_queue<S: Subject>(bench: Be
 }
 
 /// Queue::is_fenced: no other process can do the work of the only one.
-pub async fn the_only_process_is_not_fenced<S: Subject>(bench: Bench<S>) {
+pub async fn the_only_process_is_not_fenced(bench: Bench) {
     bench.queue(Vec::new(), &[&[ANN]], hello()).await;
     assert!(!bench.store().queue().unwrap().is_fenced());
 }
 
 /// The operations of the queue, with the checks that most tests need.
-impl<S: Subject> Bench<S> {
+impl Bench {
     /// Commits a message for mailboxes and for other servers.
     async fn queue(&self, owners: Vec<Owner>, parts: &[&[&str]], body: Bytes) -> MessageId {
         let id = self.mint();

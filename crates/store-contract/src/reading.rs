@@ -3,13 +3,13 @@
 use cassmail_mail::{AccountId, MessageId};
 use cassmail_store::ErrorKind;
 
+use crate::Bench;
 use crate::accounts::remove_account;
 use crate::bench::{cancelled_after, drain, kind, together};
 use crate::fixtures::{assert_same_octets, hello, noise, owner, text};
-use crate::{Bench, Subject};
 
 /// Maildrops::open, Errors.
-pub async fn opening_a_message_that_does_not_exist_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn opening_a_message_that_does_not_exist_is_missing(bench: Bench) {
     let alice = bench.account("alice").await;
     bench.deliver(alice, hello()).await;
     let opened = bench.store().open(alice, bench.mint()).await;
@@ -17,7 +17,7 @@ pub async fn opening_a_message_that_does_not_exist_is_missing<S: Subject>(bench:
 }
 
 /// Maildrops::open, Errors: the message exists, but belongs to another account.
-pub async fn opening_a_message_of_another_account_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn opening_a_message_of_another_account_is_missing(bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let id = bench.deliver(alice, hello()).await;
@@ -26,7 +26,7 @@ pub async fn opening_a_message_of_another_account_is_missing<S: Subject>(bench: 
 }
 
 /// Maildrops::open, Errors: the message was removed.
-pub async fn opening_a_removed_message_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn opening_a_removed_message_is_missing(bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let owners = vec![owner(alice), owner(bob)];
@@ -37,7 +37,7 @@ pub async fn opening_a_removed_message_is_missing<S: Subject>(bench: Bench<S>) {
 }
 
 /// BodyReader::next: a piece is at most 256 KiB.
-pub async fn pieces_are_at_most_256_kib<S: Subject>(bench: Bench<S>) {
+pub async fn pieces_are_at_most_256_kib(bench: Bench) {
     let alice = bench.account("alice").await;
     for body in [text(2 << 20), noise(2 << 20, 1)] {
         let id = bench.deliver(alice, body.clone()).await;
@@ -52,7 +52,7 @@ pub async fn pieces_are_at_most_256_kib<S: Subject>(bench: Bench<S>) {
 }
 
 /// BodyReader::next: none at the end, and after it.
-pub async fn a_reader_returns_none_at_the_end_and_after_it<S: Subject>(bench: Bench<S>) {
+pub async fn a_reader_returns_none_at_the_end_and_after_it(bench: Bench) {
     let alice = bench.account("alice").await;
     for size in [0, 100, 300_000] {
         let id = bench.deliver(alice, text(size)).await;
@@ -63,7 +63,7 @@ pub async fn a_reader_returns_none_at_the_end_and_after_it<S: Subject>(bench: Be
 }
 
 /// Maildrops::open, Promise: an open reader continues when the message is removed.
-pub async fn an_open_reader_continues_after_the_message_is_removed<S: Subject>(bench: Bench<S>) {
+pub async fn an_open_reader_continues_after_the_message_is_removed(bench: Bench) {
     let alice = bench.account("alice").await;
     for body in [hello(), noise(3 << 20, 1)] {
         let id = bench.deliver(alice, body.clone()).await;
@@ -78,7 +78,7 @@ pub async fn an_open_reader_continues_after_the_message_is_removed<S: Subject>(b
 }
 
 /// Maildrops::open, Promise: also when the whole account is removed.
-pub async fn an_open_reader_continues_after_the_account_is_removed<S: Subject>(bench: Bench<S>) {
+pub async fn an_open_reader_continues_after_the_account_is_removed(bench: Bench) {
     let alice = bench.account("alice").await;
     let body = noise(1 << 20, 1);
     let id = bench.deliver(alice, body.clone()).await;
@@ -88,7 +88,7 @@ pub async fn an_open_reader_continues_after_the_account_is_removed<S: Subject>(b
 }
 
 /// Maildrops::open: simultaneous readers share nothing.
-pub async fn many_readers_of_one_message_at_once_all_get_it<S: Subject>(bench: Bench<S>) {
+pub async fn many_readers_of_one_message_at_once_all_get_it(bench: Bench) {
     let alice = bench.account("alice").await;
     let body = noise(1 << 20, 1);
     let id = bench.deliver(alice, body.clone()).await;
@@ -102,7 +102,7 @@ pub async fn many_readers_of_one_message_at_once_all_get_it<S: Subject>(bench: B
 }
 
 /// Maildrops::open: a slow reader can continue while others deliver.
-pub async fn a_slow_reader_is_not_disturbed_by_deliveries<S: Subject>(bench: Bench<S>) {
+pub async fn a_slow_reader_is_not_disturbed_by_deliveries(bench: Bench) {
     let alice = bench.account("alice").await;
     let body = noise(1 << 20, 1);
     let id = bench.deliver(alice, body.clone()).await;
@@ -117,7 +117,7 @@ pub async fn a_slow_reader_is_not_disturbed_by_deliveries<S: Subject>(bench: Ben
 }
 
 /// Maildrops::open and Maildrops::list, Cancel: harmless.
-pub async fn cancelled_reading_is_harmless<S: Subject>(bench: Bench<S>) {
+pub async fn cancelled_reading_is_harmless(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, noise(1 << 20, 1)).await;
     for polls in 0..4 {
@@ -133,7 +133,7 @@ pub async fn cancelled_reading_is_harmless<S: Subject>(bench: Bench<S>) {
 }
 
 /// Maildrops::open and BodyReader::next, Errors: the pieces so far are right.
-pub async fn a_damaged_body_is_corrupt_and_never_returned<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_damaged_body_is_corrupt_and_never_returned(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let bodies = [hello(), text(100_000), noise(1 << 20, 1)];
     let mut ids = Vec::new();
@@ -151,7 +151,7 @@ pub async fn a_damaged_body_is_corrupt_and_never_returned<S: Subject>(mut bench:
 }
 
 /// Maildrops::remove: an owner can remove a message that cannot be read.
-pub async fn a_damaged_message_is_listed_and_can_be_removed<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_damaged_message_is_listed_and_can_be_removed(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let damaged = bench.deliver(alice, noise(10_000, 1)).await;
     bench.damage().await;
@@ -162,9 +162,9 @@ pub async fn a_damaged_message_is_listed_and_can_be_removed<S: Subject>(mut benc
     assert_eq!(bench.ids(alice).await, [good]);
 }
 
-async fn read_into<S: Subject>(
+async fn read_into(
     given: &mut Vec<u8>,
-    bench: &Bench<S>,
+    bench: &Bench,
     account: AccountId,
     id: MessageId,
 ) -> Result<(), ErrorKind> {

@@ -3,12 +3,12 @@
 use cassmail_mail::{AccountId, MessageId};
 use cassmail_store::ErrorKind;
 
+use crate::Bench;
 use crate::bench::{cancelled_after, kind, together};
 use crate::fixtures::{TIMEOUT, hello, owner, owner_named};
-use crate::{Bench, Subject};
 
 /// Maildrops::remove, Promise: with the receipt they are removed.
-pub async fn a_removed_message_is_neither_listed_nor_readable<S: Subject>(bench: Bench<S>) {
+pub async fn a_removed_message_is_neither_listed_nor_readable(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, hello()).await;
     bench.remove(alice, &[id]).await;
@@ -18,7 +18,7 @@ pub async fn a_removed_message_is_neither_listed_nor_readable<S: Subject>(bench:
 }
 
 /// Maildrops::remove, Promise: the receipt has the number of requested removals.
-pub async fn the_receipt_has_the_number_of_requested_removals<S: Subject>(bench: Bench<S>) {
+pub async fn the_receipt_has_the_number_of_requested_removals(bench: Bench) {
     let alice = bench.account("alice").await;
     let mut ids = delivered(&bench, alice, 3).await;
     ids.push(bench.mint());
@@ -27,7 +27,7 @@ pub async fn the_receipt_has_the_number_of_requested_removals<S: Subject>(bench:
 }
 
 /// Maildrops::remove: what was not named stays, in its order.
-pub async fn removing_some_leaves_the_others_in_order<S: Subject>(bench: Bench<S>) {
+pub async fn removing_some_leaves_the_others_in_order(bench: Bench) {
     let alice = bench.account("alice").await;
     let ids = delivered(&bench, alice, 20).await;
     let odd: Vec<_> = ids.iter().copied().skip(1).step_by(2).collect();
@@ -40,7 +40,7 @@ pub async fn removing_some_leaves_the_others_in_order<S: Subject>(bench: Bench<S
 }
 
 /// Maildrops::remove, Promise: other owners keep theirs.
-pub async fn a_removal_leaves_the_message_to_other_owners<S: Subject>(bench: Bench<S>) {
+pub async fn a_removal_leaves_the_message_to_other_owners(bench: Bench) {
     let accounts = bench.accounts(3).await;
     let owners = accounts.iter().map(|&account| owner(account));
     let id = bench.deliver_to(owners.collect(), hello()).await;
@@ -55,7 +55,7 @@ pub async fn a_removal_leaves_the_message_to_other_owners<S: Subject>(bench: Ben
 }
 
 /// Maildrops::remove: only of one account, whatever the ids.
-pub async fn a_removal_does_not_affect_other_accounts<S: Subject>(bench: Bench<S>) {
+pub async fn a_removal_does_not_affect_other_accounts(bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let id = bench.deliver(alice, hello()).await;
@@ -65,7 +65,7 @@ pub async fn a_removal_does_not_affect_other_accounts<S: Subject>(bench: Bench<S
 }
 
 /// Maildrops::remove, Promise: ids that are not listed are no error, and do not hinder the others.
-pub async fn removing_unlisted_messages_is_no_error<S: Subject>(bench: Bench<S>) {
+pub async fn removing_unlisted_messages_is_no_error(bench: Bench) {
     let alice = bench.account("alice").await;
     let ids = delivered(&bench, alice, 2).await;
     bench.remove(alice, &[bench.mint()]).await;
@@ -77,7 +77,7 @@ pub async fn removing_unlisted_messages_is_no_error<S: Subject>(bench: Bench<S>)
 }
 
 /// Maildrops::remove: an empty list is valid.
-pub async fn removing_nothing_removes_nothing<S: Subject>(bench: Bench<S>) {
+pub async fn removing_nothing_removes_nothing(bench: Bench) {
     let alice = bench.account("alice").await;
     let ids = delivered(&bench, alice, 2).await;
     bench.remove(alice, &[]).await;
@@ -85,7 +85,7 @@ pub async fn removing_nothing_removes_nothing<S: Subject>(bench: Bench<S>) {
 }
 
 /// Maildrops::remove: an id that is listed twice in the request.
-pub async fn an_id_may_occur_twice_in_a_removal<S: Subject>(bench: Bench<S>) {
+pub async fn an_id_may_occur_twice_in_a_removal(bench: Bench) {
     let accounts = bench.accounts(2).await;
     let owners = accounts.iter().map(|&account| owner(account));
     let id = bench.deliver_to(owners.collect(), hello()).await;
@@ -95,7 +95,7 @@ pub async fn an_id_may_occur_twice_in_a_removal<S: Subject>(bench: Bench<S>) {
 }
 
 /// Maildrops::remove, Retry: harmless, at any time.
-pub async fn removing_again_is_harmless<S: Subject>(mut bench: Bench<S>) {
+pub async fn removing_again_is_harmless(mut bench: Bench) {
     let accounts = bench.accounts(2).await;
     let owners = accounts.iter().map(|&account| owner(account));
     let id = bench.deliver_to(owners.collect(), hello()).await;
@@ -110,7 +110,7 @@ pub async fn removing_again_is_harmless<S: Subject>(mut bench: Bench<S>) {
 }
 
 /// Maildrops::remove: of an account that does not exist.
-pub async fn removing_from_an_account_that_does_not_exist_is_no_error<S: Subject>(bench: Bench<S>) {
+pub async fn removing_from_an_account_that_does_not_exist_is_no_error(bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, hello()).await;
     let gone = bench.account("bob").await;
@@ -120,7 +120,7 @@ pub async fn removing_from_an_account_that_does_not_exist_is_no_error<S: Subject
 }
 
 /// Maildrops::remove: a POP3 session that empties a large maildrop.
-pub async fn many_messages_are_removed_at_once<S: Subject>(bench: Bench<S>) {
+pub async fn many_messages_are_removed_at_once(bench: Bench) {
     let alice = bench.account("alice").await;
     let ids = delivered(&bench, alice, 2000).await;
     bench.remove(alice, &ids[..1999]).await;
@@ -130,7 +130,7 @@ pub async fn many_messages_are_removed_at_once<S: Subject>(bench: Bench<S>) {
 }
 
 /// Maildrops::remove: two sessions of one account.
-pub async fn two_removers_at_once_both_get_a_receipt<S: Subject>(bench: Bench<S>) {
+pub async fn two_removers_at_once_both_get_a_receipt(bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let shared = vec![owner(alice), owner_named(bob, "bob@example.org")];
@@ -148,7 +148,7 @@ pub async fn two_removers_at_once_both_get_a_receipt<S: Subject>(bench: Bench<S>
 }
 
 /// Maildrops::remove: all owners of one message at once.
-pub async fn all_owners_may_remove_at_once<S: Subject>(bench: Bench<S>) {
+pub async fn all_owners_may_remove_at_once(bench: Bench) {
     let accounts = bench.accounts(20).await;
     let owners = accounts.iter().map(|&account| owner(account));
     let id = bench.deliver_to(owners.collect(), hello()).await;
@@ -165,7 +165,7 @@ pub async fn all_owners_may_remove_at_once<S: Subject>(bench: Bench<S>) {
 }
 
 /// Maildrops::remove, Cancel: some may be removed, and it can be repeated.
-pub async fn a_cancelled_removal_can_be_repeated<S: Subject>(bench: Bench<S>) {
+pub async fn a_cancelled_removal_can_be_repeated(bench: Bench) {
     let alice = bench.account("alice").await;
     let kept = bench.deliver(alice, hello()).await;
     for polls in 0..8 {
@@ -181,10 +181,6 @@ pub async fn a_cancelled_removal_can_be_repeated<S: Subject>(bench: Bench<S>) {
     }
 }
 
-async fn delivered<S: Subject>(
-    bench: &Bench<S>,
-    account: AccountId,
-    count: usize,
-) -> Vec<MessageId> {
+async fn delivered(bench: &Bench, account: AccountId, count: usize) -> Vec<MessageId> {
     crate::concurrency::deliver_many(bench, account, count).await
 }

@@ -3,14 +3,14 @@
 use cassmail_mail::AccountId;
 use cassmail_store::{AccountState, AddressEntry, AddressFilter, Bound, ErrorKind, StoreResult};
 
+use crate::Bench;
 use crate::accounts::remove_account;
 use crate::addresses::{domain, put_alias, resolve};
 use crate::bench::{cancelled_after, credentials, kind};
 use crate::fixtures::{address, hello, owner_named};
-use crate::{Bench, Subject};
 
 /// Accounts::rename_account: mailbox, credentials and settings stay.
-pub async fn a_renamed_account_keeps_everything_but_its_address<S: Subject>(bench: Bench<S>) {
+pub async fn a_renamed_account_keeps_everything_but_its_address(bench: Bench) {
     let alice = bench.account("alice").await;
     let before = bench.deliver(alice, hello()).await;
     let store = bench.store();
@@ -30,7 +30,7 @@ pub async fn a_renamed_account_keeps_everything_but_its_address<S: Subject>(benc
 
 /// Accounts::rename_account: the old address becomes an alias, and both are listed as what they
 /// are.
-pub async fn the_old_address_of_an_account_becomes_an_alias<S: Subject>(bench: Bench<S>) {
+pub async fn the_old_address_of_an_account_becomes_an_alias(bench: Bench) {
     let alice = bench.account("alice").await;
     rename(&bench, "alice", "ann").await.unwrap();
     assert_renamed(&bench, alice).await;
@@ -47,7 +47,7 @@ pub async fn the_old_address_of_an_account_becomes_an_alias<S: Subject>(bench: B
 }
 
 /// Accounts::rename_account, Retry.
-pub async fn renaming_an_account_again_is_harmless<S: Subject>(bench: Bench<S>) {
+pub async fn renaming_an_account_again_is_harmless(bench: Bench) {
     let alice = bench.account("alice").await;
     for _ in 0..2 {
         rename(&bench, "alice", "ann").await.unwrap();
@@ -56,7 +56,7 @@ pub async fn renaming_an_account_again_is_harmless<S: Subject>(bench: Bench<S>) 
 }
 
 /// Accounts::rename_account: an alias of the account alone changes places with its address.
-pub async fn an_account_can_be_renamed_back<S: Subject>(bench: Bench<S>) {
+pub async fn an_account_can_be_renamed_back(bench: Bench) {
     let alice = bench.account("alice").await;
     put_alias(&bench, "ann", &["alice@example.org"]).await;
     rename(&bench, "alice", "ann").await.unwrap();
@@ -68,7 +68,7 @@ pub async fn an_account_can_be_renamed_back<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::rename_account, Errors.
-pub async fn renaming_to_an_address_in_use_is_a_conflict<S: Subject>(bench: Bench<S>) {
+pub async fn renaming_to_an_address_in_use_is_a_conflict(bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     put_alias(&bench, "sales", &["alice@example.org", "bob@example.org"]).await;
@@ -81,7 +81,7 @@ pub async fn renaming_to_an_address_in_use_is_a_conflict<S: Subject>(bench: Benc
 }
 
 /// Accounts::rename_account, Errors.
-pub async fn renaming_an_address_without_an_account_is_missing<S: Subject>(bench: Bench<S>) {
+pub async fn renaming_an_address_without_an_account_is_missing(bench: Bench) {
     bench.account("bob").await;
     put_alias(&bench, "sales", &["bob@example.org"]).await;
     for from in ["sales", "unknown"] {
@@ -92,7 +92,7 @@ pub async fn renaming_an_address_without_an_account_is_missing<S: Subject>(bench
 }
 
 /// Accounts: generations grow at both addresses, so a later account starts empty at either.
-pub async fn later_accounts_at_both_addresses_start_empty<S: Subject>(bench: Bench<S>) {
+pub async fn later_accounts_at_both_addresses_start_empty(bench: Bench) {
     let alice = bench.account("alice").await;
     let mail = bench.deliver(alice, hello()).await;
     rename(&bench, "alice", "ann").await.unwrap();
@@ -109,7 +109,7 @@ pub async fn later_accounts_at_both_addresses_start_empty<S: Subject>(bench: Ben
 }
 
 /// Accounts::remove_account, of an account that was renamed.
-pub async fn a_renamed_account_can_be_removed<S: Subject>(bench: Bench<S>) {
+pub async fn a_renamed_account_can_be_removed(bench: Bench) {
     let alice = bench.account("alice").await;
     bench.deliver(alice, hello()).await;
     rename(&bench, "alice", "ann").await.unwrap();
@@ -122,7 +122,7 @@ pub async fn a_renamed_account_can_be_removed<S: Subject>(bench: Bench<S>) {
 }
 
 /// Accounts::put_profile: it never changes the address, even if the profile was read before.
-pub async fn a_changed_profile_keeps_the_new_address<S: Subject>(bench: Bench<S>) {
+pub async fn a_changed_profile_keeps_the_new_address(bench: Bench) {
     let alice = bench.account("alice").await;
     let store = bench.store();
     let (old, _) = store.account(alice).await.unwrap().unwrap();
@@ -133,7 +133,7 @@ pub async fn a_changed_profile_keeps_the_new_address<S: Subject>(bench: Bench<S>
 
 /// Accounts::rename_account, Promise and Cancel: mail for the old address reaches the account at
 /// any time, and a repetition completes the rest.
-pub async fn a_cancelled_rename_can_be_repeated<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_cancelled_rename_can_be_repeated(mut bench: Bench) {
     for polls in 0..6 {
         let name = format!("alice{polls}");
         let alice = bench.account(&name).await;
@@ -158,12 +158,12 @@ pub async fn a_cancelled_rename_can_be_repeated<S: Subject>(mut bench: Bench<S>)
     }
 }
 
-async fn rename<S: Subject>(bench: &Bench<S>, from: &str, to: &str) -> StoreResult<()> {
+async fn rename(bench: &Bench, from: &str, to: &str) -> StoreResult<()> {
     let [from, to] = [from, to].map(|name| address(&format!("{name}@example.org")));
     bench.store().rename_account(from, to).await
 }
 
-async fn account_at<S: Subject>(bench: &Bench<S>, name: &str) -> Option<AccountId> {
+async fn account_at(bench: &Bench, name: &str) -> Option<AccountId> {
     match resolve(bench, &format!("{name}@example.org")).await {
         Some(AddressEntry::Account { id, .. }) => Some(id),
         _ => None,
@@ -171,7 +171,7 @@ async fn account_at<S: Subject>(bench: &Bench<S>, name: &str) -> Option<AccountI
 }
 
 /// The account of alice has the address ann, and alice is an alias.
-async fn assert_renamed<S: Subject>(bench: &Bench<S>, alice: AccountId) {
+async fn assert_renamed(bench: &Bench, alice: AccountId) {
     let new = address("ann@example.org");
     assert_eq!(account_at(bench, "ann").await, Some(alice));
     let old = resolve(bench, "alice@example.org").await.unwrap();

@@ -5,12 +5,12 @@ use bytes::Bytes;
 use cassmail_mail::MessageId;
 use cassmail_store::{ErrorKind, StoreResult};
 
+use crate::Bench;
 use crate::bench::{cancelled_after, kind, submit, together};
 use crate::fixtures::{TIMEOUT, assert_same_octets, cut, delivery, hello, noise, owner, text};
-use crate::{Bench, Subject};
 
 /// MessageWriter::commit, Retry: a receipt, and nothing changes.
-pub async fn a_repeated_commit_changes_nothing<S: Subject>(bench: Bench<S>) {
+pub async fn a_repeated_commit_changes_nothing(bench: Bench) {
     let alice = bench.account("alice").await;
     for body in [Bytes::new(), hello(), text(100_000), noise(300_000, 1)] {
         let id = bench.deliver(alice, body.clone()).await;
@@ -22,7 +22,7 @@ pub async fn a_repeated_commit_changes_nothing<S: Subject>(bench: Bench<S>) {
 }
 
 /// MessageWriter::commit, Retry: it does not matter how the body is cut into pieces.
-pub async fn a_repeated_commit_may_have_other_pieces<S: Subject>(bench: Bench<S>) {
+pub async fn a_repeated_commit_may_have_other_pieces(bench: Bench) {
     let alice = bench.account("alice").await;
     let body = noise(400_000, 1);
     let id = bench.deliver(alice, body.clone()).await;
@@ -36,7 +36,7 @@ pub async fn a_repeated_commit_may_have_other_pieces<S: Subject>(bench: Bench<S>
 }
 
 /// MessageWriter::commit, Retry: another body is a conflict, and the first one stays.
-pub async fn a_commit_of_another_body_is_a_conflict<S: Subject>(bench: Bench<S>) {
+pub async fn a_commit_of_another_body_is_a_conflict(bench: Bench) {
     let alice = bench.account("alice").await;
     for size in [100, 10_000, 300_000] {
         let body = noise(size, 1);
@@ -55,7 +55,7 @@ pub async fn a_commit_of_another_body_is_a_conflict<S: Subject>(bench: Bench<S>)
 }
 
 /// MessageWriter::commit, Retry: it is not listed again for owners who removed it.
-pub async fn a_repeated_commit_does_not_restore_a_removed_message<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_repeated_commit_does_not_restore_a_removed_message(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let owners = vec![owner(alice), owner(bob)];
@@ -71,7 +71,7 @@ pub async fn a_repeated_commit_does_not_restore_a_removed_message<S: Subject>(mu
 }
 
 /// MessageWriter::commit, Retry: nothing changes, even if other owners are given.
-pub async fn a_repeated_commit_does_not_add_owners<S: Subject>(bench: Bench<S>) {
+pub async fn a_repeated_commit_does_not_add_owners(bench: Bench) {
     let alice = bench.account("alice").await;
     let bob = bench.account("bob").await;
     let id = bench.deliver(alice, hello()).await;
@@ -83,7 +83,7 @@ pub async fn a_repeated_commit_does_not_add_owners<S: Subject>(bench: Bench<S>) 
 }
 
 /// MessageWriter::commit, Retry: also after a restart.
-pub async fn a_commit_can_be_repeated_after_reopening<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_commit_can_be_repeated_after_reopening(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let body = text(50_000);
     let id = bench.deliver(alice, body.clone()).await;
@@ -103,7 +103,7 @@ pub async fn a_commit_can_be_repeated_after_reopening<S: Subject>(mut bench: Ben
 }
 
 /// MessageWriter::commit, Cancel, then Retry: in the end it is listed once.
-pub async fn a_cancelled_commit_can_be_repeated<S: Subject>(bench: Bench<S>) {
+pub async fn a_cancelled_commit_can_be_repeated(bench: Bench) {
     let alice = bench.account("alice").await;
     let mut ids = Vec::new();
     for polls in 0..8 {
@@ -119,7 +119,7 @@ pub async fn a_cancelled_commit_can_be_repeated<S: Subject>(bench: Bench<S>) {
 }
 
 /// MessageWriter::commit, Retry: also while the first one is still running.
-pub async fn two_commits_of_one_message_at_once_list_it_once<S: Subject>(bench: Bench<S>) {
+pub async fn two_commits_of_one_message_at_once_list_it_once(bench: Bench) {
     let alice = bench.account("alice").await;
     for body in [hello(), noise(300_000, 1)] {
         let id = bench.mint();
@@ -137,7 +137,7 @@ pub async fn two_commits_of_one_message_at_once_list_it_once<S: Subject>(bench: 
 }
 
 /// MessageWriter::commit, Retry: the bodies of conflicts and repetitions belong to no account.
-pub async fn repetitions_do_not_disturb_the_first_body<S: Subject>(mut bench: Bench<S>) {
+pub async fn repetitions_do_not_disturb_the_first_body(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let body = noise(300_000, 1);
     let id = bench.deliver(alice, body.clone()).await;
@@ -152,11 +152,7 @@ pub async fn repetitions_do_not_disturb_the_first_body<S: Subject>(mut bench: Be
 }
 
 /// Commits a body for alice under an id.
-async fn repeats<S: Subject>(
-    bench: &Bench<S>,
-    id: MessageId,
-    body: Bytes,
-) -> StoreResult<MessageId> {
+async fn repeats(bench: &Bench, id: MessageId, body: Bytes) -> StoreResult<MessageId> {
     let alice = bench.account("alice").await;
     submit(&*bench.store(), id, &[body], vec![owner(alice)]).await
 }

@@ -3,12 +3,12 @@
 use cassmail_mail::{AccountId, MessageId};
 use cassmail_store::{Health, StoreResult};
 
+use crate::Bench;
 use crate::bench::{FULL, cancelled_after, kind, submit};
 use crate::fixtures::{TIMEOUT, address, delivery, hello, noise, owner};
-use crate::{Bench, Subject};
 
 /// Maildrops::begin and MessageWriter::commit, Errors: refused, and nothing happened.
-pub async fn a_full_store_refuses_messages<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_full_store_refuses_messages(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, hello()).await;
     bench.exhaust().await;
@@ -19,7 +19,7 @@ pub async fn a_full_store_refuses_messages<S: Subject>(mut bench: Bench<S>) {
 }
 
 /// Store::health.
-pub async fn a_full_store_reports_that_it_is_full<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_full_store_reports_that_it_is_full(mut bench: Bench) {
     bench.exhaust().await;
     assert_eq!(bench.store().health(), Health::Full);
     bench.relieve().await;
@@ -27,7 +27,7 @@ pub async fn a_full_store_reports_that_it_is_full<S: Subject>(mut bench: Bench<S
 }
 
 /// Store::poisoned: a full store is not a failed one.
-pub async fn a_full_store_is_not_poisoned<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_full_store_is_not_poisoned(mut bench: Bench) {
     bench.account("alice").await;
     bench.exhaust().await;
     assert_eq!(kind(try_deliver(&bench, 100_000).await), FULL);
@@ -36,7 +36,7 @@ pub async fn a_full_store_is_not_poisoned<S: Subject>(mut bench: Bench<S>) {
 }
 
 /// Health::Full: reading works.
-pub async fn reading_works_while_the_store_is_full<S: Subject>(mut bench: Bench<S>) {
+pub async fn reading_works_while_the_store_is_full(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, hello()).await;
     bench.exhaust().await;
@@ -45,7 +45,7 @@ pub async fn reading_works_while_the_store_is_full<S: Subject>(mut bench: Bench<
 }
 
 /// Reason::Full: owners can log in, to remove mail.
-pub async fn owners_can_log_in_while_the_store_is_full<S: Subject>(mut bench: Bench<S>) {
+pub async fn owners_can_log_in_while_the_store_is_full(mut bench: Bench) {
     let alice = bench.account("alice").await;
     bench.exhaust().await;
     assert!(bench.store().account(alice).await.unwrap().is_some());
@@ -54,7 +54,7 @@ pub async fn owners_can_log_in_while_the_store_is_full<S: Subject>(mut bench: Be
 }
 
 /// Reason::Full: removal still works, and is as durable as always.
-pub async fn removal_works_while_the_store_is_full<S: Subject>(mut bench: Bench<S>) {
+pub async fn removal_works_while_the_store_is_full(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let first = bench.deliver(alice, hello()).await;
     let second = bench.deliver(alice, noise(100_000, 1)).await;
@@ -67,7 +67,7 @@ pub async fn removal_works_while_the_store_is_full<S: Subject>(mut bench: Bench<
 }
 
 /// Reason::Full: the store recovers by itself when there is room.
-pub async fn a_full_store_accepts_mail_again_when_there_is_room<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_full_store_accepts_mail_again_when_there_is_room(mut bench: Bench) {
     let alice = bench.account("alice").await;
     for turn in 1..=3 {
         bench.exhaust().await;
@@ -80,9 +80,7 @@ pub async fn a_full_store_accepts_mail_again_when_there_is_room<S: Subject>(mut 
 
 /// MessageWriter::commit, Errors: when the store becomes full while a message is received, it is
 /// stored or refused, and can be repeated.
-pub async fn a_message_is_stored_or_refused_if_the_store_becomes_full_meanwhile<S: Subject>(
-    mut bench: Bench<S>,
-) {
+pub async fn a_message_is_stored_or_refused_if_the_store_becomes_full_meanwhile(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.mint();
     let mut writer = bench.store().begin(id).await.unwrap();
@@ -104,7 +102,7 @@ pub async fn a_message_is_stored_or_refused_if_the_store_becomes_full_meanwhile<
 
 /// Maildrops::open: existing messages stay readable when the store becomes full, also after a
 /// restart.
-pub async fn a_full_store_keeps_its_messages<S: Subject>(mut bench: Bench<S>) {
+pub async fn a_full_store_keeps_its_messages(mut bench: Bench) {
     let alice = bench.account("alice").await;
     let id = bench.deliver(alice, noise(300_000, 1)).await;
     bench.exhaust().await;
@@ -116,7 +114,7 @@ pub async fn a_full_store_keeps_its_messages<S: Subject>(mut bench: Bench<S>) {
 }
 
 /// Tries to deliver a message of `octets` bytes to alice.
-async fn try_deliver<S: Subject>(bench: &Bench<S>, octets: usize) -> StoreResult<MessageId> {
+async fn try_deliver(bench: &Bench, octets: usize) -> StoreResult<MessageId> {
     let alice = AccountId::of(&address("alice@example.org"), 1);
     let body = noise(octets, 1);
     submit(&*bench.store(), bench.mint(), &[body], vec![owner(alice)]).await

@@ -2,8 +2,8 @@
 
 use cassmail_store::{DomainEntry, ListedKind, RecordKind, Records as _};
 
+use crate::Bench;
 use crate::bench::together;
-use crate::{Bench, Subject};
 
 const LISTED: [ListedKind; 3] = [
     ListedKind::Domain,
@@ -20,22 +20,22 @@ const KINDS: [RecordKind; 6] = [
     RecordKind::FurtherSenders,
 ];
 
-async fn get<S: Subject>(bench: &Bench<S>, kind: RecordKind, name: &str) -> Option<Vec<u8>> {
+async fn get(bench: &Bench, kind: RecordKind, name: &str) -> Option<Vec<u8>> {
     bench.store().get_row(kind, name.to_owned()).await.unwrap()
 }
 
-async fn put<S: Subject>(bench: &Bench<S>, kind: RecordKind, name: &str, row: impl AsRef<[u8]>) {
+async fn put(bench: &Bench, kind: RecordKind, name: &str, row: impl AsRef<[u8]>) {
     let (name, row) = (name.to_owned(), row.as_ref().to_vec());
     bench.store().put_row(kind, name, row).await.unwrap();
 }
 
-async fn list<S: Subject>(bench: &Bench<S>, kind: ListedKind) -> Vec<Vec<u8>> {
+async fn list(bench: &Bench, kind: ListedKind) -> Vec<Vec<u8>> {
     bench.store().list_rows(kind).await.unwrap()
 }
 
 /// `RecordRows::get_row`, Promise: every change that was acknowledged before is seen; `put_row`:
 /// replaces the row of this kind and name, and no other one.
-pub async fn the_last_row_of_each_record_is_read<S: Subject>(bench: Bench<S>) {
+pub async fn the_last_row_of_each_record_is_read(bench: Bench) {
     for kind in KINDS {
         assert_eq!(get(&bench, kind, "a").await, None);
     }
@@ -53,7 +53,7 @@ pub async fn the_last_row_of_each_record_is_read<S: Subject>(bench: Bench<S>) {
 }
 
 /// `RecordRows::put_row`: an empty row removes the record; Retry: harmless.
-pub async fn an_empty_row_removes_a_record<S: Subject>(bench: Bench<S>) {
+pub async fn an_empty_row_removes_a_record(bench: Bench) {
     for kind in KINDS {
         for row in ["", "", "one", "one", "", "", "two"] {
             put(&bench, kind, "a", row).await;
@@ -64,7 +64,7 @@ pub async fn an_empty_row_removes_a_record<S: Subject>(bench: Bench<S>) {
 }
 
 /// `RecordRows::list_rows`, Promise: all records that exist, in the order of their names.
-pub async fn records_are_listed_in_the_order_of_their_names<S: Subject>(bench: Bench<S>) {
+pub async fn records_are_listed_in_the_order_of_their_names(bench: Bench) {
     for kind in LISTED {
         assert!(list(&bench, kind).await.is_empty());
         for name in ["m.example", "z.example", "b.example", "a.example"] {
@@ -81,7 +81,7 @@ pub async fn records_are_listed_in_the_order_of_their_names<S: Subject>(bench: B
 }
 
 /// `RecordRows::put_row`, Promise: durable with the answer.
-pub async fn small_records_survive_a_crash<S: Subject>(mut bench: Bench<S>) {
+pub async fn small_records_survive_a_crash(mut bench: Bench) {
     for kind in KINDS {
         put(&bench, kind, "a", "first").await;
         put(&bench, kind, "b", "first").await;
@@ -99,7 +99,7 @@ pub async fn small_records_survive_a_crash<S: Subject>(mut bench: Bench<S>) {
 }
 
 /// `RecordRows::put_row`, Promise: of two rows that are put at once one stays, unmixed.
-pub async fn of_rows_put_at_the_same_time_one_is_kept<S: Subject>(bench: Bench<S>) {
+pub async fn of_rows_put_at_the_same_time_one_is_kept(bench: Bench) {
     let rows: Vec<_> = (0..20_u8).map(|n| vec![n; 300]).collect();
     for kind in [KINDS[0], RecordKind::WorkerState] {
         let puts = rows.iter().map(|row| {
@@ -113,7 +113,7 @@ pub async fn of_rows_put_at_the_same_time_one_is_kept<S: Subject>(bench: Bench<S
 }
 
 /// Records: what is put is read and listed; it can be changed and removed.
-pub async fn a_domain_is_put_changed_and_removed<S: Subject>(bench: Bench<S>) {
+pub async fn a_domain_is_put_changed_and_removed(bench: Bench) {
     let store = bench.store();
     let mut domain = DomainEntry::new("a.example".parse().unwrap());
     for catch_all in ["all@b.example", "\"a b\"@b.example"] {

@@ -9,9 +9,9 @@ use cassmail_store::{
     ResolvedRecipient, SmtpDetails, TraceEvent, TraceKey, TraceQuery,
 };
 
+use crate::Bench;
 use crate::bench::together;
 use crate::fixtures::{address, hello};
-use crate::{Bench, Subject};
 
 const KEEP: Duration = Duration::from_hours(14 * 24);
 
@@ -45,7 +45,7 @@ fn by(key: TraceKey) -> TraceQuery {
     }
 }
 
-fn event<S: Subject>(bench: &Bench<S>, kind: EventKind) -> TraceEvent {
+fn event(bench: &Bench, kind: EventKind) -> TraceEvent {
     TraceEvent {
         id: EventId(bench.mint()),
         node: "mx1.example.org".to_owned(),
@@ -59,7 +59,7 @@ fn alice() -> AccountId {
     AccountId::of(&address("alice@example.org"), 1)
 }
 
-fn accepted<S: Subject>(bench: &Bench<S>, message: MessageId) -> TraceEvent {
+fn accepted(bench: &Bench, message: MessageId) -> TraceEvent {
     let acceptance = AcceptedMessage {
         message,
         smtp_details: SmtpDetails {
@@ -80,7 +80,7 @@ fn accepted<S: Subject>(bench: &Bench<S>, message: MessageId) -> TraceEvent {
     event(bench, EventKind::Accepted(Box::new(acceptance)))
 }
 
-fn refused<S: Subject>(bench: &Bench<S>, message: MessageId) -> TraceEvent {
+fn refused(bench: &Bench, message: MessageId) -> TraceEvent {
     let refusal = RefusedCommand {
         command: "RCPT".to_owned(),
         message: Some(message),
@@ -95,7 +95,7 @@ fn refused<S: Subject>(bench: &Bench<S>, message: MessageId) -> TraceEvent {
     event(bench, EventKind::Refused(Box::new(refusal)))
 }
 
-fn retrieved<S: Subject>(bench: &Bench<S>, message: MessageId) -> TraceEvent {
+fn retrieved(bench: &Bench, message: MessageId) -> TraceEvent {
     let of = MailboxMessage {
         message,
         account: alice(),
@@ -104,7 +104,7 @@ fn retrieved<S: Subject>(bench: &Bench<S>, message: MessageId) -> TraceEvent {
     event(bench, EventKind::Retrieved { of, octets: 999 })
 }
 
-fn removed<S: Subject>(bench: &Bench<S>, messages: Vec<MessageId>) -> TraceEvent {
+fn removed(bench: &Bench, messages: Vec<MessageId>) -> TraceEvent {
     let kind = EventKind::Removed {
         messages,
         account: alice(),
@@ -118,12 +118,12 @@ fn removed<S: Subject>(bench: &Bench<S>, messages: Vec<MessageId>) -> TraceEvent
     }
 }
 
-async fn record<S: Subject>(bench: &Bench<S>, events: &[TraceEvent]) {
+async fn record(bench: &Bench, events: &[TraceEvent]) {
     let recorded = bench.store().record(events.into(), KEEP).await;
     recorded.expect("a recorded trace");
 }
 
-async fn find<S: Subject>(bench: &Bench<S>, query: TraceQuery) -> Vec<TraceEvent> {
+async fn find(bench: &Bench, query: TraceQuery) -> Vec<TraceEvent> {
     bench.store().find_traces(query).await.expect("a trace")
 }
 
@@ -134,14 +134,14 @@ fn newest_first(events: &[TraceEvent]) -> Vec<TraceEvent> {
 }
 
 /// Traces::find_traces: without any events.
-pub async fn a_new_store_has_no_traces<S: Subject>(bench: Bench<S>) {
+pub async fn a_new_store_has_no_traces(bench: Bench) {
     assert_eq!(find(&bench, everything(10)).await, []);
     let key = TraceKey::Message(bench.mint());
     assert_eq!(find(&bench, by(key)).await, []);
 }
 
 /// Traces::record, Promise: each event is found by each of its keys.
-pub async fn an_event_is_found_unchanged_by_each_of_its_keys<S: Subject>(bench: Bench<S>) {
+pub async fn an_event_is_found_unchanged_by_each_of_its_keys(bench: Bench) {
     let (message, other) = (bench.mint(), bench.mint());
     let events = [
         accepted(&bench, message),
@@ -164,7 +164,7 @@ pub async fn an_event_is_found_unchanged_by_each_of_its_keys<S: Subject>(bench: 
 }
 
 /// Traces::record, Retry: an event is identified by its id.
-pub async fn a_trace_that_is_recorded_again_is_found_once<S: Subject>(bench: Bench<S>) {
+pub async fn a_trace_that_is_recorded_again_is_found_once(bench: Bench) {
     let message = bench.mint();
     let events = [accepted(&bench, message), retrieved(&bench, message)];
     for _ in 0..3 {
@@ -178,7 +178,7 @@ pub async fn a_trace_that_is_recorded_again_is_found_once<S: Subject>(bench: Ben
 
 /// Traces::find_traces, Promise: the newest first, whatever the order in which it was recorded;
 /// consecutive pages.
-pub async fn pages_of_traces_have_every_event_in_order<S: Subject>(bench: Bench<S>) {
+pub async fn pages_of_traces_have_every_event_in_order(bench: Bench) {
     let message = bench.mint();
     let mut events: Vec<_> = (0..150).map(|_| retrieved(&bench, message)).collect();
     // Records them in several parts, out of order.
@@ -211,7 +211,7 @@ pub async fn pages_of_traces_have_every_event_in_order<S: Subject>(bench: Bench<
 }
 
 /// Traces::find_traces, Promise: only events that match the query.
-pub async fn only_events_of_the_time_range_are_found<S: Subject>(bench: Bench<S>) {
+pub async fn only_events_of_the_time_range_are_found(bench: Bench) {
     let message = bench.mint();
     let events: Vec<_> = (0..9).map(|_| accepted(&bench, message)).collect();
     record(&bench, &events).await;
@@ -233,7 +233,7 @@ pub async fn only_events_of_the_time_range_are_found<S: Subject>(bench: Bench<S>
 }
 
 /// Traces::record: large simultaneous batches of all kinds.
-pub async fn many_traces_recorded_at_once_are_all_found<S: Subject>(bench: Bench<S>) {
+pub async fn many_traces_recorded_at_once_are_all_found(bench: Bench) {
     let batch = || {
         let message = bench.mint();
         let pair = [accepted(&bench, message), retrieved(&bench, message)];
@@ -257,7 +257,7 @@ pub async fn many_traces_recorded_at_once_are_all_found<S: Subject>(bench: Bench
 }
 
 /// Traces::record: a message may have a thousand recipients; each of them can be searched.
-pub async fn a_trace_with_a_thousand_recipients_is_found_by_each<S: Subject>(bench: Bench<S>) {
+pub async fn a_trace_with_a_thousand_recipients_is_found_by_each(bench: Bench) {
     let message = bench.mint();
     let mut event = accepted(&bench, message);
     let EventKind::Accepted(acceptance) = &mut event.kind else {
@@ -277,7 +277,7 @@ pub async fn a_trace_with_a_thousand_recipients_is_found_by_each<S: Subject>(ben
 }
 
 /// Traces::record, Promise: stays if the store is closed in an orderly way.
-pub async fn traces_survive_an_orderly_close<S: Subject>(mut bench: Bench<S>) {
+pub async fn traces_survive_an_orderly_close(mut bench: Bench) {
     let message = bench.mint();
     let before = [accepted(&bench, message), retrieved(&bench, message)];
     record(&bench, &before).await;
@@ -291,7 +291,7 @@ pub async fn traces_survive_an_orderly_close<S: Subject>(mut bench: Bench<S>) {
 }
 
 /// Traces::record, Crash: what is older stays, mail is not touched, and tracing continues.
-pub async fn after_a_crash_mail_is_complete_and_tracing_continues<S: Subject>(mut bench: Bench<S>) {
+pub async fn after_a_crash_mail_is_complete_and_tracing_continues(mut bench: Bench) {
     let account = bench.account("alice").await;
     let before = [accepted(&bench, bench.mint())];
     record(&bench, &before).await;
@@ -307,7 +307,7 @@ pub async fn after_a_crash_mail_is_complete_and_tracing_continues<S: Subject>(mu
 }
 
 /// Traces::expire_traces, Promise: what is younger stays. Retry: harmless.
-pub async fn expiry_keeps_younger_events<S: Subject>(bench: Bench<S>) {
+pub async fn expiry_keeps_younger_events(bench: Bench) {
     let message = bench.mint();
     let events = [accepted(&bench, message), retrieved(&bench, message)];
     record(&bench, &events).await;

@@ -3,21 +3,21 @@
 use cassmail_mail::{AccountId, MaildropEntry, Owner};
 use cassmail_store::{CountingNode, MailboxCount, Store, Usage, UsageNotes};
 
+use crate::Bench;
 use crate::bench::{submit, together};
 use crate::fixtures::{TIMEOUT, address, hello, noise, owner};
-use crate::{Bench, Subject};
 
-async fn notes<S: Subject>(bench: &Bench<S>, account: AccountId) -> UsageNotes {
+async fn notes(bench: &Bench, account: AccountId) -> UsageNotes {
     bench.store().usage(account).await.expect("notes")
 }
 
-async fn deliver<S: Subject>(bench: &Bench<S>, account: AccountId, node: u64, messages: u64) {
+async fn deliver(bench: &Bench, account: AccountId, node: u64, messages: u64) {
     let store = bench.store();
     let put = store.put_delivered(account, CountingNode(node), usage(messages));
     put.await.expect("a note");
 }
 
-async fn count<S: Subject>(bench: &Bench<S>, account: AccountId, messages: u64) {
+async fn count(bench: &Bench, account: AccountId, messages: u64) {
     let store = bench.store();
     let put = store.put_counted(account, counted(messages));
     put.await.expect("a count");
@@ -51,7 +51,7 @@ pub(crate) async fn assert_usage(store: &dyn Store, account: AccountId, listed: 
 }
 
 /// Usages::exact_usage, Promise: the sum over a listing, with every acknowledged change.
-pub async fn the_exact_usage_is_that_of_the_listing<S: Subject>(mut bench: Bench<S>) {
+pub async fn the_exact_usage_is_that_of_the_listing(mut bench: Bench) {
     let [alice, bob] = [bench.account("alice").await, bench.account("bob").await];
     let unknown = AccountId::from_key([9; 16]);
     for _ in 0..2 {
@@ -79,7 +79,7 @@ pub async fn the_exact_usage_is_that_of_the_listing<S: Subject>(mut bench: Bench
     check_usages(&bench, &[alice, bob]).await;
 }
 
-async fn check_usages<S: Subject>(bench: &Bench<S>, accounts: &[AccountId]) {
+async fn check_usages(bench: &Bench, accounts: &[AccountId]) {
     for &account in accounts {
         let listed = bench.list(account).await;
         assert_usage(&*bench.store(), account, &listed).await;
@@ -88,7 +88,7 @@ async fn check_usages<S: Subject>(bench: &Bench<S>, accounts: &[AccountId]) {
 
 /// Usages::exact_usage, Promise: with every acknowledged change, also of those made at once, while
 /// the first question is answered.
-pub async fn the_exact_usage_has_all_changes_made_at_once<S: Subject>(bench: Bench<S>) {
+pub async fn the_exact_usage_has_all_changes_made_at_once(bench: Bench) {
     let alice = bench.account("alice").await;
     let first = bench.deliver(alice, hello()).await;
     let works = (0..12).map(|n| {
@@ -109,7 +109,7 @@ pub async fn the_exact_usage_has_all_changes_made_at_once<S: Subject>(bench: Ben
 }
 
 /// Usages::usage, Promise: a new account has none.
-pub async fn a_new_account_has_no_notes<S: Subject>(bench: Bench<S>) {
+pub async fn a_new_account_has_no_notes(bench: Bench) {
     let alice = bench.account("alice").await;
     assert_eq!(notes(&bench, alice).await, UsageNotes::default());
     let unknown = AccountId::from_key([9; 16]);
@@ -118,7 +118,7 @@ pub async fn a_new_account_has_no_notes<S: Subject>(bench: Bench<S>) {
 
 /// Usages::usage, Promise: the last note of each node, also of those with the largest ids;
 /// put_delivered: replaces its last note; no note of another node is changed.
-pub async fn the_last_note_of_each_node_is_read<S: Subject>(bench: Bench<S>) {
+pub async fn the_last_note_of_each_node_is_read(bench: Bench) {
     let [alice, bob] = [bench.account("alice").await, bench.account("bob").await];
     for round in 1..4 {
         deliver(&bench, alice, 7, round).await;
@@ -137,7 +137,7 @@ pub async fn the_last_note_of_each_node_is_read<S: Subject>(bench: Bench<S>) {
 }
 
 /// Usages::put_delivered, Promise: replaces the last note, also when that was larger.
-pub async fn a_node_may_note_less_than_before<S: Subject>(bench: Bench<S>) {
+pub async fn a_node_may_note_less_than_before(bench: Bench) {
     let alice = bench.account("alice").await;
     for messages in [5, 3, 4] {
         deliver(&bench, alice, 7, messages).await;
@@ -148,7 +148,7 @@ pub async fn a_node_may_note_less_than_before<S: Subject>(bench: Bench<S>) {
 
 /// Usages::put_counted, Promise: replaces the last one; no note of a node is changed.
 /// put_delivered: no count is changed.
-pub async fn the_last_count_is_read_together_with_the_notes<S: Subject>(bench: Bench<S>) {
+pub async fn the_last_count_is_read_together_with_the_notes(bench: Bench) {
     let alice = bench.account("alice").await;
     count(&bench, alice, 3).await;
     assert_eq!(notes(&bench, alice).await.counted, Some(counted(3)));
@@ -161,7 +161,7 @@ pub async fn the_last_count_is_read_together_with_the_notes<S: Subject>(bench: B
 }
 
 /// Usages::put_delivered and put_counted, Retry: harmless.
-pub async fn notes_and_counts_can_be_put_again<S: Subject>(bench: Bench<S>) {
+pub async fn notes_and_counts_can_be_put_again(bench: Bench) {
     let alice = bench.account("alice").await;
     for _ in 0..3 {
         count(&bench, alice, 2).await;
@@ -173,7 +173,7 @@ pub async fn notes_and_counts_can_be_put_again<S: Subject>(bench: Bench<S>) {
 }
 
 /// Usages::put_delivered and put_counted, Promise: durable with the answer.
-pub async fn notes_and_counts_survive_a_crash<S: Subject>(mut bench: Bench<S>) {
+pub async fn notes_and_counts_survive_a_crash(mut bench: Bench) {
     let alice = bench.account("alice").await;
     count(&bench, alice, 1).await;
     count(&bench, alice, 2).await;
@@ -186,7 +186,7 @@ pub async fn notes_and_counts_survive_a_crash<S: Subject>(mut bench: Bench<S>) {
 
 /// Usages::put_counted, Promise: of two that are noted at once one stays, unmixed.
 /// put_delivered: no note of another node is changed, whatever is noted at the same time.
-pub async fn notes_at_the_same_time_do_not_mix<S: Subject>(bench: Bench<S>) {
+pub async fn notes_at_the_same_time_do_not_mix(bench: Bench) {
     let alice = bench.account("alice").await;
     let mut tasks = tokio::task::JoinSet::new();
     for n in 1..=20 {
@@ -210,7 +210,7 @@ pub async fn notes_at_the_same_time_do_not_mix<S: Subject>(bench: Bench<S>) {
 }
 
 /// Usages::usage, Promise: a new account has none, whatever was noted of the previous one.
-pub async fn a_re_created_account_has_no_notes<S: Subject>(bench: Bench<S>) {
+pub async fn a_re_created_account_has_no_notes(bench: Bench) {
     let first = bench.account("alice").await;
     count(&bench, first, 3).await;
     deliver(&bench, first, 7, 5).await;
