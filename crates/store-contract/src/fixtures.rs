@@ -1,4 +1,6 @@
 //! Creates bodies, owners and deliveries for tests.
+//!
+//! Bodies have megabytes and tests are not optimized, so nothing here goes from byte to byte.
 
 use std::time::Duration;
 
@@ -25,21 +27,23 @@ pub(crate) fn hello() -> Bytes {
 /// A mail of `octets` bytes that compresses well.
 pub(crate) fn text(octets: usize) -> Bytes {
     let line = b"All work and no play makes Jack a dull boy, again and again.\r\n";
-    let start = HELLO.iter().chain(line.iter().cycle());
-    start.copied().take(octets).collect()
+    let mut text = [HELLO, &line.repeat(octets.div_ceil(line.len()))].concat();
+    text.truncate(octets);
+    text.into()
 }
 
 /// A mail of `octets` bytes that does not compress; each `seed` creates another one.
 pub(crate) fn noise(octets: usize, seed: u64) -> Bytes {
     let mut state = seed | 1;
-    let random = std::iter::repeat_with(move || {
+    let mut noise = HELLO.to_vec();
+    while noise.len() < octets {
         state ^= state << 13;
         state ^= state >> 7;
         state ^= state << 17;
-        state.to_le_bytes()
-    });
-    let start = HELLO.iter().copied().chain(random.flatten());
-    start.take(octets).collect()
+        noise.extend_from_slice(&state.to_le_bytes());
+    }
+    noise.truncate(octets);
+    noise.into()
 }
 
 /// Cuts a body into pieces of at most `octets` bytes.
@@ -60,6 +64,9 @@ pub(crate) fn as_delivered(body: &[u8], recipient: &str) -> Vec<u8> {
 /// Compares bodies without printing megabytes if they differ.
 #[track_caller]
 pub(crate) fn assert_same_octets(found: &[u8], expected: &[u8]) {
+    if found == expected {
+        return;
+    }
     assert_eq!(found.len(), expected.len(), "the number of octets");
     let differs = found.iter().zip(expected).position(|(f, e)| f != e);
     assert_eq!(differs, None, "the first octet that differs");

@@ -20,6 +20,7 @@ use cassmail_store::{
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::bench::{cancelled_after, credentials, drain, new_account, run, submit_as};
 use crate::fixtures::{TIMEOUT, address, delivery, noise, owner, owner_named, text};
@@ -600,7 +601,7 @@ async fn maildrop(store: &dyn Store, account: AccountId) -> Vec<(MaildropEntry, 
         let octets = drain(body).await.expect("a whole body");
         let length = u64::try_from(octets.len()).expect("fits");
         assert_eq!(entry.size, length, "the size that is listed");
-        read.push((entry, sum(&octets)));
+        read.push((entry, xxh3_64(&octets)));
     }
     read
 }
@@ -621,14 +622,7 @@ async fn queue_of(store: &dyn Store) -> Vec<(QueueEntry, u64)> {
         let octets = drain(body).await.expect("a whole body");
         let length = u64::try_from(octets.len()).expect("fits");
         assert_eq!(entry.size, length, "the size of the entry");
-        read.push((entry, sum(&octets)));
+        read.push((entry, xxh3_64(&octets)));
     }
     read
-}
-
-/// FNV-1a: enough to find differences; it need not resist attacks.
-fn sum(octets: &[u8]) -> u64 {
-    octets.iter().fold(0xcbf2_9ce4_8422_2325, |sum, &octet| {
-        (sum ^ u64::from(octet)).wrapping_mul(0x0100_0000_01b3)
-    })
 }

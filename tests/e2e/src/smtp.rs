@@ -141,13 +141,17 @@ impl Conversation {
 }
 
 /// The message with stuffed dots, without the end of data (RFC 5321 4.5.2).
+#[expect(clippy::missing_panics_doc, reason = "reading a slice cannot fail")]
 pub fn stuffed(message: &[u8]) -> Vec<u8> {
     let mut wire = Vec::with_capacity(message.len() + 64);
-    for line in message.split_inclusive(|octet| *octet == b'\n') {
-        if line.starts_with(b".") {
+    let mut rest = message;
+    // `read_until` is optimized also in tests, which send hundreds of megabytes.
+    while let Some(&first) = rest.first() {
+        if first == b'.' {
             wire.push(b'.');
         }
-        wire.extend_from_slice(line);
+        let line = rest.read_until(b'\n', &mut wire);
+        line.expect("a slice can be read");
     }
     wire
 }
