@@ -21,8 +21,9 @@ const SYSTEM_TABLES_IN_MEMORY: [&str; 4] = [
     "-Dcassandra.unsafesystem=true",
 ];
 
-/// These tests wait more than they compute.
-const AT_ONCE: &str = "4";
+/// Each node has a thread that reads the clock, by default 500 times a second. With six nodes that
+/// takes a tenth of a processor.
+const COARSE_CLOCK: [&str; 2] = ["--jvm", "-Dcassandra.approximate_time_precision_ms=20"];
 
 /// How many of the service's tests with clients run on two data centers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,9 +45,13 @@ pub(super) fn run(runner: &mut TestRunner, programs: &Programs, extent: ClientTe
     let clients = match extent {
         ClientTests::OfTheStore => ClusterEnvironment {
             tests: &["centers::", "crash::", "maildrop::", "another_node_sends"],
+            at_once: 2,
             ..TWO_BY_THREE
         },
-        ClientTests::All => TWO_BY_THREE,
+        ClientTests::All => ClusterEnvironment {
+            at_once: 4,
+            ..TWO_BY_THREE
+        },
     };
     on(
         "1x1",
@@ -68,7 +73,7 @@ pub(super) fn run(runner: &mut TestRunner, programs: &Programs, extent: ClientTe
     )?;
     on(
         "2x3",
-        &SYSTEM_TABLES_IN_MEMORY,
+        &[&SYSTEM_TABLES_IN_MEMORY[..], &COARSE_CLOCK].concat(),
         runner,
         programs,
         &[
@@ -139,12 +144,16 @@ struct ClusterEnvironment {
     store: &'static str,
     /// Which tests, by parts of their names; all, if there are none.
     tests: &'static [&'static str],
+    /// The number of tests that run at the same time. Each of them needs a keyspace.
+    at_once: u8,
 }
 
 const ONE: ClusterEnvironment = ClusterEnvironment {
     replication: "{ dc1 = 1 }",
     store: "embedded",
     tests: &[],
+    // They wait more than they compute.
+    at_once: 4,
 };
 
 const ON_ONE: ClusterEnvironment = ClusterEnvironment {
@@ -163,13 +172,15 @@ const TWO_BY_THREE: ClusterEnvironment = ClusterEnvironment {
     replication: "{ dc1 = 3, dc2 = 3 }",
     store: "cassandra",
     tests: &[],
+    // On six nodes, creating a keyspace takes more processor time than most tests.
+    at_once: 1,
 };
 
 impl ClusterEnvironment {
     fn tell(&self, tests: &mut Command) {
         let certificates = format!("target/cassandra/net-{NET}/encryption");
         tests
-            .env("RUST_TEST_THREADS", AT_ONCE)
+            .env("RUST_TEST_THREADS", self.at_once.to_string())
             .env("CASSMAIL_CASSANDRA", format!("127.0.{NET}.1:9042"))
             .env("CASSMAIL_CASSANDRA_OTHERS", self.others())
             .env("CASSMAIL_CASSANDRA_REPLICATION", self.replication)
