@@ -6,7 +6,6 @@ mod contract;
 mod runner;
 mod tally;
 
-use std::cmp::Reverse;
 use std::process::Command;
 use std::thread;
 
@@ -21,14 +20,21 @@ use clusters::ClientTests;
 use runner::TestRunner;
 use tally::Tally;
 
-/// The tests of the whole service, the most valuable last; those of the crates come before them.
-const END_TO_END: [&str; 5] = [
-    "hostile",
-    "clients",
-    "connections",
-    "transcripts",
-    "upgrade",
+/// The most valuable test programs, by folder and target, in their order: a slow machine may have
+/// time for few. Those of the other crates follow, then the other tests of the whole service.
+const FIRST: [(&str, &str); 8] = [
+    ("crates/service", "service"),
+    ("crates/smtp", "transcripts"),
+    ("crates/pop3", "transcripts"),
+    (END_TO_END, "upgrade"),
+    ("crates/store-embedded", "contract"),
+    (END_TO_END, "transcripts"),
+    ("crates/store-embedded", "cassmail_store_embedded"),
+    (END_TO_END, "connections"),
 ];
+
+/// The folder with the tests of the whole service.
+const END_TO_END: &str = "tests/e2e";
 
 /// Checks, one build of everything, and all tests: those on clusters beside the others, since both
 /// wait a lot. Ends with the number of tests that passed, failed, and were left out.
@@ -74,11 +80,7 @@ pub(crate) fn test_clusters() -> Result<()> {
 
 fn run_here(runner: &mut TestRunner, programs: &Programs) -> Result<()> {
     let mut tests: Vec<&TestProgram> = programs.tests().iter().collect();
-    tests.sort_by_key(|test| {
-        let is_end_to_end = test.folder == "tests/e2e";
-        let value = END_TO_END.iter().position(|target| *target == test.target);
-        (is_end_to_end, Reverse(value))
-    });
+    tests.sort_by_key(|test| rank(&test.folder, &test.target));
     for test in tests {
         runner.test(test, &[], |_| ())?;
     }
@@ -87,8 +89,15 @@ fn run_here(runner: &mut TestRunner, programs: &Programs) -> Result<()> {
     fuzzing.current_dir(root());
     runner.task(fuzzing)?;
     // With the store that keeps nothing, too.
-    let transcripts = programs.test("tests/e2e", "transcripts")?;
+    let transcripts = programs.test(END_TO_END, "transcripts")?;
     runner.test(transcripts, &[], in_memory)
+}
+
+/// The place of a test program in the order. It does not depend on which one was built first.
+fn rank<'t>(folder: &'t str, target: &'t str) -> (usize, bool, &'t str, &'t str) {
+    let place = FIRST.iter().position(|first| *first == (folder, target));
+    let place = place.unwrap_or(FIRST.len());
+    (place, folder == END_TO_END, folder, target)
 }
 
 fn in_memory(tests: &mut Command) {
@@ -105,4 +114,21 @@ fn conclude(tally: Tally, done: Result<()>) -> Result<()> {
         bail!("{} tests failed", tally.failed);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_most_valuable_tests_come_first_and_the_whole_service_last() {
+        let order = [
+            ("crates/service", "service"),
+            (END_TO_END, "upgrade"),
+            ("crates/admin", "admin"),
+            ("xtask", "xtask"),
+            (END_TO_END, "clients"),
+        ];
+        assert!(order.is_sorted_by_key(|(folder, target)| rank(folder, target)));
+    }
 }
