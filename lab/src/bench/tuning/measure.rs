@@ -27,8 +27,9 @@ const CENTERS: [&str; 4] = ["dc1", "dc2", "dc1", "dc2"];
 /// The duration of each load, in seconds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct LoadTimes {
-    /// Before measuring: the JVM compiles code that runs often.
-    pub(super) warm_up: u32,
+    /// Before measuring, for each Cassandra node: its JVM compiles code that runs often, and all of
+    /// them share the processors.
+    pub(super) warm_up: usize,
     pub(super) load: u32,
 }
 
@@ -57,15 +58,22 @@ impl MeasurementOptions<'_> {
         })
     }
 
-    /// Measures deliveries by this many servers.
-    pub(super) fn spread(self, layout: &'static str, servers: usize) -> Result<Value> {
+    /// Measures deliveries by each of these numbers of servers, on one cluster. Each is measured
+    /// twice, the second time in reverse order, since a JVM still gets faster meanwhile.
+    pub(super) fn spread(self, layout: &'static str, servers: &[usize]) -> Result<Value> {
         let variant = Variant {
             layout,
             ..RECOMMENDED
         };
-        self.run(&variant, servers, |loads, _| {
-            let accept = loads.deliver(USERS, &self.duration())?;
-            Ok(figures(&accept, "mails", "mail"))
+        self.run(&variant, CENTERS.len(), |loads, _| {
+            let deliver = |&count: &usize| {
+                let services = &loads.services[..count];
+                let accept = Loads { services, ..loads }.deliver(USERS, &self.duration())?;
+                Ok(figures(&accept, "mails", "mail"))
+            };
+            let first: Vec<Value> = servers.iter().map(deliver).collect::<Result<_>>()?;
+            let second: Vec<Value> = servers.iter().rev().map(deliver).collect::<Result<_>>()?;
+            Ok(first.iter().zip(second.iter().rev()).map(mean).collect())
         })
     }
 
@@ -115,7 +123,8 @@ impl MeasurementOptions<'_> {
             services: &services,
             ring: &ring.processes()?,
         };
-        loads.deliver(USERS, &format!("--duration {}s", self.times.warm_up))?;
+        let warm_up = self.times.warm_up * loads.ring.len();
+        loads.deliver(USERS, &format!("--duration {warm_up}s"))?;
         loads.visit(USERS, DRAIN)?;
         let measured = measure(loads, &place)?;
         for service in services {
@@ -129,6 +138,14 @@ impl MeasurementOptions<'_> {
     }
 }
 
+/// The mean of each figure of two loads.
+fn mean((one, other): (&Value, &Value)) -> Value {
+    let figures = one.as_object().into_iter().flatten();
+    let means = figures
+        .filter_map(|(name, value)| Some((name, value.as_f64()?.midpoint(other[name].as_f64()?))));
+    means.collect()
+}
+
 /// The figures of a load for a table.
 fn figures(cost: &Cost, of: &str, latency: &str) -> Value {
     json!({
@@ -139,4 +156,17 @@ fn figures(cost: &Cost, of: &str, latency: &str) -> Value {
         "requests": cost.requests(of),
         "written_kib": cost.written(of),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::mean;
+
+    #[test]
+    fn the_mean_has_the_figures_of_both_loads() {
+        let (one, other) = (json!({ "a": 1.0, "b": 5.0 }), json!({ "a": 2.0 }));
+        assert_eq!(mean((&one, &other)), json!({ "a": 1.5 }));
+    }
 }

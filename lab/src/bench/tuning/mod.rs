@@ -61,14 +61,11 @@ pub(super) fn run(options: &Options) -> Result<()> {
         net: options.net,
         times,
     };
-    // The longest one comes last, since the others are useless if they are incomplete.
-    let mailboxes = mailboxes(&mut results, bench)?.text();
-    let nodes = nodes(&mut results, bench)?.text();
     let sections = [
         ("parts", parts::table()?.text()),
         ("settings", settings(&mut results, bench)?.text()),
-        ("nodes", nodes),
-        ("mailboxes", mailboxes),
+        ("nodes", nodes(&mut results, bench)?.text()),
+        ("mailboxes", mailboxes(&mut results, bench)?.text()),
         ("machine", machine.table().text()),
     ];
     for (name, text) in &sections {
@@ -122,13 +119,13 @@ fn nodes(results: &mut Results, bench: MeasurementOptions) -> Result<Table> {
         "requests per mail",
     ]);
     for (layout, number) in LAYOUTS {
-        for servers in SERVERS {
-            let name = format!("{layout}, {servers} servers");
-            let Some(found) = results.get(&name, || bench.spread(layout, servers))? else {
-                continue;
-            };
+        let name = format!("{layout}, all numbers of servers");
+        let Some(found) = results.get(&name, || bench.spread(layout, &SERVERS))? else {
+            continue;
+        };
+        for (place, servers) in SERVERS.iter().enumerate() {
             let mut row = vec![number.to_owned(), servers.to_string()];
-            row.extend(costs(&found));
+            row.extend(costs(&found[place]));
             table.row(row);
         }
     }
