@@ -65,7 +65,6 @@ pub(super) const ALL: [Variant; 26] = [
         "periodic, 10 s: not durable",
         &["--sync", "periodic"],
     ),
-    node("commit log", "batch", &["--sync", "batch"]),
     node(
         "commit log",
         "group, 1 ms",
@@ -76,6 +75,7 @@ pub(super) const ALL: [Variant; 26] = [
             "commitlog_sync_group_window: 1ms",
         ],
     ),
+    node("commit log", "group, 5 ms", &["--sync", "group"]),
     node(
         "commit log",
         "group, 10 ms",
