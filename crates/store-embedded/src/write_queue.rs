@@ -14,8 +14,9 @@ const OCTETS_WAITING: usize = 32 * 1024 * 1024;
 /// Bytes that a request without a body counts for.
 const SMALL: usize = 512;
 
-/// How long a request that is not urgent waits for others. A sync takes the same processor time
-/// for one request as for ten, and any network takes longer than this for a message.
+/// How long a request that is not urgent waits for others. A sync takes about the same
+/// processor time for one request as for ten. The price: on a store with no other writes, each
+/// connection to another server sends fewer than a thousand messages a second.
 const GATHER: Duration = Duration::from_millis(1);
 
 /// When the writer begins with a request.
