@@ -1,6 +1,6 @@
 //! Creates bodies, owners and deliveries for tests.
 //!
-//! Bodies have megabytes and tests are not optimized, so nothing here goes from byte to byte.
+//! Bodies have megabytes and tests are not optimized, so they are made and compared in blocks.
 
 use std::time::Duration;
 
