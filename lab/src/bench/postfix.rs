@@ -3,8 +3,8 @@
 //!
 //! Only the programs of the system's own Postfix are used: configuration, queue and mail are in the
 //! folder of the benchmark, and it listens on a loopback port. Other settings than the defaults
-//! only name paths, the owner of the mail, and what works without DNS. It logs to the system's log,
-//! or nowhere if none runs.
+//! only name paths, the owner of the mail, and what works without DNS. A relay logs to a file, as
+//! cassmail does; otherwise it logs to the system's log, or nowhere if none runs.
 
 use std::fs;
 use std::os::unix::fs::chown;
@@ -26,6 +26,13 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The user ID that owns the mail. No user of the system has it.
 pub(super) const OWNER: u32 = 53_210;
+
+/// What a relay needs of Postfix's own configuration, in addition to [`master`]. Without `scache`,
+/// it opens a connection for each message.
+const RELAY_SERVICES: &str = "smtp unix - - n - - smtp\n\
+                              scache unix - - n - 1 scache\n\
+                              tlsmgr unix - - n 1000? 1 tlsmgr\n\
+                              postlog unix-dgram n - n - 1 postlogd\n";
 
 /// A running Postfix.
 #[derive(Debug)]
@@ -50,12 +57,14 @@ impl Postfix {
             "relayhost = [127.0.0.1]:{next}\n\
              smtpd_tls_security_level = may\n\
              smtpd_tls_cert_file = {}\n\
-             smtpd_tls_key_file = {}\n",
+             smtpd_tls_key_file = {}\n\
+             maillog_file_prefixes = {folder}\n\
+             maillog_file = {folder}/postfix/log\n",
             chain.display(),
-            key.display()
+            key.display(),
+            folder = place.path().display(),
         );
-        let services = "smtp unix - - n - - smtp\ntlsmgr unix - - n 1000? 1 tlsmgr\n";
-        Self::start_with(place, &settings, services)
+        Self::start_with(place, &settings, RELAY_SERVICES)
     }
 
     /// Starts it with further settings and services.
