@@ -393,7 +393,7 @@ pub(super) const RELAY_WAITING: Budget = Budget {
     decimals: 3,
 };
 pub(super) const RELAY_ALL_DUE: Budget = Budget {
-    what: "after a start with an empty queue: mails per second, to those with a full one, all due",
+    what: "after a start with an empty queue: mails per second, to those with a full one",
     unit: "times",
     bound: Bound::AtMost,
     wanted: 1.05,

@@ -195,7 +195,7 @@ fn watch(command: &mut Command, measured_ports: &[MeasuredPort]) {
 
 impl RunningLoad {
     /// Waits for the report of a run that has to succeed.
-    fn load(mut self, patience: Duration) -> Result<Load> {
+    pub(super) fn load(mut self, patience: Duration) -> Result<Load> {
         let status = self.process.wait(patience)?;
         let load = self.read();
         if !status.success() {

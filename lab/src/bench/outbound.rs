@@ -11,7 +11,7 @@ use xtask::command::say;
 use super::budgets::{self, BudgetLine};
 use super::cassmail::{Cassmail, Installation, Ports, RunningServer};
 use super::certificate::Certificate;
-use super::generator::{DELIVERY, Generator, Load, MeasuredPort, USERS};
+use super::generator::{DELIVERY, Generator, Load, MeasuredPort, RunningLoad, USERS};
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::peers::RelayPeer;
@@ -36,6 +36,8 @@ struct RelayWorkload {
     single: u32,
     /// Messages that wait while others are delivered.
     waiting: u32,
+    /// Starts of each server with local deliveries right afterwards.
+    starts: u32,
     /// Seconds of local deliveries.
     seconds: u32,
 }
@@ -45,13 +47,15 @@ const WHOLE: RelayWorkload = RelayWorkload {
     many: 20_000,
     single: 500,
     waiting: 100_000,
-    seconds: 10,
+    starts: 7,
+    seconds: 5,
 };
 const QUICK: RelayWorkload = RelayWorkload {
     rounds: 1,
     many: 1_000,
     single: 50,
     waiting: 2_000,
+    starts: 2,
     seconds: 2,
 };
 
@@ -83,9 +87,9 @@ struct LocalRound {
 
 /// Local deliveries to a server with an empty queue, and to one with a full queue.
 struct LocalResults {
-    /// Right after the start of both. All entries of the queue are due.
-    started: LocalRound,
-    /// When all entries have been put off.
+    /// To one server at a time, right after its start. Entries of the queue are due.
+    started: Vec<LocalRound>,
+    /// To both at once.
     rounds: Vec<LocalRound>,
     /// The additional memory of the server with the full queue, in MiB.
     memory: f64,
@@ -270,20 +274,17 @@ impl Bench<'_> {
         self.submit(&full.relay(&filled), &words)?;
         filled.stop()?;
 
-        say("local deliveries right after the start, when all entries are due");
-        let empty = empty.cassmail.start()?;
-        let of_empty = self.deliver(&empty)?;
-        let full = full.cassmail.start()?;
-        let started = LocalRound {
-            empty: of_empty,
-            waiting: self.deliver(&full)?,
-        };
+        let started = (1..=self.workload.starts).map(|number| {
+            say(&format!(
+                "start {number}: local deliveries, one server at a time"
+            ));
+            self.deliver_in_turn(empty, full, number)
+        });
+        let started = started.collect::<Result<_>>()?;
+        let (empty, full) = (empty.cassmail.start()?, full.cassmail.start()?);
         let rounds = (1..=self.workload.rounds).map(|number| {
-            say(&format!("round {number}: local deliveries"));
-            Ok(LocalRound {
-                empty: self.deliver(&empty)?,
-                waiting: self.deliver(&full)?,
-            })
+            say(&format!("round {number}: local deliveries to both at once"));
+            self.deliver_at_once(&empty, &full)
         });
         let rounds = rounds.collect::<Result<_>>()?;
         let memory = mebibytes(&full)? - mebibytes(&empty)?;
@@ -296,18 +297,50 @@ impl Bench<'_> {
         })
     }
 
-    fn deliver(&self, server: &RunningServer) -> Result<Load> {
+    /// Each server has the machine to itself. They take turns at being first, so that a machine
+    /// that gets faster or slower favors none.
+    fn deliver_in_turn(
+        &self,
+        empty: &RelayInstallation,
+        full: &RelayInstallation,
+        number: u32,
+    ) -> Result<LocalRound> {
+        let (empty, waiting) = if number.is_multiple_of(2) {
+            let waiting = self.deliver_after_start(full)?;
+            (self.deliver_after_start(empty)?, waiting)
+        } else {
+            let empty = self.deliver_after_start(empty)?;
+            (empty, self.deliver_after_start(full)?)
+        };
+        Ok(LocalRound { empty, waiting })
+    }
+
+    /// The mail stays: while it was removed, the server would put off the entries that are due.
+    fn deliver_after_start(&self, installation: &RelayInstallation) -> Result<Load> {
+        let server = installation.cassmail.start()?;
+        let load = self.start_deliveries(&server, "")?.load(PATIENCE)?;
+        server.stop()?;
+        Ok(load)
+    }
+
+    /// Both servers have the same processors at the same moments, so their CPU times can be
+    /// compared on a machine whose speed changes.
+    fn deliver_at_once(&self, empty: &RunningServer, full: &RunningServer) -> Result<LocalRound> {
+        let until_idle = "--idle-wait 60";
+        let to_empty = self.start_deliveries(empty, until_idle)?;
+        let to_full = self.start_deliveries(full, until_idle)?;
+        Ok(LocalRound {
+            empty: to_empty.load(PATIENCE)?,
+            waiting: to_full.load(PATIENCE)?,
+        })
+    }
+
+    fn start_deliveries(&self, server: &RunningServer, more: &str) -> Result<RunningLoad> {
         let words = format!(
-            "--to {FIVE} --size 10KiB --connections 32 --idle-wait 60 --duration {}s",
+            "--to {FIVE} --size 10KiB --connections 32 --duration {}s {more}",
             self.workload.seconds
         );
-        let load = self
-            .generator
-            .deliver(&[server.target.smtp], &words, PATIENCE)?;
-        let remove = format!("--login {FIVE} --mode remove --pipeline --connections 5");
-        self.generator
-            .visit(&[server.target.pop3], &remove, PATIENCE)?;
-        Ok(load)
+        self.generator.start_delivery(&[server.target.smtp], &words)
     }
 }
 
@@ -330,6 +363,26 @@ fn onward(ledger: &Path, arrivals: &Arrivals) -> Result<f64> {
     median(times).context("no message of the ledger has arrived")
 }
 
+impl LocalResults {
+    fn table(&self) -> Table {
+        let mut table = Table::new(&[
+            "local deliveries",
+            "mails/s, empty queue",
+            "full queue",
+            "CPU per mail, empty queue",
+            "full queue",
+        ]);
+        for (how, rounds) in [("after a start", &self.started), ("at once", &self.rounds)] {
+            for LocalRound { empty, waiting } in rounds {
+                let rates = [empty, waiting].map(|load| format!("{:.0}", load.rate("mails")));
+                let cpu = [empty, waiting].map(|load| format!("{:.3} ms", load.cpu_per("mails")));
+                table.row([&[how.to_owned()][..], &rates, &cpu].concat());
+            }
+        }
+        table
+    }
+}
+
 impl OutboundResults {
     fn lines(&self) -> Vec<BudgetLine> {
         let cpu = |round: &RelayRound| round.many.cpu_per("mails");
@@ -338,8 +391,9 @@ impl OutboundResults {
         let rounds = self.local.rounds.iter();
         let waiting = rounds
             .map(|round| round.waiting.cpu_per("mails") / round.empty.cpu_per("mails").max(1e-9));
-        let started = &self.local.started;
-        let started = started.empty.rate("mails") / started.waiting.rate("mails").max(1e-9);
+        let started = self.local.started.iter();
+        let started =
+            started.map(|round| round.empty.rate("mails") / round.waiting.rate("mails").max(1e-9));
         let line = |budget, measured| BudgetLine { budget, measured };
         vec![
             line(budgets::RELAY_CPU, median(self.cassmail.iter().map(cpu))),
@@ -349,7 +403,7 @@ impl OutboundResults {
                 median(self.cassmail.iter().map(|round| round.onward)),
             ),
             line(budgets::RELAY_WAITING, median(waiting)),
-            line(budgets::RELAY_ALL_DUE, Some(started)),
+            line(budgets::RELAY_ALL_DUE, median(started)),
             line(budgets::RELAY_MEMORY, Some(self.local.memory)),
         ]
     }
@@ -371,16 +425,6 @@ impl OutboundResults {
                 relayed.row(cells);
             }
         }
-        let mut local = Table::new(&[&["local deliveries"], &DELIVERY[..]].concat());
-        let started = ("full queue, all due", &self.local.started);
-        let rounds = self.local.rounds.iter().map(|round| ("full queue", round));
-        for (queue, round) in std::iter::once(started).chain(rounds) {
-            for (queue, load) in [("empty queue", &round.empty), (queue, &round.waiting)] {
-                let mut cells = vec![queue.to_owned()];
-                cells.extend(load.delivery_cells());
-                local.row(cells);
-            }
-        }
         let mut here = machine.table();
         here.row(vec!["peer".into(), peer.unwrap_or("none").to_owned()]);
         format!(
@@ -391,7 +435,7 @@ impl OutboundResults {
             workload.waiting,
             budgets::table(lines).text(),
             relayed.text(),
-            local.text(),
+            self.local.table().text(),
             here.text(),
         )
     }
@@ -406,7 +450,7 @@ impl OutboundResults {
         json!({
             "cassmail": relayed(&self.cassmail),
             "postfix": relayed(&self.postfix),
-            "local_after_start": local(&self.local.started),
+            "local_after_start": self.local.started.iter().map(local).collect::<Vec<_>>(),
             "local": self.local.rounds.iter().map(local).collect::<Vec<_>>(),
             "more_memory_mib": self.local.memory,
         })
