@@ -22,12 +22,20 @@ const START: Duration = Duration::from_mins(1);
 /// Mounts the layers in `$1` and `$2` above the system's folders, and runs the remaining arguments.
 /// The shell stays as their parent: a program that changes its user does not die with its parent,
 /// but the first process of an enclosure has to.
+///
+/// Linux refuses a layer that is inside another one. So if the sources are in `/var` or `/usr`, the
+/// layer for that folder is copied.
 const ENTER: &str = r#"
 layers=$1 own=$2
 shift 2
 for folder in usr etc var; do
     mkdir -p "$own/$folder" "$own/work/$folder"
-    mount -t overlay overlay -o "lowerdir=$layers/$folder:/$folder" \
+    layer=$layers/$folder
+    case $layer in "/$folder/"*)
+        layer=$own/copy-of-$folder
+        [ -d "$layer" ] || cp -a "$layers/$folder" "$layer"
+    esac
+    mount -t overlay overlay -o "lowerdir=$layer:/$folder" \
         -o "upperdir=$own/$folder,workdir=$own/work/$folder" "/$folder"
 done
 mkdir -p "$own/run"
