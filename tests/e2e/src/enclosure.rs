@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use crate::settings::without_settings;
 use crate::{Deadline, Process, ProgramResult, run};
 
 /// How long a server may take until it listens.
@@ -149,7 +150,7 @@ impl Enclosure {
 
     fn command(&self, words: &[&str]) -> Command {
         // All processes die with the thread that starts them, even if the tests are killed.
-        let mut command = Command::new("setpriv");
+        let mut command = without_settings(Command::new("setpriv"));
         command.args(["--pdeathsig", "KILL", "--", "unshare", "--mount", "--pid"]);
         command.args(["--fork", "--kill-child", "--mount-proc", "--"]);
         command.args(["sh", "-euc", ENTER, "enter"]);
@@ -174,7 +175,7 @@ impl EnclosedProgram {
         let id = self.0.id();
         let children = fs::read_to_string(format!("/proc/{id}/task/{id}/children"));
         let child = children.unwrap_or_default().trim().to_owned();
-        let mut command = Command::new("nsenter");
+        let mut command = without_settings(Command::new("nsenter"));
         command.args(["--mount", "--pid", "--target", &child, "--wd=/", "--"]);
         command.args(words).env("LC_ALL", "C.UTF-8");
         run(&mut command, b"", limit)
