@@ -25,8 +25,8 @@ use super::{Outbound, State, dispatch};
 const TOGETHER: usize = 100;
 
 /// After a step, nothing is put off for this many times as long as it took. So it slows local
-/// deliveries by a fortieth at most, which leaves room for reading and counting the queue.
-const REST: u32 = 39;
+/// deliveries by a twentieth at most.
+const REST: u32 = 19;
 
 /// The same after a step that had to wait for the store.
 const LONGEST_REST: Duration = Duration::from_secs(10);
