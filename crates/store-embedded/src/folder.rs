@@ -32,16 +32,23 @@ pub(crate) struct Folder(PathBuf);
 /// Locks the folder until it is dropped; the operating system releases the lock if the process
 /// dies.
 #[derive(Debug)]
-pub(crate) struct Lock {
-    _file: File,
+pub(crate) struct Lock(File);
+
+impl Drop for Lock {
+    /// Closing the file is not enough: a program that another thread is just starting has a copy of
+    /// the descriptor until it runs, and with it the lock.
+    fn drop(&mut self) {
+        // If this fails, the lock ends with the last copy.
+        let _ = flock(&self.0, FlockOperation::Unlock);
+    }
 }
 
 /// Whether a process has the store in this folder open. Writes nothing, so that root can ask about
 /// the store of another user.
 pub fn is_open(folder: &Path) -> bool {
-    let lock = File::open(Folder::new(folder).lock_file());
+    let lock = File::open(Folder::new(folder).lock_file()).map(Lock);
     lock.is_ok_and(|lock| {
-        flock(&lock, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK)
+        flock(&lock.0, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK)
     })
 }
 
@@ -111,7 +118,7 @@ impl Folder {
             .and_then(|()| file.rewind())
             .and_then(|()| writeln!(file, "{}", std::process::id()));
         written.map_err(OpenError::file("write", &path))?;
-        Ok(Lock { _file: file })
+        Ok(Lock(file))
     }
 
     fn in_use(&self, file: &mut File) -> OpenError {
@@ -218,6 +225,16 @@ mod tests {
         let there = tempfile::tempdir().unwrap();
         let folder = Folder::new(there.path());
         (there, folder)
+    }
+
+    #[test]
+    fn a_lock_ends_although_its_descriptor_was_copied() {
+        let (_there, folder) = folder();
+        let lock = folder.lock().unwrap();
+        let _copy = lock.0.try_clone().unwrap();
+        assert!(folder.lock().is_err());
+        drop(lock);
+        folder.lock().unwrap();
     }
 
     #[test]
