@@ -75,8 +75,6 @@ pub(crate) fn copy(
     folder.create()?;
     let _lock = folder.lock()?;
     let rows = checkpoint.snapshot.walk();
-    // A snapshot keeps everything that is written after it in memory.
-    drop(checkpoint.snapshot);
     let mut copied = BackupReport {
         messages: copy_index(shared, rows, checkpoint.synced, &folder)?,
         ..BackupReport::default()

@@ -198,3 +198,32 @@ fn walk(shared: &Shared, mut visit: impl FnMut(Space, &[u8], &[u8])) -> Result<(
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tokio::runtime::Builder;
+
+    use super::*;
+    use crate::testing::TestStore;
+
+    /// A walk over millions of rows takes minutes, and a snapshot keeps everything that is written
+    /// after it in memory.
+    #[test]
+    fn no_snapshot_is_kept_while_rows_are_counted() {
+        let runtime = Builder::new_current_thread().build().unwrap();
+        let test = runtime.block_on(TestStore::open());
+        runtime.block_on(test.deliver(b"Subject: hello\r\n\r\n"));
+        let shared = &test.store.shared;
+        let mut messages = 0;
+        let walked = walk(shared, |space, _, _| {
+            let before = Arc::downgrade(&shared.snapshot("test").unwrap());
+            runtime.block_on(test.deliver(b"Subject: meanwhile\r\n\r\n"));
+            assert!(before.upgrade().is_none());
+            messages += usize::from(space == Space::Message);
+        });
+        walked.unwrap();
+        assert_eq!(messages, 1);
+    }
+}

@@ -267,7 +267,7 @@ impl Snapshot for FjallSnapshot {
 
     /// Reads from lsm-tree directly: fjall's own iterators keep the snapshot, and with it every
     /// later memtable. This one keeps only the tables and memtables of its moment.
-    fn walk(&self) -> RowIterator {
+    fn walk(self: Arc<Self>) -> RowIterator {
         let rows = self.rows.clone();
         let all = rows.keyspace.tree.iter(self.snapshot.seqno(), None);
         Box::new(all.map(move |pair| {
@@ -375,9 +375,7 @@ mod tests {
             index.apply(rows.collect()).unwrap();
         };
         write(0);
-        let snapshot = index.snapshot();
-        let mut walk = snapshot.walk();
-        drop(snapshot);
+        let mut walk = index.snapshot().walk();
         assert_eq!(walk.next().unwrap().unwrap().0, row(0).0);
         for batch in 1..BATCHES {
             write(batch);

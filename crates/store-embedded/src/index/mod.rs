@@ -145,8 +145,8 @@ pub(crate) trait Snapshot: Send + Sync {
     ) -> Result<(), IndexError>;
 
     /// Iterates over all rows of this moment, however long that takes. A snapshot keeps everything
-    /// that is written after it in memory; a walk continues after its snapshot was dropped.
-    fn walk(&self) -> RowIterator;
+    /// that is written after it in memory, and a walk does not: so it takes the snapshot away.
+    fn walk(self: Arc<Self>) -> RowIterator;
 
     /// The last key; none if the space is empty.
     fn last(&self, space: Space) -> Result<Option<Vec<u8>>, IndexError>;

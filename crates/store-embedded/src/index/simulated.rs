@@ -172,7 +172,7 @@ impl Snapshot for SimulatedSnapshot {
         }
         Ok(())
     }
-    fn walk(&self) -> RowIterator {
+    fn walk(self: Arc<Self>) -> RowIterator {
         let rows: Vec<IndexRow> = self
             .rows
             .iter()

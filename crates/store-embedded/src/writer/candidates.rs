@@ -160,8 +160,8 @@ mod tests {
             self.snapshot.scan(space, prefix, after, visit)
         }
 
-        fn walk(&self) -> RowIterator {
-            self.snapshot.walk()
+        fn walk(self: Arc<Self>) -> RowIterator {
+            Arc::clone(&self.snapshot).walk()
         }
 
         fn last(&self, space: Space) -> Result<Option<Vec<u8>>, IndexError> {
