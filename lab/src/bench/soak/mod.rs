@@ -4,26 +4,30 @@
 //! half, the store is checked and backed up, as administrators do. Then the process is killed and
 //! started again, the load continues, and an orderly stop ends it.
 
+mod results;
+mod watch;
+
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use serde_json::{Value, json};
+use serde_json::json;
 use xtask::command::say;
 
 use super::budgets::{self, BudgetLine};
 use super::cassmail::{Cassmail, Installation, Ports, RunningServer};
 use super::clock;
-use super::generator::{BROKEN, Generator, Load};
+use super::generator::{Generator, Load};
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::{Place, free_ports};
-use super::process::{complete, cpu_of_threads, resident};
-use super::report::{Table, write_json, write_section};
+use super::process::complete;
+use super::report::{write_json, write_section};
+use results::{SoakPart, SoakResults, lines, text};
+use watch::watch;
 
 /// Time limit for anything that ends by itself; millions of messages take long.
 const PATIENCE: Duration = Duration::from_hours(6);
@@ -36,45 +40,12 @@ const FETCHING: u32 = 20;
 /// Connections that deliver mail.
 const SENDERS: u32 = 64;
 
-/// How often memory and journal are measured.
-const EVERY: Duration = Duration::from_millis(100);
-
-/// Octets of its tables that the index may keep in memory: `index_cache` of the embedded store.
-const CACHE: u64 = 8 * 1024 * 1024;
-
-/// The thread that merges tables of the index.
-const MERGER: &str = "fjall:worker";
-
 /// The amount of work.
 #[derive(Debug, Clone, Copy)]
 struct SoakWorkload {
     messages: u32,
     /// Duration of the load before the kill, and again after it.
     half: Duration,
-}
-
-/// A part of the run.
-struct SoakPart {
-    what: &'static str,
-    load: Load,
-    lasted: Duration,
-    seen: PeakValues,
-}
-
-/// The peak values of a server, in octets, and the CPU time of its merges.
-#[derive(Debug, Clone, Copy, Default)]
-struct PeakValues {
-    memory: u64,
-    journal: u64,
-    merging: Duration,
-}
-
-struct SoakResults {
-    parts: Vec<SoakPart>,
-    /// The time from the kill to the first 220.
-    started_in: Duration,
-    stopped_in: Duration,
-    verified: Load,
 }
 
 /// Measures, prints the table, and fails if something grew too large or took too long.
@@ -276,127 +247,4 @@ impl SoakSetup {
     fn ledger(&self) -> PathBuf {
         self.folder.join("ledger")
     }
-}
-
-/// The peak values until `is_over` is set or the process has ended.
-fn watch(process: u32, index: &Path, is_over: &AtomicBool) -> PeakValues {
-    let merged = || cpu_of_threads(process, MERGER).ok();
-    let before = merged().unwrap_or_default();
-    let mut seen = PeakValues::default();
-    while !is_over.load(Ordering::Relaxed) {
-        seen.memory = resident(process).unwrap_or_default().max(seen.memory);
-        seen.journal = journals(index).max(seen.journal);
-        if let Some(now) = merged() {
-            seen.merging = now.saturating_sub(before);
-        }
-        thread::sleep(EVERY);
-    }
-    seen
-}
-
-/// The disk space that the journals use. Their length only says how much they may use.
-fn journals(index: &Path) -> u64 {
-    let files = fs::read_dir(index).into_iter().flatten().flatten();
-    let journals = files.filter(|file| file.path().extension().is_some_and(|it| it == "jnl"));
-    // A journal that was just removed uses none.
-    let taken = journals.filter_map(|file| Some(file.metadata().ok()?.blocks() * 512));
-    taken.sum()
-}
-
-impl SoakPart {
-    /// The longest delivery in seconds, which shows pauses: every connection always has a delivery
-    /// under way.
-    fn pause(&self) -> f64 {
-        self.load.latency("mail", "max") / 1e3
-    }
-
-    fn cells(&self) -> Vec<String> {
-        vec![
-            self.what.to_owned(),
-            format!("{:.0} s", self.lasted.as_secs_f64()),
-            format!("{}", self.load.count("mails")),
-            format!("{:.0}", self.load.rate("mails")),
-            format!("{:.1} ms", self.load.latency("mail", "p99")),
-            format!("{:.2} s", self.pause()),
-            format!("{:.0} MiB", mebibytes(self.seen.memory)),
-            format!("{:.0} MB", megabytes(self.seen.journal)),
-            format!("{:.0} s", self.seen.merging.as_secs_f64()),
-        ]
-    }
-
-    fn json(&self) -> Value {
-        json!({
-            "what": self.what,
-            "seconds": self.lasted.as_secs_f64(),
-            "longest_pause_seconds": self.pause(),
-            "memory_bytes": self.seen.memory,
-            "journal_bytes": self.seen.journal,
-            "merging_seconds": self.seen.merging.as_secs_f64(),
-            "deliveries": self.load.0,
-        })
-    }
-}
-
-#[expect(clippy::cast_precision_loss, reason = "memory in MiB has few digits")]
-fn mebibytes(octets: u64) -> f64 {
-    octets as f64 / 1_048_576.0
-}
-
-#[expect(clippy::cast_precision_loss, reason = "a journal in MB has few digits")]
-fn megabytes(octets: u64) -> f64 {
-    octets as f64 / 1e6
-}
-
-/// The number of lost or wrong mails.
-#[expect(clippy::cast_precision_loss, reason = "none is none")]
-fn broken(verified: &Load) -> f64 {
-    BROKEN.iter().map(|what| verified.number(what)).sum::<u64>() as f64
-}
-
-fn lines(figures: &SoakResults) -> Vec<BudgetLine> {
-    let most = |figure: fn(&SoakPart) -> f64| figures.parts.iter().map(figure).fold(0.0, f64::max);
-    let measured = [
-        (
-            budgets::SOAK_MEMORY,
-            most(|part| mebibytes(part.seen.memory.saturating_sub(CACHE))),
-        ),
-        (
-            budgets::SOAK_JOURNAL,
-            most(|part| megabytes(part.seen.journal)),
-        ),
-        (budgets::SOAK_PAUSE, most(SoakPart::pause)),
-        (budgets::SOAK_STOP, figures.stopped_in.as_secs_f64()),
-        (budgets::SOAK_START, figures.started_in.as_secs_f64()),
-        (budgets::SOAK_BROKEN, broken(&figures.verified)),
-    ];
-    let line = |(budget, measured)| BudgetLine {
-        budget,
-        measured: Some(measured),
-    };
-    measured.into_iter().map(line).collect()
-}
-
-fn text(
-    lines: &[BudgetLine],
-    figures: &SoakResults,
-    (machine, options, workload): (&MachineInfo, &Options, &SoakWorkload),
-) -> String {
-    let mut parts = Table::new(&[
-        "part", "time", "mails", "mails/s", "p99", "longest", "memory", "journal", "merging",
-    ]);
-    for part in &figures.parts {
-        parts.row(part.cells());
-    }
-    format!(
-        "Store {}{}; {} messages of 600 octets in {USERS} mailboxes, then load; {} acknowledged, \
-         {} removed.\n\n{}\n{}\n{}",
-        options.store,
-        options.doubt(),
-        workload.messages,
-        figures.verified.number("acknowledged"),
-        figures.verified.number("removed"),
-        budgets::table(lines).text(),
-        parts.text(),
-        machine.table().text(),
-    )
 }
