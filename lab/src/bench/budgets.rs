@@ -285,6 +285,22 @@ pub(super) const SOAK_PAUSE: Budget = Budget {
     half_way: None,
     decimals: 2,
 };
+pub(super) const SOAK_UPKEEP_MEMORY: Budget = Budget {
+    what: "a check and a backup at half load: more memory",
+    unit: "MiB",
+    bound: Bound::AtMost,
+    wanted: 64.0,
+    half_way: None,
+    decimals: 0,
+};
+pub(super) const SOAK_UPKEEP_RATE: Budget = Budget {
+    what: "the same: fewer mails per second",
+    unit: "%",
+    bound: Bound::AtMost,
+    wanted: 10.0,
+    half_way: None,
+    decimals: 1,
+};
 pub(super) const SOAK_STOP: Budget = Budget {
     what: "an orderly stop, at once after the load",
     unit: "s",

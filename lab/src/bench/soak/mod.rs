@@ -1,8 +1,9 @@
 //! Full load on a large index for any length of time, to find what grows without limit.
 //!
-//! Fills mailboxes, then delivers mail to all of them while some are emptied. During the first
-//! half, the store is checked and backed up, as administrators do. Then the process is killed and
-//! started again, the load continues, and an orderly stop ends it.
+//! Fills mailboxes, and measures what a check and a backup cost at half load. Then delivers mail to
+//! all mailboxes while some are emptied. During the first half, the store is checked and backed up
+//! again. Then the process is killed and started again, the load continues, and an orderly stop
+//! ends it.
 
 mod results;
 mod watch;
@@ -91,7 +92,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         "machine": machine.json(),
         "messages": workload.messages,
         "budgets": lines.iter().map(BudgetLine::json).collect::<Vec<_>>(),
-        "parts": figures.parts.iter().map(SoakPart::json).collect::<Vec<_>>(),
+        "parts": figures.parts().map(SoakPart::json),
         "verified": figures.verified.0,
     });
     let beside = place.target.join("bench-soak.json");
@@ -127,6 +128,18 @@ impl SoakSetup {
             self.generator.deliver(&smtp, &words, PATIENCE)
         })?;
 
+        say("half load, alone and with a check and a backup beside it");
+        let (process, rate) = (service.process.id(), filled.load.rate("mails") / 2.0);
+        let half_load = self.part("half load", process, || {
+            self.steady_load(&service, (4, rate), || {
+                thread::sleep(workload.half / 3);
+                Ok(())
+            })
+        })?;
+        let half_load_upkeep = self.part("half load, check, backup", process, || {
+            self.steady_load(&service, (5, rate), || self.check_and_back_up())
+        })?;
+
         say("load, with a check and a backup beside it; then kill -9");
         let beside = self.part("load, check, backup", service.process.id(), || {
             let upkeep = || self.check_and_back_up();
@@ -159,7 +172,11 @@ impl SoakSetup {
         }
         service.stop()?;
         Ok(SoakResults {
-            parts: vec![filled, beside, after],
+            filled,
+            half_load,
+            half_load_upkeep,
+            before_kill: beside,
+            after_kill: after,
             started_in,
             stopped_in,
             verified,
@@ -193,6 +210,24 @@ impl SoakSetup {
         })
     }
 
+    /// Delivers this many mails each second until `beside` is done.
+    fn steady_load(
+        &self,
+        service: &RunningServer,
+        (seed, rate): (u32, f64),
+        beside: impl FnOnce() -> Result<()>,
+    ) -> Result<Load> {
+        let words = format!(
+            "{} --rate {rate:.0} {}",
+            until_stopped(),
+            self.deliveries(seed)
+        );
+        let smtp = [service.target.smtp];
+        let sending = self.generator.start_delivery(&smtp, &words)?;
+        beside()?;
+        sending.finish(PATIENCE)
+    }
+
     /// Delivers to all mailboxes and empties some, at full load, until the time is over and
     /// `beside` is done.
     fn load(
@@ -203,8 +238,7 @@ impl SoakSetup {
         beside: impl FnOnce() -> Result<()>,
     ) -> Result<Load> {
         let over = clock::now() + least;
-        let hours = PATIENCE.as_secs() / 3600;
-        let common = format!("--duration {hours}h --allow-errors");
+        let common = format!("{} --allow-errors", until_stopped());
         let words = format!("{common} {}", self.deliveries(seed));
         let smtp = [service.target.smtp];
         let sending = self.generator.start_delivery(&smtp, &words)?;
@@ -247,4 +281,9 @@ impl SoakSetup {
     fn ledger(&self) -> PathBuf {
         self.folder.join("ledger")
     }
+}
+
+/// The argument for a load that does not end by itself.
+fn until_stopped() -> String {
+    format!("--duration {}h", PATIENCE.as_secs() / 3600)
 }

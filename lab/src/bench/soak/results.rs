@@ -24,11 +24,42 @@ pub(super) struct SoakPart {
 }
 
 pub(super) struct SoakResults {
-    pub(super) parts: Vec<SoakPart>,
+    pub(super) filled: SoakPart,
+    /// Mail comes half as fast as while the mailboxes were filled.
+    pub(super) half_load: SoakPart,
+    /// The same during a check and a backup.
+    pub(super) half_load_upkeep: SoakPart,
+    pub(super) before_kill: SoakPart,
+    pub(super) after_kill: SoakPart,
     /// The time from the kill to the first 220.
     pub(super) started_in: Duration,
     pub(super) stopped_in: Duration,
     pub(super) verified: Load,
+}
+
+impl SoakResults {
+    pub(super) fn parts(&self) -> [&SoakPart; 5] {
+        [
+            &self.filled,
+            &self.half_load,
+            &self.half_load_upkeep,
+            &self.before_kill,
+            &self.after_kill,
+        ]
+    }
+
+    /// The additional memory during a check and a backup, in MiB.
+    fn upkeep_memory(&self) -> f64 {
+        let (without, with) = (self.half_load.seen, self.half_load_upkeep.seen);
+        mebibytes(with.memory.saturating_sub(without.memory))
+    }
+
+    /// The percentage of deliveries that a check and a backup cost.
+    fn upkeep_deliveries(&self) -> f64 {
+        let without = self.half_load.load.rate("mails");
+        let with = self.half_load_upkeep.load.rate("mails");
+        (100.0 * (without - with) / without).max(0.0)
+    }
 }
 
 impl SoakPart {
@@ -82,7 +113,8 @@ fn broken(verified: &Load) -> f64 {
 }
 
 pub(super) fn lines(figures: &SoakResults) -> Vec<BudgetLine> {
-    let most = |figure: fn(&SoakPart) -> f64| figures.parts.iter().map(figure).fold(0.0, f64::max);
+    let most =
+        |figure: fn(&SoakPart) -> f64| figures.parts().into_iter().map(figure).fold(0.0, f64::max);
     let measured = [
         (
             budgets::SOAK_MEMORY,
@@ -93,6 +125,8 @@ pub(super) fn lines(figures: &SoakResults) -> Vec<BudgetLine> {
             most(|part| megabytes(part.seen.journal)),
         ),
         (budgets::SOAK_PAUSE, most(SoakPart::pause)),
+        (budgets::SOAK_UPKEEP_MEMORY, figures.upkeep_memory()),
+        (budgets::SOAK_UPKEEP_RATE, figures.upkeep_deliveries()),
         (budgets::SOAK_STOP, figures.stopped_in.as_secs_f64()),
         (budgets::SOAK_START, figures.started_in.as_secs_f64()),
         (budgets::SOAK_BROKEN, broken(&figures.verified)),
@@ -112,7 +146,7 @@ pub(super) fn text(
     let mut parts = Table::new(&[
         "part", "time", "mails", "mails/s", "p99", "longest", "memory", "journal", "merging",
     ]);
-    for part in &figures.parts {
+    for part in figures.parts() {
         parts.row(part.cells());
     }
     format!(

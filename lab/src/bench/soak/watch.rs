@@ -32,7 +32,8 @@ pub(super) fn watch(process: u32, index: &Path, is_over: &AtomicBool) -> PeakVal
         seen.memory = resident(process).unwrap_or_default().max(seen.memory);
         seen.journal = journals(index).max(seen.journal);
         if let Some(now) = merged() {
-            seen.merging = now.saturating_sub(before);
+            // The threads of a process that was killed have no times any more.
+            seen.merging = now.saturating_sub(before).max(seen.merging);
         }
         thread::sleep(EVERY);
     }
