@@ -11,6 +11,9 @@ use crate::programs::Programs;
 /// A net of its own: other clusters on this machine are not touched.
 const NET: &str = "247";
 
+/// The folder and target of the test program that does nothing without a cluster.
+pub(super) const CONTRACT: (&str, &str) = ("crates/store-cassandra", "contract");
+
 /// Nodes need not sync their system tables at each change of the schema and each TRUNCATE, which
 /// takes longer than all else: none of them is killed in these tests. It also keeps Cassandra 5.0
 /// from a deadlock: a TRUNCATE that syncs them waits for a change of the schema, and that for it.
@@ -40,7 +43,7 @@ pub(super) enum ClientTests {
 pub(super) fn run(runner: &mut TestRunner, programs: &Programs, extent: ClientTests) -> Result<()> {
     if !runner.is_over() && !install()? {
         say("left out: all tests on Cassandra");
-        return Ok(());
+        return runner.skip(programs.test(CONTRACT.0, CONTRACT.1)?, &[]);
     }
     let clients = match extent {
         ClientTests::OfTheStore => ClusterEnvironment {
@@ -60,7 +63,7 @@ pub(super) fn run(runner: &mut TestRunner, programs: &Programs, extent: ClientTe
         programs,
         &[
             ("tests/e2e", "upgrade", ON_ONE),
-            ("crates/store-cassandra", "contract", ONE),
+            (CONTRACT.0, CONTRACT.1, ONE),
             ("crates/cassmail", "copy", ONE),
         ],
     )?;

@@ -62,9 +62,7 @@ pub(crate) fn run() -> Result<()> {
     });
     setup::remind();
     let done = on_this_machine.and(on_clusters);
-    let mut tally = here.tally();
-    tally += there.tally();
-    conclude(tally, done)
+    conclude(&[here, there], done)
 }
 
 /// The tests on clusters alone, for as long as they take.
@@ -75,11 +73,12 @@ pub(crate) fn test_clusters() -> Result<()> {
     let programs = Programs::build(Lints::Off)?;
     let mut runner = TestRunner::new(Budget::unlimited());
     let done = clusters::run(&mut runner, &programs, ClientTests::All);
-    conclude(runner.tally(), done)
+    conclude(&[runner], done)
 }
 
 fn run_here(runner: &mut TestRunner, programs: &Programs) -> Result<()> {
     let mut tests: Vec<&TestProgram> = programs.tests().iter().collect();
+    tests.retain(|test| (test.folder.as_str(), test.target.as_str()) != clusters::CONTRACT);
     tests.sort_by_key(|test| rank(&test.folder, &test.target));
     for test in tests {
         runner.test(test, &[], |_| ())?;
@@ -104,7 +103,15 @@ fn in_memory(tests: &mut Command) {
     tests.env("CASSMAIL_STORE", "memory");
 }
 
-fn conclude(tally: Tally, done: Result<()>) -> Result<()> {
+/// Names what failed once more, since a long output may be cut to its end.
+fn conclude(runners: &[TestRunner], done: Result<()>) -> Result<()> {
+    let mut tally = Tally::default();
+    for runner in runners {
+        tally += runner.tally();
+        for failure in runner.failures() {
+            say(&format!("failed: {}", failure.trim_end()));
+        }
+    }
     if tally.skipped > 0 {
         say("left out: the tests that were skipped above");
     }

@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use xtask::command::{say, show};
 
 use super::budget::Budget;
-use super::tally::Tally;
+use super::tally::{Tally, failed_test, is_passed_test};
 use crate::programs::TestProgram;
 
 /// How often the end of a program and of the time are looked for.
@@ -27,6 +27,8 @@ const GRACE: Duration = Duration::from_mins(10);
 pub(super) struct TestRunner {
     budget: Budget,
     tally: Tally,
+    /// One line for each program that failed, with the names of its failed tests.
+    failures: Vec<String>,
 }
 
 /// How a program ended.
@@ -42,11 +44,16 @@ impl TestRunner {
         Self {
             budget,
             tally: Tally::default(),
+            failures: Vec::new(),
         }
     }
 
     pub(super) fn tally(&self) -> Tally {
         self.tally
+    }
+
+    pub(super) fn failures(&self) -> &[String] {
+        &self.failures
     }
 
     pub(super) fn is_over(&self) -> bool {
@@ -64,11 +71,8 @@ impl TestRunner {
         parts: &[&str],
         prepare: impl FnOnce(&mut Command),
     ) -> Result<()> {
-        let name = format!("{} {}", program.folder, program.target);
         if self.is_over() {
-            let names = program.names(parts)?;
-            self.report(&name, Tally::skipped(names.len()), &[]);
-            return Ok(());
+            return self.skip(program, parts);
         }
         let mut command = program.command();
         command.args(parts);
@@ -78,7 +82,17 @@ impl TestRunner {
         // A program that dies says of no test that it failed.
         let has_died = ended.status.is_some_and(|status| !status.success()) && tally.failed == 0;
         tally.failed += usize::from(has_died);
-        self.report(&name, tally, &ended.output);
+        self.report(&name_of(program), tally, &ended.output);
+        Ok(())
+    }
+
+    /// Counts the same tests as skipped.
+    ///
+    /// # Errors
+    /// When the program cannot list them.
+    pub(super) fn skip(&mut self, program: &TestProgram, parts: &[&str]) -> Result<()> {
+        let names = program.names(parts)?;
+        self.report(&name_of(program), Tally::skipped(names.len()), &[]);
         Ok(())
     }
 
@@ -101,12 +115,18 @@ impl TestRunner {
         Ok(tally.passed > 0)
     }
 
-    /// One line for what went well; everything that was said where something failed.
+    /// One line for what went well; where something failed, all but the tests that passed.
     fn report(&mut self, name: &str, tally: Tally, output: &[String]) {
         self.tally += tally;
+        if tally.failed > 0 {
+            let tests: Vec<_> = output.iter().filter_map(|line| failed_test(line)).collect();
+            self.failures.push(format!("{name} {}", tests.join(" ")));
+        }
         let minutes = self.budget.used().as_secs() / 60;
         let mut text = format!("[{minutes:2} min] {name}: {}", tally.line());
-        let is_wanted = |line: &&String| tally.failed > 0 || line.starts_with("skipped: ");
+        let is_wanted = |line: &&String| {
+            (tally.failed > 0 && !is_passed_test(line)) || line.starts_with("skipped: ")
+        };
         for line in output.iter().filter(is_wanted) {
             text.push_str("\n    ");
             text.push_str(line);
@@ -114,6 +134,10 @@ impl TestRunner {
         // In one piece: another lane speaks, too.
         say(&text);
     }
+}
+
+fn name_of(program: &TestProgram) -> String {
+    format!("{} {}", program.folder, program.target)
 }
 
 /// Runs a program to its end, or to that of the time.

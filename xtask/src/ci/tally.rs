@@ -15,18 +15,18 @@ impl Tally {
     /// Of a program that was run to its end, or was stopped before: what it had not done by then
     /// is left out.
     pub(super) fn of(output: &[String]) -> Self {
-        let mut tally = Self::default();
-        let mut announced = 0;
-        for line in output {
-            if let Some(number) = announcement(line) {
-                announced += number;
-            } else if line.starts_with("test ") {
-                tally.passed += usize::from(line.ends_with("... ok"));
-                tally.failed += usize::from(line.ends_with("... FAILED"));
-            }
+        let lines = || output.iter().map(String::as_str);
+        let announced: usize = lines().filter_map(announcement).sum();
+        // What a test prints may come between its name and its result, so the summary is safer.
+        let (passed, failed) = lines().rev().find_map(summary).unwrap_or_else(|| {
+            let passed = lines().filter(|line| is_passed_test(line)).count();
+            (passed, lines().filter_map(failed_test).count())
+        });
+        Self {
+            passed,
+            failed,
+            skipped: announced.saturating_sub(passed + failed),
         }
-        tally.skipped = announced.saturating_sub(tally.passed + tally.failed);
-        tally
     }
 
     pub(super) fn skipped(number: usize) -> Self {
@@ -73,6 +73,27 @@ fn announcement(line: &str) -> Option<usize> {
     }
 }
 
+/// The numbers in `test result: FAILED. 310 passed; 1 failed; 0 ignored`.
+fn summary(line: &str) -> Option<(usize, usize)> {
+    let words: Vec<&str> = line.strip_prefix("test result: ")?.split(' ').collect();
+    match words.as_slice() {
+        [_, passed, "passed;", failed, "failed;", ..] => {
+            passed.parse().ok().zip(failed.parse().ok())
+        }
+        _ => None,
+    }
+}
+
+/// Whether a line only says that a test has passed.
+pub(super) fn is_passed_test(line: &str) -> bool {
+    line.starts_with("test ") && line.ends_with("... ok")
+}
+
+/// The name in `test a::b ... FAILED`.
+pub(super) fn failed_test(line: &str) -> Option<&str> {
+    line.strip_prefix("test ")?.strip_suffix(" ... FAILED")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -87,6 +108,15 @@ mod tests {
         let tally = of("\nrunning 3 tests\ntest a ... ok\ntest b::c ... FAILED\n\
                         test d - should panic ... ok\n\nfailures:\n");
         assert_eq!(tally.line(), "2 passed, 1 failed, 0 skipped");
+    }
+
+    #[test]
+    fn a_test_that_prints_before_its_result_is_counted() {
+        let tally = of(
+            "running 2 tests\ntest a ... left out: 3\nok\ntest b ... 7 files\nFAILED\n\
+                        test result: FAILED. 1 passed; 1 failed; 0 ignored; 0 measured\n",
+        );
+        assert_eq!(tally.line(), "1 passed, 1 failed, 0 skipped");
     }
 
     #[test]
