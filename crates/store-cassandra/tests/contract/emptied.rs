@@ -346,6 +346,8 @@ async fn traced(
     values: &impl SerializeRow,
 ) -> Option<(QueryResult, ReadCost)> {
     const ATTEMPTS: u32 = 20;
+    let mut words = text.split(' ').skip_while(|word| *word != "FROM");
+    let table = words.nth(1).expect("a table");
     let mut statement = Statement::new(text);
     statement.set_consistency(Consistency::LocalQuorum);
     statement.set_tracing(true);
@@ -354,7 +356,7 @@ async fn traced(
         let result = session.query_unpaged(statement.clone(), values);
         let result = result.await.ok()?;
         let trace = result.tracing_id().expect("a trace");
-        if let Some(read) = read_in(session, trace).await {
+        if let Some(read) = read_in(session, trace, table).await {
             return Some((result, read));
         }
     }
@@ -362,12 +364,16 @@ async fn traced(
 }
 
 /// What a trace says, whose events arrive some time after the result; none if they do not.
-async fn read_in(session: &Session, trace: Uuid) -> Option<ReadCost> {
+///
+/// When the cached rights of the role have expired, a read of those comes before that of the table.
+async fn read_in(session: &Session, trace: Uuid, table: &str) -> Option<ReadCost> {
     const ATTEMPTS: u32 = 20;
+    let begins = format!("Executing single-partition query on {table}");
     for _ in 0..ATTEMPTS {
         let info = session.get_tracing_info(&trace).await.ok()?;
-        let mut activities = info.events.iter().filter_map(|it| it.activity.as_deref());
-        if let Some(read) = activities.find_map(ReadCost::of_event) {
+        let activities = info.events.iter().filter_map(|it| it.activity.as_deref());
+        let mut of_table = activities.skip_while(|activity| *activity != begins);
+        if let Some(read) = of_table.find_map(ReadCost::of_event) {
             return Some(read);
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
