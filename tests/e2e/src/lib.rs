@@ -49,7 +49,7 @@ pub use manual::{ManualStep, is_alike, manual_steps};
 pub use name_server::{Record, serve_names};
 pub use pop3::Maildrop;
 pub use ports::{Port, free_address, free_offset, free_port};
-pub use process::{Process, ProgramResult, installed, run};
+pub use process::{GETMAIL, Process, ProgramResult, installed, run};
 pub use receiver::MailReceiver;
 pub use server::{ACCOUNTS, Options, PASSWORD, Server};
 pub use smtp::{Conversation, stuffed};

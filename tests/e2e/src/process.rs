@@ -73,6 +73,9 @@ pub fn run(command: &mut Command, input: &[u8], limit: Duration) -> ProgramResul
     }
 }
 
+/// The command line of getmail, with a guard against a race in it; the script says which.
+pub const GETMAIL: [&str; 3] = ["/usr/bin/python3", "-c", include_str!("getmail.py")];
+
 /// Whether the shell finds a program.
 pub fn installed(program: &str) -> bool {
     let ask = Command::new("sh")

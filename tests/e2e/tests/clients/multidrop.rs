@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use cassmail_e2e::{Configuration, Conversation, Maildrop, Port, Server, Wire};
+use cassmail_e2e::{Configuration, Conversation, GETMAIL, Maildrop, Port, Server, Wire};
 
 use crate::endpoint::{ClientRun, Endpoint, TlsMode, files, well};
 use crate::manual;
@@ -118,7 +118,8 @@ fn getmail_delivers_by_envelope_recipient() {
         ];
         let settings = settings("getmailrc", &here);
         client.write("getmailrc", settings.as_bytes());
-        let mut getmail = not_as_root(client, "getmail");
+        let mut getmail = not_as_root(client, GETMAIL[0]);
+        getmail.args(&GETMAIL[1..]);
         getmail.arg("--getmaildir").arg(client.home);
         well(&mut getmail, b"");
     });

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use cassmail_e2e::PASSWORD;
+use cassmail_e2e::{GETMAIL, PASSWORD};
 
 use super::Fetcher;
 use crate::endpoint::{ClientRun, TlsMode, files, well, with_crlf};
@@ -79,12 +79,7 @@ impl Fetcher for Getmail {
 
     fn fetch(client: &ClientRun<'_>) -> Vec<Vec<u8>> {
         let (folder, collect) = client.collector();
-        // If the delivery agent ends before getmail waits for it, getmail misses that and waits for
-        // three minutes. So the agent sleeps.
-        let agent = format!(
-            "#!/bin/sh\nuntil grep -q '^State:.S' /proc/$PPID/status; do :; done\nexec {collect}\n"
-        );
-        let agent = client.write("agent", agent.as_bytes());
+        let agent = client.write("agent", format!("exec {collect}\n").as_bytes());
         let kind = if client.endpoint.tls == TlsMode::Implicit {
             "SimplePOP3SSLRetriever"
         } else {
@@ -101,7 +96,8 @@ impl Fetcher for Getmail {
             agent.display(),
         );
         client.write("getmailrc", config.as_bytes());
-        let mut command = client.command("getmail");
+        let mut command = client.command(GETMAIL[0]);
+        command.args(&GETMAIL[1..]);
         command.arg("--getmaildir").arg(client.home).arg("--quiet");
         well(&mut command, b"");
         files(&folder)

@@ -6,7 +6,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cassmail_e2e::{Configuration, Conversation, Enclosure, Port, Server, installed, settings};
+use cassmail_e2e::{
+    Configuration, Conversation, Enclosure, GETMAIL, Port, Server, installed, settings,
+};
 
 use super::{FINALLY_BY_POP3, messages_in_files};
 use crate::compared::dovecot::Dovecot;
@@ -149,7 +151,7 @@ impl MailPrograms {
                 self.thunderbird.works(&account, &["fetch"])[0]
             }
             MailProgram::Getmail => {
-                self.run(&["getmail", "--quiet", "--getmaildir", "/run/getmail"]);
+                self.run(&[GETMAIL, ["--quiet", "--getmaildir", "/run/getmail"]].concat());
                 self.count("/run/getmail/mail/new")
             }
             MailProgram::Fetchmail => {
