@@ -79,7 +79,7 @@ impl Fetcher for Getmail {
 
     fn fetch(client: &ClientRun<'_>) -> Vec<Vec<u8>> {
         let (folder, collect) = client.collector();
-        let agent = client.write("agent", format!("exec {collect}\n").as_bytes());
+        let (shell, script) = collect.split_once(' ').expect("a shell and its script");
         let kind = if client.endpoint.tls == TlsMode::Implicit {
             "SimplePOP3SSLRetriever"
         } else {
@@ -88,12 +88,11 @@ impl Fetcher for Getmail {
         let config = format!(
             "[retriever]\ntype = {kind}\nserver = 127.0.0.1\nport = {}\nusername = {}\n\
              password = {PASSWORD}\n\
-             [destination]\ntype = MDA_external\npath = /bin/sh\narguments = (\"{}\",)\n\
+             [destination]\ntype = MDA_external\npath = {shell}\narguments = (\"{script}\",)\n\
              allow_root_commands = true\n\
              [options]\nread_all = true\ndelete = false\ndelivered_to = false\nreceived = false\n",
             client.port(),
             client.endpoint.address(),
-            agent.display(),
         );
         client.write("getmailrc", config.as_bytes());
         let mut command = client.command(GETMAIL[0]);
