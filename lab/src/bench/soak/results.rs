@@ -63,8 +63,7 @@ impl SoakResults {
 }
 
 impl SoakPart {
-    /// The longest delivery in seconds, which shows pauses: every connection always has a delivery
-    /// under way.
+    /// The longest delivery in seconds, which shows pauses: some delivery is always under way.
     fn pause(&self) -> f64 {
         self.load.latency("mail", "max") / 1e3
     }
