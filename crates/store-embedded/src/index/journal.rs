@@ -259,7 +259,7 @@ fn look_behind(reader: &mut impl Read) -> io::Result<(usize, bool)> {
         if octets.len() == before {
             return Ok((ends, has_rest));
         }
-        has_rest |= octets[before..].iter().any(|&octet| octet != 0);
+        has_rest |= !is_all_zeros(&octets[before..]);
         let is_end = |at: &usize| at.checked_sub(9).and_then(|tag| octets.get(tag)) == Some(&END);
         ends += memchr::memmem::find_iter(&octets, &TITLE)
             .filter(is_end)
@@ -270,10 +270,27 @@ fn look_behind(reader: &mut impl Read) -> io::Result<(usize, bool)> {
     }
 }
 
+/// Compares whole pages: after a crash, a journal ends with up to 64 MiB of zeros.
+fn is_all_zeros(octets: &[u8]) -> bool {
+    const PAGE: &[u8] = &[0; 4096];
+    octets.chunks(PAGE.len()).all(|part| PAGE.starts_with(part))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::disk::{Disk as _, DiskFault, SegmentNumber, SimulatedDisk, World};
+
+    #[test]
+    fn one_octet_among_zeros_is_found_in_every_page() {
+        let mut octets = vec![0; 10_000];
+        assert!(is_all_zeros(&octets));
+        for at in [0, 4095, 4096, 9999] {
+            octets[at] = 1;
+            assert!(!is_all_zeros(&octets), "{at}");
+            octets[at] = 0;
+        }
+    }
 
     fn batch(number: u64, value: &[u8]) -> Vec<u8> {
         let mut item = vec![ITEM, 0, 0];
