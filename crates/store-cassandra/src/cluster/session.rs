@@ -520,6 +520,8 @@ pub(crate) async fn connect(options: &Options) -> Result<Session, OpenError> {
         .pool_size(PoolSize::PerHost(connections))
         .default_execution_profile_handle(profile)
         .keyspaces_to_fetch([options.keyspace.clone()])
+        // Routing needs the replication and the names of the tables, not their columns.
+        .fetch_full_schema_metadata(false)
         .connection_timeout(Duration::from_secs(5))
         .keepalive_interval(KEEPALIVE_INTERVAL)
         .keepalive_timeout(KEEPALIVE_TIMEOUT)
