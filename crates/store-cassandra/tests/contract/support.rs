@@ -62,9 +62,11 @@ pub(crate) fn with_ids_of(node: NodeId, options: Options) -> Options {
     }
 }
 
-/// For sessions that only tests use, with the same role.
+/// For sessions that only tests use, with the same role. Reading the schema of all keyspaces would
+/// cost more than most tests.
 pub(crate) fn session_builder(points: &[String]) -> SessionBuilder {
-    SessionBuilder::new().known_nodes(points).user(ROLE, ROLE)
+    let builder = SessionBuilder::new().known_nodes(points).user(ROLE, ROLE);
+    builder.fetch_schema_metadata(false)
 }
 
 /// Three replicas in each data center of the cluster, or as many as it has nodes.
