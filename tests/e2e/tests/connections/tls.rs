@@ -59,6 +59,8 @@ fn shake(
         "-servername",
         "here.example",
     ]);
+    // Loading the authorities of the system takes longer than the handshake.
+    command.args(["-no-CAfile", "-no-CApath", "-no-CAstore"]);
     if let Some(protocol) = starttls {
         command.args(["-starttls", protocol]);
     }

@@ -12,10 +12,13 @@ impl Sender for Swaks {
     const PROGRAM: &'static str = "swaks";
 
     fn send(client: &ClientRun<'_>, messages: &[Message]) {
+        // Each process would load all authorities of the system, which takes a quarter of its time.
+        let authority = client.certificate();
         for message in messages {
             let wire = [stuffed(&message.octets).as_slice(), b".\r\n"].concat();
             let file = client.write("wire", &wire);
             let mut command = client.command("swaks");
+            command.env("SSL_CERT_FILE", &authority);
             command.args([
                 "--server",
                 "127.0.0.1",
