@@ -405,6 +405,8 @@ fn base64_digit(random: u64) -> u8 {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::LazyLock;
+
     use proptest::prelude::*;
 
     use super::{
@@ -417,8 +419,10 @@ mod tests {
         number: 77,
     };
 
-    fn template() -> MessageTemplate {
-        MessageTemplate::new("sender@example.net", Content::Text, 1, 0)
+    fn template() -> &'static MessageTemplate {
+        static TEMPLATE: LazyLock<MessageTemplate> =
+            LazyLock::new(|| MessageTemplate::new("sender@example.net", Content::Text, 1, 0));
+        &TEMPLATE
     }
 
     fn message(size: usize, framing: Framing) -> (OutgoingMessage, Vec<u8>) {

@@ -1,6 +1,7 @@
 //! The unusual messages of `tests/messages`, read from files or generated.
 
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use toml::{Table, Value};
 
@@ -30,6 +31,11 @@ pub fn refused() -> Vec<Message> {
 ///
 /// If a rule is not understood.
 pub fn generated() -> Vec<Message> {
+    static MESSAGES: LazyLock<Vec<Message>> = LazyLock::new(generate);
+    MESSAGES.clone()
+}
+
+fn generate() -> Vec<Message> {
     let text = std::fs::read_to_string(folder().join("generated.toml")).expect("rules are there");
     let table: Table = text.parse().expect("rules are TOML");
     table["message"]
