@@ -56,9 +56,9 @@ cargo lab COMMAND
                      the figures of docs/engineering/evaluation.md: the effect of each setting of
                      Cassandra, and how cost grows with nodes and mailboxes. It takes more than an
                      hour; results are saved in target/bench-tuning.json, and the next run continues
-  bench faults [NAMES]
+  bench faults [NAMES] [--running NET]
                      a cluster of two data centers that loses nodes, links and disks under
-                     load; some twenty minutes
+                     load; up to an hour. --running takes a cluster that was started before
 
   All benchmarks take --write (the tables go into docs/engineering/benchmarks.md), --json FILE,
   --dir DIR (where the servers keep their files, /var/tmp), --quick, and --release (without

@@ -18,26 +18,37 @@ use crate::cassandra::{self, Node};
 /// Time limit for reading the metrics.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// A Cassandra cluster. Dropping it stops the cluster and removes the data; at the latest, the
-/// cluster stops with this process.
+/// A Cassandra cluster. If it was started here, dropping it stops the cluster and removes the data;
+/// at the latest, the cluster stops with this process.
 #[derive(Debug)]
 pub(super) struct Ring {
     net: u8,
     /// The password of cassmail's role, for configurations.
     password: NamedTempFile,
+    is_started_here: bool,
 }
 
 impl Ring {
     /// Starts an empty cluster and waits until it is ready. `more` are options of `start`.
     pub(super) fn start(net: u8, layout: &str, more: &[&str]) -> Result<Self> {
-        let mut password = NamedTempFile::new()?;
-        write!(password, "{}", cassandra::ROLE)?;
-        let ring = Self { net, password };
+        let mut ring = Self::running(net)?;
+        ring.is_started_here = true;
         ring.run(&["wipe"])?;
         say(&format!("a cluster of Cassandra, {layout}"));
         let owner = std::process::id().to_string();
         ring.run(&[&["start", layout, "--for", &owner], more].concat())?;
         Ok(ring)
+    }
+
+    /// A cluster that runs already, and goes on afterwards.
+    pub(super) fn running(net: u8) -> Result<Self> {
+        let mut password = NamedTempFile::new()?;
+        write!(password, "{}", cassandra::ROLE)?;
+        Ok(Self {
+            net,
+            password,
+            is_started_here: false,
+        })
     }
 
     /// Runs a command of `cargo lab cassandra` on this cluster, such as `kill 2`.
@@ -61,7 +72,9 @@ impl Ring {
 
 impl Drop for Ring {
     fn drop(&mut self) {
-        if let Err(error) = self.run(&["wipe"]) {
+        if self.is_started_here
+            && let Err(error) = self.run(&["wipe"])
+        {
             say(&format!("the cluster could not be removed: {error:#}"));
         }
     }

@@ -27,6 +27,8 @@ pub(super) struct Options {
     pub(super) build: Option<Build>,
     /// The addresses of the cluster of Cassandra, if one is used: 127.0.NET.x.
     pub(super) net: u8,
+    /// The addresses of a running cluster, for the fault tests to use instead of a new one.
+    pub(super) running: Option<u8>,
     /// The duration of a load and the mails per second, if they can be chosen.
     pub(super) minutes: Option<u32>,
     pub(super) rate: Option<u32>,
@@ -46,6 +48,7 @@ impl Options {
             quick: false,
             build: None,
             net: 0,
+            running: None,
             minutes: None,
             rate: None,
         };
@@ -58,7 +61,8 @@ impl Options {
             match *word {
                 "--dir" => options.folder = value()?.into(),
                 "--json" => options.json = Some(value()?.into()),
-                "--net" => options.net = value()?.parse().context("--net is a number up to 255")?,
+                "--net" => options.net = net_in(word, value()?)?,
+                "--running" => options.running = Some(net_in(word, value()?)?),
                 "--minutes" => options.minutes = Some(number_in(word, value()?)?),
                 "--rate" => options.rate = Some(number_in(word, value()?)?),
                 "--rounds" => options.numbers.push(number_in(word, value()?)?),
@@ -111,6 +115,11 @@ impl Options {
             None => Ok(self),
         }
     }
+}
+
+fn net_in(option: &str, value: &str) -> Result<u8> {
+    let net = value.parse();
+    net.with_context(|| format!("{option} is a number up to 255"))
 }
 
 fn number_in(option: &str, value: &str) -> Result<u32> {

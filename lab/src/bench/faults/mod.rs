@@ -11,10 +11,11 @@ mod setup;
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use serde_json::json;
 use xtask::command::say;
 
+use super::cluster::Ring;
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::Place;
@@ -23,6 +24,9 @@ use fault::ClusterFault;
 use result::FaultResult;
 use setup::FaultSetup;
 
+/// Separate addresses, so that no other cluster is disturbed.
+const NET: u8 = 246;
+
 /// Runs all faults, or the named ones; fails if acknowledged mail was lost or removed mail came
 /// back.
 pub(super) fn run(options: &Options, names: &[&str]) -> Result<()> {
@@ -30,7 +34,7 @@ pub(super) fn run(options: &Options, names: &[&str]) -> Result<()> {
     let place = Place::prepare_built(&options.folder, options.build())?;
     let machine = MachineInfo::look(place.path())?;
     let mut outcomes = Vec::new();
-    let mut setup = FaultSetup::new(&place)?;
+    let mut setup = FaultSetup::new(&place, ring(options)?)?;
     for fault in faults {
         say(&format!("fault: {}", fault.title()));
         match setup.go_through(fault, options.quick) {
@@ -58,6 +62,18 @@ pub(super) fn run(options: &Options, names: &[&str]) -> Result<()> {
         write_section("faults", &text)?;
     }
     Ok(())
+}
+
+/// A new cluster of two data centers, or the running one that was named.
+fn ring(options: &Options) -> Result<Ring> {
+    let Some(net) = options.running else {
+        return Ring::start(NET, "2x3", &[]);
+    };
+    let ring = Ring::running(net)?;
+    if ring.processes()?.len() != 6 {
+        bail!("no six nodes run there: cargo lab cassandra start 2x3 --net {net}");
+    }
+    Ok(ring)
 }
 
 /// Whether an argument is meant as the name of a fault, and not as an option or a path.

@@ -27,9 +27,6 @@ use super::monitor::CenterMonitor;
 use super::result::FaultResult;
 use super::seconds;
 
-/// Separate addresses, so that no other cluster is disturbed.
-const NET: u8 = 246;
-
 const KEYSPACE: &str = "faults";
 
 const USERS: u32 = 5;
@@ -88,10 +85,9 @@ struct CenterClients {
 }
 
 impl FaultSetup {
-    pub(super) fn new(place: &Place) -> Result<Self> {
+    pub(super) fn new(place: &Place, ring: Ring) -> Result<Self> {
         let receiver = Receiver::start(Manners::Difficult)?;
         let certificate = Certificate::create(place.path())?;
-        let ring = Ring::start(NET, "2x3", &[])?;
         let site = Site {
             ring: &ring,
             keyspace: KEYSPACE,
