@@ -97,10 +97,9 @@ async fn check(server: &Side, accounts: &[AccountId], book: &Book) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "needs two data centers for itself: cargo xtask test-clusters"]
 async fn of_ten_servers_three_crash_and_then_a_data_center_and_every_message_is_finished() {
-    let Some(cluster) = DisturbedCluster::named().await else {
-        return;
-    };
+    let cluster = DisturbedCluster::named().await;
     let mut servers = Vec::new();
     for n in 0..10_u64 {
         let server = cluster.side(usize::from(n >= 5) + 1).await;

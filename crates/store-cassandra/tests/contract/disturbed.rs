@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::process::Command;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, IdMinter, MessageId, NodeId};
@@ -48,19 +48,13 @@ pub(crate) struct Side {
 }
 
 impl DisturbedCluster {
-    /// None, and a message about it, when no cluster is named.
-    pub(crate) async fn named() -> Option<Self> {
-        let Some(net) = named_net() else {
-            let left_out = format!("left out: {VARIABLE} does not name the net of a cluster\n");
-            // Not by a macro: the test runner would capture that.
-            let _ = std::io::stderr().write_all(left_out.as_bytes());
-            return None;
-        };
-        Some(Self {
-            net,
+    /// The cluster that the environment names, when no other test uses it.
+    pub(crate) async fn named() -> Self {
+        Self {
+            net: named_net(),
             disturbances: BTreeSet::new(),
             _alone: ALONE.lock().await,
-        })
+        }
     }
 
     fn options(&self, center: usize, keyspace: &str) -> Options {
@@ -236,12 +230,9 @@ impl Side {
 }
 
 #[expect(clippy::disallowed_methods, reason = "tests have no configuration")]
-fn named_net() -> Option<u8> {
-    static NET: OnceLock<Option<u8>> = OnceLock::new();
-    *NET.get_or_init(|| {
-        let net = std::env::var(VARIABLE).ok()?;
-        Some(net.parse().expect("the number of a net"))
-    })
+fn named_net() -> u8 {
+    let net = std::env::var(VARIABLE).expect(VARIABLE);
+    net.parse().expect("the number of a net")
 }
 
 /// Prints figures of a run, to be read with `--nocapture`.

@@ -42,10 +42,9 @@ async fn pass(sides: [&Side; 2], time: Duration) {
 }
 
 #[tokio::test]
+#[ignore = "needs two data centers for itself: cargo xtask test-clusters"]
 async fn after_an_hour_a_data_center_continues_the_queue_of_one_that_is_cut_off() {
-    let Some(mut cluster) = DisturbedCluster::named().await else {
-        return;
-    };
+    let mut cluster = DisturbedCluster::named().await;
     let [near, far] = cluster.sides().await;
     let sides = [&near, &far];
     for side in sides {

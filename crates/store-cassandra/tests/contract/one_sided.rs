@@ -92,10 +92,9 @@ async fn pass(side: &Side, time: Duration) {
 }
 
 #[tokio::test]
+#[ignore = "needs two data centers for itself: cargo xtask test-clusters"]
 async fn mail_delivered_after_a_cut_is_listed_though_the_other_side_emptied_its_bucket() {
-    let Some(mut cluster) = DisturbedCluster::named().await else {
-        return;
-    };
+    let mut cluster = DisturbedCluster::named().await;
     let [one, two] = cluster.sides().await;
     let successor = cluster.side(1).await;
     let account = one.account("one-sided").await;
