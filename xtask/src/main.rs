@@ -22,7 +22,7 @@ cargo xtask COMMAND
   check              format, lints, dependency rules, rules on sources, receipts and documents
   check --quick      the same without the lints: nothing is compiled
   test [ARGS]        all tests; ARGS go to cargo test
-  test-clusters      the tests on real clusters of Cassandra, which it starts
+  test-clusters      all tests on real clusters of Cassandra, also those that are too long for CI
   bless              rewrite the S: lines of the transcripts; read the diff
   docs               write the generated documents again
   docs --check       fail when a generated document is not up to date

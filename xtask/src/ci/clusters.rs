@@ -5,8 +5,9 @@ use std::process::Command;
 use anyhow::{Context as _, Result, bail};
 use xtask::command::{SKIPPED, binary, root, run as run_command, say};
 
+use super::END_TO_END;
 use super::runner::TestRunner;
-use crate::programs::Programs;
+use crate::programs::{Programs, TestProgram};
 
 /// A net of its own: other clusters on this machine are not touched.
 const NET: &str = "247";
@@ -17,7 +18,7 @@ pub(super) const CONTRACT: (&str, &str) = ("crates/store-cassandra", "contract")
 /// Nodes need not sync their system tables at each change of the schema and each TRUNCATE, which
 /// takes longer than all else: none of them is killed in these tests. It also keeps Cassandra 5.0
 /// from a deadlock: a TRUNCATE that syncs them waits for a change of the schema, and that for it.
-const SYSTEM_TABLES_IN_MEMORY: [&str; 4] = [
+const SYSTEM_TABLES_IN_MEMORY: &[&str] = &[
     "--jvm",
     "-Dcassandra.test.flush_local_schema_changes=false",
     "--jvm",
@@ -26,7 +27,16 @@ const SYSTEM_TABLES_IN_MEMORY: [&str; 4] = [
 
 /// Each node has a thread that reads the clock, by default 500 times a second. With six nodes that
 /// takes a tenth of a processor.
-const COARSE_CLOCK: [&str; 2] = ["--jvm", "-Dcassandra.approximate_time_precision_ms=20"];
+const COARSE_CLOCK: &[&str] = &["--jvm", "-Dcassandra.approximate_time_precision_ms=20"];
+
+/// In a virtual machine, each small page that is touched for the first time is expensive.
+const HUGE_PAGES: &[&str] = &["--jvm", "-XX:+UseTransparentHugePages"];
+
+/// Each node would register all metrics of each new table. The price: nodetool does not work.
+const NO_JMX: &[&str] = &[
+    "--jvm",
+    "-Dorg.apache.cassandra.disable_mbean_registration=true",
+];
 
 /// How many of the service's tests with clients run on two data centers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,39 +66,47 @@ pub(super) fn run(runner: &mut TestRunner, programs: &Programs, extent: ClientTe
             ..TWO_BY_THREE
         },
     };
-    on(
-        "1x1",
-        &SYSTEM_TABLES_IN_MEMORY,
-        runner,
-        programs,
-        &[
-            ("tests/e2e", "upgrade", ON_ONE),
-            (CONTRACT.0, CONTRACT.1, ONE),
-            ("crates/cassmail", "copy", ONE),
-        ],
-    )?;
-    on(
-        "1x1",
-        &["--tls"],
-        runner,
-        programs,
-        &[("crates/cassmail", "cli", SECURED)],
-    )?;
-    on(
-        "2x3",
-        &[&SYSTEM_TABLES_IN_MEMORY[..], &COARSE_CLOCK].concat(),
-        runner,
-        programs,
-        &[
-            ("tests/e2e", "transcripts", TWO_BY_THREE),
-            ("tests/e2e", "clients", clients),
-        ],
-    )?;
+    on("1x1", &[SYSTEM_TABLES_IN_MEMORY], runner, |runner| {
+        test(runner, programs.test(END_TO_END, "upgrade")?, ON_ONE)?;
+        test(runner, programs.test(CONTRACT.0, CONTRACT.1)?, ONE)?;
+        test(runner, programs.test("crates/cassmail", "copy")?, ONE)
+    })?;
+    on("1x1", &[&["--tls"]], runner, |runner| {
+        test(runner, programs.test("crates/cassmail", "cli")?, SECURED)
+    })?;
+    let options = [SYSTEM_TABLES_IN_MEMORY, NO_JMX];
+    on("2x3", &options, runner, |runner| {
+        let transcripts = programs.test(END_TO_END, "transcripts")?;
+        test(runner, transcripts, TWO_BY_THREE)?;
+        test(runner, programs.test(END_TO_END, "clients")?, clients)?;
+        cut_apart(runner)
+    })
+}
+
+/// The tests of the store that kill, pause and cut off nodes. They take too long for CI.
+pub(super) fn disturb(runner: &mut TestRunner, programs: &Programs) -> Result<()> {
+    let contract = programs.test(CONTRACT.0, CONTRACT.1)?;
+    if !install()? {
+        return runner.skip(contract, &["--ignored"]);
+    }
+    on("2x3", &[], runner, |runner| {
+        runner.test(contract, &["--ignored"], |tests| {
+            tests.env("CASSMAIL_CASSANDRA_FAULTS", NET);
+        })
+    })
+}
+
+fn test(runner: &mut TestRunner, program: &TestProgram, cluster: ClusterEnvironment) -> Result<()> {
+    runner.test(program, cluster.tests, |tests| cluster.tell(tests))
+}
+
+/// The other faults are for the long form: each takes some minutes, with all that is read
+/// afterwards.
+fn cut_apart(runner: &mut TestRunner) -> Result<()> {
     let mut faults = binary("lab")?;
-    // The others are for the long form: each takes some minutes, with all that is read afterwards.
-    faults.args(["bench", "faults", "--quick", "--built", "cut"]);
-    runner.task(faults)?;
-    Ok(())
+    faults.args(["bench", "faults", "cut", "--quick", "--built"]);
+    faults.args(["--running", NET]);
+    runner.task(faults)
 }
 
 /// Fetches Cassandra, and prepares it for quick starts. Gives whether that is possible here; if
@@ -116,23 +134,20 @@ fn cassandra(words: &[&str]) -> Result<Command> {
 /// is started.
 fn on(
     layout: &str,
-    more: &[&str],
+    options: &[&[&str]],
     runner: &mut TestRunner,
-    programs: &Programs,
-    tests: &[(&str, &str, ClusterEnvironment)],
+    tests: impl FnOnce(&mut TestRunner) -> Result<()>,
 ) -> Result<()> {
     let is_needed = !runner.is_over();
     if is_needed {
         let id = std::process::id().to_string();
-        let start = [&["start", layout, "--net", NET, "--for", &id], more].concat();
+        let mut start = cassandra(&["start", layout, "--net", NET, "--for", &id])?;
+        start.args(COARSE_CLOCK).args(HUGE_PAGES);
+        start.args(options.concat());
         run_command(cassandra(&["wipe", "--net", NET])?)?;
-        run_command(cassandra(&start)?)?;
+        run_command(start)?;
     }
-    let run = |(folder, target, setting): &(&str, &str, ClusterEnvironment)| {
-        let program = programs.test(folder, target)?;
-        runner.test(program, setting.tests, |tests| setting.tell(tests))
-    };
-    let done = tests.iter().try_for_each(run);
+    let done = tests(runner);
     if is_needed {
         run_command(cassandra(&["wipe", "--net", NET])?)?;
     }

@@ -96,15 +96,15 @@ impl TestRunner {
         Ok(())
     }
 
-    /// Runs something that is one test as a whole. Gives whether it ended well.
+    /// Runs something that is one test as a whole.
     ///
     /// # Errors
     /// When it cannot be run.
-    pub(super) fn task(&mut self, command: Command) -> Result<bool> {
+    pub(super) fn task(&mut self, command: Command) -> Result<()> {
         let name = show(&command);
         if self.is_over() {
             self.report(&name, Tally::skipped(1), &[]);
-            return Ok(false);
+            return Ok(());
         }
         let ended = run(command, self.budget)?;
         let tally = match ended.status {
@@ -112,7 +112,7 @@ impl TestRunner {
             None => Tally::skipped(1),
         };
         self.report(&name, tally, &ended.output);
-        Ok(tally.passed > 0)
+        Ok(())
     }
 
     /// One line for what went well; where something failed, all but the tests that passed.
