@@ -18,7 +18,7 @@ pub(crate) type Verb = &'static str;
 pub(crate) enum Verdict {
     /// Nothing happened: too few replicas are alive for the level that was asked for.
     TooFew,
-    /// Nothing happened: no node could be asked.
+    /// Nothing happened: no node could be asked, or it cannot serve any request.
     Unreached,
     /// Too few replicas have acknowledged it in time, or some have failed: it may have happened,
     /// or may happen yet.
@@ -68,6 +68,7 @@ impl Verdict {
             | DbError::WriteFailure { .. }
             | DbError::ReadFailure { .. } => Self::Late,
             DbError::IsBootstrapping => Self::Unreached,
+            DbError::Unauthorized if are_roles_unreadable(text) => Self::Unreached,
             DbError::Overloaded | DbError::RateLimitReached { .. } => Self::Overloaded,
             // The guardrail on the use of disks answers as an invalid request.
             DbError::Invalid if text.contains("disk usage") => Self::Full,
@@ -111,6 +112,12 @@ impl Verdict {
             Self::Late | Self::Uncertain => ErrorKind::Indeterminate,
         }
     }
+}
+
+/// Whether an error "unauthorized" only says that the node could not read the roles. It reads them
+/// every two seconds from a quorum of its data center, so this is its answer when that is lost.
+pub(crate) fn are_roles_unreadable(text: &str) -> bool {
+    text.starts_with("Unable to perform authorization")
 }
 
 /// Why one attempt is not known to have succeeded.
@@ -359,6 +366,16 @@ mod tests {
             Verdict::Refused
         );
         assert!(!Verdict::Refused.is_temporary());
+    }
+
+    #[test]
+    fn unreadable_roles_are_told_from_a_missing_permission() {
+        let unreadable = "Unable to perform authorization of permissions: Cannot achieve \
+            consistency level LOCAL_QUORUM";
+        let verdict = |text| from_server(DbError::Unauthorized, text);
+        assert_eq!(verdict(unreadable), Verdict::Unreached);
+        let missing = "User cassmail has no MODIFY permission on <table cassmail.mbox>";
+        assert_eq!(verdict(missing), Verdict::Refused);
     }
 
     #[test]

@@ -17,6 +17,7 @@ use scylla::response::query_result::QueryResult;
 use scylla::statement::{Consistency, Statement};
 
 use crate::Options;
+use crate::error::are_roles_unreadable;
 
 /// How long a node may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -51,7 +52,11 @@ impl From<ExecutionError> for QueryError {
             _ => None,
         };
         match attempt {
-            Some(RequestAttemptError::DbError(DbError::Unauthorized, _)) => Self::Forbidden,
+            Some(RequestAttemptError::DbError(DbError::Unauthorized, text))
+                if !are_roles_unreadable(text) =>
+            {
+                Self::Forbidden
+            }
             _ => Self::failed(&error),
         }
     }
@@ -105,4 +110,22 @@ fn quoted(role: &str) -> String {
         return role.to_owned();
     }
     format!("\"{}\"", role.replace('"', "\"\""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn unauthorized(text: &str) -> QueryError {
+        let attempt = RequestAttemptError::DbError(DbError::Unauthorized, text.to_owned());
+        ExecutionError::LastAttemptError(attempt).into()
+    }
+
+    #[test]
+    fn a_node_that_cannot_read_the_roles_has_forbidden_nothing() {
+        let missing = "User cassmail has no SELECT permission on <table system_views.settings>";
+        assert_eq!(unauthorized(missing), QueryError::Forbidden);
+        let unreadable = unauthorized("Unable to perform authorization of permissions: timed out");
+        assert!(matches!(unreadable, QueryError::Failed(_)), "{unreadable}");
+    }
 }
