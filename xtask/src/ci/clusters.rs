@@ -38,6 +38,9 @@ const NO_JMX: &[&str] = &[
     "-Dorg.apache.cassandra.disable_mbean_registration=true",
 ];
 
+/// For tests that turn the clock by a month.
+const ANY_TIMESTAMP: &[&str] = &["--yaml", "maximum_timestamp_fail_threshold:"];
+
 /// How many of the service's tests with clients run on two data centers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ClientTests {
@@ -89,7 +92,7 @@ pub(super) fn disturb(runner: &mut TestRunner, programs: &Programs) -> Result<()
     if !install()? {
         return runner.skip(contract, &["--ignored"]);
     }
-    on("2x3", &[], runner, |runner| {
+    on("2x3", &[ANY_TIMESTAMP], runner, |runner| {
         runner.test(contract, &["--ignored"], |tests| {
             tests.env("CASSMAIL_CASSANDRA_FAULTS", NET);
         })

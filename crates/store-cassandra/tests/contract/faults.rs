@@ -4,7 +4,7 @@
 //! nothing else uses, and name its net:
 //!
 //! ```text
-//! cargo lab cassandra start 2x3 --net 2
+//! cargo lab cassandra start 2x3 --net 2 --yaml maximum_timestamp_fail_threshold:
 //! CASSMAIL_CASSANDRA_FAULTS=2 cargo test -p cassmail-store-cassandra -- --ignored faults::
 //! ```
 
