@@ -66,7 +66,7 @@ pub(crate) struct Run {
 
 /// Simulates one seed.
 ///
-/// The same options give the same result only if this is the first run of its process, in a new
+/// Equal options give equal results only if this is the first run of its process, in a new
 /// thread, and the random numbers of the system follow from the seed: see `main.rs`. It replaces
 /// the panic hook.
 pub fn simulate(options: &RunOptions) -> RunResult {

@@ -7,8 +7,8 @@ use std::sync::{Mutex, PoisonError};
 use cassmail_e2e::{Server, run, settings};
 
 use crate::released::{
-    CONFIGURATION, PATIENCE, SENDING, SETTINGS, compare, compare_sending_and_imports, folder,
-    log_in_with_old_hashes, read, sending_settings, unpack, write_secret,
+    COMMAND_TIMEOUT, CONFIGURATION, SENDING, SETTINGS, compare, compare_sending_and_imports,
+    folder, log_in_with_old_hashes, read, sending_settings, unpack, write_secret,
 };
 
 /// A node that was killed while the data of 0730511 were made.
@@ -87,5 +87,5 @@ fn import(cluster: &settings::CassandraCluster, tables: &Path) {
 
 fn ask(words: &[&str]) {
     let mut command = Command::new(settings::lab());
-    run(command.arg("cassandra").args(words), b"", PATIENCE).well();
+    run(command.arg("cassandra").args(words), b"", COMMAND_TIMEOUT).well();
 }

@@ -60,7 +60,7 @@ const LATE: Duration = Duration::from_secs(4);
 
 /// How long a broken connection may take to come back, in real time, and the pause between two
 /// attempts.
-const LONGEST: Duration = Duration::from_mins(1);
+const RECONNECT_TIMEOUT: Duration = Duration::from_mins(1);
 const PAUSE: Duration = Duration::from_millis(20);
 
 impl RequestFault {
@@ -220,7 +220,7 @@ async fn meet(fault: RequestFault, keyspace: &Keyspace, node: SocketAddr) {
     wire.repair();
     drop(faster);
 
-    let until = clock.real() + LONGEST;
+    let until = clock.real() + RECONNECT_TIMEOUT;
     while let Err(error) = deliver(&store, ids[1], account).await {
         assert!(clock.real() < until, "{fault:?}: {error:?}");
         tokio::time::sleep(PAUSE).await;

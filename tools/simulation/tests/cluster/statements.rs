@@ -1,4 +1,4 @@
-//! The same random requests go to the model and to a real node; their answers have to be equal.
+//! Sends random requests to both the model and a real node, and compares their answers.
 //!
 //! Cassandra counts lifetimes in whole seconds. So a request goes to the node first, again if a
 //! second ends meanwhile, and then to the model, whose clock is set to that second.

@@ -42,7 +42,7 @@ impl VirtualClock {
         clock
     }
 
-    /// The same time, with a wall clock that is wrong by this much.
+    /// A clock with the same timers, whose wall time is ahead by `ahead`.
     pub(crate) fn ahead(&self, ahead: Duration) -> Self {
         let timers = Arc::clone(&self.timers);
         Self { timers, ahead }

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::released::{folder, read};
 
 /// A command that describes itself.
-const PATIENCE: Duration = Duration::from_mins(1);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[test]
 fn the_interfaces_of_c6aedb4_still_work() {
@@ -99,7 +99,7 @@ fn can_be_set(name: &str) -> bool {
     let variable = format!("CASSMAIL_{}", name.to_uppercase().replace('.', "__"));
     let mut command = settings::command();
     command.args(["config", "show"]).env(variable, "\"\"");
-    let ended = run(&mut command, b"", PATIENCE);
+    let ended = run(&mut command, b"", COMMAND_TIMEOUT);
     let said = format!("{}{}", String::from_utf8_lossy(&ended.stdout), ended.stderr);
     !said.contains("no such setting") && !said.contains("unknown")
 }
@@ -194,6 +194,6 @@ fn cassmail(words: &[&str]) -> ProgramResult {
     run(
         command.current_dir(folder.path()).args(words),
         b"",
-        PATIENCE,
+        COMMAND_TIMEOUT,
     )
 }

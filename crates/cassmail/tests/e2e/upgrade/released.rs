@@ -28,7 +28,7 @@ pub(crate) const CONFIGURATION: Configuration = Configuration {
 };
 
 /// The time limit of a command of the cluster.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(5);
+pub(crate) const COMMAND_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// The folder with the files of a released version.
 pub(crate) fn folder(version: &str) -> PathBuf {
@@ -45,7 +45,7 @@ pub(crate) fn unpack(archive: &Path, place: &Path) {
     let mut tar = Command::new("tar");
     // Files keep the owner from the machine where they were packed.
     tar.arg("--no-same-owner").arg("-xzf").arg(archive);
-    run(tar.arg("-C").arg(place), b"", PATIENCE).well();
+    run(tar.arg("-C").arg(place), b"", COMMAND_TIMEOUT).well();
 }
 
 /// The configuration for data with signing keys and a queue.
