@@ -4,15 +4,15 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use cassmail_mail::{Address, RemoteReply, UnixTime};
+use cassmail_mail::{Address, EnhancedStatus, RemoteReply, UnixTime};
 use cassmail_store::{DuePosition, QueueEntry, StoreResult};
 
-use super::Outbound;
 use super::batch::HELD;
 use super::census::{Census, WaitingByAge};
 use super::retry::later;
 use super::route::provider_key;
 use super::scheduler::paused_by_hand;
+use super::{Outbound, OutboundMode};
 
 /// A queue that is counted in this time is counted again for each view.
 const QUICK: Duration = Duration::from_millis(100);
@@ -217,11 +217,13 @@ impl Outbound {
         let Some(entry) = self.next_entry(next).await? else {
             return Ok(None);
         };
-        let state = state.unwrap_or(DestinationState::Waiting {
-            next_at: next.at,
+        let reason = match self.options.mode {
             // Most entries of a long queue are put off without an attempt of their own.
-            reason: entry.reason.or(last_failure),
-        });
+            OutboundMode::On => entry.reason.or(last_failure),
+            OutboundMode::Hold | OutboundMode::Off => Some(not_sending()),
+        };
+        let next_at = next.at;
+        let state = state.unwrap_or(DestinationState::Waiting { next_at, reason });
         let to = if to.is_empty() { entry.domain } else { to };
         Ok(Some(DestinationLine { to, waiting, state }))
     }
@@ -295,6 +297,12 @@ impl DestinationState {
             Self::Waiting { next_at, .. } => (2, *next_at),
         }
     }
+}
+
+/// Why the entries of a node that does not send wait.
+fn not_sending() -> RemoteReply {
+    let reason = "not sent now, see outbound.mode";
+    RemoteReply::missing(EnhancedStatus::new(4, 3, 2), reason)
 }
 
 fn domain(entry: &QueueEntry) -> String {

@@ -149,6 +149,11 @@ async fn an_entry_shows_its_attempts_and_what_comes_next() {
     let queue = MailQueue::new(world.outbound.clone());
     let line = queue.entry(id, &DomainAccess::All).await.unwrap();
     assert_eq!(line.next_attempt, None, "nothing is sent");
+    let view = queue.view().await.unwrap();
+    let DestinationState::Waiting { reason, .. } = &view.destinations[0].state else {
+        panic!("{view:?}");
+    };
+    assert!(reason.as_ref().unwrap().text().contains("outbound.mode"));
 }
 
 #[tokio::test]
