@@ -59,9 +59,11 @@ async fn after_an_hour_a_data_center_continues_the_queue_of_one_that_is_cut_off(
     // Each side sees the last beat that has come from the other one.
     pass(sides, Duration::from_secs(10)).await;
 
-    pass(sides, FAR_SILENCE.saturating_sub(Duration::from_mins(1))).await;
+    // The real time of the steps counts, too, and each request may time out during a cut.
+    let margin = FAR_SILENCE / 4;
+    pass(sides, FAR_SILENCE.saturating_sub(margin)).await;
     assert_eq!(due(&near.store).await, [], "most cuts are shorter");
-    pass(sides, Duration::from_mins(2)).await;
+    pass(sides, margin + Duration::from_mins(1)).await;
     assert_eq!(due(&near.store).await, [sent_here, sent_there]);
     let listed = due(&far.store).await;
     assert_eq!(listed, [sent_here, sent_there, alone], "it has not ended");
