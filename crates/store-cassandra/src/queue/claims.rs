@@ -142,7 +142,10 @@ impl Core {
         let is_known = |node| membership.of_others(|others| others.get(node).is_some());
         let is_in_doubt = match log.as_ref().map(|log| log.owner) {
             None => left_by.is_some_and(|node| self.access_to(node) != Access::Near),
-            Some(owner) if owner == membership.node() => false,
+            // During a cut, the node that has ended may have taken the message from this one.
+            Some(owner) if owner == membership.node() => {
+                left_by.is_some_and(|node| self.access_to(node) == Access::Far)
+            }
             Some(owner) => {
                 if !is_known(owner) {
                     self.observe_others().await?;
