@@ -58,6 +58,7 @@ pub(crate) fn setup(
         delay_notice: (!delay_notice.is_zero()).then_some(delay_notice),
         connections: outbound.connections as usize,
         per_provider: outbound.per_provider as usize,
+        smtp_timeout: outbound.smtp_timeout.0,
         routes: routes(settings, passwords)?,
         smarthost: server("outbound.smarthost", &settings.smarthost, passwords)?,
         mta_sts: outbound.mta_sts,

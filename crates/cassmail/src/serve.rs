@@ -321,7 +321,9 @@ async fn serve_store(
     let tasks = services.start_tasks();
     let outbound = services.outbound.as_ref();
     if let Some(outbound) = outbound {
-        server.connect(&server.connector(tls_client), outbound);
+        let timeout = settings.outbound.smtp_timeout.0;
+        let connector = server.connector(tls_client).with_max_timeout(timeout);
+        server.connect(&connector, outbound);
     }
     opened.maintenance.join_queue_service(settings, outbound);
     let (process_control, mut reloads) =

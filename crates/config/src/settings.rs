@@ -445,6 +445,7 @@ table! {
         delay_notice: Interval [Interval::seconds(0), Interval::minutes(7 * 24 * 60)],
         connections: u32 [1, 10_000],
         per_provider: u32 [1, 1000],
+        smtp_timeout: Interval [Interval::seconds(1), Interval::minutes(10)],
         take_over_after: Interval [Interval::minutes(2), Interval::minutes(7 * 24 * 60)],
         mta_sts: bool,
         dane: Dane,

@@ -45,6 +45,17 @@ impl Connector {
         Self { context, tls }
     }
 
+    /// Shortens the timeouts for connecting, for the TLS handshake and for writing to `max`, where
+    /// they are longer. The timeouts for replies are those of the session.
+    #[must_use]
+    pub fn with_max_timeout(mut self, max: Duration) -> Self {
+        let timeouts = &mut self.context.timeouts;
+        timeouts.connect = timeouts.connect.min(max);
+        timeouts.handshake = timeouts.handshake.min(max);
+        timeouts.write = timeouts.write.min(max);
+        self
+    }
+
     /// Opens a connection and drives it until it ends. Returns the session and its handler in any
     /// case; after a panic, which is logged, they are as it left them.
     ///

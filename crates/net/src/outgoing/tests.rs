@@ -280,6 +280,18 @@ async fn a_connection_that_does_not_open_is_given_up_after_half_a_minute() {
 }
 
 #[tokio::test]
+async fn a_maximum_shortens_only_the_timeouts_that_are_longer() {
+    let with_maximum = |seconds| {
+        let connector = OutgoingTest::new().connector;
+        let connector = connector.with_max_timeout(Duration::from_secs(seconds));
+        let timeouts = connector.context.timeouts;
+        [timeouts.connect, timeouts.handshake, timeouts.write].map(|timeout| timeout.as_secs())
+    };
+    assert_eq!(with_maximum(5), [5, 5, 5]);
+    assert_eq!(with_maximum(40), [30, 30, 40]);
+}
+
+#[tokio::test]
 async fn a_refused_connection_returns_the_session() {
     let test = OutgoingTest::new();
     // The port belongs to the test, but nothing listens there.

@@ -27,6 +27,8 @@ pub struct OutboundOptions {
     pub connections: usize,
     /// The same to all servers of one provider.
     pub per_provider: usize,
+    /// Maximum time for each wait for another server, where RFC 5321 allows more.
+    pub smtp_timeout: Duration,
     /// Servers for some domains; the first route that fits is used.
     pub routes: Vec<DomainRoute>,
     /// The server for all other domains. Without one, their own servers get the mail.
@@ -94,6 +96,7 @@ impl OutboundOptions {
             delay_notice: Some(Duration::from_hours(4)),
             connections: 100,
             per_provider: 10,
+            smtp_timeout: Duration::from_mins(10),
             routes: Vec::new(),
             smarthost: None,
             mta_sts: true,

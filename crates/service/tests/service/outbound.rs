@@ -50,6 +50,18 @@ async fn a_message_is_sent_at_once_without_its_return_path() {
 }
 
 #[tokio::test]
+async fn a_server_that_does_not_finish_its_greeting_is_left_after_the_configured_timeout() {
+    let mut world = World::adjusted(|options| options.smtp_timeout = 2 * MINUTE).await;
+    let endless = Behaviour::Replies("220-one moment");
+    world.servers.set("11.0.1.1", Some(endless));
+    world.send(&["ann@two.example"]).await;
+    world.pass(MINUTE, MINUTE);
+    assert_eq!(world.servers.copies("ann@two.example"), 0);
+    world.pass(MINUTE, MINUTE);
+    assert_eq!(world.servers.copies("ann@two.example"), 1);
+}
+
+#[tokio::test]
 async fn a_message_that_a_user_submits_is_sent_with_the_250() {
     let mut world = World::new().await;
     world.node.add_account("dave@here.example").await;

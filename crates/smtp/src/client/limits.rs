@@ -69,6 +69,21 @@ pub struct Limits {
     pub quit: Duration,
 }
 
+impl Limits {
+    /// These limits, with each one that is longer than `max` shortened to it.
+    #[must_use]
+    pub fn at_most(self, max: Duration) -> Self {
+        Self {
+            greeting: self.greeting.min(max),
+            command: self.command.min(max),
+            data: self.data.min(max),
+            text: self.text.min(max),
+            final_dot: self.final_dot.min(max),
+            quit: self.quit.min(max),
+        }
+    }
+}
+
 impl Default for Limits {
     fn default() -> Self {
         Self {

@@ -58,7 +58,7 @@ impl OutboundHandler {
             hostname: outbound.options.hostname.clone(),
             tls: host.tls.usage,
             login,
-            limits: Limits::default(),
+            limits: Limits::default().at_most(outbound.options.smtp_timeout),
         };
         let (to, identity) = (host.address, host.identity());
         self.host = Some(host);
