@@ -144,12 +144,14 @@ fn server(
         port,
         tls: match server.tls {
             cassmail_config::SmarthostTls::Required => SmarthostTls::Required,
+            cassmail_config::SmarthostTls::Implicit => SmarthostTls::Implicit,
             cassmail_config::SmarthostTls::Off => SmarthostTls::Off,
         },
         login: match passwords {
             Passwords::Read => login(path, server)?,
             Passwords::LeaveOut => None,
         },
+        dkim: server.dkim,
     }))
 }
 
@@ -245,9 +247,13 @@ mod tests {
                 port: Some(587),
                 tls: SmarthostTls::Required,
                 login: None,
+                dkim: true,
             },
         };
         assert_eq!(routes(text), Some(vec![expected]));
+        let text = format!("{text}tls = \"implicit\"\ndkim = false\n");
+        let server = routes(&text).unwrap().remove(0).server;
+        assert_eq!((server.tls, server.dkim), (SmarthostTls::Implicit, false));
     }
 
     #[test]

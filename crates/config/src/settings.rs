@@ -110,9 +110,11 @@ choice! {
 
 choice! {
     /// Whether the smarthost must use TLS.
-    SmarthostTls, "\"required\" or \"off\"" {
+    SmarthostTls, "\"required\", \"implicit\" or \"off\"" {
         /// It must, with a certificate for its name.
         Required = "required",
+        /// It must, from the first byte at every port.
+        Implicit = "implicit",
         /// There is no TLS.
         Off = "off",
     }
@@ -406,6 +408,7 @@ pub(crate) const ROUTES: TableList = TableList {
         "password_file",
         "token_file",
         "tls",
+        "dkim",
     ],
     needed: "domains and host",
 };
@@ -463,6 +466,7 @@ table! {
         password_file: Option<PathBuf>,
         token_file: Option<PathBuf>,
         tls: SmarthostTls,
+        dkim: bool,
     }
 }
 
@@ -483,6 +487,7 @@ impl Route {
         let password_file = reader.value("password_file", Some(None));
         let token_file = reader.value("token_file", Some(None));
         let tls = reader.value("tls", Some(SmarthostTls::Required));
+        let dkim = reader.value("dkim", Some(true));
         Some(Self {
             domains: domains?,
             server: Smarthost {
@@ -491,6 +496,7 @@ impl Route {
                 password_file: password_file?,
                 token_file: token_file?,
                 tls: tls?,
+                dkim: dkim?,
             },
         })
     }

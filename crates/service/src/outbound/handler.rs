@@ -24,6 +24,7 @@ use super::connections::ConnectionId;
 use super::events::{connection_note, queue_failed};
 use super::route::{Host, HostKind, looped};
 use super::scheduler::Servers;
+use super::signing::text_for;
 
 /// A connection takes messages for this time, and as many. A number alone would let the slowest of
 /// several hosts collect all connections.
@@ -244,10 +245,11 @@ impl OutboundHandler {
                 let missing = || StoreError::new(ErrorKind::Missing, "open the message");
                 let message = first.ok_or_else(missing)?;
                 let new = self.outbound.state().new_messages.text(message);
-                match new {
+                let text = match new {
                     Some(text) => Box::new(text) as Box<dyn BodyReader>,
                     None => self.outbound.queue()?.open_queued(message).await?,
-                }
+                };
+                text_for(self.host.as_ref(), text)
             }
             (None, None) => return Ok(None),
         };

@@ -320,6 +320,11 @@ impl Outbound {
         server.is_some_and(|server| server.tls == SmarthostTls::Off)
     }
 
+    /// Whether any mail leaves with a DKIM signature.
+    pub(crate) fn uses_dkim(&self) -> bool {
+        self.options.uses_dkim()
+    }
+
     /// The number of actions of administrators so far.
     fn seen_actions(&self) -> u64 {
         self.actions.load(Ordering::SeqCst)

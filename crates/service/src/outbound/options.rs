@@ -66,12 +66,15 @@ pub struct DomainRoute {
 pub struct Smarthost {
     /// Its name or address.
     pub host: String,
-    /// Its port. Without one, 465 and then 587 are tried; without TLS, 25.
+    /// Its port. Without one, 465 and then 587 are tried; with implicit TLS 465, without TLS 25.
     pub port: Option<u16>,
     /// How the connection is protected.
     pub tls: SmarthostTls,
     /// The login, if it wants one.
     pub login: Option<SmarthostLogin>,
+    /// Whether it gets messages with their DKIM signature. Some servers change signed fields, and
+    /// sign the messages themselves.
+    pub dkim: bool,
 }
 
 /// How the connection to a smarthost is protected.
@@ -80,6 +83,8 @@ pub enum SmarthostTls {
     /// With TLS, and a certificate for the name of the host. From the first byte at port 465, after
     /// STARTTLS at others.
     Required,
+    /// With TLS from the first byte at every port, and a certificate for the name of the host.
+    Implicit,
     /// Not at all: for a server on the same machine.
     Off,
 }
@@ -108,6 +113,12 @@ impl OutboundOptions {
     /// Whether the own servers of a domain get its mail, and no configured one.
     pub fn is_direct(&self, domain: &Domain) -> bool {
         self.server_for(domain).is_none()
+    }
+
+    /// Whether any mail leaves with a DKIM signature.
+    pub(super) fn uses_dkim(&self) -> bool {
+        let mut routes = self.routes.iter();
+        routes.any(|route| route.server.dkim) || self.smarthost.as_ref().is_none_or(|all| all.dkim)
     }
 
     /// The configured server for a domain; none if its own servers get the mail.
@@ -146,6 +157,7 @@ mod tests {
             port: None,
             tls: SmarthostTls::Required,
             login: None,
+            dkim: true,
         };
         let route = |domain: &str, host| DomainRoute {
             domains: vec![domain.to_owned()],

@@ -306,8 +306,9 @@ pub(super) fn configured_servers(
 fn servers_of(server: &Smarthost, need: TlsNeed) -> Servers {
     let login = server.login.as_ref().map_or("", SmarthostLogin::user);
     let port = server.port.unwrap_or_default().to_string();
-    // Mail with another login needs a connection of its own.
-    let parts: [&str; 4] = [&server.host, &port, login, need_mark(need)];
+    let dkim = if server.dkim { "" } else { "unsigned" };
+    // Mail with another login, or without a signature, needs a connection of its own.
+    let parts: [&str; 5] = [&server.host, &port, login, dkim, need_mark(need)];
     Servers {
         provider: provider_key(&server.host),
         hosts: digest("smarthost", &parts),
@@ -332,6 +333,7 @@ pub(super) fn looped(domain: &Domain) -> RemoteReply {
 fn ports(server: &Smarthost) -> Vec<(u16, TlsUse)> {
     match (server.tls, server.port) {
         (SmarthostTls::Off, port) => vec![(port.unwrap_or(SMTP), TlsUse::Never)],
+        (SmarthostTls::Implicit, port) => vec![(port.unwrap_or(SUBMISSIONS), TlsUse::Immediate)],
         (SmarthostTls::Required, None) => vec![
             (SUBMISSIONS, TlsUse::Immediate),
             (SUBMISSION, TlsUse::Required),
@@ -670,6 +672,7 @@ mod tests {
             port: None,
             tls: SmarthostTls::Required,
             login: None,
+            dkim: true,
         }
     }
 
@@ -689,6 +692,18 @@ mod tests {
         let configured = |need| configured_servers(&options, &domain, need);
         assert_eq!(configured(TlsNeed::Usual), Some(route.servers));
         assert_ne!(configured(TlsNeed::Required), Some(route.servers));
+    }
+
+    #[test]
+    fn implicit_tls_begins_with_the_first_byte_at_every_port() {
+        for (port, expected) in [(Some(2465), 2465), (None, 465)] {
+            let server = Smarthost {
+                port,
+                tls: SmarthostTls::Implicit,
+                ..smarthost()
+            };
+            assert_eq!(ports(&server), [(expected, TlsUse::Immediate)]);
+        }
     }
 
     /// The names of the servers with the sources of their rules, or the status without one.

@@ -73,6 +73,7 @@ impl SmtpService {
 
     /// The signature of a message, as it is sent; empty if it is not signed.
     async fn signature(&self, domain: Option<Domain>, text: Option<TextToSign>) -> Box<[u8]> {
+        let domain = domain.filter(|_| self.outbound.get().is_none_or(|all| all.uses_dkim()));
         let (Some(signer), Some(domain), Some(text)) = (&self.signer, domain, text) else {
             return Box::default();
         };

@@ -180,6 +180,7 @@ async fn with_a_smarthost_only_its_operator_knows_who_sends() {
             port: None,
             tls: SmarthostTls::Required,
             login: None,
+            dkim: true,
         });
     });
     let world = world.await;
@@ -194,6 +195,25 @@ async fn with_a_smarthost_only_its_operator_knows_who_sends() {
     let addresses: Vec<String> = hosts.iter().map(|host| host.address.to_string()).collect();
     assert_eq!(addresses, ["198.51.100.7:465", "198.51.100.7:587"]);
     assert!(hosts.iter().all(|host| host.tls == "always"));
+}
+
+#[tokio::test]
+async fn no_key_is_needed_if_the_smarthost_gets_no_signature() {
+    let world = World::adjusted(|options| {
+        options.smarthost = Some(Smarthost {
+            host: "198.51.100.7".to_owned(),
+            port: None,
+            tls: SmarthostTls::Implicit,
+            login: None,
+            dkim: false,
+        });
+    });
+    let records = world.await.records().await;
+    let names: Vec<&str> = records.iter().map(|record| &*record.name).collect();
+    assert_eq!(
+        names,
+        ["here.example", "here.example", "_dmarc.here.example"]
+    );
 }
 
 #[tokio::test]

@@ -350,6 +350,7 @@ fn smarthost() -> Smarthost {
         port: Some(25),
         tls: SmarthostTls::Off,
         login: None,
+        dkim: true,
     }
 }
 
@@ -379,6 +380,29 @@ async fn a_domain_with_a_route_has_its_own_server() {
     let mut connections = world.servers.connections();
     connections.sort();
     assert_eq!(connections, ["10.0.0.7:25", "11.0.0.1:25"]);
+}
+
+#[tokio::test]
+async fn only_a_server_that_is_configured_without_dkim_gets_no_signature() {
+    let route = DomainRoute {
+        domains: vec!["other.example".to_owned()],
+        server: Smarthost {
+            dkim: false,
+            ..smarthost()
+        },
+    };
+    let mut world = World::adjusted(|options| {
+        options.routes = vec![route];
+        options.smarthost = Some(smarthost());
+    })
+    .await;
+    for (recipient, start) in [(ANN, "DKIM-Signature: "), ("a@other.example", "Subject: ")] {
+        let signature = "DKIM-Signature: v=1;\r\n\tb=x\r\n";
+        world.send_signed(signature, &[recipient]).await;
+        world.settle();
+        let text = world.servers.last_text();
+        assert!(text.starts_with(start), "{recipient}: {text}");
+    }
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use cassmail_mail::{Domain, UnixTime};
 use cassmail_telemetry::chain;
 
 use super::{DnsCheck, DnsRecord, RecordState, spf};
-use crate::outbound::signing::{DomainKey, DomainKeys};
+use crate::outbound::signing::{DomainKey, DomainKeys, MailSigner};
 
 /// A key that was replaced is needed for this time, since mail is verified where it arrives.
 const KEPT_AFTER_CHANGE: Duration = Duration::from_hours(7 * 24);
@@ -36,27 +36,34 @@ impl DnsCheck {
             let (own, hosts) = own_and_mx.await;
             return vec![self.mx(domain, hosts.result, &own.result.unwrap_or_default())];
         };
-        let ((own, hosts), texts, keys, dmarc) = tokio::join!(
+        let ((own, hosts), texts, dkim, dmarc) = tokio::join!(
             own_and_mx,
             resolver.texts(domain),
-            signer.keys(domain),
+            self.dkim(signer, domain),
             self.dmarc(domain)
         );
         let own = own.result.unwrap_or_default();
         let mx = self.mx(domain, hosts.result, &own);
         let spf = self.spf(domain, texts.result, &mx, own).await;
-        let dkim = match keys {
-            Ok(keys) => dkim(&keys, self.clock.wall()),
+        let mut records = vec![mx, spf];
+        records.extend(dkim);
+        records.push(dmarc);
+        records
+    }
+
+    /// The records of the signing keys; none if all mail goes to servers that get no signature.
+    async fn dkim(&self, signer: &MailSigner, domain: &Domain) -> Vec<DnsRecord> {
+        if !self.options.uses_dkim() {
+            return Vec::new();
+        }
+        match signer.keys(domain).await {
+            Ok(keys) => key_records(&keys, self.clock.wall()),
             Err(error) => {
                 let name = format!("_domainkey.{domain}");
                 let unknown = DnsRecord::new("TXT", &name, RecordState::Unknown);
                 vec![unknown.with_note(&chain(&error))]
             }
-        };
-        let mut records = vec![mx, spf];
-        records.extend(dkim);
-        records.push(dmarc);
-        records
+        }
     }
 
     fn mx(
@@ -205,7 +212,7 @@ impl DnsCheck {
 }
 
 /// The records of the keys, the latest first. Of the others, those that are in the DNS.
-fn dkim(keys: &DomainKeys, now: UnixTime) -> Vec<DnsRecord> {
+fn key_records(keys: &DomainKeys, now: UnixTime) -> Vec<DnsRecord> {
     let signing = keys.signing();
     let record = |key: &DomainKey| {
         let successor = signing.filter(|signing| signing.created_at() > key.created_at());

@@ -8,6 +8,7 @@
 //! asked there, too, except for a domain that has no published key so far.
 
 mod domain_keys;
+mod unsigned_text;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -33,6 +34,7 @@ use crate::cpu_work::CpuWork;
 use crate::lru::LruMap;
 use crate::sealing::StoreSecret;
 pub(crate) use domain_keys::{DomainKey, DomainKeys, UnusableKey};
+pub(super) use unsigned_text::text_for;
 
 /// How often the DNS is asked which keys of a domain are published.
 const CHECKED_EVERY: Duration = Duration::from_hours(1);

@@ -313,6 +313,18 @@ impl World {
         id
     }
 
+    /// Stores a message of bob that has this signature, and releases it.
+    pub(crate) async fn send_signed(&self, signature: &str, recipients: &[&str]) {
+        let sender = address("bob@here.example");
+        let mut delivery = self.delivery(&sender, self.account(&sender).await, recipients);
+        let remote = delivery.remote.as_mut().unwrap();
+        remote.prepended = signature.as_bytes().into();
+        let (remote, now) = (remote.clone(), self.node.clock.wall());
+        let id = self.minter.mint(now);
+        commit(&*self.store, id, delivery).await.unwrap();
+        self.outbound.accepted(id, now, &remote);
+    }
+
     async fn account(&self, address: &Address) -> AccountId {
         match self.store.resolve(address.clone()).await {
             Ok(Some(AddressEntry::Account { id, .. })) => id,
