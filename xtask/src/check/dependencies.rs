@@ -169,7 +169,7 @@ const LICENCES: [&str; 13] = [
 
 /// Crates that may occur in two versions, each with its reason.
 const TWICE: [(&str, &str); 6] = [
-    ("getrandom", "ring, below rustls, has the older one"),
+    ("getrandom", "ring has the older one"),
     (
         "hashbrown",
         "fjall's dashmap and quick_cache have older ones",

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use rustls::crypto::ring;
+use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::{Error, InconsistentKeys, SignatureScheme};
@@ -281,7 +281,7 @@ fn certified_key(chain: Origin<'_>, key: Origin<'_>) -> Result<CertifiedKey, Tls
     let certificates = parse_chain(chain)?;
     let private = parse_key(key)?;
     let path = || key.0.to_owned();
-    let signer = ring::sign::any_supported_type(&private).map_err(|source| {
+    let signer = any_supported_type(&private).map_err(|source| {
         let path = path();
         TlsError::Unusable { path, source }
     })?;

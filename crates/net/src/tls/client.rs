@@ -11,7 +11,6 @@ use cassmail_wire::{CertificateCheck, ServerIdentity, TlsParameters};
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 use rustls::client::danger::ServerCertVerifier;
-use rustls::crypto::ring;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::time_provider::TimeProvider;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -21,6 +20,7 @@ use tokio_rustls::client::TlsStream;
 use super::dane::PublishedCertificates;
 use super::error::TlsError;
 use super::handshake_error::{explained, flaw};
+use super::provider::client_provider;
 use super::verifier::{AnyCertificate, KnownCertificates, ObservedCertificate, OneCertificate};
 use super::{VERSIONS, parameters};
 use crate::clock::Clock;
@@ -65,7 +65,7 @@ impl TlsClient {
     ///
     /// Blocks while it reads files.
     pub fn new(authorities: &Authorities, clock: &Clock) -> Result<Self, TlsError> {
-        let unverified = configuration(Arc::new(AnyCertificate::new()), clock)?;
+        let unverified = configuration(Arc::new(AnyCertificate), clock)?;
         let client = Self(Arc::new(Configurations {
             clock: clock.clone(),
             unverified,
@@ -161,9 +161,8 @@ fn configuration(
     verifier: Arc<dyn ServerCertVerifier>,
     clock: &Clock,
 ) -> Result<Arc<ClientConfig>, TlsError> {
-    let provider = Arc::new(ring::default_provider());
     let time = Arc::new(WallClock(clock.clone()));
-    let mut configuration = ClientConfig::builder_with_details(provider, time)
+    let mut configuration = ClientConfig::builder_with_details(client_provider(), time)
         .with_protocol_versions(VERSIONS)
         .map_err(|source| TlsError::Configure { source })?
         .dangerous()

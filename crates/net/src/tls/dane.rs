@@ -5,14 +5,13 @@ use std::sync::Arc;
 use cassmail_wire::{TlsaMatching, TlsaRecord, TlsaSelector, TlsaUsage};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{
-    WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
-};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use sha2::{Digest as _, Sha256, Sha512};
 
-use super::outline::Outline;
+use super::key_proof;
+use super::outline::public_key;
+use super::provider::{client_provider, signature_algorithms};
 
 /// Accepts the certificates that a domain has published.
 #[derive(Debug)]
@@ -20,7 +19,6 @@ pub(super) struct PublishedCertificates {
     records: Arc<[TlsaRecord]>,
     /// The names that an authority may confirm.
     names: Vec<ServerName<'static>>,
-    algorithms: WebPkiSupportedAlgorithms,
 }
 
 impl PublishedCertificates {
@@ -29,7 +27,6 @@ impl PublishedCertificates {
         Self {
             records,
             names: names.filter_map(Result::ok).collect(),
-            algorithms: ring::default_provider().signature_verification_algorithms,
         }
     }
 
@@ -83,7 +80,7 @@ impl ServerCertVerifier for PublishedCertificates {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+        key_proof::verify_tls12(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -92,11 +89,11 @@ impl ServerCertVerifier for PublishedCertificates {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+        key_proof::verify_tls13(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
+        signature_algorithms().supported_schemes()
     }
 }
 
@@ -104,7 +101,7 @@ impl ServerCertVerifier for PublishedCertificates {
 fn issued_by(authority: &CertificateDer<'_>) -> Result<Arc<WebPkiServerVerifier>, Error> {
     let mut roots = RootCertStore::empty();
     roots.add(authority.clone().into_owned())?;
-    let provider = Arc::new(ring::default_provider());
+    let provider = client_provider();
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider);
     verifier
         .build()
@@ -115,7 +112,7 @@ fn issued_by(authority: &CertificateDer<'_>) -> Result<Arc<WebPkiServerVerifier>
 fn fits(record: &TlsaRecord, certificate: &CertificateDer<'_>) -> bool {
     let selected = match record.selector {
         TlsaSelector::Certificate => Some(&certificate[..]),
-        TlsaSelector::Key => Outline::of(certificate).map(|outline| outline.key),
+        TlsaSelector::Key => public_key(certificate),
     };
     selected.is_some_and(|selected| match record.matching {
         TlsaMatching::Exact => *selected == *record.data,

@@ -55,8 +55,8 @@ pub enum TlsError {
     },
     /// The key has an unsupported type.
     #[error(
-        "use the private key in {path}: expected RSA of 2048 to 8192 bits, ECDSA P-256 or P-384, \
-         or Ed25519",
+        "use the private key in {path}: expected RSA of 2048 to 8192 bits, ECDSA P-256, P-384 \
+         or P-521, or Ed25519",
         path = path.display()
     )]
     Unusable {

@@ -9,6 +9,7 @@ use rustls::{
 };
 
 use super::advice::days;
+use super::key_proof::UnprovedKey;
 
 /// At most this many names of a certificate are mentioned.
 const NAMES: usize = 5;
@@ -40,7 +41,9 @@ pub(super) fn explained(error: io::Error, server: &str) -> io::Error {
             ),
         ) => "the server supports neither TLS 1.2 nor 1.3".to_owned(),
         Some(Error::AlertReceived(AlertDescription::HandshakeFailure)) => {
-            "the server refuses TLS; it may support only old versions or cipher suites".to_owned()
+            "the server refuses TLS; it may support only old versions or cipher suites, which \
+             cassmail does not offer"
+                .to_owned()
         }
         Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
             "the server does not answer with TLS".to_owned()
@@ -116,6 +119,9 @@ fn about_certificate(refusal: &CertificateError, server: &str) -> String {
         CertificateError::Other(OtherError(error)) if is_of_an_authority(&**error) => format!(
             "the certificate of {server} is that of an authority, as many self-signed ones are"
         ),
+        CertificateError::Other(OtherError(error)) if error.is::<UnprovedKey>() => {
+            format!("{server} has not proved that it has the key of its certificate: {error}")
+        }
         other => format!("the certificate of {server} is not valid: {other}"),
     }
 }

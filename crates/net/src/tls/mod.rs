@@ -8,8 +8,10 @@ mod dane;
 mod der;
 mod error;
 mod handshake_error;
+mod key_proof;
 mod outline;
 mod pem;
+mod provider;
 mod server;
 mod verifier;
 
@@ -67,13 +69,13 @@ fn registered_name(suite: CipherSuite) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use rustls::crypto::ring;
+    use rustls::crypto::aws_lc_rs::ALL_CIPHER_SUITES;
 
     use super::*;
 
     #[test]
     fn suites_have_the_names_of_the_registry() {
-        for suite in ring::ALL_CIPHER_SUITES {
+        for suite in ALL_CIPHER_SUITES {
             let name = registered_name(suite.suite());
             assert!(name.starts_with("TLS_"), "{name}");
         }

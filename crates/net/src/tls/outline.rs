@@ -12,17 +12,22 @@ const GENERALIZED_TIME: u8 = 0x18;
 pub(super) struct Outline<'a> {
     issuer: &'a [u8],
     subject: &'a [u8],
-    /// The public key with its algorithm, as they are encoded.
-    pub(super) key: &'a [u8],
     /// In seconds since 1970.
     pub(super) not_before: u64,
     /// In seconds since 1970.
     pub(super) not_after: u64,
 }
 
-impl<'a> Outline<'a> {
-    /// None if it cannot be read.
-    pub(super) fn of(certificate: &'a [u8]) -> Option<Self> {
+/// The fields of a certificate, as they are encoded.
+struct Fields<'a> {
+    issuer: Element<'a>,
+    validity: Element<'a>,
+    subject: Element<'a>,
+    key: &'a [u8],
+}
+
+impl<'a> Fields<'a> {
+    fn of(certificate: &'a [u8]) -> Option<Self> {
         let (certificate, _) = Element::read(certificate)?;
         let (body, _) = Element::read(certificate.inside(SEQUENCE)?)?;
         let (first, mut rest) = Element::read(body.inside(SEQUENCE)?)?;
@@ -36,12 +41,30 @@ impl<'a> Outline<'a> {
         let (subject, keys) = Element::read(rest)?;
         let (_, behind) = Element::read(keys)?;
         let (key, _) = keys.split_at_checked(keys.len().checked_sub(behind.len())?)?;
-        let (begin, rest) = Element::read(validity.inside(SEQUENCE)?)?;
+        Some(Self {
+            issuer,
+            validity,
+            subject,
+            key,
+        })
+    }
+}
+
+/// The public key of a certificate with its algorithm, as they are encoded. The other fields may
+/// have any content.
+pub(super) fn public_key(certificate: &[u8]) -> Option<&[u8]> {
+    Fields::of(certificate).map(|fields| fields.key)
+}
+
+impl<'a> Outline<'a> {
+    /// None if it cannot be read.
+    pub(super) fn of(certificate: &'a [u8]) -> Option<Self> {
+        let fields = Fields::of(certificate)?;
+        let (begin, rest) = Element::read(fields.validity.inside(SEQUENCE)?)?;
         let (end, _) = Element::read(rest)?;
         Some(Self {
-            issuer: issuer.content,
-            subject: subject.content,
-            key,
+            issuer: fields.issuer.content,
+            subject: fields.subject.content,
             not_before: time(&begin)?,
             not_after: time(&end)?,
         })

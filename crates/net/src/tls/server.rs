@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cassmail_wire::TlsParameters;
 use rustls::ServerConfig;
-use rustls::crypto::ring;
+use rustls::crypto::aws_lc_rs::Ticketer;
 use rustls::server::{NoServerSessionStorage, ResolvesServerCert};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
@@ -14,6 +14,7 @@ use tokio_rustls::server::TlsStream;
 use super::bindings::CertificateRecorder;
 use super::certificates::Certificates;
 use super::error::TlsError;
+use super::provider::server_provider;
 use super::{VERSIONS, parameters};
 
 /// TLS for one listener. Sessions are resumed by tickets (RFC 9325 3.4). The library has no
@@ -29,14 +30,13 @@ impl TlsService {
     /// protocols (RFC 7301 3.1) has to offer one of these (RFC 7301 3.2, RFC 9325 3.8); one that
     /// offers none is served.
     pub fn new(certificates: &Certificates, alpn: &[&str]) -> Result<Self, TlsError> {
-        let provider = Arc::new(ring::default_provider());
-        let mut config = ServerConfig::builder_with_provider(provider)
+        let mut config = ServerConfig::builder_with_provider(server_provider())
             .with_protocol_versions(VERSIONS)
             .map_err(|source| TlsError::Configure { source })?
             .with_no_client_auth()
             .with_cert_resolver(certificates.resolver());
         config.alpn_protocols = alpn.iter().map(|name| name.as_bytes().to_vec()).collect();
-        config.ticketer = ring::Ticketer::new().map_err(|source| TlsError::Configure { source })?;
+        config.ticketer = Ticketer::new().map_err(|source| TlsError::Configure { source })?;
         // Tickets contain all that is needed; a cache would only cost memory.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         // A mail client returns with one connection, not with two.

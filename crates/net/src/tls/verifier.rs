@@ -5,9 +5,6 @@ use std::time::Duration;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
-use rustls::crypto::{
-    WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
-};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
@@ -17,8 +14,10 @@ use sha2::{Digest as _, Sha256};
 use super::certificates::read;
 use super::client::Authorities;
 use super::error::TlsError;
+use super::key_proof;
 use super::outline::Outline;
 use super::pem::{CHAIN, parse_chain};
+use super::provider::{client_provider, signature_algorithms};
 
 /// Accepts certificates that a known authority has issued, and known certificates themselves.
 #[derive(Debug)]
@@ -50,7 +49,7 @@ impl KnownCertificates {
                 }
             }
         }
-        let provider = Arc::new(ring::default_provider());
+        let provider = client_provider();
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider);
         // The only possible error is that there are none.
         let authorities = verifier.build().ok();
@@ -114,15 +113,11 @@ impl ServerCertVerifier for KnownCertificates {
 pub(super) struct OneCertificate {
     /// Its SHA-256 digest.
     digest: [u8; 32],
-    algorithms: WebPkiSupportedAlgorithms,
 }
 
 impl OneCertificate {
     pub(super) fn new(digest: [u8; 32]) -> Self {
-        Self {
-            digest,
-            algorithms: ring::default_provider().signature_verification_algorithms,
-        }
+        Self { digest }
     }
 }
 
@@ -147,7 +142,7 @@ impl ServerCertVerifier for OneCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+        key_proof::verify_tls12(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -156,11 +151,11 @@ impl ServerCertVerifier for OneCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+        key_proof::verify_tls13(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
+        signature_algorithms().supported_schemes()
     }
 }
 
@@ -181,13 +176,7 @@ fn verify_time(certificate: &CertificateDer<'_>, time: UnixTime) -> Result<(), C
 /// change what is sent could show a certificate of their own, so a check would protect from nothing
 /// and exclude old servers (RFC 7435 3).
 #[derive(Debug)]
-pub(super) struct AnyCertificate(WebPkiSupportedAlgorithms);
-
-impl AnyCertificate {
-    pub(super) fn new() -> Self {
-        Self(ring::default_provider().signature_verification_algorithms)
-    }
-}
+pub(super) struct AnyCertificate;
 
 impl ServerCertVerifier for AnyCertificate {
     fn verify_server_cert(
@@ -220,7 +209,7 @@ impl ServerCertVerifier for AnyCertificate {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_schemes()
+        signature_algorithms().supported_schemes()
     }
 }
 
@@ -228,7 +217,6 @@ impl ServerCertVerifier for AnyCertificate {
 /// handshake.
 #[derive(Debug)]
 pub(super) struct ObservedCertificate {
-    any: AnyCertificate,
     strict: Arc<dyn ServerCertVerifier>,
     refusal: Mutex<Option<Error>>,
 }
@@ -236,7 +224,6 @@ pub(super) struct ObservedCertificate {
 impl ObservedCertificate {
     pub(super) fn new(strict: Arc<dyn ServerCertVerifier>) -> Self {
         Self {
-            any: AnyCertificate::new(),
             strict,
             refusal: Mutex::default(),
         }
@@ -302,6 +289,6 @@ impl ServerCertVerifier for ObservedCertificate {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.any.supported_verify_schemes()
+        signature_algorithms().supported_schemes()
     }
 }
