@@ -36,6 +36,20 @@ pub(crate) fn tls(settings: &Settings, clock: &Clock) -> Outcome<TlsClient> {
     TlsClient::new(&authorities, clock).map_err(Failure::configuration)
 }
 
+/// Advice about what this machine needs to send mail, and does not have.
+pub(crate) fn advice(settings: &Settings) -> Vec<String> {
+    let mut advice = Vec::new();
+    if settings.outbound.mode == OutboundMode::Off {
+        return advice;
+    }
+    if settings.tls.ca_certificates.is_none() && !cassmail_net::has_system_authorities() {
+        let text = "this machine trusts no certificate authority, so MTA-STS policies cannot be \
+                    fetched and no smarthost can be verified; install the package ca-certificates";
+        advice.push(text.to_owned());
+    }
+    advice
+}
+
 /// How mail is sent to other servers. `web` fetches what their domains publish; commands that only
 /// look at the queue do not need it.
 pub(crate) fn setup(

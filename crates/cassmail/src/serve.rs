@@ -267,7 +267,7 @@ fn give_advice(settings: &Settings, advice: &[String], mode: &Mode) {
         let text = "hostname not fully qualified, other servers may refuse it; set hostname";
         tracing::warn!(event = event::SERVICE_ADVICE, %hostname, "{text}");
     }
-    for advice in advice {
+    for advice in advice.iter().chain(&outbound::advice(settings)) {
         tracing::warn!(event = event::SERVICE_ADVICE, "{advice}");
     }
 }

@@ -62,4 +62,5 @@ pub use server::{Server, ServerOptions, ShutdownReport, raise_open_files};
 pub use shutdown::{Shutdown, ShutdownSignal, ShutdownStage};
 pub use tls::{
     Authorities, CertificateFiles, Certificates, Expiry, TlsClient, TlsError, TlsService,
+    has_system_authorities,
 };

@@ -48,6 +48,7 @@ impl Release {
         format!(
             "{}Section: mail\n\
              Depends: {depends}, adduser, init-system-helpers (>= 1.54~)\n\
+             Recommends: ca-certificates\n\
              Suggests: certbot\n\
              Description: mail server that receives and sends by SMTP and delivers by POP3\n \
              A message that was accepted is on disk, and stays until its owner removes it.\n \

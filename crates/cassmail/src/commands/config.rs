@@ -4,7 +4,7 @@ use cassmail_config::{DEFAULT, ShownSettings, show};
 
 use crate::cli::{ConfigCommand, Target};
 use crate::exit::Outcome;
-use crate::{print, settings, wiring};
+use crate::{outbound, print, settings, wiring};
 
 /// Runs a `config` command.
 pub(crate) fn run(target: &Target, command: ConfigCommand) -> Outcome {
@@ -21,7 +21,8 @@ pub(crate) fn run(target: &Target, command: ConfigCommand) -> Outcome {
             wiring::server_options(&loaded.settings, &cassmail_net::Clock::system())?;
             let advice = advice
                 .into_iter()
-                .chain(of_certificates.into_iter().flatten());
+                .chain(of_certificates.into_iter().flatten())
+                .chain(outbound::advice(&loaded.settings));
             for advice in advice {
                 print::remark(format!("advice: {advice}"));
             }

@@ -51,6 +51,19 @@ fn advice_does_not_fail_the_check() {
 }
 
 #[test]
+fn a_machine_without_certificate_authorities_gets_advice() {
+    let server = ServerFolder::configured("");
+    fs::write(server.path("none.pem"), "").unwrap();
+    let mut check = server.command(&["config", "check"]);
+    check.env("CASSMAIL_OUTBOUND__MODE", "on");
+    check.env("SSL_CERT_FILE", server.path("none.pem"));
+    let checked = run_with(check.env_remove("SSL_CERT_DIR"), b"");
+    assert_eq!(checked.done(), "");
+    let advice = "advice: this machine trusts no certificate authority";
+    assert!(checked.stderr.contains(advice), "{checked:?}");
+}
+
+#[test]
 fn each_configuration_error_names_file_line_and_key() {
     for (text, line) in [
         (

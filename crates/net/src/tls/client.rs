@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use cassmail_wire::{CertificateCheck, ServerIdentity, TlsParameters};
-use rustls::ClientConfig;
 use rustls::client::Resumption;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::time_provider::TimeProvider;
+use rustls::{ClientConfig, RootCertStore};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -31,8 +31,8 @@ pub enum Authorities {
     /// Those that the operating system trusts, or those at the places in the environment variables
     /// `SSL_CERT_FILE` and `SSL_CERT_DIR`.
     System,
-    /// Those in this file, in PEM form, and no others. A server's own certificate can be there,
-    /// too.
+    /// Those in this file, in PEM form, besides those of the system. A server's own certificate can
+    /// be there, too.
     File(PathBuf),
     /// None at all: only the certificate with this fingerprint (SHA-256) is accepted, whatever its
     /// names and dates are.
@@ -79,9 +79,17 @@ impl TlsClient {
     ///
     /// Blocks while it reads files.
     pub fn load(&self, authorities: &Authorities) -> Result<(), TlsError> {
+        self.load_with(authorities, system_authorities)
+    }
+
+    fn load_with(
+        &self,
+        authorities: &Authorities,
+        system: impl FnOnce() -> RootCertStore,
+    ) -> Result<(), TlsError> {
         let verifier: Option<Arc<dyn ServerCertVerifier>> = match authorities {
             Authorities::Fingerprint(digest) => Some(Arc::new(OneCertificate::new(*digest))),
-            _ => match KnownCertificates::load(authorities)? {
+            _ => match KnownCertificates::load(authorities, system())? {
                 Some(known) => Some(Arc::new(known)),
                 None => None,
             },
@@ -147,6 +155,17 @@ impl TlsClient {
         parameters.flaw = refusal.map(|error| flaw(&error, &server.name));
         Ok((stream, parameters))
     }
+}
+
+/// Whether the operating system trusts any authority. Blocks while it reads files.
+pub fn has_system_authorities() -> bool {
+    !system_authorities().is_empty()
+}
+
+fn system_authorities() -> RootCertStore {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots
 }
 
 /// Whether a server gets no mail if its certificate is not the right one.
@@ -450,6 +469,26 @@ mod tests {
         client.load(&Authorities::File(file)).unwrap();
         shake(&service(&other), &client, &server).await.1.unwrap();
         assert!(shake(&service(&one), &client, &server).await.1.is_err());
+    }
+
+    /// A private authority for one smarthost must not end MTA-STS for all other domains.
+    #[tokio::test]
+    async fn the_authorities_of_a_file_are_added_to_those_of_the_system() {
+        use rustls::pki_types::CertificateDer;
+        use rustls::pki_types::pem::PemObject as _;
+        let (private, public) = (own(|_| {}), own(|_| {}));
+        let mut system = RootCertStore::empty();
+        let trusted = CertificateDer::from_pem_slice(public.certificate.as_bytes());
+        system.add(trusted.unwrap()).unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, &private.certificate).unwrap();
+        let client = client(&private);
+        let authorities = Authorities::File(file.path().to_owned());
+        client.load_with(&authorities, || system).unwrap();
+        let server = identity("mx.example", VERIFIED);
+        for own in [private, public] {
+            shake(&service(&own), &client, &server).await.1.unwrap();
+        }
     }
 
     /// Whatever the system trusts, it is not this certificate.

@@ -24,7 +24,7 @@ use rustls::{CipherSuite, ConnectionCommon, ProtocolVersion, SupportedProtocolVe
 
 use bindings::bindings;
 pub use certificates::{CertificateFiles, Certificates, Expiry};
-pub use client::{Authorities, TlsClient};
+pub use client::{Authorities, TlsClient, has_system_authorities};
 pub use error::TlsError;
 pub(crate) use handshake_error::tls_failure;
 pub use server::TlsService;

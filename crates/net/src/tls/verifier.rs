@@ -29,24 +29,20 @@ pub(super) struct KnownCertificates {
 }
 
 impl KnownCertificates {
-    /// None if there are no authorities.
-    pub(super) fn load(authorities: &Authorities) -> Result<Option<Self>, TlsError> {
-        let mut roots = RootCertStore::empty();
+    /// Adds the authorities of a file to `roots`, those of the system. None if there are none at
+    /// all.
+    pub(super) fn load(
+        authorities: &Authorities,
+        mut roots: RootCertStore,
+    ) -> Result<Option<Self>, TlsError> {
         let mut listed = Vec::new();
-        match authorities {
-            Authorities::Fingerprint(_) => {}
-            Authorities::System => {
-                let found = rustls_native_certs::load_native_certs();
-                roots.add_parsable_certificates(found.certs);
-            }
-            Authorities::File(path) => {
-                listed = parse_chain((path, &read(CHAIN, path)?))?;
-                for certificate in &listed {
-                    roots.add(certificate.clone()).map_err(|source| {
-                        let path = path.clone();
-                        TlsError::Strange { path, source }
-                    })?;
-                }
+        if let Authorities::File(path) = authorities {
+            listed = parse_chain((path, &read(CHAIN, path)?))?;
+            for certificate in &listed {
+                roots.add(certificate.clone()).map_err(|source| {
+                    let path = path.clone();
+                    TlsError::Strange { path, source }
+                })?;
             }
         }
         let provider = client_provider();
