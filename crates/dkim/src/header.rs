@@ -5,7 +5,7 @@ use std::ops::Range;
 
 /// These fields are listed once more than they occur, so that none can be added in front of them
 /// without breaking the signature (RFC 6376 5.4, 8.15). They are what a client shows or obeys.
-const CLOSED: [&str; 10] = [
+const CLOSED: [&str; 11] = [
     "from",
     "to",
     "cc",
@@ -13,6 +13,7 @@ const CLOSED: [&str; 10] = [
     "date",
     "message-id",
     "reply-to",
+    "sender",
     "mime-version",
     "content-type",
     "content-transfer-encoding",
@@ -299,6 +300,17 @@ mod tests {
         let names = read("To: 1\r\nTo: 2\r\nReferences: 3\r\nX: 4\r\n").names();
         let expected = [&["from", "to", "to"], &CLOSED[1..], &["references"]].concat();
         assert_eq!(names, Ok(expected));
+    }
+
+    /// Some clients show `Sender` as the author, "on behalf of" `From`.
+    #[test]
+    fn the_sender_is_signed_and_cannot_be_added() {
+        for (header, count) in [("From: 1\r\n", 1), ("From: 1\r\nSender: 2\r\n", 2)] {
+            let names = read(header).names().unwrap();
+            let senders = names.iter().filter(|name| **name == "sender");
+            assert_eq!(senders.count(), count, "{header}");
+        }
+        assert_eq!(selected("Sender: 2\r\n", &["sender"]), "sender:2\r\n");
     }
 
     #[test]
