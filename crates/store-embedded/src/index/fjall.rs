@@ -112,7 +112,8 @@ impl FjallIndex {
         Ok(())
     }
 
-    /// Writes all sealed memtables to a table, which fjall syncs.
+    /// Writes all sealed memtables to a table, which fjall syncs. Unlike fjall's worker, it does
+    /// not sync the journal first: recovery skips the batches that tables already have.
     fn write_tables(&self) -> fjall::Result<()> {
         let tree = &self.rows.keyspace.tree;
         let snapshots = &self.database.supervisor.snapshot_tracker;
@@ -493,5 +494,15 @@ mod tests {
             .recv_timeout(LONG_ENOUGH)
             .expect("the worker is blocked");
         assert_eq!(journal_length(folder.path()), 0);
+    }
+
+    /// Otherwise `cargo update` or `cargo install` could change the private parts that are used.
+    #[test]
+    fn the_versions_of_the_engine_are_exact() {
+        let manifest = include_str!("../../../../Cargo.toml");
+        for name in ["fjall", "lsm-tree"] {
+            let exact = format!("\n{name} = {{ version = \"=");
+            assert!(manifest.contains(&exact), "{name}");
+        }
     }
 }
