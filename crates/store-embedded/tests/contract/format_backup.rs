@@ -53,7 +53,7 @@ async fn only_backups_of_a_format_are_removed_after_seven_days() {
     queue(&test, vec![owner(alice)], 5000).await;
     let backup = backup_in(folder.path());
     // With a short path for its data, an administrator may have put others there.
-    let other = folder.path().join("backup/before-upgrade");
+    let other = folder.path().join("backup/before-2027-move");
     fs::create_dir(&other).unwrap();
     let made = now(&backup);
     for (days, is_there) in [(0, true), (6, true), (8, false)] {
@@ -62,6 +62,21 @@ async fn only_backups_of_a_format_are_removed_after_seven_days() {
         assert_eq!(backup.exists(), is_there, "after {days} days");
     }
     assert!(other.exists());
+    test.store.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_backup_of_an_administrator_with_the_same_name_is_neither_replaced_nor_removed() {
+    let folder = tempfile::tempdir().unwrap();
+    let test = TestStore::open(folder.path());
+    let alice = test.account("alice").await;
+    let backup = backup_in(folder.path());
+    fs::create_dir_all(&backup).unwrap();
+    fs::write(backup.join("notes"), "mine").unwrap();
+    queue(&test, vec![owner(alice)], 5000).await;
+    let now = UnixTime::from_micros(now(&backup) + 8 * DAY);
+    test.store.remove_format_backups(now).await.unwrap();
+    assert_eq!(fs::read(backup.join("notes")).unwrap(), b"mine");
     test.store.close().await.unwrap();
 }
 
