@@ -27,8 +27,7 @@ use crate::table::{DnsTable, TableError};
 pub struct DnsLimits {
     /// At most this many mail hosts of a domain are looked up.
     pub hosts: usize,
-    /// At most this many addresses of a host are used. Once this many are known, mail hosts with a
-    /// worse preference are not looked up.
+    /// At most this many addresses of a host are used, of each family.
     pub addresses: usize,
     /// When a name server has not answered after this time, the next one is asked, too.
     pub patience: Duration,
@@ -51,11 +50,6 @@ impl DnsLimits {
     /// The time for one question, with all aliases of its name.
     pub(crate) fn for_question(&self) -> Duration {
         self.timeout.checked_div(3).unwrap_or_default()
-    }
-
-    /// The time for the addresses of mail hosts, after the question for their names.
-    fn for_hosts(&self) -> Duration {
-        self.timeout.saturating_sub(self.for_question())
     }
 }
 
@@ -217,21 +211,12 @@ impl DnsResolver {
             Err(error) => return DnsAnswer::new(Err(error), records.keep),
         };
 
+        // All at once, so that a host whose name servers are silent hides no other.
+        let addresses = exchanges.iter().map(|(_, name)| self.in_dns(name, random));
+        let addresses = join_all(addresses).await;
         let mut found = FoundHosts::new(records.keep);
-        let search = async {
-            for equal in exchanges.chunk_by(|one, other| one.0 == other.0) {
-                let addresses = equal.iter().map(|(_, name)| self.in_dns(name, random));
-                for (host, addresses) in equal.iter().zip(join_all(addresses).await) {
-                    found.add(host.clone(), addresses, &self.allowed);
-                }
-                if found.usable() >= self.limits.addresses {
-                    break;
-                }
-            }
-        };
-        // What is known by then has to be enough.
-        if timeout(self.limits.for_hosts(), search).await.is_err() {
-            found.fail(DnsFailure::Timeout);
+        for (host, addresses) in exchanges.into_iter().zip(addresses) {
+            found.add(host, addresses, &self.allowed);
         }
         found.finish(random, nothing)
     }
@@ -469,7 +454,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn worse_hosts_are_looked_up_only_if_better_ones_have_few_addresses() {
+    async fn worse_hosts_are_found_however_many_addresses_better_ones_have() {
         let table = "x.example MX 1 a.example\nx.example MX 2 b.example\nx.example MX 2 c.example
             x.example MX 3 d.example\na.example A 1.0.0.1\nb.example A 1.0.0.2
             c.example A 1.0.0.3\nc.example A 1.0.0.4\nc.example A 1.0.0.5\nd.example A 1.0.0.6";
@@ -478,7 +463,8 @@ mod tests {
             ..DnsLimits::default()
         };
         let hosts = mail_hosts(&with_limits(table, limits), 1).await.unwrap();
-        assert_eq!(hosts.len(), 3);
+        assert_eq!(hosts.len(), 4);
+        assert_eq!(hosts[3].addresses, ips(&["1.0.0.6"]));
         let most = hosts.iter().map(|host| host.addresses.len()).max();
         assert_eq!(most, Some(2));
         let limits = DnsLimits {

@@ -89,13 +89,13 @@ impl FoundHosts {
     }
 
     /// Notes that addresses may be missing.
-    pub(crate) fn fail(&mut self, failure: DnsFailure) {
+    fn fail(&mut self, failure: DnsFailure) {
         self.keep = self.keep.min(FAILURE);
         self.failure.get_or_insert(failure);
     }
 
     /// The number of addresses to which cassmail may connect.
-    pub(crate) fn usable(&self) -> usize {
+    fn usable(&self) -> usize {
         self.hosts.iter().map(|host| host.addresses.len()).sum()
     }
 

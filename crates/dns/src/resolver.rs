@@ -21,8 +21,8 @@ pub trait Resolver: Send + Sync {
     /// Finds the hosts that receive mail for a domain (RFC 5321 5): those of its MX records, or the
     /// domain itself if it has an address and no MX record. The best preference comes first.
     ///
-    /// At least one host has an address, but perhaps only forbidden ones. If better hosts have
-    /// enough addresses, worse ones are missing.
+    /// At least one host has an address, but perhaps only forbidden ones. Of very many hosts, the
+    /// worst ones are missing ([`DnsLimits::hosts`](crate::DnsLimits::hosts)).
     ///
     /// The caller has to look for this server among the hosts, by name and by address. It must
     /// leave out that host and all that are not better, or mail can run in circles.
