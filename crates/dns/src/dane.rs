@@ -10,6 +10,7 @@ use cassmail_mail::{Domain, TlsaMatching, TlsaRecord};
 
 use crate::answer::{DnsAnswer, LookupError};
 use crate::dns_resolver::{DnsResolver, SearchResult};
+use crate::mail_hosts::address_as_host;
 use crate::record::{Proof, RecordData, RecordKind, dns_name};
 use crate::resolver::HostCertificates;
 
@@ -20,7 +21,8 @@ impl DnsResolver {
         domain: &Domain,
         host: &Domain,
     ) -> DnsAnswer<HostCertificates> {
-        let result = match (dns_name(domain), dns_name(host)) {
+        let host = dns_name(host).filter(|_| address_as_host(host).is_none());
+        let result = match (dns_name(domain), host) {
             (Some(domain), Some(host)) if self.can_prove().await => {
                 self.search_certificates(domain, host).await
             }

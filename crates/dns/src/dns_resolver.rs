@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::allowed_networks::AllowedNetworks;
 use crate::answer::{DnsAnswer, DnsFailure, LONGEST, LookupError, ProofError};
 use crate::hosts_file::addresses_in;
-use crate::mail_hosts::{FoundHosts, exchanges};
+use crate::mail_hosts::{FoundHosts, address_as_host, exchanges};
 #[cfg(feature = "client")]
 use crate::name_servers::NameServers;
 use crate::record::{
@@ -212,7 +212,12 @@ impl DnsResolver {
         };
 
         // All at once, so that a host whose name servers are silent hides no other.
-        let addresses = exchanges.iter().map(|(_, name)| self.in_dns(name, random));
+        let addresses = exchanges.iter().map(|(_, name)| async move {
+            match address_as_host(name).filter(|_| name != domain) {
+                Some(address) => DnsAnswer::new(Ok(vec![address]), LONGEST),
+                None => self.in_dns(name, random).await,
+            }
+        });
         let addresses = join_all(addresses).await;
         let mut found = FoundHosts::new(records.keep);
         for (host, addresses) in exchanges.into_iter().zip(addresses) {
@@ -433,6 +438,15 @@ mod tests {
         assert_eq!(hosts[0].addresses, ips(&["1.0.0.1"]));
         let without = mail_hosts(&resolver("x.example TXT none"), 1).await;
         assert_eq!(without, Err(LookupError::NoRecords));
+    }
+
+    #[tokio::test]
+    async fn an_mx_record_may_name_an_address_if_that_is_allowed() {
+        let resolver = resolver("x.example MX 10 1.0.0.1.\nx.example MX 20 127.0.0.1.");
+        let hosts = mail_hosts(&resolver, 1).await.unwrap();
+        assert_eq!(hosts[0].addresses, ips(&["1.0.0.1"]));
+        assert_eq!(hosts[1].addresses, ips(&[]));
+        assert_eq!(hosts[1].forbidden, ips(&["127.0.0.1"]));
     }
 
     #[tokio::test]

@@ -48,6 +48,12 @@ pub(crate) fn exchanges(
     Ok(hosts)
 }
 
+/// The IPv4 address that an MX record has instead of a name. RFC 5321 5 forbids that, but it is a
+/// common mistake, and Postfix delivers such mail.
+pub(crate) fn address_as_host(host: &Domain) -> Option<IpAddr> {
+    host.as_str().parse().ok()
+}
+
 /// Mail hosts while their addresses are looked up, the best preference first.
 #[derive(Debug)]
 pub(crate) struct FoundHosts {
