@@ -31,6 +31,9 @@ pub struct DnsLimits {
     pub addresses: usize,
     /// When a name server has not answered after this time, the next one is asked, too.
     pub patience: Duration,
+    /// When a later name server has no such record, earlier ones can still answer until this time
+    /// after the question. It has to be shorter than the time for a question.
+    pub denial_delay: Duration,
     /// A look-up ends after this time; a single question to the name servers after a third of it.
     pub timeout: Duration,
 }
@@ -41,6 +44,7 @@ impl Default for DnsLimits {
             hosts: 20,
             addresses: 8,
             patience: Duration::from_secs(1),
+            denial_delay: Duration::from_secs(4),
             timeout: Duration::from_secs(15),
         }
     }

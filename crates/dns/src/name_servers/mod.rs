@@ -2,6 +2,7 @@
 
 mod convert;
 mod resolv_conf;
+mod responses;
 #[cfg(test)]
 mod tests;
 
@@ -10,11 +11,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use std::{fmt, fs};
 
 use arc_swap::ArcSwap;
-use futures_util::stream::{FuturesUnordered, StreamExt};
 use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolverOpts};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::xfer::{DnsHandle, FirstAnswer};
@@ -22,12 +22,13 @@ use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::{DnsRequestOptions, DnsResponse, Query};
 use hickory_resolver::proto::rr::{Name, RecordType};
 use hickory_resolver::{NameServerPool, PoolContext, ResponseCache, TlsConfig, TtlConfig};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::answer::{DnsFailure, LONGEST, ProofError};
 use crate::dns_resolver::DnsLimits;
 use crate::record::{Proof, RecordKind, ServerAnswer};
-use convert::{Response, answer_of, query_for, response_of};
+use convert::{Response, answer_of, query_for};
+use responses::Responses;
 
 /// The answers of at most this many questions are cached.
 const CACHED_ANSWERS: u64 = 2048;
@@ -46,7 +47,7 @@ pub(crate) struct NameServers {
     /// Whether the servers validated signatures when they last answered.
     could_prove: AtomicBool,
     options: ResolverOpts,
-    patience: Duration,
+    limits: DnsLimits,
     /// Where the servers come from; none if they are configured.
     resolv_conf: Option<PathBuf>,
     hosts: PathBuf,
@@ -86,7 +87,7 @@ impl NameServers {
             proved: ResponseCache::new(CACHED_ANSWERS, TtlConfig::from_opts(&options)),
             could_prove: AtomicBool::new(false),
             options,
-            patience: limits.patience,
+            limits: *limits,
             resolv_conf,
             hosts,
         }
@@ -175,27 +176,24 @@ impl NameServers {
     async fn ask_servers(&self, query: &Query, proof: Proof) -> Result<Response, DnsFailure> {
         let mut options = DnsRequestOptions::default();
         options.edns_set_dnssec_ok = proof == Proof::Needed;
-        let mut waiting = FuturesUnordered::new();
-        let mut failure = None;
+        let mut responses = Responses::default();
+        let denial_deadline = sleep(self.limits.denial_delay);
         let mut ahead: VecDeque<_> = self.servers.load().iter().cloned().collect();
         let mut is_read_again = false;
-        loop {
+        let first = loop {
             if ahead.is_empty() && !is_read_again {
                 ahead = self.read_again().into();
                 is_read_again = true;
             }
             let Some(server) = ahead.pop_front() else {
-                break;
+                break responses.next().await?;
             };
-            let request = server.pool.lookup(query.clone(), options);
-            waiting.push(request.first_answer());
-            let response = timeout(self.patience, first_response(&mut waiting, &mut failure)).await;
-            if let Ok(Some(response)) = response {
-                return Ok(response);
+            responses.push(server.pool.lookup(query.clone(), options).first_answer());
+            if let Ok(Ok(response)) = timeout(self.limits.patience, responses.next()).await {
+                break response;
             }
-        }
-        let response = first_response(&mut waiting, &mut failure).await;
-        response.ok_or(failure.unwrap_or(DnsFailure::Unreachable))
+        };
+        Ok(responses.confirm(first, denial_deadline).await)
     }
 
     /// Reads the system's name servers again. They change when the machine gets another network,
@@ -221,22 +219,6 @@ impl fmt::Debug for NameServers {
         let addresses = servers.iter().map(|server| server.address);
         f.debug_list().entries(addresses).finish()
     }
-}
-
-/// The first usable response. Notes the first failure.
-async fn first_response(
-    waiting: &mut FuturesUnordered<impl Future<Output = Result<DnsResponse, NetError>>>,
-    failure: &mut Option<DnsFailure>,
-) -> Option<Response> {
-    while let Some(result) = waiting.next().await {
-        match response_of(result) {
-            Ok(response) => return Some(response),
-            Err(error) => {
-                failure.get_or_insert(error);
-            }
-        }
-    }
-    None
 }
 
 /// Prepares connections to the servers. Sockets are opened with the first question.

@@ -13,6 +13,8 @@ use hickory_resolver::proto::op::{Message, Query, ResponseCode};
 use hickory_resolver::proto::rr::rdata::tlsa::{CertUsage, Matching, Selector};
 use hickory_resolver::proto::rr::rdata::{A, AAAA, CNAME, MX, NS, PTR, TLSA, TXT};
 use hickory_resolver::proto::rr::{RData, Record, RecordType};
+use tokio::net::UdpSocket;
+use tokio::sync::Notify;
 
 use super::NameServers;
 use crate::record::{Proof, RecordData, RecordKind};
@@ -26,6 +28,7 @@ const LIMITS: DnsLimits = DnsLimits {
     hosts: 20,
     addresses: 8,
     patience: Duration::from_mins(1),
+    denial_delay: Duration::from_secs(50),
     timeout: Duration::from_mins(3),
 };
 
@@ -226,6 +229,55 @@ async fn an_answer_of_the_first_name_server_is_final() {
     let missing = texts(&resolver(&[&first, &second]), "a.example").await;
     assert_eq!(missing, Err(LookupError::NoSuchDomain));
     assert!(second.asked().is_empty());
+}
+
+#[tokio::test]
+async fn a_slow_name_server_may_know_a_name_that_the_next_one_denies() {
+    let has_denied = Arc::new(Notify::new());
+    let denies = Arc::clone(&has_denied);
+    let public = ScriptedServer::start(move |_, _, response| {
+        denies.notify_one();
+        vec![from_records(&[], response)]
+    })
+    .await;
+    let internal = ScriptedServer::with_records(vec![record("a.example.", 9, text(&[b"x"]))]).await;
+    // Passes a question on to the internal server only after the public one has answered it.
+    let bind = || UdpSocket::bind("127.0.0.1:0");
+    let (slow, onward) = (bind().await.unwrap(), bind().await.unwrap());
+    let relay = async {
+        let mut packet = [0; 1500];
+        has_denied.notified().await;
+        for _ in 0..100 {
+            let (size, client) = slow.recv_from(&mut packet).await.unwrap();
+            let question = &packet[..size];
+            onward.send_to(question, internal.address).await.unwrap();
+            let size = onward.recv(&mut packet).await.unwrap();
+            slow.send_to(&packet[..size], client).await.unwrap();
+        }
+    };
+    let limits = DnsLimits {
+        patience: Duration::from_millis(10),
+        ..LIMITS
+    };
+    let servers = vec![slow.local_addr().unwrap(), public.address];
+    let resolver = DnsResolver::new(servers, AllowedNetworks::default(), limits);
+    tokio::select! {
+        found = texts(&resolver, "a.example") => assert_eq!(found.unwrap(), ["x"]),
+        () = relay => panic!("too many questions"),
+    }
+}
+
+#[tokio::test]
+async fn a_denial_counts_if_the_earlier_name_server_stays_silent() {
+    let silent = ScriptedServer::start(|_, _, _| Vec::new()).await;
+    let second = ScriptedServer::with_records(Vec::new()).await;
+    let limits = DnsLimits {
+        patience: Duration::from_millis(10),
+        denial_delay: Duration::from_millis(50),
+        ..LIMITS
+    };
+    let missing = texts(&with_limits(&[&silent, &second], limits), "a.example").await;
+    assert_eq!(missing, Err(LookupError::NoSuchDomain));
 }
 
 #[tokio::test]
