@@ -47,6 +47,12 @@ pub(crate) fn advice(settings: &Settings) -> Vec<String> {
                     fetched and no smarthost can be verified; install the package ca-certificates";
         advice.push(text.to_owned());
     }
+    for server in cassmail_dns::unsupported_name_servers(&settings.dns.name_servers) {
+        advice.push(format!(
+            "the name server {server} cannot be asked; expected an IP address that is not \
+             link-local; name another one in dns.name_servers"
+        ));
+    }
     advice
 }
 

@@ -86,8 +86,17 @@ impl DnsResolver {
     /// Asks these name servers; if there are none, those of `/etc/resolv.conf`, in their order.
     #[cfg(feature = "client")]
     pub fn new(servers: Vec<SocketAddr>, allowed: AllowedNetworks, limits: DnsLimits) -> Self {
+        Self::of_servers(NameServers::new(servers, &limits), allowed, limits)
+    }
+
+    #[cfg(feature = "client")]
+    pub(crate) fn of_servers(
+        servers: NameServers,
+        allowed: AllowedNetworks,
+        limits: DnsLimits,
+    ) -> Self {
         Self {
-            source: Source::Servers(Box::new(NameServers::new(servers, &limits))),
+            source: Source::Servers(Box::new(servers)),
             allowed,
             limits,
         }
@@ -230,7 +239,29 @@ impl DnsResolver {
         found.finish(random, nothing)
     }
 
+    /// The addresses of a name that the search list may complete, in the order of the system: a
+    /// name with a dot is tried as it is first, one without last. Of several errors, the first
+    /// temporary one is returned.
+    async fn in_search_list(&self, name: Domain, random: u64) -> DnsAnswer<Vec<IpAddr>> {
+        let list = self.source.search_list().into_iter();
+        let completed = list.filter_map(|domain| format!("{name}.{domain}").parse().ok());
+        let mut names: Vec<Domain> = completed.collect();
+        let has_dot = name.as_str().contains('.');
+        names.insert(if has_dot { 0 } else { names.len() }, name);
+        let mut missing = DnsAnswer::new(Err(LookupError::NoSuchDomain), LONGEST);
+        for name in names {
+            let found = self.in_dns(&name, random).await;
+            match (&found.result, &missing.result) {
+                (Ok(_) | Err(LookupError::Failed(DnsFailure::Timeout)), _) => return found,
+                (_, Err(LookupError::Failed(_))) => {}
+                _ => missing = found,
+            }
+        }
+        missing
+    }
+
     async fn find_configured_host(&self, host: &str, random: u64) -> DnsAnswer<Vec<IpAddr>> {
+        let is_absolute = host.ends_with('.');
         let host = host.trim_end_matches('.');
         let found = if let Some(address) = address_literal(host) {
             DnsAnswer::new(Ok(vec![address]), LONGEST)
@@ -238,7 +269,12 @@ impl DnsResolver {
             // The file may change, and reading it again costs little.
             DnsAnswer::new(Ok(known), Duration::ZERO)
         } else if let Ok(name) = host.parse() {
-            self.in_dns(&name, random).await
+            if is_absolute {
+                self.in_dns(&name, random).await
+            } else {
+                let search = timeout(self.limits.timeout, self.in_search_list(name, random)).await;
+                search.unwrap_or_else(|_| DnsAnswer::failed(DnsFailure::Timeout))
+            }
         } else {
             DnsAnswer::new(Err(LookupError::NoSuchDomain), LONGEST)
         };
@@ -382,6 +418,14 @@ impl Source {
             Self::Table(table) => table.check_proofs().is_ok(),
             #[cfg(feature = "client")]
             Self::Servers(servers) => servers.could_prove(),
+        }
+    }
+
+    fn search_list(&self) -> Vec<String> {
+        match self {
+            Self::Table(_) => Vec::new(),
+            #[cfg(feature = "client")]
+            Self::Servers(servers) => servers.search_list(),
         }
     }
 

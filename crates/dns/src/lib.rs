@@ -6,8 +6,8 @@
 //! for tests. The feature `client` adds `DnsResolver::new`, which asks name servers. Both sources
 //! have only records; what these mean for mail is decided here, by the same code for both.
 //!
-//! Names are always absolute: search lists are for people who type, and would turn a misspelled
-//! domain into a host of this network.
+//! Names are absolute: a search list would turn a misspelled domain into a host of this network. It
+//! applies only to hosts that an administrator has configured.
 //!
 //! Not in this crate, on purpose: connections to mail servers; which of the found hosts is this
 //! server, and where mail goes instead, which is up to the caller.
@@ -41,5 +41,7 @@ mod table;
 pub use allowed_networks::AllowedNetworks;
 pub use answer::{DnsAnswer, DnsFailure, LookupError, ProofError};
 pub use dns_resolver::{DnsLimits, DnsResolver};
+#[cfg(feature = "client")]
+pub use name_servers::unsupported_name_servers;
 pub use resolver::{DnsLookup, HostCertificates, MailHost, ProofCheck, Resolver};
 pub use table::TableError;

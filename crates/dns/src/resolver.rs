@@ -29,7 +29,8 @@ pub trait Resolver: Send + Sync {
     fn mail_hosts<'a>(&'a self, domain: &'a Domain, random: u64) -> DnsLookup<'a, Vec<MailHost>>;
 
     /// Finds the addresses of a host that an administrator has configured, such as a smarthost. It
-    /// is a name, in `/etc/hosts` or in the DNS, or an address.
+    /// is a name, in `/etc/hosts` or in the DNS, or an address. The search list of the system
+    /// completes a name that does not end with a dot.
     fn configured_host<'a>(&'a self, host: &'a str, random: u64) -> DnsLookup<'a, Vec<IpAddr>>;
 
     /// Finds the addresses of a name, as other servers see them: in the DNS only.

@@ -64,6 +64,16 @@ fn a_machine_without_certificate_authorities_gets_advice() {
 }
 
 #[test]
+fn a_link_local_name_server_gets_advice() {
+    let server = ServerFolder::configured("[dns]\nname_servers = [\"[fe80::53%1]:53\"]\n");
+    let mut check = server.command(&["config", "check"]);
+    let checked = run_with(check.env("CASSMAIL_OUTBOUND__MODE", "on"), b"");
+    assert_eq!(checked.done(), "");
+    let advice = "advice: the name server [fe80::53%1]:53 cannot be asked";
+    assert!(checked.stderr.contains(advice), "{checked:?}");
+}
+
+#[test]
 fn each_configuration_error_names_file_line_and_key() {
     for (text, line) in [
         (

@@ -38,6 +38,20 @@ const CACHED_ANSWERS: u64 = 2048;
 const LARGEST_CACHED: usize = 1232;
 const LARGEST_PROVED: usize = 4096;
 
+const RESOLV_CONF: &str = "/etc/resolv.conf";
+
+/// The name servers that cassmail cannot ask, as they are written: of the configured ones, or else
+/// of those in `/etc/resolv.conf`. Such are link-local IPv6 addresses.
+pub fn unsupported_name_servers(configured: &[SocketAddr]) -> Vec<String> {
+    if configured.is_empty() {
+        return resolv_conf::unsupported_servers(RESOLV_CONF.as_ref());
+    }
+    let unsupported = configured
+        .iter()
+        .filter(|one| resolv_conf::needs_interface(one));
+    unsupported.map(ToString::to_string).collect()
+}
+
 /// The name servers to ask, in their order, and a cache of their answers.
 pub(crate) struct NameServers {
     servers: ArcSwap<Vec<NameServer>>,
@@ -62,7 +76,7 @@ struct NameServer {
 
 impl NameServers {
     pub(crate) fn new(configured: Vec<SocketAddr>, limits: &DnsLimits) -> Self {
-        let [resolv_conf, hosts] = ["/etc/resolv.conf", "/etc/hosts"].map(PathBuf::from);
+        let [resolv_conf, hosts] = [RESOLV_CONF, "/etc/hosts"].map(PathBuf::from);
         Self::with_files(configured, limits, resolv_conf, hosts)
     }
 
@@ -97,6 +111,14 @@ impl NameServers {
     pub(crate) fn hosts_file(&self) -> String {
         let text = fs::read(&self.hosts).unwrap_or_default();
         String::from_utf8_lossy(&text).into_owned()
+    }
+
+    /// The search list of the system, as it is now. It is empty if other servers are configured.
+    pub(crate) fn search_list(&self) -> Vec<String> {
+        let resolv_conf = self.resolv_conf.as_deref();
+        resolv_conf
+            .map(resolv_conf::search_list)
+            .unwrap_or_default()
     }
 
     /// An answer is proved only if [`NameServers::check_proofs`] has succeeded, too: others can set

@@ -461,6 +461,27 @@ async fn changed_name_servers_of_the_system_are_found_after_a_failure() {
 }
 
 #[tokio::test]
+async fn the_search_list_completes_configured_hosts_and_no_domains_of_mail() {
+    let records = vec![record("relay.b.example.", 9, ipv4("1.0.0.1"))];
+    let server = ScriptedServer::with_records(records).await;
+    let folder = tempfile::tempdir().unwrap();
+    let [resolv_conf, hosts] = ["resolv.conf", "hosts"].map(|file| folder.path().join(file));
+    let search = "domain old.example\nsearch a.example b.example. example # two";
+    let text = format!("nameserver {}\n{search}\n", server.address);
+    fs::write(&resolv_conf, text).unwrap();
+    let servers = NameServers::with_files(Vec::new(), &LIMITS, resolv_conf, hosts);
+    let resolver = DnsResolver::of_servers(servers, AllowedNetworks::default(), LIMITS);
+    for host in ["relay", "relay.b", "relay.b.example"] {
+        let found = resolver.configured_host(host, 1).await.result;
+        assert_eq!(found, Ok(vec![[1, 0, 0, 1].into()]), "{host}");
+    }
+    let absolute = resolver.configured_host("relay.", 1).await.result;
+    assert_eq!(absolute, Err(LookupError::NoSuchDomain));
+    let of_mail = resolver.mail_hosts(&domain("relay.b"), 1).await.result;
+    assert_eq!(of_mail, Err(LookupError::NoSuchDomain));
+}
+
+#[tokio::test]
 async fn many_look_ups_at_once_are_answered() {
     let server = ScriptedServer::start(|_, _, mut response| {
         let owner = response.queries[0].name().clone();
