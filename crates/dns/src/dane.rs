@@ -23,7 +23,7 @@ impl DnsResolver {
     ) -> DnsAnswer<HostCertificates> {
         let host = dns_name(host).filter(|_| address_as_host(host).is_none());
         let result = match (dns_name(domain), host) {
-            (Some(domain), Some(host)) if self.can_prove().await => {
+            (Some(domain), Some(host)) if self.can_prove(&host).await => {
                 self.search_certificates(domain, host).await
             }
             _ => Err(LookupError::NoRecords),
@@ -62,6 +62,12 @@ impl DnsResolver {
             });
         }
         Err(LookupError::NoRecords)
+    }
+
+    /// Whether the DNS proves the addresses of a host, or its alias.
+    pub(crate) async fn is_signed(&self, host: &str) -> bool {
+        let names = self.signed_names(host).await;
+        names.is_ok_and(|names| !names.is_empty())
     }
 
     /// The names under which the records of a host count (RFC 7672 2.2.2): the one behind its

@@ -168,11 +168,12 @@ impl DnsResolver {
         checked.unwrap_or(Err(ProofError::Failed(DnsFailure::Timeout)))
     }
 
-    /// Whether proofs count now. A failed check changes nothing: otherwise someone who stops the
-    /// questions of the name server would make mail less protected.
-    pub(crate) async fn can_prove(&self) -> bool {
+    /// Whether proofs count now for a host. Someone who stops the questions for the root must not
+    /// make mail less protected. So after a failed check, the last one counts, or else a proved
+    /// answer about the host: a check fails only with name servers on this machine.
+    pub(crate) async fn can_prove(&self, host: &str) -> bool {
         match self.check_proofs().await {
-            Err(ProofError::Failed(_)) => self.source.could_prove(),
+            Err(ProofError::Failed(_)) => self.source.could_prove() || self.is_signed(host).await,
             checked => checked.is_ok(),
         }
     }

@@ -552,6 +552,31 @@ async fn a_name_server_that_fails_proves_as_much_as_before() {
     }
 }
 
+/// As after a start, no check has succeeded before.
+#[tokio::test]
+async fn proved_answers_count_although_the_question_for_the_root_fails() {
+    let (usage, digest) = (CertUsage::DaneEe, vec![7; 32]);
+    let key = TLSA::new(usage, Selector::Spki, Matching::Sha256, digest);
+    let records = vec![
+        record("a.example.", 600, ipv4("1.0.0.1")),
+        record("_25._tcp.a.example.", 600, RData::TLSA(key)),
+    ];
+    let server = ScriptedServer::start(move |question, _, response| {
+        let mut response = from_records(&records, response);
+        response.metadata.authentic_data = true;
+        if question == ". SOA" {
+            response.metadata.response_code = ResponseCode::ServFail;
+        }
+        vec![response]
+    })
+    .await;
+    let (resolver, own) = (resolver(&[&server]), domain("a.example"));
+    let failed = ProofError::Failed(DnsFailure::ServerFailure);
+    assert_eq!(resolver.proves_answers().await, Err(failed));
+    let found = resolver.certificates(&own, &own).await.result;
+    assert_eq!(found.unwrap().records.len(), 1);
+}
+
 #[tokio::test]
 async fn the_answers_of_another_machine_prove_nothing() {
     let far = SocketAddr::from(([192, 0, 2, 1], 53));
