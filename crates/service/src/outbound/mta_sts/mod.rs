@@ -36,6 +36,10 @@ const RETRY: Duration = Duration::from_mins(15);
 /// not expire (RFC 8461 3.3).
 const RENEWAL: Duration = Duration::from_hours(24);
 
+/// A policy holds at least for this time, whatever its `max_age` says: it has to outlive the
+/// attempt that has fetched it, and must not be fetched for each message.
+const MIN_AGE: Duration = Duration::from_mins(1);
+
 /// Policies of domains that got no mail for this time are not renewed.
 const UNUSED: Duration = Duration::from_hours(30 * 24);
 
@@ -76,6 +80,14 @@ struct KnownDomain {
     fault: Option<PolicyFault>,
     /// When the DNS is asked again.
     check_at: Moment,
+    /// Whether it had a valid policy after the last check. If that expires, the next check is due.
+    was_valid: bool,
+}
+
+impl KnownDomain {
+    fn is_valid(&self, now: UnixTime) -> bool {
+        self.fetched.as_ref().is_some_and(|one| one.is_valid(now))
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -137,7 +149,7 @@ impl StsPolicy {
 
 impl FetchedPolicy {
     fn is_valid(&self, now: UnixTime) -> bool {
-        now < later(self.fetched_at, self.policy.max_age)
+        now < later(self.fetched_at, self.policy.max_age.max(MIN_AGE))
     }
 
     /// Policies with a short life are renewed in the middle of it.
@@ -215,12 +227,13 @@ impl StsPolicies {
         self.domains.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Asks the domain for its policy if that may have changed (RFC 8461 5.1).
+    /// Asks the domain for its policy if that may have changed, or has expired (RFC 8461 5.1).
     async fn check(&self, domain: &Domain, known: &mut KnownDomain) {
         let Some(web) = self.web.as_deref() else {
             return;
         };
-        if self.clock.now() < known.check_at {
+        let has_expired = known.was_valid && !known.is_valid(self.clock.wall());
+        if self.clock.now() < known.check_at && !has_expired {
             return;
         }
         let published = self.published(domain).await;
@@ -243,7 +256,7 @@ impl StsPolicies {
                     known.fetched = Some(FetchedPolicy {
                         id: id.unwrap_or_default(),
                         policy: Arc::new(policy),
-                        fetched_at: now,
+                        fetched_at: self.clock.wall(),
                         used_at,
                     });
                     self.is_changed.store(true, Ordering::SeqCst);
@@ -256,6 +269,7 @@ impl StsPolicies {
             }
         }
         known.check_at = self.clock.now().after(pause);
+        known.was_valid = known.is_valid(self.clock.wall());
     }
 
     /// The number of the policy that the domain has now; none if it has none.

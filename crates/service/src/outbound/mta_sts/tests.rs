@@ -108,6 +108,25 @@ async fn a_policy_is_renewed_each_day_and_holds_until_its_time_is_over() {
     assert!(!has_policy(&policies, "far.example").await);
 }
 
+/// RFC 8461 5.1.
+#[tokio::test]
+async fn a_policy_that_expires_between_two_checks_is_fetched_again() {
+    for text in [
+        "version: STSv1\nmode: enforce\nmx: mx.far.example\nmax_age: 0\n",
+        "version: STSv1\nmode: enforce\nmx: mx.far.example\nmax_age: 600\n",
+    ] {
+        let (_, outside, policies) = new();
+        outside.publish("text/plain", text);
+        for requests in 1..=3 {
+            for _ in 0..2 {
+                assert!(has_policy(&policies, "far.example").await, "{text}");
+            }
+            assert_eq!(outside.requests(), requests, "{text}");
+            outside.pass(Duration::from_mins(11));
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_failed_request_is_not_repeated_for_each_message() {
     let (_, outside, policies) = new();
