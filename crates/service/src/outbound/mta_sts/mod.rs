@@ -50,7 +50,7 @@ const EVERY: Duration = Duration::from_mins(10);
 const TIMEOUT: Duration = Duration::from_mins(1);
 const LARGEST: usize = 64 * 1024;
 
-/// Domains that are remembered.
+/// Domains that are remembered with a policy, and as many others.
 const REMEMBERED: usize = 10_000;
 
 /// The octets of all policies in the store, at most. The latest ones are kept.
@@ -63,11 +63,18 @@ pub(super) struct StsPolicies {
     /// Without it, only what the store has is known.
     web: Option<Arc<dyn HttpsClient>>,
     clock: Arc<dyn Clock>,
-    domains: Mutex<LruMap<Domain, SharedDomain>>,
+    domains: Mutex<KnownDomains>,
     /// Whether the policies of the store were read.
     loaded: OnceCell<()>,
     /// Whether a policy was fetched that the store does not have.
     is_changed: AtomicBool,
+}
+
+/// The domains that are remembered.
+struct KnownDomains {
+    /// Separate from the others, so that mail to many domains displaces no policy.
+    with_policy: LruMap<Domain, SharedDomain>,
+    recent: LruMap<Domain, SharedDomain>,
 }
 
 /// Each domain has a lock, so that its policy is fetched once.
@@ -191,7 +198,10 @@ impl StsPolicies {
             resolver,
             web,
             clock,
-            domains: Mutex::new(LruMap::at_most(REMEMBERED)),
+            domains: Mutex::new(KnownDomains {
+                with_policy: LruMap::at_most(REMEMBERED),
+                recent: LruMap::at_most(REMEMBERED),
+            }),
             loaded: OnceCell::new(),
             is_changed: AtomicBool::new(false),
         }
@@ -202,12 +212,13 @@ impl StsPolicies {
     pub(super) async fn of(&self, domain: &Domain) -> Option<Arc<StsPolicy>> {
         self.load().await;
         let domain = domain.canonical();
-        let known = self.known(&domain);
-        let mut known = known.lock().await;
+        let shared = self.known(&domain);
+        let mut known = shared.lock().await;
         self.check(&domain, &mut known).await;
         let now = self.clock.wall();
         let fetched = known.fetched.as_mut().filter(|one| one.is_valid(now))?;
         fetched.used_at = now;
+        self.keep_policy(&domain, &shared);
         Some(Arc::clone(&fetched.policy))
     }
 
@@ -220,10 +231,17 @@ impl StsPolicies {
     }
 
     fn known(&self, domain: &Domain) -> SharedDomain {
-        Arc::clone(self.domains().entry(domain))
+        let mut domains = self.domains();
+        let with_policy = domains.with_policy.peek(domain).cloned();
+        with_policy.unwrap_or_else(|| Arc::clone(domains.recent.entry(domain)))
     }
 
-    fn domains(&self) -> MutexGuard<'_, LruMap<Domain, SharedDomain>> {
+    /// Remembers a domain among those that have a policy.
+    fn keep_policy(&self, domain: &Domain, known: &SharedDomain) {
+        *self.domains().with_policy.entry(domain) = Arc::clone(known);
+    }
+
+    fn domains(&self) -> MutexGuard<'_, KnownDomains> {
         self.domains.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -307,29 +325,45 @@ impl StsPolicies {
 
 /// What stays after a restart.
 impl StsPolicies {
-    /// Reads the policies of the store, once. While it does not answer, they are missing.
+    /// Reads the policies of the store before the first message. While the store does not answer,
+    /// they are missing.
     async fn load(&self) {
-        let read = self.loaded.get_or_try_init(|| async {
-            for stored in sts_policies(&*self.store).await? {
-                let known = self.known(&stored.domain);
-                // A domain that is in use already has a newer one.
-                if let Ok(mut known) = known.try_lock()
-                    && known.fetched.is_none()
-                {
-                    known.fetched = FetchedPolicy::of_stored(stored);
-                }
-            }
-            StoreResult::Ok(())
-        });
-        if let Err(error) = read.await {
+        if let Err(error) = self.loaded.get_or_try_init(|| self.read_store()).await {
             queue_failed(&error);
         }
     }
 
-    /// Renews policies and saves them, until it is dropped.
+    /// Learns the policies that other nodes have fetched since.
+    async fn reload(&self) {
+        if self.loaded.initialized()
+            && let Err(error) = self.read_store().await
+        {
+            queue_failed(&error);
+        }
+    }
+
+    /// Adopts the policies of the store that are newer than those known here.
+    async fn read_store(&self) -> StoreResult<()> {
+        for stored in sts_policies(&*self.store).await? {
+            let domain = stored.domain.clone();
+            let shared = self.known(&domain);
+            // A domain that is locked is being checked.
+            if let Ok(mut known) = shared.try_lock()
+                && known.fetched.as_ref().map(|own| own.fetched_at) < Some(stored.fetched_at)
+                && let Some(newer) = FetchedPolicy::of_stored(stored)
+            {
+                known.fetched = Some(newer);
+                self.keep_policy(&domain, &shared);
+            }
+        }
+        Ok(())
+    }
+
+    /// Renews policies and shares them through the store, until it is dropped.
     pub(super) async fn keep(&self) {
         loop {
             self.clock.sleep(EVERY).await;
+            self.reload().await;
             self.renew().await;
             self.save().await;
         }
@@ -352,7 +386,7 @@ impl StsPolicies {
 
     fn all(&self) -> Vec<(Domain, SharedDomain)> {
         let domains = self.domains();
-        let all = domains.iter();
+        let all = domains.with_policy.iter();
         all.map(|(domain, known)| (domain.clone(), Arc::clone(known)))
             .collect()
     }

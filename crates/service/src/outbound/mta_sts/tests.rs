@@ -181,6 +181,29 @@ async fn policies_are_known_after_a_restart_and_shared_by_all_nodes() {
     assert_eq!(sts_policies(&*store).await.unwrap().len(), 2);
 }
 
+#[tokio::test]
+async fn domains_without_a_policy_displace_none() {
+    let (_, outside, policies) = new();
+    assert!(has_policy(&policies, "far.example").await);
+    outside.publish("text/html", "<html>");
+    for number in 0..=REMEMBERED {
+        assert!(!has_policy(&policies, &format!("d{number}.example")).await);
+    }
+    assert!(has_policy(&policies, "far.example").await);
+}
+
+#[tokio::test]
+async fn a_running_node_learns_the_policies_of_others() {
+    let (store, outside, first) = new();
+    let second = policies(&store, &outside);
+    assert!(!has_policy(&second, "other.example").await);
+    assert!(has_policy(&first, "far.example").await);
+    first.save().await;
+    outside.publish("text/html", "<html>");
+    second.reload().await;
+    assert!(has_policy(&second, "far.example").await);
+}
+
 #[test]
 fn the_store_keeps_the_latest_policies_that_are_valid() {
     let hour = |hours| later(UnixTime::from_micros(0), Duration::from_hours(hours));
