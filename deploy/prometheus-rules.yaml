@@ -257,6 +257,13 @@ groups:
           summary: "the name server of {{ $labels.instance }} does not validate DNSSEC any more"
           runbook: docs/manual/alerts.md#cassmaildaneoff
 
+      - alert: CassmailKeyUnreadable
+        expr: cassmail_outbound_keys_unreadable > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} sends mail unsigned, since it cannot read a signing key"
+          runbook: docs/manual/alerts.md#cassmailkeyunreadable
+
       - alert: CassmailOutboundWaits
         expr: >-
           sum by (instance) (increase(cassmail_outbound_attempts_total{outcome="deferred"}[30m]))

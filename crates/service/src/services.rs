@@ -201,7 +201,8 @@ impl Services {
         };
         let signer = options
             .signing
-            .map(|options| Arc::new(MailSigner::new(store.clone(), clock.clone(), options)));
+            .map(|options| MailSigner::new(store.clone(), clock.clone(), metrics.clone(), options))
+            .map(Arc::new);
         let smtp = Arc::new(SmtpService {
             events: events(Protocol::Smtp),
             store: store.clone(),

@@ -127,6 +127,9 @@ catalogue! {
     outbound_dane: Gauge = "cassmail_outbound_dane",
         "1 while the certificates that domains name in the DNS can be verified (DANE).",
         "Does the name server still validate DNSSEC?";
+    outbound_keys_unreadable: Gauge = "cassmail_outbound_keys_unreadable",
+        "Domains whose mail is sent unsigned, since their signing key cannot be read.",
+        "Is store.secret_file the right one?";
     refusals_total: PerLabelPair<Protocol, Duty, Counter> = "cassmail_refusals_total",
         "Replies that refused something, and who has to act.", "Is it a rule, or an error?";
     logins_total: PerLabelPair<Protocol, Outcome, Counter> = "cassmail_logins_total",

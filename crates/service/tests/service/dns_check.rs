@@ -8,6 +8,7 @@ use cassmail_service::{
     DnsCheck, DnsRecord, OutboundOptions, OutboundSetup, RecipientRoute, RecordState, Smarthost,
     SmarthostTls,
 };
+use cassmail_store::{StoredKey, put_signing_keys};
 
 use crate::node::{TestNode, address, hostname};
 use crate::signing::signing;
@@ -152,6 +153,33 @@ async fn the_key_that_was_replaced_can_be_removed_after_a_week() {
     assert_eq!(states().await, [Present, Obsolete]);
     world.dns.remove(&keys[1].name);
     assert_eq!(states().await, [Present]);
+}
+
+#[tokio::test]
+async fn a_key_that_cannot_be_read_is_listed_with_the_reason() {
+    let world = World::new().await;
+    let key = StoredKey {
+        selector: "sealed".to_owned(),
+        created_at: 1,
+        published_at: Some(2),
+        key: format!("aes-256-gcm:{}", "A".repeat(64)),
+    };
+    let domain = "here.example".parse().unwrap();
+    let stored = put_signing_keys(&*world.node.store, &domain, vec![key]);
+    stored.await.unwrap();
+    let name = "sealed._domainkey.here.example";
+    world.dns.add(&format!("{name} TXT v=DKIM1; p=AAAA"));
+    let record = world.records().await.remove(2);
+    assert_eq!(
+        (&*record.name, record.state),
+        (name, RecordState::Different)
+    );
+    let note = record.note.unwrap();
+    assert!(note.contains("store.secret_file is not set"), "{note}");
+
+    world.dns.remove(name);
+    let new = world.records().await.remove(2);
+    assert!(new.name.starts_with("cassmail-"), "{new:?}");
 }
 
 #[tokio::test]

@@ -313,6 +313,29 @@ async fn encrypted_keys_sign_only_with_their_secret() {
 }
 
 #[tokio::test]
+async fn a_key_that_cannot_be_read_is_replaced_only_after_it_was_revoked() {
+    let [right, wrong] = [b"one", b"two"].map(|octets| Some(StoreSecret::of(octets)));
+    for secret in [None, wrong] {
+        let world = World::with_secret(right).await;
+        world.send(MESSAGE).await;
+        world.work().await;
+        let keys = world.keys("here.example").await;
+        let beside = world.beside(secret);
+        beside.send(MESSAGE).await;
+        beside.pass(DAY).await;
+        let unreadable = &beside.node.metrics.outbound_keys_unreadable;
+        assert_eq!(beside.keys("here.example").await, keys);
+        assert_eq!(unreadable.get(), 1);
+
+        let name = format!("{}._domainkey.here.example", keys[0].selector);
+        world.dns.add(&format!("{name} TXT v=DKIM1; p="));
+        beside.pass(DAY).await;
+        assert_eq!(beside.keys("here.example").await.len(), 2);
+        assert_eq!(unreadable.get(), 0);
+    }
+}
+
+#[tokio::test]
 async fn a_removed_domain_loses_its_keys() {
     let world = World::new().await;
     let from = "From: postmaster@also.example\r\n\r\n";

@@ -10,7 +10,7 @@ use cassmail_mail::{Domain, UnixTime};
 use cassmail_telemetry::chain;
 
 use super::{DnsCheck, DnsRecord, RecordState, spf};
-use crate::outbound::signing::{DomainKey, DomainKeys, MailSigner};
+use crate::outbound::signing::{DomainKey, DomainKeys, MailSigner, UnreadableKey};
 
 /// A key that was replaced is needed for this time, since mail is verified where it arrives.
 const KEPT_AFTER_CHANGE: Duration = Duration::from_hours(7 * 24);
@@ -221,7 +221,24 @@ fn key_records(keys: &DomainKeys, now: UnixTime) -> Vec<DnsRecord> {
     };
     let latest = keys.usable.first();
     let others = keys.usable.iter().skip(1).filter(|key| !key.is_absent());
-    latest.into_iter().chain(others).map(record).collect()
+    let usable = latest.into_iter().chain(others).map(record);
+    let unreadable = keys.unreadable.iter();
+    let unreadable = unreadable.map(|key| unreadable_record(key, signing.is_some()));
+    unreadable.chain(usable).collect()
+}
+
+/// The record of a key that cannot be read. It fails a check only if no older key signs.
+fn unreadable_record(key: &UnreadableKey, is_signed: bool) -> DnsRecord {
+    let state = if is_signed {
+        RecordState::Unknown
+    } else {
+        RecordState::Different
+    };
+    let note = format!(
+        "the key cannot be read: {}; or get a new key: publish \"v=DKIM1; p=\" at this name",
+        chain(&key.reason)
+    );
+    DnsRecord::new("TXT", &key.name, state).with_note(&note)
 }
 
 fn record_of(key: &DomainKey, replaced_at: Option<UnixTime>, now: UnixTime) -> DnsRecord {

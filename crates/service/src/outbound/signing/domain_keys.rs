@@ -30,6 +30,31 @@ pub(crate) struct DomainKeys {
     stored: Vec<StoredKey>,
     /// Those that can be used, the latest first.
     pub(crate) usable: Vec<DomainKey>,
+    /// The latest key, if it cannot be read on this node.
+    pub(crate) unreadable: Option<UnreadableKey>,
+}
+
+/// A key in the store that cannot be read, mostly because of a wrong `store.secret_file`.
+#[derive(Debug)]
+pub(crate) struct UnreadableKey {
+    pub(crate) name: KeyName,
+    pub(crate) reason: UnusableKey,
+    was_published: bool,
+    /// The texts at its name in the DNS; none before they are looked up.
+    pub(super) found: Option<Result<Vec<String>, LookupError>>,
+}
+
+impl UnreadableKey {
+    /// Whether an administrator has given the key up: its record was removed from the DNS, or has
+    /// an empty key (RFC 6376 3.6.1).
+    fn is_revoked(&self) -> bool {
+        let is_empty_key = |tag: &str| tag.split_whitespace().collect::<String>() == "p=";
+        match &self.found {
+            Some(Ok(texts)) => texts.iter().any(|text| text.split(';').any(is_empty_key)),
+            Some(Err(LookupError::Failed(_))) | None => false,
+            Some(Err(_)) => self.was_published,
+        }
+    }
 }
 
 /// Why a key cannot be used.
@@ -110,18 +135,27 @@ impl DomainKeys {
         stored: Vec<StoredKey>,
         secret: Option<&StoreSecret>,
     ) -> Self {
-        let read = |stored: &StoredKey| match DomainKey::read(domain, stored, secret) {
-            Ok(key) => Some(key),
-            Err(error) => {
-                tracing::error!(
-                    event = event::OUTBOUND_SIGNING_FAILED, %domain, selector = stored.selector,
-                    error = %chain(&error), "signing key not usable"
-                );
-                None
+        let mut keys = Self::default();
+        for (age, key) in stored.iter().rev().enumerate() {
+            match DomainKey::read(domain, key, secret) {
+                Ok(key) => keys.usable.push(key),
+                Err(reason) => {
+                    tracing::error!(
+                        event = event::OUTBOUND_SIGNING_FAILED, %domain, selector = key.selector,
+                        error = %chain(&reason), "signing key not usable"
+                    );
+                    if let (0, Ok(name)) = (age, KeyName::new(domain, &key.selector)) {
+                        keys.unreadable = Some(UnreadableKey {
+                            name,
+                            reason,
+                            was_published: key.published_at.is_some(),
+                            found: None,
+                        });
+                    }
+                }
             }
-        };
-        let usable = stored.iter().rev().filter_map(read).collect();
-        Self { stored, usable }
+        }
+        Self { stored, ..keys }
     }
 
     /// The key that signs: the latest one whose record is in the DNS. So no key signs before its
@@ -132,7 +166,13 @@ impl DomainKeys {
 
     /// Whether the domain needs a new key: the latest one is old, or its record was removed, as
     /// after a theft. While a key waits for its record, there is no other.
+    ///
+    /// A key that cannot be read is replaced only when it is revoked. Otherwise a node with a wrong
+    /// secret would create a key that no other node can read, or one without encryption.
     pub(super) fn is_new_key_due(&self, now: UnixTime) -> bool {
+        if let Some(unreadable) = &self.unreadable {
+            return unreadable.is_revoked();
+        }
         self.usable.first().is_none_or(|latest| {
             let published_at = latest.published_at();
             published_at.is_some_and(|at| latest.is_absent() || now.since(at) >= ROTATED_AFTER)
@@ -156,8 +196,8 @@ impl DomainKeys {
 
     /// Whether the latest keys of both have the same name.
     pub(super) fn has_latest_of(&self, other: &Self) -> bool {
-        let [one, other] = [self, other].map(|keys| keys.usable.first());
-        one.map(|key| key.name.selector()) == other.map(|key| key.name.selector())
+        let [one, other] = [self, other].map(|keys| keys.stored.last());
+        one.map(|key| &key.selector) == other.map(|key| &key.selector)
     }
 
     /// When the oldest key was created that is still needed, in microseconds since 1970. Those from
@@ -325,7 +365,7 @@ mod tests {
         let read = DomainKeys::read(&domain(), stored.clone(), Some(&one));
         assert_eq!(read.usable.len(), 1);
         let unread = DomainKeys::read(&domain(), stored.clone(), Some(&other));
-        assert!(unread.usable.is_empty() && unread.is_new_key_due(NOW));
+        assert!(unread.usable.is_empty() && !unread.is_new_key_due(NOW));
         assert_eq!(with_new(unread, NOW, Some(&other))[0], stored[0]);
     }
 }

@@ -22,7 +22,7 @@ use cassmail_store::{
     ItemSet, Store, StoreError, StoreResult, StoredKey, put_signing_keys, remove_signing_keys,
     signing_keys, signing_keys_everywhere,
 };
-use cassmail_telemetry::{chain, event};
+use cassmail_telemetry::{Metrics, chain, event};
 use cassmail_wire::Moment;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _};
@@ -33,7 +33,7 @@ use crate::clock::Clock;
 use crate::cpu_work::CpuWork;
 use crate::lru::LruMap;
 use crate::sealing::StoreSecret;
-pub(crate) use domain_keys::{DomainKey, DomainKeys, UnusableKey};
+pub(crate) use domain_keys::{DomainKey, DomainKeys, UnreadableKey, UnusableKey};
 pub(super) use unsigned_text::text_for;
 
 /// How often the DNS is asked which keys of a domain are published.
@@ -93,6 +93,7 @@ impl SigningOptions {
 pub struct MailSigner {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
+    metrics: Arc<Metrics>,
     options: SigningOptions,
     domains: Mutex<LruMap<Domain, KnownDomain>>,
     /// A domain is to be checked now.
@@ -108,6 +109,8 @@ struct KnownDomain {
     /// None if it is to be checked now.
     checked_at: Option<Moment>,
     advised_at: Option<Moment>,
+    /// Whether its mail is unsigned since its key cannot be read.
+    is_unreadable: bool,
 }
 
 /// A complete message that is hashed when it is known which key signs it.
@@ -138,11 +141,13 @@ impl MailSigner {
     pub(crate) fn new(
         store: Arc<dyn Store>,
         clock: Arc<dyn Clock>,
+        metrics: Arc<Metrics>,
         options: SigningOptions,
     ) -> Self {
         Self {
             store,
             clock,
+            metrics,
             options,
             domains: Mutex::new(LruMap::at_most(REMEMBERED)),
             has_work: Notify::new(),
@@ -243,6 +248,10 @@ impl MailSigner {
         stream::iter(due)
             .for_each_concurrent(CHECKED_AT_ONCE, check)
             .await;
+        let domains = self.domains();
+        let unreadable = domains.iter().filter(|(_, known)| known.is_unreadable);
+        let count = i64::try_from(unreadable.count()).unwrap_or(i64::MAX);
+        self.metrics.outbound_keys_unreadable.set(count);
     }
 
     /// The keys of a domain, with what the DNS has of them now. If a new one is due, it is created,
@@ -320,6 +329,9 @@ impl MailSigner {
         for (key, found) in keys.usable.iter_mut().zip(found) {
             key.found = Some(found);
         }
+        if let Some(unreadable) = &mut keys.unreadable {
+            unreadable.found = Some(self.texts(&unreadable.name).await);
+        }
         if keys.usable.iter().any(DomainKey::has_appeared) {
             self.note_appeared(domain, &mut keys).await?;
         }
@@ -327,6 +339,7 @@ impl MailSigner {
         if let Some(known) = self.domains().find(domain) {
             known.signing = keys.signing().cloned();
             known.checked_at = Some(self.clock.now());
+            known.is_unreadable = known.signing.is_none() && keys.unreadable.is_some();
         }
         Ok(keys)
     }
