@@ -314,8 +314,8 @@ pub(crate) enum DomainCommand {
     Quota(DomainQuotaCommand),
     /// Show the DNS records that a domain needs, and which are there
     ///
-    /// Each line has the state (present, missing, different, obsolete, unknown), the type, the
-    /// name, the value to publish, and what else is to be known.
+    /// Each line has the state (present, missing, different, recommended, obsolete, unknown), the
+    /// type, the name, the value to publish, and what else is to be known.
     Records {
         /// Name of the domain
         name: String,

@@ -50,6 +50,8 @@ pub enum RecordState {
     Missing,
     /// There is another one.
     Different,
+    /// There is none or another one, but most mail arrives without it.
+    Recommended,
     /// It is, but it is no longer needed.
     Obsolete,
     /// The DNS or the store does not answer.

@@ -241,6 +241,7 @@ fn state(state: RecordState) -> Markup {
         RecordState::Present => html! { "present" },
         RecordState::Missing => html! { span.bad { "missing" } },
         RecordState::Different => html! { span.bad { "different" } },
+        RecordState::Recommended => html! { span.warn { "recommended" } },
         RecordState::Obsolete => html! { span.warn { "obsolete" } },
         RecordState::Unknown => html! { span.warn { "unknown" } },
     }

@@ -31,6 +31,7 @@ impl From<DnsRecord> for RecordInfo {
                 State::Present => RecordState::Present,
                 State::Missing => RecordState::Missing,
                 State::Different => RecordState::Different,
+                State::Recommended => RecordState::Recommended,
                 State::Obsolete => RecordState::Obsolete,
                 State::Unknown => RecordState::Unknown,
             },

@@ -32,6 +32,7 @@ async fn the_server_and_the_way_to_a_recipient_are_checked() {
     let expected = [
         (json!("A"), json!("present")),
         (json!("PTR"), json!("missing")),
+        (json!("TXT"), json!("recommended")),
     ];
     let expected = expected.each_ref().map(|(kind, state)| (kind, state));
     assert_eq!(states, expected);

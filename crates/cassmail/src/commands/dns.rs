@@ -43,7 +43,10 @@ async fn check(client: &Client, json: bool) -> Outcome {
     let domains = api::all(client, &domains::LIST, "name").await?;
     if domains.len() <= DOMAINS {
         for domain in &domains {
-            records.extend(records_of(client, text(&domain["name"])).await?);
+            merge(
+                &mut records,
+                records_of(client, text(&domain["name"])).await?,
+            );
         }
     } else {
         print::remark("to check a domain, use: cassmail domain records NAME");
@@ -58,6 +61,17 @@ async fn check(client: &Client, json: bool) -> Outcome {
     Err(Failure::failed(anyhow::anyhow!(
         "{count} missing or different in the DNS"
     )))
+}
+
+/// Adds the records of a domain. A name has one SPF record: if the domain lists one for the
+/// hostname, it replaces that of the server.
+fn merge(records: &mut Vec<Value>, of_domain: Vec<Value>) {
+    let is_listed = |record: &Value| {
+        let is_same = |other: &Value| ["type", "name"].iter().all(|key| other[key] == record[key]);
+        text(&record["value"]).starts_with("v=spf1") && of_domain.iter().any(is_same)
+    };
+    records.retain(|record| !is_listed(record));
+    records.extend(of_domain);
 }
 
 async fn route(client: &Client, address: &str, json: bool) -> Outcome {
@@ -135,5 +149,13 @@ mod tests {
         });
         let expected = "present\tA\tmx.here.example\t192.0.2.1, 2001:db8::1";
         assert_eq!(line(&own), expected);
+    }
+
+    #[test]
+    fn a_hostname_that_is_a_domain_has_one_spf_record() {
+        let record = |kind, value| json!({ "type": kind, "name": "x.example", "value": value });
+        let mut records = vec![record("A", ""), record("TXT", "v=spf1 a -all")];
+        merge(&mut records, vec![record("TXT", "v=spf1 mx -all")]);
+        assert_eq!(records, [record("A", ""), record("TXT", "v=spf1 mx -all")]);
     }
 }

@@ -58,7 +58,7 @@ impl World {
         self.node.dns_check.as_ref().unwrap()
     }
 
-    /// The records of a domain: MX, SPF, those of its keys, DMARC.
+    /// The records of a domain: MX, SPF, those of its keys, DMARC, SPF of the hostname.
     async fn records(&self) -> Vec<DnsRecord> {
         self.check().domain(&"here.example".parse().unwrap()).await
     }
@@ -77,23 +77,27 @@ fn line(record: &DnsRecord) -> String {
 
 #[tokio::test]
 async fn a_domain_is_complete_when_all_that_was_recommended_is_published() {
-    use RecordState::{Missing, Present};
+    use RecordState::{Missing, Present, Recommended};
     let world = World::new().await;
     let records = world.records().await;
-    assert_eq!(world.states().await, [Missing; 4]);
+    assert_eq!(
+        world.states().await,
+        [Missing, Missing, Missing, Missing, Recommended]
+    );
     let lines: Vec<String> = records.iter().map(line).collect();
     assert_eq!(lines[0], "here.example MX 10 mx.here.example.");
     assert_eq!(lines[1], "here.example TXT v=spf1 mx -all");
     let key = "cassmail-2023-11-14._domainkey.here.example TXT v=DKIM1; k=ed25519; p=";
     assert!(lines[2].starts_with(key), "{}", lines[2]);
     assert_eq!(lines[3], "_dmarc.here.example TXT v=DMARC1; p=none");
+    assert_eq!(lines[4], "mx.here.example TXT v=spf1 a -all");
     for line in lines {
         world.dns.add(&line);
     }
-    assert_eq!(world.states().await, [Present; 4]);
+    assert_eq!(world.states().await, [Present; 5]);
 
     world.dns.is_silent.store(true, Ordering::Relaxed);
-    assert_eq!(world.states().await, [RecordState::Unknown; 4]);
+    assert_eq!(world.states().await, [RecordState::Unknown; 5]);
 }
 
 #[tokio::test]
@@ -110,7 +114,7 @@ async fn records_for_other_servers_are_completed() {
     world.dns.add("_dmarc.example TXT v=DMARC1; p=reject");
     world.dns.add("_dmarc.here.example TXT v=DMARC1; p=reject");
     let records = world.records().await;
-    let [mx, spf, _, dmarc] = &records[..] else {
+    let [mx, spf, _, dmarc, _] = &records[..] else {
         panic!("{records:?}");
     };
     assert_eq!(
@@ -187,7 +191,10 @@ async fn other_servers_look_up_the_names_of_this_one() {
     use RecordState::{Different, Missing, Present};
     let world = World::new().await;
     let states = async || {
-        let records = world.check().server().await;
+        let mut records = world.check().server().await;
+        let spf = records.pop().unwrap();
+        assert_eq!(line(&spf), "mx.here.example TXT v=spf1 a -all");
+        assert_eq!(spf.state, RecordState::Recommended);
         let state = |record: DnsRecord| (record.kind, record.state);
         records.into_iter().map(state).collect::<Vec<_>>()
     };

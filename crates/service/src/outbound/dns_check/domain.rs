@@ -44,11 +44,37 @@ impl DnsCheck {
         );
         let own = own.result.unwrap_or_default();
         let mx = self.mx(domain, hosts.result, &own);
-        let spf = self.spf(domain, texts.result, &mx, own).await;
+        // What lets this server send: the name of its role, if it has that.
+        let role = match mx.state {
+            RecordState::Different => format!("a:{}", self.options.hostname),
+            _ => "mx".to_owned(),
+        };
+        let spf = self.spf(domain, texts.result, role, own.clone()).await;
         let mut records = vec![mx, spf];
         records.extend(dkim);
         records.push(dmarc);
+        let hostname = self.options.hostname.canonical();
+        if self.smarthost().is_none() && hostname.as_str().ends_with(&format!(".{domain}")) {
+            records.push(self.hostname_spf(own).await);
+        }
         records
+    }
+
+    /// The SPF record of the name in EHLO. Other servers use it for mail without a sender, such as
+    /// delivery reports (RFC 7208 2.4). Other mail arrives without it, so it is only recommended.
+    pub(super) async fn hostname_spf(&self, of_hostname: Vec<IpAddr>) -> DnsRecord {
+        let hostname = &self.options.hostname;
+        let texts = self.resolver().texts(hostname).await.result;
+        let record = self.spf(hostname, texts, "a".to_owned(), of_hostname).await;
+        if !matches!(record.state, RecordState::Missing | RecordState::Different) {
+            return record;
+        }
+        let purpose = || "lets delivery reports of this server pass SPF".to_owned();
+        DnsRecord {
+            state: RecordState::Recommended,
+            note: Some(record.note.unwrap_or_else(purpose)),
+            ..record
+        }
     }
 
     /// The records of the signing keys; none if all mail goes to servers that get no signature.
@@ -96,11 +122,12 @@ impl DnsCheck {
         record.with_value(format!("10 {}.", self.options.hostname))
     }
 
+    /// `own` is the term that allows the addresses of the hostname.
     async fn spf(
         &self,
         domain: &Domain,
         texts: Result<Vec<String>, LookupError>,
-        mx: &DnsRecord,
+        own: String,
         of_hostname: Vec<IpAddr>,
     ) -> DnsRecord {
         let texts = match texts {
@@ -120,11 +147,6 @@ impl DnsCheck {
             let note = format!("the operator of {smarthost} knows the value");
             return record.with_note(&note);
         }
-        // What lets this server send: the name of its role, if it has that.
-        let own = match mx.state {
-            RecordState::Different => format!("a:{}", self.options.hostname),
-            _ => "mx".to_owned(),
-        };
         let sources = self.sources(of_hostname.clone());
         let is_known = |address: &&IpAddr| of_hostname.contains(address);
         let others = sources.iter().filter(|address| !is_known(address));

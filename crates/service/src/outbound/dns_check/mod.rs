@@ -46,6 +46,8 @@ pub enum RecordState {
     Missing,
     /// There is another one.
     Different,
+    /// There is none or another one, but most mail arrives without it.
+    Recommended,
     /// It is, but it is no longer needed.
     Obsolete,
     /// The DNS or the store does not answer.
@@ -148,7 +150,8 @@ impl DnsCheck {
     }
 
     /// The records of this server itself, by which other servers judge who connects: the address of
-    /// its name, and the names of its addresses. None with a smarthost: then only that one matters.
+    /// its name, the names of its addresses, and the SPF record of its name. None with a smarthost:
+    /// then only that one matters.
     pub async fn server(&self) -> Vec<DnsRecord> {
         if self.options.smarthost.is_some() {
             return Vec::new();
@@ -163,9 +166,11 @@ impl DnsCheck {
             Err(error) => DnsRecord::not_found("A", hostname, *error),
         };
         let mut records = vec![own];
-        for address in self.sources(addresses.unwrap_or_default()) {
+        let addresses = addresses.unwrap_or_default();
+        for address in self.sources(addresses.clone()) {
             records.push(self.reverse(address).await);
         }
+        records.push(self.hostname_spf(addresses).await);
         records
     }
 
