@@ -1,6 +1,6 @@
 //! Upgrades outdated credentials after a login, while the password is known: hashes of other
-//! servers become argon2id, as do passwords that only an old server knew, and missing SCRAM keys
-//! are added.
+//! servers or of another cost become argon2id with the configured one, as do passwords that only an
+//! old server knew, and missing SCRAM keys are added.
 
 use std::error::Error;
 use std::sync::Arc;

@@ -61,7 +61,7 @@ async fn the_first_login_replaces_a_hash_of_every_scheme() {
     let mut seen = HashSet::new();
     for (number, (name, hash)) in lines.enumerate() {
         let scheme = imported_scheme(hash).expect(hash);
-        if scheme == "ARGON2ID" || !seen.insert(scheme) {
+        if !seen.insert(scheme) {
             continue;
         }
         let person = format!("user{number}@here.example");
@@ -69,14 +69,15 @@ async fn the_first_login_replaces_a_hash_of_every_scheme() {
         let wrong = log_in(&node, &person, "guess").await;
         assert!(matches!(wrong, Err(LoginFailure::Wrong(_))), "{hash}");
         node.logins.finish_upgrades().await;
-        assert_eq!(credentials(&node, &person).await.password_hash, hash);
+        let stored = credentials(&node, &person).await.password_hash;
+        assert_eq!(stored, hash.trim_start_matches("{ARGON2ID}"));
         for _ in 0..2 {
             log_in(&node, &person, passwords(name)).await.expect(hash);
             node.logins.finish_upgrades().await;
             assert!(is_upgraded(&node, &person).await, "{hash}");
         }
     }
-    assert_eq!(seen.len(), 16, "{seen:?}");
+    assert_eq!(seen.len(), 17, "{seen:?}");
 }
 
 fn scripted(script: &Script) -> Arc<FaultyStore> {

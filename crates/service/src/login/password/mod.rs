@@ -4,29 +4,32 @@
 //! down everything else, threads and waiting logins are limited, and further logins are told to try
 //! later. SCRAM keys (RFC 5802) are created beside the hash, on the same threads.
 //!
-//! Hashes of other servers are verified, too, until the next login replaces them.
+//! Hashes of other servers are verified, too, until the next login replaces them. Their cost is not
+//! chosen here, so they have one thread and a queue of their own: they delay no other login, and
+//! only one of them needs memory at a time.
 
 mod argon2id;
 mod crypt64;
 mod md5_crypt;
 mod schemes;
 mod verify;
+mod workers;
 
 use std::sync::Arc;
 
-use argon2::Params;
+use argon2::{Algorithm, Params};
 use cassmail_mail::Secret;
 use cassmail_store::{AppPassword, Credentials};
 use cassmail_wire::sasl::saslprep;
 use cassmail_wire::sasl::scram::ScramKeys;
-use tokio::sync::Semaphore;
 
 use crate::cpu_work::CpuWork;
-use crate::login::hash_pool::{HashPool, Memory};
+use crate::login::hash_pool::Memory;
 use crate::login::salt::{SaltSecret, Salts, ScramParameters};
 use argon2id::{decoy, hash};
 pub use schemes::HashError;
 use schemes::{DigestSalt, Hash};
+use workers::HashWorkers;
 
 /// The cost of a hash, and how many may be computed at once.
 #[derive(Debug, Clone)]
@@ -75,11 +78,10 @@ pub enum PasswordError {
 /// Creates and verifies hashes.
 pub struct Passwords {
     params: Params,
-    /// One permit for each hash that is being computed or waits.
-    queue: Arc<Semaphore>,
-    /// One permit for each hash that is being computed.
-    workers: Arc<Semaphore>,
-    pool: HashPool,
+    /// For argon2 with at most the configured cost.
+    workers: HashWorkers,
+    /// For all other hashes.
+    foreign: HashWorkers,
     min_length: usize,
     salts: Salts,
     makes_scram_keys: bool,
@@ -101,15 +103,10 @@ impl Passwords {
         )
         .map_err(|error| PasswordError::Hash(error.to_string()))?;
         let decoy = decoy(&params);
-        let pool = HashPool::start(options.workers, options.cpu_work);
-        let pool = pool.map_err(|error| PasswordError::Hash(error.to_string()))?;
         Ok(Self {
             params,
-            queue: Arc::new(Semaphore::new(
-                options.workers.saturating_add(options.queue),
-            )),
-            workers: Arc::new(Semaphore::new(options.workers)),
-            pool,
+            workers: HashWorkers::start(options.workers, options.queue, options.cpu_work)?,
+            foreign: HashWorkers::start(1, options.queue, options.cpu_work)?,
             min_length: options.min_length,
             salts: Salts::new(options.scram.as_ref()),
             makes_scram_keys: options.scram.is_some(),
@@ -139,13 +136,11 @@ impl Passwords {
             .makes_scram_keys
             .then(|| self.scram_parameters(name, Some(&others)));
         // An administrator asked for it, who may wait: no limit on the queue.
-        let permit = Arc::clone(&self.workers).acquire_owned().await;
-        let hashed = self.pool.compute(move |memory| {
-            let _permit = permit;
+        let hashed = self.workers.run(move |memory| {
             let hash = hash(&params, saslprep(password.expose()).as_bytes(), memory)?;
-            Ok((hash, begin.map(|begin| keys(&password, &begin))))
+            Ok::<_, PasswordError>((hash, begin.map(|begin| keys(&password, &begin))))
         });
-        let (password_hash, scram_sha_256) = hashed.await.ok_or_else(worker_failed)??;
+        let (password_hash, scram_sha_256) = hashed.await??;
         Ok(Credentials {
             password_hash,
             scram_sha_256,
@@ -156,12 +151,10 @@ impl Passwords {
     /// Creates only the hash of a password, for a login that does not use SCRAM.
     pub async fn hash(&self, password: Secret) -> Result<String, PasswordError> {
         let params = self.params.clone();
-        let permit = Arc::clone(&self.workers).acquire_owned().await;
-        let hashed = self.pool.compute(move |memory| {
-            let _permit = permit;
-            hash(&params, saslprep(password.expose()).as_bytes(), memory)
-        });
-        hashed.await.ok_or_else(worker_failed)?
+        let hashed = self
+            .workers
+            .run(move |memory| hash(&params, saslprep(password.expose()).as_bytes(), memory));
+        hashed.await?
     }
 
     /// The start of SCRAM exchanges for the account of this name. An account without keys, or one
@@ -185,12 +178,8 @@ impl Passwords {
             return Ok(None);
         }
         let begin = self.scram_parameters(name, Some(credentials));
-        let permit = Arc::clone(&self.workers).acquire_owned().await;
-        let made = self.pool.compute(move |_| {
-            let _permit = permit;
-            keys(&password, &begin)
-        });
-        made.await.ok_or_else(worker_failed).map(Some)
+        let made = self.workers.run(move |_| keys(&password, &begin));
+        made.await.map(Some)
     }
 
     /// Credentials with a hash from another server. They can be used for SCRAM only if the hash
@@ -219,11 +208,28 @@ impl Passwords {
 
     /// Whether [`Passwords::upgrade`] would change these credentials.
     pub(crate) fn can_upgrade(&self, credentials: &Credentials) -> bool {
-        is_old(credentials) || self.makes_scram_keys && credentials.scram_sha_256.is_none()
+        let needs_keys = self.makes_scram_keys && credentials.scram_sha_256.is_none();
+        needs_keys || credentials.has_password() && !self.is_current(&credentials.password_hash)
     }
 
-    /// Replaces a hash of another server or none, and adds missing SCRAM keys, now that the
-    /// password is known. Imported SCRAM keys are replaced as well: their salt and iterations
+    /// Whether a stored hash is argon2id with the configured cost.
+    fn is_current(&self, stored: &str) -> bool {
+        let cost = |params: &Params| (params.m_cost(), params.t_cost(), params.p_cost());
+        let has_cost = |hash| {
+            matches!(hash, Hash::Argon2 { algorithm: Algorithm::Argon2id, params, .. }
+                if cost(&params) == cost(&self.params))
+        };
+        !stored.starts_with('{') && Hash::stored(stored).is_ok_and(has_cost)
+    }
+
+    /// Whether a stored hash is argon2 that needs no more memory and time than a new one.
+    fn is_within_cost(&self, stored: &str) -> bool {
+        matches!(Hash::stored(stored), Ok(Hash::Argon2 { params, .. })
+            if params.m_cost() <= self.params.m_cost() && params.t_cost() <= self.params.t_cost())
+    }
+
+    /// Replaces a hash of another scheme or cost, or none, and adds missing SCRAM keys, now that
+    /// the password is known. Imported SCRAM keys are replaced as well: their salt and iterations
     /// differ from those that unknown accounts have.
     pub(crate) async fn upgrade(
         &self,
@@ -231,7 +237,7 @@ impl Passwords {
         name: &str,
         credentials: Credentials,
     ) -> Result<Credentials, PasswordError> {
-        if is_old(&credentials) || !credentials.has_password() {
+        if !self.is_current(&credentials.password_hash) {
             let upgraded = self.make(password, name, credentials.app_passwords).await?;
             return Ok(Credentials {
                 former: credentials.former,
@@ -257,24 +263,21 @@ impl Passwords {
             Some(credentials) => credentials.password_hash.as_str().into(),
             None => Arc::clone(&self.decoy),
         };
-        let queued = Arc::clone(&self.queue)
-            .try_acquire_owned()
-            .map_err(|_| PasswordError::Overloaded)?;
-        let worker = Arc::clone(&self.workers).acquire_owned().await;
-        let verified = self.pool.compute(move |memory| {
-            let _held = (queued, worker);
-            verify::verify(&stored, password.expose(), memory)
-        });
-        Ok(verified.await.ok_or_else(worker_failed)?? && known)
+        let is_within_cost = self.is_within_cost(&stored);
+        let verify = move |memory: &mut Memory| verify::verify(&stored, password.expose(), memory);
+        let verified = if is_within_cost {
+            self.workers.run_queued(verify).await
+        } else {
+            // Its memory is freed at once.
+            let verify = move |_: &mut Memory| verify(&mut Memory::new());
+            self.foreign.run_queued(verify).await
+        };
+        Ok(verified?? && known)
     }
 }
 
 fn keys(password: &Secret, begin: &ScramParameters) -> String {
     ScramKeys::derive(password, &begin.salt, begin.iterations).to_string()
-}
-
-fn worker_failed() -> PasswordError {
-    PasswordError::Hash("the worker thread failed".to_owned())
 }
 
 /// The scheme of a password hash from another server; an error if it cannot be verified here.
@@ -440,11 +443,56 @@ pub(crate) mod tests {
     #[tokio::test]
     async fn a_full_queue_refuses_further_passwords() {
         let passwords = Passwords::new(&cheap()).unwrap();
-        let _queued = Arc::clone(&passwords.queue)
+        let _queued = Arc::clone(&passwords.workers.queue)
             .try_acquire_many_owned(2)
             .unwrap();
         let refused = passwords.verify(secret("x"), None).await;
         assert!(matches!(refused, Err(PasswordError::Overloaded)));
+    }
+
+    fn with_cost(memory_kib: u32, iterations: u32) -> Credentials {
+        let params = Params::new(memory_kib, iterations, 1, None).unwrap();
+        Credentials::of_hash(hash(&params, b"x", &mut Memory::new()).unwrap())
+    }
+
+    #[tokio::test]
+    async fn expensive_hashes_wait_for_each_other_and_delay_no_other_login() {
+        use futures_util::FutureExt as _;
+        let options = PasswordOptions {
+            workers: 2,
+            cpu_work: CpuWork::InPlace,
+            ..cheap()
+        };
+        let passwords = Passwords::new(&options).unwrap();
+        let verify = |credentials: &Credentials| {
+            let verified = passwords.verify(secret("x"), Some(credentials));
+            verified.now_or_never().map(Result::unwrap)
+        };
+        let bcrypt = Credentials::of_hash(format!("$2y$04${}", ".".repeat(53)));
+        let one_is_computed = passwords.foreign.threads.try_acquire().unwrap();
+        for foreign in [with_cost(16, 1), with_cost(8, 2), bcrypt] {
+            assert_eq!(verify(&foreign), None);
+        }
+        assert_eq!(verify(&with_cost(8, 1)), Some(true));
+        drop(one_is_computed);
+        assert_eq!(verify(&with_cost(16, 1)), Some(true));
+    }
+
+    #[tokio::test]
+    async fn an_upgrade_replaces_argon2id_of_a_higher_or_lower_cost() {
+        let options = PasswordOptions {
+            memory_kib: 16,
+            scram: None,
+            ..cheap()
+        };
+        let passwords = Passwords::new(&options).unwrap();
+        for old in [with_cost(8, 1), with_cost(32, 1), with_cost(16, 2)] {
+            assert!(passwords.can_upgrade(&old));
+            let new = passwords.upgrade(secret("x"), "bob@here.example", old);
+            let new = new.await.unwrap();
+            assert!(new.password_hash.contains("$m=16,t=1,p=1$"));
+            assert!(!passwords.can_upgrade(&new));
+        }
     }
 
     #[tokio::test]

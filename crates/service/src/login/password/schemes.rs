@@ -106,7 +106,7 @@ pub enum HashError {
 const MOST_OCTETS: usize = 512;
 
 // Maximum costs of hashes from other servers: about a second of one processor, and a few seconds
-// for the largest argon2. All logins share a few threads, which no import may block for longer.
+// for the largest argon2. They share one thread, which no import may block for longer.
 const IMPORTED_ARGON2: Argon2Limits = Argon2Limits {
     kib: 1024 * 1024,
     passes: 8,
