@@ -182,7 +182,7 @@ impl Services {
             clock.clone(),
             administration.old_servers.clone(),
         );
-        let old_mailboxes = Arc::new(old_mailboxes.map_err(no_randomness)?);
+        let old_mailboxes = Arc::new(old_mailboxes);
         let logins = Logins::new(
             store.clone(),
             directory.clone(),

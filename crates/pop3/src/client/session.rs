@@ -76,7 +76,12 @@ enum ListProgress {
 
 /// What CAPA says (RFC 2449 5).
 #[derive(Debug, Clone, Copy, Default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "capabilities are independent"
+)]
 struct Capabilities {
+    has_auth_code: bool,
     has_plain: bool,
     has_pipelining: bool,
     has_utf8: bool,
@@ -368,7 +373,9 @@ impl Session {
             (State::Login(step), Status::Ok) if step != LoginStep::Auth => {
                 self.continue_login(step, output);
             }
-            (State::Login(_), Status::Error(reply)) => self.refuse(Failure::of_login(&reply)),
+            (State::Login(_), Status::Error(reply)) => {
+                self.refuse(Failure::of_login(&reply, self.server.has_auth_code));
+            }
             (State::Uidl(_, messages), Status::Ok) => {
                 self.state = State::Uidl(ListProgress::Lines, messages);
             }
@@ -481,6 +488,7 @@ impl Capabilities {
         let name = words.next().unwrap_or_default().to_ascii_uppercase();
         match &*name {
             "SASL" => self.has_plain |= words.any(|word| word.eq_ignore_ascii_case("PLAIN")),
+            "AUTH-RESP-CODE" => self.has_auth_code = true,
             "PIPELINING" => self.has_pipelining = true,
             "UTF8" => self.has_utf8 = true,
             _ => {}

@@ -217,7 +217,8 @@ impl Logins {
         };
         let outcome = match &verdict {
             Ok(_) => AttemptOutcome::Correct,
-            Err(LoginFailure::Wrong(_)) => {
+            // A guess that has reached an old server counts, whatever that has answered.
+            Err(LoginFailure::Wrong(_) | LoginFailure::OldServer(_)) => {
                 AttemptOutcome::Wrong(secret_of(&login.proof).or(former.as_ref()))
             }
             Err(_) => AttemptOutcome::Unknown,
@@ -342,10 +343,13 @@ impl Logins {
         self.match_own_password(password.clone(), found).await
     }
 
-    /// The old server that knows the password of an account, if none is known here.
+    /// The old server that knows the password of an account, if none is known here. An account that
+    /// does not move has none: there, its name may belong to someone else.
     async fn old_server(&self, found: &FoundAccount) -> Result<Option<ServerUrl>, LoginFailure> {
-        let is_asked =
-            found.profile.state == AccountState::Enabled && !found.credentials.has_password();
+        let profile = &found.profile;
+        let is_asked = profile.state == AccountState::Enabled
+            && (profile.awaits_import || profile.has_old_mailbox)
+            && !found.credentials.has_password();
         if !is_asked {
             return Ok(None);
         }

@@ -6,6 +6,7 @@
 
 mod fetched_mail;
 mod lease;
+mod refusals;
 mod table;
 
 use std::pin::Pin;
@@ -21,10 +22,11 @@ use tokio::sync::{Semaphore, watch};
 
 use crate::clock::Clock;
 use crate::import::{Importer, ServerImport};
-use crate::login::{LoggedIn, PasswordMemory};
+use crate::login::LoggedIn;
 use crate::lru::LruMap;
 use crate::policy::session_count::SessionCounter;
 pub use fetched_mail::FetchedMail;
+use refusals::RefusedLogins;
 pub(crate) use table::OldServerTable;
 
 /// Opens sessions on old servers. This crate has no sockets.
@@ -58,8 +60,7 @@ pub struct OldMailboxes {
     running: Arc<SessionCounter>,
     /// How the last fetch of an account ended on this node, and when.
     last: Mutex<LruMap<AccountId, Option<(FetchEnd, Moment)>>>,
-    /// The passwords that old servers have refused.
-    refused: PasswordMemory,
+    refused: RefusedLogins,
 }
 
 /// An account that moves.
@@ -109,6 +110,10 @@ pub struct OldServerError {
 /// Connections to old servers at once. Many providers limit them.
 const CONNECTIONS: u32 = 30;
 
+/// Maximum number of first logins of one account at once, including those that wait for a
+/// connection: one for each device of its owner.
+const MAX_FIRST_LOGINS: usize = 4;
+
 /// Accounts whose last fetch is remembered.
 const REMEMBERED: usize = 10_000;
 
@@ -124,8 +129,6 @@ const RELOADED_EVERY: Duration = Duration::from_secs(30);
 // After a fetch has ended like this, the next one begins after this time at the earliest.
 const AFTER_SUCCESS: Duration = Duration::from_mins(1);
 const AFTER_FAILURE: Duration = Duration::from_mins(5);
-/// More logins with a wrong password could make the old server block the account.
-const AFTER_WRONG_LOGIN: Duration = Duration::from_hours(1);
 
 impl OldMailboxes {
     pub(crate) fn new(
@@ -133,8 +136,8 @@ impl OldMailboxes {
         importer: Importer,
         clock: Arc<dyn Clock>,
         table: Arc<OldServerTable>,
-    ) -> Result<Self, getrandom::Error> {
-        Ok(Self {
+    ) -> Self {
+        Self {
             store,
             importer,
             clock,
@@ -143,8 +146,8 @@ impl OldMailboxes {
             connections: Semaphore::new(CONNECTIONS as usize),
             running: Arc::default(),
             last: Mutex::new(LruMap::at_most(REMEMBERED)),
-            refused: PasswordMemory::new(REMEMBERED)?,
-        })
+            refused: RefusedLogins::new(),
+        }
     }
 
     /// Uses these connections from now on. Without any, logins are checked here alone.
@@ -197,9 +200,10 @@ impl OldMailboxes {
         server: ServerUrl,
         password: Secret,
     ) -> Result<bool, OldServerError> {
-        let refused = self.refused_digest(id, &password);
-        if self.refused.contains(&refused) {
-            return Ok(false);
+        match self.recent_refusal(id, &password) {
+            Some(failure) if is_wrong_login(&failure) => return Ok(false),
+            Some(Failure { text: why, .. }) => return Err(OldServerError { server, why }),
+            None => {}
         }
         let account = MovingAccount {
             id,
@@ -219,10 +223,7 @@ impl OldMailboxes {
             Some(FetchProgress {
                 end: Some(FetchEnd::WrongLogin),
                 ..
-            }) => {
-                self.refused.remember(refused);
-                return Ok(false);
-            }
+            }) => return Ok(false),
             Some(FetchProgress {
                 end: Some(FetchEnd::Failed(why)),
                 ..
@@ -232,12 +233,10 @@ impl OldMailboxes {
         Err(OldServerError { server, why })
     }
 
-    /// A device with an old password would ask the old server each minute until that blocks the
-    /// account. So a refused password is asked for only once in an hour.
-    fn refused_digest(&self, account: AccountId, password: &Secret) -> [u8; 32] {
-        let hour = self.clock.wall().as_secs() / 3600;
-        self.refused
-            .digest(password.expose(), &format!("{account} {hour}"))
+    /// How the old server has refused this login; none if it may be tried now.
+    fn recent_refusal(&self, account: AccountId, password: &Secret) -> Option<Failure> {
+        let login = self.refused.digest(account, password);
+        self.refused.recent(login, self.clock.now())
     }
 
     /// Looks for new mail on the old server, after a login with the account's own password. Waits
@@ -245,7 +244,8 @@ impl OldMailboxes {
     /// not sent there.
     pub(crate) async fn fetch(self: &Arc<Self>, user: &LoggedIn, password: Secret) {
         let may_be_there = user.awaits_import || user.has_old_mailbox;
-        if !may_be_there || !self.is_due(user) {
+        let is_refused = || self.recent_refusal(user.id, &password).is_some();
+        if !may_be_there || !self.is_due(user) || is_refused() {
             return;
         }
         // If the store fails, the next login tries again.
@@ -270,7 +270,8 @@ impl OldMailboxes {
         };
         let pause = match end {
             FetchEnd::Complete | FetchEnd::Elsewhere => AFTER_SUCCESS,
-            FetchEnd::WrongLogin => AFTER_WRONG_LOGIN,
+            // A refused login has a pause of its own.
+            FetchEnd::WrongLogin => Duration::ZERO,
             // Its owner waits for it.
             FetchEnd::Failed(_) if user.awaits_import => Duration::ZERO,
             FetchEnd::Failed(_) => AFTER_FAILURE,
@@ -317,7 +318,7 @@ impl OldMailboxes {
         reason: FetchReason,
     ) -> Option<watch::Receiver<FetchProgress>> {
         let most = match reason {
-            FetchReason::FirstLogin => usize::MAX,
+            FetchReason::FirstLogin => MAX_FIRST_LOGINS,
             FetchReason::NewMail => 1,
         };
         let running = self.running.begin(account.id, most)?;
@@ -353,6 +354,7 @@ impl OldMailboxes {
             return FetchEnd::Failed("no connections are possible".to_owned());
         };
         let user = account.address.to_string();
+        let digest = self.refused.digest(account.id, &password);
         let login = Login {
             user: user.clone(),
             master: None,
@@ -361,12 +363,12 @@ impl OldMailboxes {
         let mail = FetchedMail::new(self, account, progress.clone());
         let session = servers.run(server, login, ServerImport::new(mail));
         let (handler, result) = session.await;
+        let failure = result.as_ref().err();
+        self.refused.record(digest, failure, self.clock.now());
         let (mail, stored) = handler.into_sink();
         let end = match (stored, result) {
             (Err(error), _) => Err(FetchEnd::Failed(error.to_string())),
-            (Ok(()), Err(failure)) if failure.kind == FailureKind::WrongLogin => {
-                Err(FetchEnd::WrongLogin)
-            }
+            (Ok(()), Err(failure)) if is_wrong_login(&failure) => Err(FetchEnd::WrongLogin),
             (Ok(()), Err(failure)) => Err(FetchEnd::Failed(failure.text)),
             (Ok(()), Ok(())) => Ok(()),
         };
@@ -382,4 +384,13 @@ impl OldMailboxes {
         );
         end
     }
+}
+
+/// Whether a client is told that its password is wrong. So is one whose login was refused without a
+/// reason: otherwise it would never ask its user for another password.
+fn is_wrong_login(failure: &Failure) -> bool {
+    matches!(
+        failure.kind,
+        FailureKind::WrongLogin | FailureKind::LoginRefused
+    )
 }

@@ -282,6 +282,79 @@ async fn a_throttled_login_does_not_reach_the_old_server() {
 }
 
 #[tokio::test]
+async fn an_account_that_awaits_no_import_is_not_opened_by_the_old_server() {
+    let server = ScriptedServer::with(&["a"]);
+    let node = node_with(&server).await;
+    let (erin, none) = (
+        address("erin@here.example"),
+        NewPassword::Hash("*".to_owned()),
+    );
+    node.administration.add_account(&erin, none).await.unwrap();
+    let input = format!("USER {erin}\r\nPASS {PASSWORD}\r\nQUIT\r\n");
+    let refused = node.pop3(input.as_bytes()).await;
+    assert!(refused.contains("-ERR [AUTH] "), "{refused}");
+    assert_eq!(server.count("USER"), 0);
+}
+
+#[tokio::test]
+async fn guesses_that_the_old_server_does_not_judge_are_counted() {
+    for fault in [Fault::Say("-ERR [SYS/TEMP] busy\r\n"), Fault::Hang] {
+        let server = ScriptedServer::with(&["a"]);
+        let node = node_with(&server).await;
+        server.fail_at("PASS", fault);
+        for guess in 0..10 {
+            log_in(&node, &format!("guess {guess}")).await;
+        }
+        assert_eq!(server.count("PASS"), 3);
+    }
+}
+
+#[tokio::test]
+async fn few_logins_of_an_account_wait_for_a_server_that_hangs() {
+    let server = ScriptedServer::with(&["a"]);
+    let node = node_with(&server).await;
+    server.fail_at("PASS", Fault::Hang);
+    for _ in 0..10 {
+        log_in(&node, PASSWORD).await;
+    }
+    assert_eq!(server.count("PASS"), 4);
+}
+
+/// RFC 3206 6.
+#[tokio::test]
+async fn a_password_that_was_refused_without_a_code_is_tried_again_after_a_minute() {
+    for (reply, answer) in [
+        ("-ERR maildrop is locked\r\n", "-ERR [SYS/TEMP] "),
+        ("-ERR no\r\n", "-ERR [AUTH] "),
+    ] {
+        let server = ScriptedServer::with(&["a"]);
+        let node = node_with(&server).await;
+        server.fail_at("PASS", Fault::Say(reply));
+        for _ in 0..2 {
+            let refused = log_in(&node, PASSWORD).await;
+            assert!(refused.contains(answer), "{refused}");
+        }
+        assert_eq!(server.count("PASS"), 1);
+        server.recover();
+        node.advance(Duration::from_mins(1));
+        assert_eq!(listed(&node).await, ["a"]);
+    }
+}
+
+#[tokio::test]
+async fn a_password_that_is_always_refused_without_a_code_is_tried_less_and_less() {
+    let server = ScriptedServer::with(&["a"]);
+    let node = node_with(&server).await;
+    server.fail_at("PASS", Fault::Say("-ERR no\r\n"));
+    for _ in 0..60 {
+        log_in(&node, "old").await;
+        node.advance(Duration::from_mins(1));
+    }
+    // After 0, 1, 3, 7, 15 and 31 minutes.
+    assert_eq!(server.count("PASS"), 6);
+}
+
+#[tokio::test]
 async fn a_server_that_hangs_delays_the_first_login_for_half_a_minute() {
     let server = ScriptedServer::with(&["a"]);
     let node = node_with(&server).await;
@@ -289,7 +362,7 @@ async fn a_server_that_hangs_delays_the_first_login_for_half_a_minute() {
     let refused = log_in(&node, PASSWORD).await;
     assert!(refused.contains("-ERR [SYS/TEMP] "), "{refused}");
     let slept = node.clock.slept.lock().unwrap().clone();
-    assert_eq!(slept, [Duration::from_secs(30)]);
+    assert_eq!(slept.first(), Some(&Duration::from_secs(30)));
     server.wake().await;
     assert_eq!(listed(&node).await, ["a"]);
 }

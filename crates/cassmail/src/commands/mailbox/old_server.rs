@@ -178,7 +178,10 @@ impl OldServer {
 impl From<SessionFailure> for MailboxFailure {
     fn from(failure: SessionFailure) -> Self {
         Self {
-            is_wrong_login: failure.kind == FailureKind::WrongLogin,
+            is_wrong_login: matches!(
+                failure.kind,
+                FailureKind::WrongLogin | FailureKind::LoginRefused
+            ),
             text: failure.text,
         }
     }
