@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cassmail_mail::{Needs, RecipientResult, ReversePath, SenderOptions};
 use cassmail_smtp::client::{
-    Answer, Limits, Options, Permission, Question, Results, Session, TlsUse, Transaction,
+    Answer, Limits, Options, Outcome, Permission, Question, Session, TlsUse, Transaction,
 };
 use cassmail_wire::{CloseReason, Moment, ProtocolSession, Step};
 
@@ -17,7 +17,7 @@ struct Dialogue {
     has_sent: bool,
     pieces: usize,
     output: Vec<u8>,
-    results: Option<Results>,
+    results: Option<Vec<Outcome>>,
     end: Option<CloseReason>,
 }
 
@@ -126,7 +126,7 @@ impl Dialogue {
     fn result(&self) -> &RecipientResult {
         let results = self.results.as_ref().expect("the transaction is over");
         assert_eq!(results.len(), 1);
-        &results[0].1
+        &results[0].result
     }
 
     fn has_sent_the_final_dot(&self) -> bool {
@@ -221,7 +221,7 @@ fn the_ten_minutes_begin_when_the_final_dot_was_sent() {
 fn an_interrupted_transaction_has_results() {
     assert_eq!(Dialogue::new(1).session.unrecorded(), None);
     let mut dialogue = Dialogue::before_data(1);
-    let result = |dialogue: &Dialogue| dialogue.session.unrecorded().unwrap().remove(0).1;
+    let result = |dialogue: &Dialogue| dialogue.session.unrecorded().unwrap().remove(0).result;
     assert!(matches!(result(&dialogue), RecipientResult::Deferred(_)));
     dialogue.hear(b"354 go ahead\r\n");
     assert!(matches!(result(&dialogue), RecipientResult::Unanswered(_)));

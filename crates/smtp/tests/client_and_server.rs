@@ -97,11 +97,11 @@ impl Sender {
         })
     }
 
-    fn record(&mut self, results: client::Results) {
+    fn record(&mut self, results: Vec<client::Outcome>) {
         assert!(!results.is_empty(), "each transaction settles something");
         let mut reached = BTreeSet::new();
-        for (recipient, result) in results {
-            let recipient = recipient.to_string();
+        for client::Outcome { to, result, .. } in results {
+            let recipient = to.to_string();
             let number = RECIPIENTS.iter().position(|one| *one == recipient).unwrap();
             assert!(self.open.remove(&number), "{recipient} has one result");
             match result {

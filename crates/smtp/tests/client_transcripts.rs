@@ -20,8 +20,8 @@ use cassmail_mail::{
     Address, Needs, RecipientResult, RemoteReply, ReversePath, Secret, SenderOptions, TlsNeed,
 };
 use cassmail_smtp::client::{
-    Answer, BodyError, Capabilities, Extension, Limits, Login, Note, Options, Permission, Question,
-    Results, Session, TlsUse, Transaction,
+    Answer, BodyError, Capabilities, Extension, Limits, Login, Note, Options, Outcome, Permission,
+    Question, Session, TlsUse, Transaction,
 };
 use cassmail_transcript::{Scripted, Side, check_folder};
 use cassmail_wire::sasl::Credentials;
@@ -229,15 +229,15 @@ fn capabilities_text(server: &Capabilities) -> String {
     text
 }
 
-fn results_text(results: &Results) -> String {
-    let result = |(address, result): &(Address, RecipientResult)| {
+fn results_text(results: &[Outcome]) -> String {
+    let result = |Outcome { to, result, .. }: &Outcome| {
         let (word, reply) = match result {
             RecipientResult::Sent(sent) => ("sent", sent.reply()),
             RecipientResult::Rejected(reply) => ("rejected", reply),
             RecipientResult::Deferred(reply) => ("deferred", reply),
             RecipientResult::Unanswered(reply) => ("unanswered", reply),
         };
-        format!("<{address}> {word} {}", reply_text(reply))
+        format!("<{to}> {word} {}", reply_text(reply))
     };
     let results: Vec<String> = results.iter().map(result).collect();
     if results.is_empty() {

@@ -80,6 +80,8 @@ pub struct QueueLine {
     pub entry: QueueEntry,
     /// When it is tried next; none if it is not sent now.
     pub next_attempt: Option<UnixTime>,
+    /// What it waits for besides that time, such as a greeting or the end of a pause.
+    pub waits_for: Option<String>,
     /// When it fails if it was not sent until then.
     pub expires_at: UnixTime,
 }
@@ -235,6 +237,7 @@ impl MailQueue {
     fn line(&self, entry: QueueEntry) -> QueueLine {
         QueueLine {
             next_attempt: self.outbound.next_attempt(&entry),
+            waits_for: self.outbound.waits_for(&entry),
             expires_at: self.outbound.expiry(&entry),
             entry,
         }

@@ -1,20 +1,19 @@
 //! Reads the entries that are sent in one transaction.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use cassmail_mail::{
     Address, Domain, EnhancedStatus, EntryId, QueueHint, QueuePart, RecipientResult, RemoteReply,
     ReversePath, TlsNeed, UnixTime,
 };
-use cassmail_smtp::client::{Results, Transaction};
-use cassmail_store::{
-    DueEntry, DuePosition, EntryState, Queue, QueueEntry, RecipientState, StoreResult,
-};
+use cassmail_smtp::client::Transaction;
+use cassmail_store::{DueEntry, DuePosition, EntryState, Queue, QueueEntry, StoreResult};
 
 use super::Outbound;
-use super::conclusion::AttemptFacts;
+use super::conclusion::{AttemptFacts, Results};
 use super::events::queue_failed;
-use super::retry::{LONGEST_WAIT, begun_at, is_late, later, released_at};
+use super::retry::{FIRST_WAIT, LONGEST_WAIT, begun_at, is_late, later, released_at};
 use super::route::NoRoute;
 use super::scheduler::Servers;
 
@@ -38,6 +37,18 @@ pub(super) struct Batch {
 }
 
 impl Batch {
+    pub(super) fn of_entry(entry: QueueEntry) -> Self {
+        Self {
+            entries: vec![entry],
+            seen_actions: 0,
+        }
+    }
+
+    /// All recipients that wait.
+    pub(super) fn recipients(&self) -> impl Iterator<Item = &Address> {
+        self.entries.iter().flat_map(QueueEntry::waiting)
+    }
+
     /// A recipient whose domain determines the servers.
     pub(super) fn recipient(&self) -> Option<&Address> {
         let first = self.entries.first()?;
@@ -53,10 +64,13 @@ impl Batch {
         self.entries.iter().map(|entry| entry.id).collect()
     }
 
-    /// The transaction for all recipients that wait, if it begins `now`.
-    pub(super) fn transaction(&self, now: UnixTime) -> Option<Transaction> {
-        let first = self.entries.first()?;
-        let recipients = self.entries.iter().flat_map(QueueEntry::waiting);
+    /// The transaction for these recipients, if it begins `now`; none without recipients.
+    pub(super) fn transaction(
+        &self,
+        recipients: Vec<Address>,
+        now: UnixTime,
+    ) -> Option<Transaction> {
+        let first = self.entries.first().filter(|_| !recipients.is_empty())?;
         let mut options = first.options.clone();
         for entry in self.entries.iter().skip(1) {
             options.recipients.extend(entry.options.recipients.clone());
@@ -66,7 +80,7 @@ impl Batch {
         message.deliver_by = message.deliver_by.map(|by| by.after(passed));
         Some(Transaction {
             sender: first.reverse_path.clone(),
-            recipients: recipients.cloned().collect(),
+            recipients,
             size: first.size,
             needs: first.needs,
             options,
@@ -75,14 +89,25 @@ impl Batch {
 
     /// The same result for all recipients.
     pub(super) fn all(&self, result: impl Fn() -> RecipientResult) -> Results {
-        let recipients = self.entries.iter().flat_map(QueueEntry::waiting);
-        recipients.map(|to| (to.clone(), result())).collect()
+        self.recipients().map(|to| (to.clone(), result())).collect()
     }
 
-    /// Whether a recipient was refused for a reason that may be the address of this server.
-    pub(super) fn needs_other_family(&self) -> bool {
-        let mut recipients = self.entries.iter().flat_map(|entry| &entry.recipients);
-        recipients.any(|recipient| is_refused_once(&recipient.state))
+    /// The number of earlier attempts.
+    pub(super) fn attempts(&self) -> usize {
+        let attempts = self.entries.first().map_or(0, |entry| entry.attempts);
+        usize::try_from(attempts).unwrap_or(usize::MAX)
+    }
+
+    /// The time since the first attempt could be made.
+    pub(super) fn age(&self, now: UnixTime) -> Duration {
+        let first = self.entries.first();
+        first.map_or(Duration::ZERO, |entry| now.since(released_at(entry)))
+    }
+
+    /// Whether an earlier attempt has failed at a host, or the message has waited as long.
+    pub(super) fn has_waited(&self, now: UnixTime) -> bool {
+        let mut history = self.entries.iter().flat_map(|entry| &entry.history);
+        history.any(|attempt| !attempt.server.is_empty()) || self.age(now) >= FIRST_WAIT
     }
 }
 
@@ -102,11 +127,6 @@ pub(super) fn hint_of(entry: &QueueEntry) -> QueueHint {
     let priority = entry.options.message.priority.unwrap_or_default();
     let hint = hint.unwrap_or_default().for_tls(entry.needs.tls);
     hint.with_priority(priority)
-}
-
-/// Whether a recipient waits although its server has refused it for good.
-pub(super) fn is_refused_once(state: &RecipientState) -> bool {
-    matches!(state, RecipientState::Waiting(Some(reply)) if reply.is_permanent())
 }
 
 impl Outbound {
@@ -191,15 +211,6 @@ impl Outbound {
                     return Ok(None);
                 }
                 entry.hint = listed.hint;
-                if let Some(pause) = self.target_pause(&entry) {
-                    let at = later(now, pause);
-                    let position = DuePosition { at, id };
-                    let hint = entry.hint;
-                    let due = DueEntry { position, hint };
-                    self.queue()?.postpone(vec![due]).await?;
-                    self.finish(id);
-                    return Ok(None);
-                }
                 return Ok(Some(entry));
             }
             EntryState::Held if !is_over => {
@@ -243,10 +254,7 @@ impl Outbound {
     }
 
     async fn give_up(&self, entry: QueueEntry, status: EnhancedStatus, why: &str) {
-        let batch = Batch {
-            entries: vec![entry],
-            seen_actions: 0,
-        };
+        let batch = Batch::of_entry(entry);
         let reply = RemoteReply::missing(status, why);
         let results = batch.all(|| RecipientResult::Rejected(reply.clone()));
         self.settle(batch, results, &AttemptFacts::default()).await;

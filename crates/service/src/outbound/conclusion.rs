@@ -1,6 +1,7 @@
 //! Decides what follows from the results of an attempt: what is recorded, when the entry is due
 //! again, and what its sender is told.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,11 +9,14 @@ use cassmail_mail::{
     Address, DeliverBy, EnhancedStatus, LateMail, NotifyOn, RecipientResult, RemoteReply,
     ReversePath, UnixTime,
 };
-use cassmail_smtp::client::{Capabilities, Extension, Results};
+use cassmail_smtp::client::{Capabilities, Extension};
 use cassmail_store::{Attempt, DueEntry, DuePosition, EntryState, Notify, QueueEntry};
 
-use super::batch::is_refused_once;
 use super::retry::{LONGEST_WAIT, RetryRule, later, released_at};
+use super::verdict::Blame;
+
+/// The results of an attempt, for the recipients that were tried.
+pub(super) type Results = Vec<(Address, RecipientResult)>;
 
 /// The rules for entries whose attempts fail.
 #[derive(Debug, Clone, Copy)]
@@ -54,12 +58,18 @@ pub(super) struct AttemptFacts {
     pub(super) server: String,
     /// The provider wants no mail for this time.
     pub(super) pause: Duration,
-    /// The servers can be reached over IPv4 and IPv6.
-    pub(super) has_other_family: bool,
+    /// What the rejections of recipients say about the sender and the message.
+    pub(super) blames: HashMap<Address, Blame>,
     /// Whether the recipients have mailboxes here.
     pub(super) is_local: bool,
     /// What the server can do.
     pub(super) capabilities: Arc<Capabilities>,
+}
+
+impl AttemptFacts {
+    pub(super) fn blame(&self, to: &Address) -> Blame {
+        self.blames.get(to).copied().unwrap_or_default()
+    }
 }
 
 /// What follows from an attempt.
@@ -88,11 +98,7 @@ impl Conclusion {
         let untried = entry.waiting().count() > results.len();
         let results: Results = results
             .into_iter()
-            .map(|(to, result)| {
-                let asks_again = facts.has_other_family && !was_refused(entry, &to);
-                let result = if asks_again { doubted(result) } else { result };
-                (to, if is_over { given_up(result) } else { result })
-            })
+            .map(|(to, result)| (to, if is_over { given_up(result) } else { result }))
             .collect();
         let mut conclusion = Self {
             failed: Vec::new(),
@@ -129,7 +135,8 @@ impl Conclusion {
         for (to, result) in &self.attempt.results {
             let notify = entry.options.notify(to);
             match result {
-                RecipientResult::Rejected(reply) if is_forwarded && is_policy(reply) => {}
+                RecipientResult::Rejected(_) if is_forwarded && facts.blame(to).doubts_sender() => {
+                }
                 RecipientResult::Rejected(reply) if notify.failure => {
                     self.failed.push((to.clone(), reply.clone()));
                 }
@@ -157,28 +164,6 @@ impl Conclusion {
         let results = self.attempt.results.iter();
         results.filter(|(_, result)| is_final(result)).count() < entry.waiting().count()
     }
-}
-
-/// Whether a recipient was refused for good in an earlier attempt, which was doubted.
-fn was_refused(entry: &QueueEntry, to: &Address) -> bool {
-    let mut recipients = entry.recipients.iter();
-    recipients.any(|one| one.address == *to && is_refused_once(&one.state))
-}
-
-/// A refusal by policy may concern the address of this server, mostly an IPv6 address without
-/// reverse DNS. So the first one does not count if there is another family.
-fn doubted(result: RecipientResult) -> RecipientResult {
-    match result {
-        RecipientResult::Rejected(reply) if is_policy(&reply) => RecipientResult::Deferred(reply),
-        result => result,
-    }
-}
-
-/// Whether a server refuses mail because of its rules, and not because of the recipient (RFC 3463
-/// 3.8).
-pub(super) fn is_policy(reply: &RemoteReply) -> bool {
-    let is_about_rules = reply.status().is_some_and(|status| status.subject() == 7);
-    is_about_rules && reply.code().is_some()
 }
 
 /// The result at the end of the lifetime.
@@ -250,10 +235,7 @@ mod tests {
     }
 
     fn conclude(entry: &QueueEntry, results: Vec<RecipientResult>, now: UnixTime) -> Conclusion {
-        let facts = AttemptFacts {
-            has_other_family: true,
-            ..AttemptFacts::default()
-        };
+        let facts = AttemptFacts::default();
         let recipients = entry.waiting().cloned();
         let results = recipients.zip(results).collect();
         Conclusion::new(entry, results, &facts, &RULES, (now, 7))
@@ -307,18 +289,6 @@ mod tests {
     }
 
     #[test]
-    fn the_sender_of_a_forwarded_message_hears_of_lost_mail_but_not_of_refused_spam() {
-        let mut forwarded = entry(A);
-        forwarded.account = None;
-        assert_eq!(told(&forwarded, rejected("5.1.1"), hours(0)), (1, 0, false));
-        assert_eq!(told(&forwarded, deferred(), hours(5)), (0, 0, true));
-        forwarded.recipients[0].state = cassmail_store::RecipientState::Waiting(Some(
-            RemoteReply::new(550, "5.7.1".parse().ok(), "spam"),
-        ));
-        assert_eq!(told(&forwarded, rejected("5.7.1"), hours(0)), (0, 0, false));
-    }
-
-    #[test]
     fn recipients_that_were_not_tried_are_due_at_once() {
         let entry = entry(BOTH);
         let conclusion = conclude(&entry, vec![rejected("5.1.1")], hours(1));
@@ -326,15 +296,6 @@ mod tests {
         assert_eq!(conclusion.attempt.due, hours(1));
         let conclusion = conclude(&entry, vec![rejected("5.1.1"), deferred()], hours(1));
         assert!(conclusion.is_open(&entry) && conclusion.attempt.due > hours(1));
-    }
-
-    #[test]
-    fn a_refusal_by_policy_counts_when_the_other_family_got_it_too() {
-        let mut entry = entry(A);
-        assert_eq!(told(&entry, rejected("5.7.1"), hours(0)), (0, 0, true));
-        let refused = RemoteReply::new(550, "5.7.1".parse().ok(), "no");
-        entry.recipients[0].state = cassmail_store::RecipientState::Waiting(Some(refused));
-        assert_eq!(told(&entry, rejected("5.7.1"), hours(1)), (1, 0, false));
     }
 
     /// RFC 3461 5.2.5, RFC 3461 5.2.6.

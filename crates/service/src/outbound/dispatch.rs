@@ -106,6 +106,7 @@ impl Outbound {
     pub(super) fn close(&self, id: ConnectionId) {
         let mut state = self.state();
         state.idle.remove(&id);
+        state.activities.remove(&id);
         state.scheduler.close(id);
         self.dispatch(&mut state);
     }

@@ -14,7 +14,7 @@ use super::connections::ConnectionId;
 use super::events::queue_failed;
 use super::handler::OutboundHandler;
 use super::loopback;
-use super::route::{Host, NoRoute, RemoteRoute, Route, for_attempt, has_both_families};
+use super::route::{Host, NoRoute, RemoteRoute, Route};
 use super::scheduler::Servers;
 use super::sender_watch::Suspicion;
 use crate::smtp::SmtpService;
@@ -76,6 +76,8 @@ impl Outbound {
         };
         let random = self.random();
         let domain = to.domain().clone();
+        let activity = format!("looking up the servers and the policy of {domain}");
+        self.note_activity(id, &batch, activity);
         let found = self
             .router
             .find(&to, batch.tls_need(), &self.options, random);
@@ -118,12 +120,8 @@ impl Outbound {
         domain: Domain,
         route: RemoteRoute,
     ) {
-        let RemoteRoute {
-            servers,
-            provider,
-            hosts,
-        } = route;
-        if !self.may_connect(id, &batch, servers, &provider) {
+        let servers = route.servers;
+        if !self.may_connect(id, &batch, servers, &route.provider) {
             self.put_back(&batch.ids());
             return self.close(id);
         }
@@ -131,33 +129,22 @@ impl Outbound {
         let Some(batch) = routed.await else {
             return self.close(id);
         };
-        let hosts = match self.answering(hosts) {
-            Ok(hosts) => hosts,
-            Err((pause, reply)) => {
-                self.put_off_others(servers, pause, &reply);
-                self.defer(batch, pause, &reply).await;
-                return self.close(id);
-            }
-        };
-        let has_ipv6 = self.state().hosts.has_ipv6(self.now());
-        let has_both_families = has_ipv6 && has_both_families(&hosts);
-        let hosts = for_attempt(hosts, batch.needs_other_family());
-        let handler = OutboundHandler::new(self.clone(), id, servers, batch, has_both_families);
-        handler.connect(hosts.into()).await;
+        if let Some((pause, reply)) = self.pause_of_all(&route.hosts) {
+            self.put_off_others(servers, pause, &reply);
+            self.defer(batch, pause, &reply).await;
+            return self.close(id);
+        }
+        let handler = OutboundHandler::new(self.clone(), id, route, batch);
+        handler.connect_next().await;
     }
 
-    /// The hosts that may answer. If all have failed lately, for how long none is tried, and why.
-    fn answering(&self, mut hosts: Vec<Host>) -> Result<Vec<Host>, (Duration, RemoteReply)> {
+    /// If all of these hosts have failed recently: for how long none is tried, and why.
+    fn pause_of_all(&self, hosts: &[Host]) -> Option<(Duration, RemoteReply)> {
         let (now, state) = (self.now(), self.state());
         let failure = |host: &Host| state.hosts.failure(host.address, host.to_prove(), now);
-        let failures = hosts.iter().filter_map(failure);
-        let first = failures.min_by_key(|(pause, _)| *pause);
-        let first = first.map(|(pause, reply)| (pause, reply.clone()));
-        hosts.retain(|host| failure(host).is_none());
-        match first {
-            Some(failure) if hosts.is_empty() => Err(failure),
-            _ => Ok(hosts),
-        }
+        let failures: Vec<_> = hosts.iter().map(failure).collect::<Option<_>>()?;
+        let (pause, reply) = failures.into_iter().min_by_key(|(pause, _)| *pause)?;
+        Some((pause, reply.clone()))
     }
 
     /// Tells the scheduler where the entries go.

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use cassmail_dns::ProofError;
 use cassmail_mail::{Address, Domain, MessageId, RecipientResult, RemoteReply};
-use cassmail_smtp::client::{Note, Results};
+use cassmail_smtp::client::Note;
 use cassmail_store::{
     Attempt, EventKind, HeldSender, QueueEntry, RemoteAttempt, SenderNotice, StoreError,
 };
 use cassmail_telemetry::{DeliveryResult, Metrics, chain, event as name};
 
+use super::conclusion::Results;
 use super::mta_sts::FetchError;
 use super::retry::released_at;
 use super::tls_reports::{ReportError, ReportPlace};
@@ -193,6 +194,21 @@ pub(super) fn tls_report_failed(domain: &Domain, error: &ReportError) {
 /// A connection did not go as usual.
 pub(super) fn connection_note(server: &str, note: &Note) {
     tracing::info!(event = name::OUTBOUND_CONNECTION, server, note = %note);
+}
+
+/// A host has not taken a message, and the next one is tried.
+pub(super) fn host_skipped(server: &str, reply: &RemoteReply) {
+    tracing::info!(event = name::OUTBOUND_CONNECTION, server, %reply, "the next host is tried");
+}
+
+/// A host offers TLS that has not worked, and nothing requires it.
+pub(super) fn tls_failed(server: &str, reason: &str, falls_back: bool) {
+    let text = if falls_back {
+        "TLS failed, the message is sent in clear"
+    } else {
+        "TLS failed, the message waits and is sent in clear if it fails again"
+    };
+    tracing::warn!(event = name::OUTBOUND_CONNECTION, server, reason, "{text}");
 }
 
 fn split(result: &RecipientResult) -> (ResultKind, &RemoteReply) {

@@ -11,8 +11,8 @@ use super::backoff::Backoff;
 /// Connections to a provider that has not accepted anything yet.
 const FIRST: usize = 2;
 
-/// After this many refusals in a row, the provider gets no mail for a while. Greylisting looks the
-/// same, so it has to be several.
+/// After this many refusals in a row, the provider gets no mail for a while. A single busy host
+/// looks the same, so it has to be several.
 const REFUSALS: usize = 5;
 
 /// After this time without a reply of its own, a node no longer avoids a provider because of the

@@ -2,66 +2,88 @@
 //! be delivered.
 
 mod connecting;
+mod recording;
 mod tls_outcome;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{Domain, EnhancedStatus, RecipientResult, RemoteReply, TlsNeed};
+use cassmail_mail::{Domain, RemoteReply, TlsNeed};
 use cassmail_smtp::client::{
-    Answer, BodyError, Capabilities, Extension, Note, Permission, Question, Results, Session,
+    Answer, BodyError, Capabilities, Extension, Note, Permission, Question, Session, Stage,
     Transaction,
 };
-use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreResult};
+use cassmail_store::{StoreError, StoreResult};
 use cassmail_wire::{CloseReason, Handler, Moment};
 
 use super::Outbound;
 use super::batch::Batch;
-use super::conclusion::{AttemptFacts, is_policy};
 use super::connections::ConnectionId;
 use super::events::{connection_note, queue_failed};
-use super::route::{Host, HostKind, looped};
-use super::scheduler::Servers;
-use super::signing::text_for;
+use super::message_text::MessageText;
+use super::open_attempt::OpenAttempt;
+use super::route::{Host, HostKind, RemoteRoute, looped};
+use super::tls_rule::unprotected;
+use super::verdict::ConnectionFacts;
 
-/// A connection takes messages for this time, and as many. A number alone would let the slowest of
-/// several hosts collect all connections.
-const LONGEST: Duration = Duration::from_mins(5);
-const MESSAGES: usize = 100;
+/// A connection takes new messages for this time, and at most this many. A number alone would let
+/// the slowest of several hosts collect all connections.
+const MAX_SESSION_TIME: Duration = Duration::from_mins(5);
+const MAX_TRANSACTIONS: usize = 100;
 
-/// The code of a server that is about to close, mostly since it has too much to do.
-const CLOSING: u16 = 421;
-
-/// Answers one client session after the other, until one of the servers takes the first message.
+/// Answers one client session after the other, until its last attempt is over.
 pub struct OutboundHandler {
     outbound: Arc<Outbound>,
     id: ConnectionId,
-    servers: Servers,
-    /// Where this session is connected.
-    host: Option<Host>,
+    route: RemoteRoute,
     /// The domain that learns from reports how TLS has worked. None if the first message does not
     /// need TLS: nothing follows from the policies of its domain then.
     reported_to: Option<Domain>,
-    /// The servers that follow if there is no connection.
-    others: VecDeque<Host>,
-    useless_sessions: usize,
-    /// This server does not pass REQUIRETLS on, which the next transaction needs.
-    ignores_require_tls: bool,
-    /// The entries for the next transaction.
-    next: Option<Batch>,
-    /// Those of the current one.
-    current: Option<Batch>,
-    body: Option<Box<dyn BodyReader>>,
-    /// Why the text of the current one cannot be read.
-    body_error: Option<StoreError>,
-    has_both_families: bool,
-    /// What the server of the current transaction can do.
+    /// None between two messages.
+    attempt: Option<OpenAttempt>,
+    session: SessionState,
+}
+
+/// The state of the current connection.
+#[derive(Default)]
+struct SessionState {
+    /// The position of the host in the route.
+    position: usize,
+    /// The host, with the use of TLS on this connection.
+    host: Option<Host>,
+    facts: ConnectionFacts,
     capabilities: Arc<Capabilities>,
-    /// When the first transaction began.
-    began: Option<Moment>,
-    messages: usize,
+    /// When the server was ready for the first transaction.
+    ready_at: Option<Moment>,
+    transactions: usize,
+    transaction: Option<OpenTransaction>,
+    /// Why the session takes no further transaction.
+    ending: Option<Ending>,
+    /// Whether it ends with its attempt. A backup host and a connection in clear serve only the
+    /// message that needs them.
+    is_for_one_attempt: bool,
+}
+
+#[derive(Default)]
+struct OpenTransaction {
+    text: Option<MessageText>,
+    /// Why this server has broken the transaction off.
+    interruption: Option<Interruption>,
+}
+
+enum Interruption {
+    /// An administrator has stopped the message, or another process may have taken it over.
+    Denied,
+    Unreadable(StoreError),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Ending {
+    /// The connection is of no further use.
+    Useless,
+    /// The attempt continues on a new connection to the same host.
+    Reconnect,
 }
 
 impl Handler for OutboundHandler {
@@ -71,19 +93,9 @@ impl Handler for OutboundHandler {
         match question {
             Question::Next(server) => Answer::Next(self.next_transaction(server).await),
             Question::Body => Answer::Body(self.next_piece().await),
-            Question::EndOfData => {
-                let may_finish = match &self.current {
-                    Some(batch) => self.outbound.may_finish(batch).await,
-                    None => false,
-                };
-                Answer::EndOfData(if may_finish {
-                    Permission::Granted
-                } else {
-                    Permission::Denied
-                })
-            }
-            Question::Record(results) => {
-                self.record(results).await;
+            Question::EndOfData => Answer::EndOfData(self.permission().await),
+            Question::Record(outcomes) => {
+                self.record(outcomes).await;
                 Answer::Recorded
             }
         }
@@ -93,6 +105,9 @@ impl Handler for OutboundHandler {
     async fn body(&mut self, _piece: Bytes) {}
 
     fn note(&mut self, note: Note) {
+        if matches!(note, Note::StartTlsRefused(_)) {
+            self.session.facts.is_tls_fallback = true;
+        }
         connection_note(&self.label(), &note);
     }
 
@@ -104,222 +119,200 @@ impl OutboundHandler {
     pub(super) fn new(
         outbound: Arc<Outbound>,
         id: ConnectionId,
-        servers: Servers,
+        route: RemoteRoute,
         first: Batch,
-        has_both_families: bool,
     ) -> Self {
         let recipient = first.recipient();
         let recipient = recipient.filter(|_| first.tls_need() != TlsNeed::Optional);
         Self {
             outbound,
             id,
-            servers,
-            host: None,
             reported_to: recipient.map(|to| to.domain().clone()),
-            others: VecDeque::new(),
-            useless_sessions: 0,
-            ignores_require_tls: false,
-            next: Some(first),
-            current: None,
-            body: None,
-            body_error: None,
-            has_both_families,
-            capabilities: Arc::default(),
-            began: None,
-            messages: 0,
+            attempt: Some(OpenAttempt::new(first, route.hosts.clone())),
+            route,
+            session: SessionState::default(),
         }
     }
 
-    /// The handler for a session that is connected already.
-    pub(super) fn at(self, host: Host) -> Self {
-        Self {
-            host: Some(host),
-            ..self
+    /// Continues the attempt with a new session, at the host with this position in the route.
+    pub(super) fn go_to(&mut self, position: usize) {
+        if let Some(attempt) = &mut self.attempt {
+            attempt.go_to(position);
         }
+        let is_for_one_attempt = self.session.is_for_one_attempt || self.session.transactions > 0;
+        self.begin_session(position);
+        self.session.is_for_one_attempt = is_for_one_attempt;
     }
 
+    fn begin_session(&mut self, position: usize) {
+        let host = self.route.hosts.get(position);
+        self.session = SessionState {
+            position,
+            facts: ConnectionFacts {
+                is_other_provider: host.is_some_and(|host| !host.belongs_to(&self.route.provider)),
+                ..ConnectionFacts::default()
+            },
+            host: host.cloned(),
+            is_for_one_attempt: self.session.is_for_one_attempt,
+            ..SessionState::default()
+        };
+    }
+
+    /// The current host, for logs, traces and reports.
     fn label(&self) -> String {
-        self.host.as_ref().map(Host::label).unwrap_or_default()
+        let label = self
+            .session
+            .host
+            .as_ref()
+            .map(Host::label)
+            .unwrap_or_default();
+        if self.session.facts.is_tls_fallback {
+            format!("{label} (in clear after a TLS failure)")
+        } else {
+            label
+        }
+    }
+
+    fn is_at(&self, kind: &HostKind) -> bool {
+        self.session
+            .host
+            .as_ref()
+            .is_some_and(|host| host.kind == *kind)
     }
 }
 
 /// Transactions.
 impl OutboundHandler {
     async fn next_transaction(&mut self, server: Arc<Capabilities>) -> Option<Transaction> {
-        if self.began.is_none() {
-            self.began = Some(self.outbound.now());
-            self.answered();
-            if self.is_loop(&server) {
-                self.refuse_loop().await;
-                return None;
-            }
+        self.session.capabilities = server;
+        if self.session.ready_at.is_none() {
+            self.session.ready_at = Some(self.outbound.now());
+            self.check_server().await;
         }
-        let batch = match self.next.take() {
-            Some(first) => first,
-            None => self.next_batch().await?,
-        };
-        if batch.tls_need() == TlsNeed::Required && !self.keeps_require_tls(&server) {
-            // It is for the next server.
-            self.ignores_require_tls = true;
-            self.next = Some(batch);
-            self.began = None;
+        if self.session.ending.is_some() {
             return None;
         }
-        let transaction = batch.transaction(self.outbound.time())?;
-        self.capabilities = server;
-        self.messages += 1;
-        self.body = None;
-        self.body_error = None;
-        self.current = Some(batch);
+        if self.attempt.is_none() {
+            let mut attempt = OpenAttempt::new(self.next_batch().await?, self.route.hosts.clone());
+            attempt.go_to(self.session.position);
+            self.attempt = Some(attempt);
+        }
+        let attempt = self.attempt.as_ref()?;
+        let recipients = attempt.recipients().cloned().collect();
+        let transaction = attempt
+            .batch
+            .transaction(recipients, self.outbound.time())?;
+        self.session.facts.is_reused =
+            self.session.transactions > 0 && !self.is_at(&HostKind::Local);
+        self.session.transactions += 1;
+        self.session.transaction = Some(OpenTransaction::default());
         Some(transaction)
     }
 
-    /// The server can be reached.
-    fn answered(&self) {
-        if let Some(host) = &self.host {
+    /// Notes that the server can be reached, and ends the session if it must not get the mail. All
+    /// messages of a connection need the same TLS.
+    async fn check_server(&mut self) {
+        let (Some(host), Some(attempt)) = (&self.session.host, &self.attempt) else {
+            return;
+        };
+        {
             let mut state = self.outbound.state();
             state.hosts.answer(host.address, host.to_prove());
+            state.activities.remove(&self.id);
+        }
+        let need = attempt.batch.tls_need();
+        if let Some(to) = attempt.batch.recipient().filter(|_| self.is_loop()) {
+            // The hosts after this one would send the message back here (RFC 5321 5.1).
+            let reply = looped(to.domain());
+            self.refuse_all(Stage::Hello, &reply);
+            self.finish_attempt().await;
+            self.session.ending = Some(Ending::Useless);
+        } else if need == TlsNeed::Required && !self.keeps_require_tls() {
+            let reason = "it does not support REQUIRETLS, which the sender needs";
+            let reason = format!("{}: {reason}", host.label());
+            self.refuse_all(
+                Stage::StartTls,
+                &RemoteReply::missing(unprotected(need), &reason),
+            );
         }
     }
 
     /// Whether the server sends a message with REQUIRETLS only to servers that do the same (RFC
     /// 8689 4.2.1). In this server, it is on no further way.
-    fn keeps_require_tls(&self, server: &Capabilities) -> bool {
-        server.offers(Extension::RequireTls) || self.is_at(&HostKind::Local)
+    fn keeps_require_tls(&self) -> bool {
+        self.session.capabilities.offers(Extension::RequireTls) || self.is_at(&HostKind::Local)
     }
 
     /// Whether the server is this one, by its name. A smarthost may be another program on the same
     /// machine, with the same name.
-    fn is_loop(&self, server: &Capabilities) -> bool {
+    fn is_loop(&self) -> bool {
         let own_name = self.outbound.options.hostname.canonical();
-        let has_own_name = server.server_name.eq_ignore_ascii_case(own_name.as_str());
-        has_own_name && self.is_at(&HostKind::MailHost)
-    }
-
-    fn is_at(&self, kind: &HostKind) -> bool {
-        self.host.as_ref().is_some_and(|host| host.kind == *kind)
-    }
-
-    async fn refuse_loop(&mut self) {
-        let Some(batch) = self.next.take() else {
-            return;
-        };
-        if let Some(reply) = batch.recipient().map(|to| looped(to.domain())) {
-            let results = batch.all(|| RecipientResult::Rejected(reply.clone()));
-            self.settle(batch, results).await;
-        }
+        let name = &self.session.capabilities.server_name;
+        name.eq_ignore_ascii_case(own_name.as_str()) && self.is_at(&HostKind::MailHost)
     }
 
     /// Waits for further entries for the same servers.
     async fn next_batch(&mut self) -> Option<Batch> {
-        loop {
-            let since = self.outbound.now().since(self.began.unwrap_or_default());
-            if since >= LONGEST || self.messages >= MESSAGES || self.is_at(&HostKind::Local) {
-                return None;
-            }
+        while self.takes_further_messages() {
             let entries = self.outbound.next_entries(self.id).await?;
             let Some(batch) = self.outbound.read_batch(entries).await else {
                 continue;
             };
-            let servers = Some(self.servers);
+            let servers = Some(self.route.servers);
             let batch = self.outbound.keep_routed(batch, servers, None).await;
             if batch.is_some() {
                 return batch;
             }
         }
+        None
+    }
+
+    fn takes_further_messages(&self) -> bool {
+        let session = &self.session;
+        let age = self
+            .outbound
+            .now()
+            .since(session.ready_at.unwrap_or_default());
+        age < MAX_SESSION_TIME
+            && session.transactions < MAX_TRANSACTIONS
+            && !session.is_for_one_attempt
+            && !self.is_at(&HostKind::Local)
     }
 
     async fn next_piece(&mut self) -> Result<Option<Bytes>, BodyError> {
-        self.read_piece().await.map_err(|error| {
+        let piece = self.read_piece().await;
+        piece.map_err(|error| {
             queue_failed(&error);
-            self.body_error = Some(error);
+            self.interrupt(Interruption::Unreadable(error));
             BodyError
         })
     }
 
     async fn read_piece(&mut self) -> StoreResult<Option<Bytes>> {
-        let mut body = match (self.body.take(), &self.current) {
-            (Some(body), _) => body,
-            (None, Some(batch)) => {
-                let first = batch.entries.first().map(|entry| entry.id.message);
-                let missing = || StoreError::new(ErrorKind::Missing, "open the message");
-                let message = first.ok_or_else(missing)?;
-                let new = self.outbound.state().new_messages.text(message);
-                let text = match new {
-                    Some(text) => Box::new(text) as Box<dyn BodyReader>,
-                    None => self.outbound.queue()?.open_queued(message).await?,
-                };
-                text_for(self.host.as_ref(), text)
-            }
-            (None, None) => return Ok(None),
+        let (Some(transaction), Some(attempt)) = (&mut self.session.transaction, &self.attempt)
+        else {
+            return Ok(None);
         };
-        let piece = body.next().await?;
-        self.body = Some(body);
-        Ok(piece)
+        let text = match &mut transaction.text {
+            Some(text) => text,
+            unopened => unopened.insert(self.outbound.open_text(&attempt.batch).await?),
+        };
+        text.next().await
     }
 
-    /// Records the results of the current transaction.
-    async fn record(&mut self, results: Results) {
-        self.body = None;
-        let Some(batch) = self.current.take() else {
-            return;
-        };
-        let results = match self.body_error.take() {
-            Some(error) if results.is_empty() => match error.kind() {
-                // Trying again at once would not help.
-                ErrorKind::Corrupt => {
-                    let status = EnhancedStatus::new(4, 3, 0);
-                    let reply = RemoteReply::missing(status, "the stored message is damaged");
-                    batch.all(|| RecipientResult::Deferred(reply.clone()))
-                }
-                _ => return self.outbound.leave_in_store(&batch.ids()),
-            },
-            _ => results,
-        };
-        self.learn(&results);
-        self.settle(batch, results).await;
-    }
-
-    /// Lets the provider have more or fewer connections.
-    fn learn(&self, results: &Results) {
-        let mut state = self.outbound.state();
-        // A server that rejects a single recipient takes mail.
-        let is_taken = |result: &RecipientResult| match result {
-            RecipientResult::Sent(_) => true,
-            RecipientResult::Rejected(reply) => !is_policy(reply),
-            _ => false,
-        };
-        if results.iter().any(|(_, result)| is_taken(result)) {
-            return state.scheduler.accepted(self.servers.provider);
+    async fn permission(&mut self) -> Permission {
+        if let Some(attempt) = &self.attempt
+            && self.outbound.may_finish(&attempt.batch).await
+        {
+            return Permission::Granted;
         }
-        let mut refusals = results.iter().filter_map(|(_, result)| match result {
-            RecipientResult::Deferred(reply) => Some(reply),
-            _ => None,
-        });
-        if let Some(reply) = refusals.find(|reply| wants_less(reply)) {
-            let now = self.outbound.now();
-            let flow = state.scheduler.flow(self.servers.provider);
-            flow.refuse(reply, now);
+        self.interrupt(Interruption::Denied);
+        Permission::Denied
+    }
+
+    fn interrupt(&mut self, interruption: Interruption) {
+        if let Some(transaction) = &mut self.session.transaction {
+            transaction.interruption = Some(interruption);
         }
-    }
-
-    async fn settle(&mut self, batch: Batch, results: Results) {
-        let facts = AttemptFacts {
-            server: self.label(),
-            has_other_family: self.has_both_families,
-            is_local: self.is_at(&HostKind::Local),
-            capabilities: self.capabilities.clone(),
-            ..AttemptFacts::default()
-        };
-        self.outbound.settle(batch, results, &facts).await;
-    }
-}
-
-/// Whether a server refuses mail because it gets too much of this server (RFC 3463 3.8, 3.5).
-fn wants_less(reply: &RemoteReply) -> bool {
-    match reply.code() {
-        Some(CLOSING) => true,
-        Some(450 | 451) => is_policy(reply),
-        _ => false,
     }
 }

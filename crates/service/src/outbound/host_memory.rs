@@ -1,4 +1,4 @@
-//! Remembers which servers do not answer, and which need cleartext.
+//! Remembers which servers do not answer, and which do not have the TLS that mail needs.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -9,9 +9,6 @@ use cassmail_wire::{ConnectFailure, Moment};
 
 use super::backoff::Backoff;
 use crate::lru::LruMap;
-
-/// How long a server gets mail in clear whose TLS does not work.
-const IN_CLEAR: Duration = Duration::from_hours(3 * 24);
 
 /// After this time, IPv6 is tried again on a machine without it.
 const WITHOUT_IPV6: Duration = Duration::from_hours(1);
@@ -28,7 +25,7 @@ const UNREACHABLE_FOR: Duration = Duration::from_mins(10);
 /// What is known about the addresses of other servers.
 #[derive(Debug)]
 pub(super) struct HostMemory {
-    hosts: LruMap<SocketAddr, HostState>,
+    hosts: LruMap<SocketAddr, Pause>,
     /// The servers that do not have the TLS that some mail needs, by the name under which they have
     /// to prove it. A domain that names a certificate wrongly must not delay the mail of others on
     /// the same server.
@@ -38,13 +35,6 @@ pub(super) struct HostMemory {
     failing_since: Moment,
     /// This machine had no route for IPv6.
     without_ipv6_until: Moment,
-}
-
-#[derive(Debug, Default)]
-struct HostState {
-    /// It takes no mail.
-    pause: Pause,
-    in_clear_until: Moment,
 }
 
 /// Why a server is not tried for a while.
@@ -99,7 +89,7 @@ impl HostMemory {
 
     /// A server takes no mail at all for now.
     pub(super) fn fail(&mut self, address: SocketAddr, reply: &RemoteReply, now: Moment) {
-        self.hosts.entry(&address).pause.begin(reply, now);
+        self.hosts.entry(&address).begin(reply, now);
     }
 
     /// A server does not have the TLS that it needs under this name. It still gets other mail.
@@ -121,8 +111,8 @@ impl HostMemory {
 
     /// A server takes mail, and has proved its TLS under this name if there is one.
     pub(super) fn answer(&mut self, address: SocketAddr, proved: Option<&str>) {
-        if let Some(host) = self.hosts.find(&address) {
-            host.pause = Pause::default();
+        if let Some(pause) = self.hosts.find(&address) {
+            *pause = Pause::default();
         }
         let server = proved.map(|name| (address, name.to_owned()));
         if let Some(pause) = server.and_then(|server| self.unproved.find(&server)) {
@@ -135,8 +125,8 @@ impl HostMemory {
 
     /// Lets all servers be tried again.
     pub(super) fn end_pauses(&mut self) {
-        for (_, host) in self.hosts.iter_mut() {
-            host.pause = Pause::default();
+        for (_, pause) in self.hosts.iter_mut() {
+            *pause = Pause::default();
         }
         for (_, pause) in self.unproved.iter_mut() {
             *pause = Pause::default();
@@ -155,18 +145,7 @@ impl HostMemory {
             let server = (address, to_prove?.to_owned());
             self.unproved.peek(&server)?.rest(now)
         };
-        host.and_then(|host| host.pause.rest(now)).or_else(unproved)
-    }
-
-    /// A server offers TLS that does not work.
-    pub(super) fn fail_tls(&mut self, address: SocketAddr, now: Moment) {
-        self.hosts.entry(&address).in_clear_until = now.after(IN_CLEAR);
-    }
-
-    /// Whether the server gets its mail in clear, since its TLS does not work.
-    pub(super) fn needs_clear(&self, address: SocketAddr, now: Moment) -> bool {
-        let host = self.hosts.peek(&address);
-        host.is_some_and(|host| now < host.in_clear_until)
+        host.and_then(|pause| pause.rest(now)).or_else(unproved)
     }
 
     /// Whether this machine can reach no other server, mostly since its port 25 is blocked.
@@ -275,15 +254,5 @@ mod tests {
         assert!(!memory.is_cut_off(now.after(UNREACHABLE_FOR)));
         assert!(!memory.has_ipv6(now));
         assert!(memory.has_ipv6(now.after(WITHOUT_IPV6)));
-    }
-
-    #[test]
-    fn broken_tls_is_remembered_for_days() {
-        let mut memory = HostMemory::new(10);
-        let now = Moment::default();
-        assert!(!memory.needs_clear(address(1), now));
-        memory.fail_tls(address(1), now);
-        assert!(memory.needs_clear(address(1), now.after(Duration::from_hours(71))));
-        assert!(!memory.needs_clear(address(1), now.after(IN_CLEAR)));
     }
 }

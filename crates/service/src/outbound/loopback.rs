@@ -17,7 +17,7 @@ use super::Outbound;
 use super::batch::Batch;
 use super::connections::ConnectionId;
 use super::handler::OutboundHandler;
-use super::route::Host;
+use super::route::{Host, RemoteRoute};
 use super::scheduler::Servers;
 use crate::clock::Clock;
 use crate::smtp::SmtpService;
@@ -26,6 +26,7 @@ use crate::smtp::SmtpService;
 const LOCAL: Servers = Servers {
     provider: 1,
     hosts: 1,
+    is_smarthost: false,
 };
 
 /// Delivers a batch to the mailboxes of this server.
@@ -57,8 +58,15 @@ pub(super) async fn deliver(
         login: None,
         limits: client::Limits::default(),
     });
-    let handler = OutboundHandler::new(outbound.clone(), id, LOCAL, batch, false);
-    let mut client = Side::new(client, handler.at(Host::local(address)));
+    let host = Host::local(address);
+    let route = RemoteRoute {
+        servers: LOCAL,
+        provider: host.name.clone(),
+        hosts: Arc::new([host]),
+    };
+    let mut handler = OutboundHandler::new(outbound.clone(), id, route, batch);
+    handler.go_to(0);
+    let mut client = Side::new(client, handler);
     let mut server = Side::new(server, service.handler(peer));
     connect(&mut client, &mut server, &*outbound.clock).await;
     let Side {

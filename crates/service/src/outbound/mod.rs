@@ -11,11 +11,12 @@
 //!
 //! 1. An entry is with at most one connection at a time ([`Scheduler`](scheduler::Scheduler)).
 //! 2. The final dot needs a permission, which a process that may have been replaced does not get.
-//! 3. The result is recorded before the next message. Until the store has confirmed it, the entry
+//! 3. A result is recorded before the next transaction. Until the store has confirmed it, the entry
 //!    is not tried again: that would be a duplicate.
 //! 4. A report is in the sender's mailbox before the failure is recorded. Its ID follows from entry
 //!    and attempt, so a repetition adds nothing.
 
+mod activity;
 mod backoff;
 mod batch;
 mod census;
@@ -32,9 +33,11 @@ mod handler;
 mod host_memory;
 mod host_rules;
 mod loopback;
+mod message_text;
 mod mta_sts;
 pub(crate) mod new_messages;
 mod node_note;
+mod open_attempt;
 mod options;
 mod other_nodes;
 mod put_off;
@@ -56,12 +59,12 @@ pub(crate) mod signing;
 mod smarthost_login;
 mod stops;
 mod suppression;
-mod target_watch;
 #[cfg(test)]
 mod testing;
 pub(crate) mod text_scan;
 mod tls_reports;
 mod tls_rule;
+mod verdict;
 mod web_server;
 
 use std::collections::{HashMap, VecDeque};
@@ -79,6 +82,7 @@ use crate::clock::Clock;
 use crate::policy::retention::TrustedClock;
 use crate::services::OutboundSetup;
 use crate::smtp::SmtpService;
+use activity::Activity;
 use census::Census;
 use connections::ConnectionId;
 use errands::Errand;
@@ -94,7 +98,6 @@ use scheduler::{Scheduler, SchedulerLimits};
 use sender_watch::SenderWatch;
 use signing::MailSigner;
 use suppression::UnknownRecipients;
-use target_watch::TargetWatch;
 use tls_reports::TlsReports;
 
 pub use census::WaitingByAge;
@@ -168,13 +171,14 @@ struct State {
     scheduler: Scheduler,
     hosts: HostMemory,
     senders: SenderWatch,
-    targets: TargetWatch,
     unknown: UnknownRecipients,
     new_messages: NewMessages,
     next_entries: NextEntries,
     random: Random,
     errands: VecDeque<Errand>,
     put_off: VecDeque<PutOff>,
+    /// What the connections wait for that are not ready for a transaction.
+    activities: HashMap<ConnectionId, Activity>,
     /// Idle connections that wait for entries.
     idle: HashMap<ConnectionId, oneshot::Sender<Vec<EntryId>>>,
 }
@@ -227,13 +231,13 @@ impl Outbound {
                 scheduler: Scheduler::new(limits),
                 hosts: HostMemory::new(REMEMBERED),
                 senders: SenderWatch::new(REMEMBERED),
-                targets: TargetWatch::new(REMEMBERED),
                 unknown: UnknownRecipients::new(REMEMBERED),
                 new_messages: NewMessages::default(),
                 next_entries: NextEntries::new(),
                 random: Random(random),
                 errands: VecDeque::new(),
                 put_off: VecDeque::new(),
+                activities: HashMap::new(),
                 idle: HashMap::new(),
             }),
             has_errands: Notify::new(),

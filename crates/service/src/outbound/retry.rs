@@ -11,6 +11,9 @@ use cassmail_store::QueueEntry;
 /// in the first hour), and then each attempt costs little.
 const WAITS: [u64; 7] = [5, 10, 20, 40, 60, 120, 240];
 
+/// The wait after the first attempt.
+pub(super) const FIRST_WAIT: Duration = Duration::from_mins(WAITS[0]);
+
 /// No entry is due later than this from now on.
 pub(super) const LONGEST_WAIT: Duration = Duration::from_hours(4);
 

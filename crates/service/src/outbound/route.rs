@@ -47,7 +47,7 @@ pub(super) struct RemoteRoute {
     /// The name of their operator.
     pub(super) provider: String,
     /// In the order in which they are tried.
-    pub(super) hosts: Vec<Host>,
+    pub(super) hosts: Arc<[Host]>,
 }
 
 /// One address of a server.
@@ -119,6 +119,17 @@ impl Host {
         format!("{} [{}]", self.name, self.address.ip())
     }
 
+    /// Whether `other` is an address of the same host in the other family.
+    pub(super) fn is_other_family_of(&self, other: &Self) -> bool {
+        self.name == other.name && self.address.is_ipv4() != other.address.is_ipv4()
+    }
+
+    /// Whether its name is that of this provider, or below it.
+    pub(super) fn belongs_to(&self, provider: &str) -> bool {
+        let front = self.name.strip_suffix(provider);
+        front.is_some_and(|front| front.is_empty() || front.ends_with('.'))
+    }
+
     /// The name under which it has to prove its TLS, if it gets nothing without.
     pub(super) fn to_prove(&self) -> Option<&str> {
         self.tls.is_strict().then_some(&self.name)
@@ -183,7 +194,7 @@ impl Router {
             Some(server) => self.configured(server, need, random).await?,
             None => self.mail_hosts(domain, need, options, random).await?,
         };
-        retain_sources(&mut route.hosts, &options.source_addresses);
+        route.hosts = with_source(route.hosts, &options.source_addresses);
         if route.hosts.is_empty() {
             let reason = "the servers have no address of a family in outbound.source_addresses";
             return Err(NoRoute::because(4, 4, 4, reason));
@@ -281,14 +292,15 @@ impl Router {
             let reason = format!("the mail servers of {domain} have no public address");
             return Err(NoRoute::because(5, 4, 4, &reason));
         }
-        let provider = provider(&found);
+        let provider = provider(others, &hosts);
         Ok(RemoteRoute {
             servers: Servers {
                 provider: provider_key(&provider),
                 hosts: digest("hosts", &rules.marks()),
+                is_smarthost: false,
             },
             provider,
-            hosts,
+            hosts: hosts.into(),
         })
     }
 }
@@ -312,6 +324,7 @@ fn servers_of(server: &Smarthost, need: TlsNeed) -> Servers {
     Servers {
         provider: provider_key(&server.host),
         hosts: digest("smarthost", &parts),
+        is_smarthost: true,
     }
 }
 
@@ -411,52 +424,28 @@ fn alternate(first: Vec<Host>, second: Vec<Host>) -> Vec<Host> {
     }
 }
 
-/// At most this many addresses are tried in one attempt, so that a dead destination does not hold
-/// its connection for long.
-const ADDRESSES: usize = 5;
-
-/// The addresses for one attempt, of both families if there are. `other_family` lets IPv6 begin:
-/// the server has refused mail for a reason that may be the IPv4 address of this one.
-pub(super) fn for_attempt(mut hosts: Vec<Host>, other_family: bool) -> Vec<Host> {
-    if other_family {
-        let (ipv4, ipv6) = hosts.into_iter().partition(|host| host.address.is_ipv4());
-        hosts = alternate(ipv6, ipv4);
-    }
-    let further = hosts.split_off(hosts.len().min(ADDRESSES));
-    let is_missing = |family: bool| hosts.iter().all(|host| host.address.is_ipv4() != family);
-    let missing = further
-        .into_iter()
-        .find(|host| is_missing(host.address.is_ipv4()));
-    if let (Some(missing), Some(last)) = (missing, hosts.last_mut()) {
-        *last = missing;
-    }
-    hosts
-}
-
-/// Whether servers can be reached over both families.
-pub(super) fn has_both_families(hosts: &[Host]) -> bool {
-    let mut families = hosts.iter().map(|host| host.address.is_ipv4());
-    let first = families.next();
-    families.any(|family| Some(family) != first)
-}
-
 /// The address to connect from; none leaves it to the system.
 pub(super) fn source(sources: &[IpAddr], to: SocketAddr) -> Option<IpAddr> {
     let is_same = |source: &&IpAddr| source.is_ipv4() == to.is_ipv4();
     sources.iter().find(is_same).copied()
 }
 
-fn retain_sources(hosts: &mut Vec<Host>, sources: &[IpAddr]) {
-    if !sources.is_empty() {
-        hosts.retain(|host| source(sources, host.address).is_some());
+/// The hosts for whose family there is a source address.
+fn with_source(hosts: Arc<[Host]>, sources: &[IpAddr]) -> Arc<[Host]> {
+    if sources.is_empty() {
+        return hosts;
     }
+    let has_source = |host: &&Host| source(sources, host.address).is_some();
+    hosts.iter().filter(has_source).cloned().collect()
 }
 
-/// The operator of mail hosts: the name of the first one, without its first label if it has four or
-/// more. So all customers of a large provider count together.
-fn provider(hosts: &[MailHost]) -> String {
+/// The operator of mail hosts: the name of the first one that is `usable`, without its first label
+/// if it has four or more. So all customers of a large provider count together.
+fn provider(hosts: &[MailHost], usable: &[Host]) -> String {
+    let is_usable = |host: &&MailHost| usable.iter().any(|one| one.name == host.name.as_str());
     let best = hosts
         .iter()
+        .filter(is_usable)
         .map(|host| (host.preference, host.name.as_str()));
     let name = best.min().map_or("", |(_, name)| name);
     match name.split_once('.') {
@@ -520,6 +509,8 @@ mod tests {
         b.example          MX   10 b-example.mail.protection.large.example
         a-example.mail.protection.large.example A 11.0.3.1
         b-example.mail.protection.large.example A 11.0.3.2
+        evil.example       MX   1 none.mail.protection.large.example
+        evil.example       MX   10 plain.example
         smart.example      A    10.0.0.7
         signed.example     SIGNED yes
         signed.example     MX   10 mail.signed.example
@@ -596,10 +587,6 @@ mod tests {
         assert_eq!(found[1], "[2a00::1]:25");
         assert!(found[2].starts_with("11.0.0."), "{found:?}");
         assert_eq!(found[3..], ["11.0.1.1:25"]);
-        assert!(has_both_families(&route.hosts));
-        let second = for_attempt(route.hosts, true);
-        assert_eq!(second[0].label(), "mx1.far.example [2a00::1]");
-        assert_eq!(second.len(), 4);
     }
 
     #[tokio::test]
@@ -664,6 +651,14 @@ mod tests {
         assert_eq!(a.provider, "mail.protection.large.example");
         assert_eq!(a.servers.provider, b.servers.provider);
         assert_ne!(a.servers.hosts, b.servers.hosts);
+    }
+
+    #[tokio::test]
+    async fn a_domain_cannot_name_a_provider_that_gets_none_of_its_mail() {
+        let route = remote("evil.example", &options()).await;
+        assert_eq!(route.provider, "plain.example");
+        assert!(route.hosts[0].belongs_to("plain.example"));
+        assert!(!route.hosts[0].belongs_to("ain.example"));
     }
 
     fn smarthost() -> Smarthost {
@@ -789,20 +784,5 @@ mod tests {
             find("plain.example", &options).await,
             Err(NoRoute::Refused(_))
         ));
-    }
-
-    #[test]
-    fn an_attempt_has_few_addresses_but_both_families() {
-        let host = |address: &str| Host {
-            name: "mx".to_owned(),
-            address: address.parse().unwrap(),
-            tls: TlsRule::OPPORTUNITY,
-            kind: HostKind::MailHost,
-        };
-        let mut hosts: Vec<_> = (1..9).map(|n| host(&format!("11.0.0.{n}:25"))).collect();
-        hosts.push(host("[2a00::1]:25"));
-        let tried = for_attempt(hosts, false);
-        assert_eq!(tried.len(), ADDRESSES);
-        assert!(has_both_families(&tried));
     }
 }

@@ -53,6 +53,9 @@ pub(super) struct Servers {
     pub(super) provider: u64,
     /// The hosts. Destinations with the same ones share connections.
     pub(super) hosts: u64,
+    /// Whether the configuration names them. Only such a server gets the recipients of several
+    /// domains in one transaction: mail hosts may have rules for each domain, as Google's do.
+    pub(super) is_smarthost: bool,
 }
 
 /// What to do next. Entries that are sent are of one message and go to the same servers.
@@ -119,6 +122,7 @@ impl Servers {
         Self {
             provider: destination,
             hosts: destination,
+            is_smarthost: false,
         }
     }
 }
@@ -326,11 +330,14 @@ impl Scheduler {
         names.find(|name| is_meant(name)).map(str::to_owned)
     }
 
-    /// Takes an entry with the others of its message that go to the same servers.
+    /// Takes an entry with the others of its message that can share its transaction.
     fn take(&mut self, key: u64, first: WaitingEntry) -> Vec<EntryId> {
-        let hosts = self.servers(first.destination).hosts;
+        let own = self.servers(first.destination);
         let routes = &self.routes;
-        let shares = |destination: u64| servers(routes, destination).hosts == hosts;
+        let shares = |destination: u64| {
+            destination == first.destination
+                || (own.is_smarthost && servers(routes, destination) == own)
+        };
         let provider = self.providers.get_mut(&key);
         let taken = provider.map_or_else(Vec::new, |provider| {
             provider.waiting.take(first, QueuePart::MOST, shares)

@@ -1,10 +1,12 @@
 //! Notices accounts whose mail other servers do not want, since their password was probably stolen.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, EnhancedStatus, RecipientResult, RemoteReply};
+use cassmail_mail::{AccountId, MessageId};
 use cassmail_wire::Moment;
 
+use super::verdict::Blame;
 use crate::lru::LruMap;
 
 /// Of the last recipients of an account, as many as are remembered, and how many of them may be
@@ -12,11 +14,12 @@ use crate::lru::LruMap;
 const RECIPIENTS: u32 = 50;
 const REJECTED: u32 = 15;
 
-/// Recipients that a provider may refuse by policy without accepting one.
-const POLICY_REFUSALS: u32 = 10;
+/// Messages that a provider may reject as spam without accepting one.
+const SPAM_VERDICTS: u32 = 10;
 
-/// A provider that considers a message spam says so.
-const POLICY: EnhancedStatus = EnhancedStatus::new(5, 7, 1);
+/// Rejected messages of an account that are remembered, so that each counts once although its
+/// recipients are in several transactions.
+const REMEMBERED_MESSAGES: usize = 16;
 
 /// Results that are older are forgotten.
 const REMEMBERED: Duration = Duration::from_hours(24);
@@ -33,10 +36,19 @@ pub(super) struct SenderWatch {
 #[derive(Debug, Default)]
 struct RecentResults {
     rejected: u64,
+    /// The messages that have counted as a whole.
+    messages: VecDeque<MessageId>,
     last: Option<Moment>,
 }
 
-/// Refusals by policy since the last accepted recipient.
+/// What another server has said about one recipient of an account.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Judgement {
+    Accepted,
+    Rejected(MessageId, Blame),
+}
+
+/// Messages rejected as spam since the last accepted recipient.
 #[derive(Debug, Default)]
 struct RecentRefusals {
     in_a_row: u32,
@@ -62,7 +74,7 @@ impl Suspicion {
                 )
             }
             Self::PolicyRefusals => {
-                format!("a provider refused {POLICY_REFUSALS} recipients in a row with {POLICY}")
+                format!("a provider rejected {SPAM_VERDICTS} messages in a row as spam")
             }
         }
     }
@@ -81,18 +93,20 @@ impl SenderWatch {
         &mut self,
         account: AccountId,
         provider: u64,
-        result: &RecipientResult,
+        judgement: Judgement,
         now: Moment,
     ) -> Option<Suspicion> {
-        let rejection = match result {
-            RecipientResult::Sent(_) => None,
-            // Without a code, no other server has judged the message.
-            RecipientResult::Rejected(reply) if reply.code().is_some() => Some(reply),
-            _ => return None,
+        let recent = self.accounts.entry(&account);
+        let blame = match judgement {
+            Judgement::Accepted => None,
+            Judgement::Rejected(_, Blame::Recipient) => Some(Blame::Recipient),
+            Judgement::Rejected(message, blame @ (Blame::Message | Blame::Spam)) => {
+                Some(recent.is_new(message).then_some(blame)?)
+            }
+            Judgement::Rejected(_, Blame::None | Blame::Author) => return None,
         };
-        let by_policy = self.refusals.entry(&(account, provider));
-        let is_refused = by_policy.note(rejection, now);
-        let is_rejected = self.accounts.entry(&account).note(rejection.is_some(), now);
+        let is_rejected = recent.note(blame.is_some(), now);
+        let is_refused = self.refusals.entry(&(account, provider)).note(blame, now);
         let suspicion = if is_refused {
             Suspicion::PolicyRefusals
         } else if is_rejected {
@@ -107,6 +121,16 @@ impl SenderWatch {
 }
 
 impl RecentResults {
+    /// Remembers a message; returns whether it has not counted before.
+    fn is_new(&mut self, message: MessageId) -> bool {
+        let is_new = !self.messages.contains(&message);
+        if is_new {
+            self.messages.push_front(message);
+            self.messages.truncate(REMEMBERED_MESSAGES);
+        }
+        is_new
+    }
+
     /// Returns whether too many were rejected.
     fn note(&mut self, is_rejected: bool, now: Moment) -> bool {
         if is_over(self.last, now) {
@@ -121,17 +145,17 @@ impl RecentResults {
 
 impl RecentRefusals {
     /// Returns whether there are too many.
-    fn note(&mut self, rejection: Option<&RemoteReply>, now: Moment) -> bool {
+    fn note(&mut self, rejection: Option<Blame>, now: Moment) -> bool {
         if is_over(self.last, now) {
             self.in_a_row = 0;
         }
         self.last = Some(now);
         self.in_a_row = match rejection {
-            Some(reply) if reply.status() == Some(POLICY) => self.in_a_row + 1,
+            Some(Blame::Spam) => self.in_a_row + 1,
             Some(_) => self.in_a_row,
             None => 0,
         };
-        self.in_a_row >= POLICY_REFUSALS
+        self.in_a_row >= SPAM_VERDICTS
     }
 }
 
@@ -141,76 +165,82 @@ fn is_over(last: Option<Moment>, now: Moment) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use cassmail_mail::Sent;
-
     use super::*;
 
     fn spammer() -> AccountId {
         AccountId::from_key([1; 16])
     }
 
-    fn rejected(status: &str) -> RecipientResult {
-        RecipientResult::Rejected(RemoteReply::new(550, status.parse().ok(), "no"))
+    fn rejected(message: u8, blame: Blame) -> Judgement {
+        Judgement::Rejected(MessageId::from_key([message; 16]), blame)
     }
 
-    fn sent() -> RecipientResult {
-        RecipientResult::Sent(Sent::asserted_accepted(RemoteReply::new(250, None, "OK")))
-    }
-
-    /// The first suspicion, and after how many of these results for a provider it came.
-    fn first(results: impl Iterator<Item = RecipientResult>) -> Option<(usize, Suspicion)> {
+    /// The first suspicion, and after how many of a hundred judgements of one provider it came.
+    fn first(judgement: impl Fn(u8) -> Judgement) -> Option<(u8, Suspicion)> {
         let mut watch = SenderWatch::new(10);
         let now = Moment::default();
-        let noted = results.map(|result| watch.note(spammer(), 7, &result, now));
-        let mut noted = noted.zip(1..);
-        noted.find_map(|(found, after)| Some((after, found?)))
+        (1..=100).find_map(|nth| Some((nth, watch.note(spammer(), 7, judgement(nth), now)?)))
     }
 
     #[test]
     fn fifteen_rejected_of_the_last_fifty_recipients_are_suspicious() {
-        let unknown = || rejected("5.1.1");
-        let all = std::iter::repeat_with(unknown).take(100);
-        assert_eq!(first(all), Some((15, Suspicion::RejectedRecipients)));
-        let every = |nth: usize| {
-            let result = move |n: usize| {
-                if n.is_multiple_of(nth) {
-                    unknown()
-                } else {
-                    sent()
-                }
-            };
-            first((0..1000).map(result))
+        let every = |nth: u8| {
+            first(|n| match n % nth {
+                0 => rejected(1, Blame::Recipient),
+                _ => Judgement::Accepted,
+            })
         };
-        assert_eq!(every(3).map(|(after, _)| after), Some(43));
+        assert_eq!(every(1), Some((15, Suspicion::RejectedRecipients)));
+        assert_eq!(every(3), Some((45, Suspicion::RejectedRecipients)));
         assert_eq!(every(4), None, "12 or 13 of 50");
     }
 
     #[test]
-    fn ten_refusals_by_policy_in_a_row_are_suspicious() {
-        let mut watch = SenderWatch::new(10);
-        let now = Moment::default();
-        let mut note = |provider, result| watch.note(spammer(), provider, &result, now);
-        for _ in 0..9 {
-            assert_eq!(note(1, rejected("5.7.1")), None);
+    fn a_rejected_message_counts_once_however_many_recipients_it_has() {
+        for blame in [Blame::Message, Blame::Spam] {
+            assert_eq!(first(|n| rejected(n % 3, blame)), None);
         }
-        assert_eq!(note(2, sent()), None, "another provider");
-        let suspicion = note(1, rejected("5.7.1"));
-        assert_eq!(suspicion, Some(Suspicion::PolicyRefusals));
-        assert_eq!(note(1, rejected("5.7.1")), None, "counting begins again");
+        assert_eq!(
+            first(|n| rejected(n, Blame::Spam)),
+            Some((10, Suspicion::PolicyRefusals))
+        );
+        assert_eq!(
+            first(|n| rejected(n, Blame::Message)),
+            Some((15, Suspicion::RejectedRecipients))
+        );
+        assert_eq!(first(|n| rejected(n, Blame::None)), None);
     }
 
     #[test]
-    fn results_of_yesterday_and_failures_without_a_server_do_not_count() {
+    fn another_provider_does_not_interrupt_a_row_of_spam_verdicts() {
+        let mut watch = SenderWatch::new(10);
+        let now = Moment::default();
+        let mut note = |provider, judgement| watch.note(spammer(), provider, judgement, now);
+        for message in 0..9 {
+            assert_eq!(note(1, rejected(message, Blame::Spam)), None);
+        }
+        assert_eq!(note(2, Judgement::Accepted), None);
+        assert_eq!(
+            note(1, rejected(9, Blame::Spam)),
+            Some(Suspicion::PolicyRefusals)
+        );
+        assert_eq!(
+            note(1, rejected(10, Blame::Spam)),
+            None,
+            "counting begins again"
+        );
+    }
+
+    #[test]
+    fn results_of_yesterday_do_not_count() {
         let mut watch = SenderWatch::new(10);
         let mut now = Moment::default();
-        for _ in 0..40 {
-            assert_eq!(watch.note(spammer(), 1, &rejected("5.1.1"), now), None);
+        for message in 0..40 {
+            assert_eq!(
+                watch.note(spammer(), 1, rejected(message, Blame::Recipient), now),
+                None
+            );
             now = now.after(REMEMBERED);
-        }
-        let missing = RemoteReply::missing(EnhancedStatus::new(5, 1, 2), "no such domain");
-        let missing = RecipientResult::Rejected(missing);
-        for _ in 0..40 {
-            assert_eq!(watch.note(spammer(), 1, &missing, now), None);
         }
     }
 }

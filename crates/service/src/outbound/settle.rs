@@ -4,13 +4,12 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Address, RecipientResult};
-use cassmail_smtp::client::Results;
-use cassmail_store::{DuePosition, ErrorKind, QueueEntry, Reason, StoreResult};
+use cassmail_mail::{Address, RecipientResult, UnixTime};
+use cassmail_store::{Attempt, DuePosition, ErrorKind, QueueEntry, Reason, StoreResult};
 
 use super::Outbound;
 use super::batch::Batch;
-use super::conclusion::{AttemptFacts, Conclusion, Rules};
+use super::conclusion::{AttemptFacts, Conclusion, Results, Rules};
 use super::events::queue_failed;
 use super::report::ReportKind;
 use super::retry::RetryRule;
@@ -52,30 +51,80 @@ impl Outbound {
                 self.put_back(&[entry.id]);
                 continue;
             }
-            self.events.count_results(&own, &facts.server);
-            match entry.account {
-                Some(account) => {
-                    self.watch_sender(account, &entry, &own);
-                    self.watch_recipients(&own);
-                }
-                None => self.watch_targets(&own),
-            }
-            let conclusion = Conclusion::new(&entry, own, facts, &self.rules(), moment);
-            due.extend(self.conclude(entry, conclusion, facts).await);
+            due.extend(self.settle_entry(entry, own, facts, moment).await);
         }
         due
     }
 
-    async fn conclude(
+    /// Records final results of an attempt that continues for other recipients. These recipients
+    /// leave the batch, and so do entries that have no others.
+    pub(super) async fn settle_part(
+        &self,
+        batch: &mut Batch,
+        mut results: Results,
+        facts: &AttemptFacts,
+    ) {
+        let moment = (self.time(), self.random());
+        for mut entry in std::mem::take(&mut batch.entries) {
+            let own = take_results(&entry, &mut results);
+            if own.len() == entry.waiting().count() {
+                self.settle_entry(entry, own, facts, moment).await;
+                continue;
+            }
+            if !own.is_empty() {
+                let Some((attempt, _)) = self.conclude(&mut entry, own, facts, moment).await else {
+                    continue;
+                };
+                // The history stays: it says whether the notice of a delay is due.
+                (entry.attempts, entry.due) = (attempt.number, attempt.due);
+                let recorded = &attempt.results;
+                entry
+                    .recipients
+                    .retain(|one| recorded.iter().all(|(to, _)| *to != one.address));
+            }
+            batch.entries.push(entry);
+        }
+    }
+
+    /// Ends the attempt for an entry. Returns when it is due again, unless that is now or never.
+    async fn settle_entry(
         &self,
         mut entry: QueueEntry,
-        mut conclusion: Conclusion,
+        results: Results,
         facts: &AttemptFacts,
+        moment: (UnixTime, u64),
     ) -> Option<DuePosition> {
+        let (attempt, is_open) = self.conclude(&mut entry, results, facts, moment).await?;
+        let (id, at) = (entry.id, attempt.due);
+        if is_open && at <= attempt.at {
+            self.put_back(&[id]);
+            return None;
+        }
+        self.finish(id);
+        is_open.then_some(DuePosition { at, id })
+    }
+
+    /// Sends the reports and records the results. Returns them, and whether recipients are left.
+    ///
+    /// None if they could not be recorded. The entry then stays with the scheduler, so that this
+    /// process does not try it again.
+    async fn conclude(
+        &self,
+        entry: &mut QueueEntry,
+        results: Results,
+        facts: &AttemptFacts,
+        moment: (UnixTime, u64),
+    ) -> Option<(Arc<Attempt>, bool)> {
+        self.events.count_results(&results, &facts.server);
+        if let Some(account) = entry.account {
+            self.watch_sender(account, entry, &results, facts);
+            self.watch_recipients(&results);
+        }
+        let mut conclusion = Conclusion::new(entry, results, facts, &self.rules(), moment);
         let failed = std::mem::take(&mut conclusion.failed);
         let delayed = std::mem::take(&mut conclusion.delayed);
         let arrived = std::mem::take(&mut conclusion.arrived);
-        let expiry = self.rules().retry.expiry(&entry);
+        let expiry = self.rules().retry.expiry(entry);
         let arrival = if facts.is_local {
             ReportKind::Delivered
         } else {
@@ -88,33 +137,22 @@ impl Outbound {
         ] {
             let is_told = recipients.is_empty()
                 || self
-                    .tell_sender(&mut entry, kind, &recipients, &conclusion)
+                    .tell_sender(entry, kind, &recipients, &conclusion)
                     .await;
             if !is_told && kind == ReportKind::Failed {
                 conclusion.keep_open();
             }
         }
-        let (id, is_open) = (entry.id, conclusion.is_open(&entry));
+        let (id, is_open) = (entry.id, conclusion.is_open(entry));
         let attempt = Arc::new(conclusion.attempt);
         let record = || {
             let attempt = attempt.clone();
             async move { self.queue()?.record(id, attempt).await }
         };
         let recorded = self.until_certain(record).await;
-        self.events.attempted(&entry, &attempt, is_open);
-        if let Err(error) = recorded {
-            // This process knows the entry further on, so it does not try it again.
-            queue_failed(&error);
-            return None;
-        }
-        let is_due = is_open && attempt.due <= attempt.at;
-        if is_due {
-            self.put_back(&[id]);
-            return None;
-        }
-        self.finish(id);
-        let at = attempt.due;
-        is_open.then_some(DuePosition { at, id })
+        self.events.attempted(entry, &attempt, is_open);
+        recorded.inspect_err(queue_failed).ok()?;
+        Some((attempt, is_open))
     }
 
     /// Repeats an operation until its outcome is certain. Fails if repeating does not help, or if

@@ -7,20 +7,20 @@
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, EntryId, MessageId, QueueHint, TlsNeed};
-use cassmail_smtp::client::Results;
+use cassmail_mail::{AccountId, Address, EntryId, MessageId, QueueHint, RecipientResult, TlsNeed};
 use cassmail_store::{
     AccountState, DuePosition, EntryState, HeldSender, QueueEntry, SendingStops, StoreResult,
     change_sending_stops, sending_stops,
 };
 
 use super::Outbound;
+use super::conclusion::{AttemptFacts, Results};
 use super::errands::Errand;
 use super::events::{queue_failed, sender_held};
 use super::queue_control::QueueAction;
 use super::queue_reader::PAGE;
 use super::route::{Route, provider_key};
-use super::sender_watch::Suspicion;
+use super::sender_watch::{Judgement, Suspicion};
 
 /// The time between two readings of what other processes have changed.
 const EVERY: Duration = Duration::from_mins(1);
@@ -115,34 +115,31 @@ impl Outbound {
     }
 
     /// Notes how other servers judge the mail of an account, and holds it if they want none.
-    pub(super) fn watch_sender(&self, account: AccountId, entry: &QueueEntry, results: &Results) {
+    pub(super) fn watch_sender(
+        &self,
+        account: AccountId,
+        entry: &QueueEntry,
+        results: &Results,
+        facts: &AttemptFacts,
+    ) {
         let now = self.now();
         let mut state = self.state();
         let provider = state.scheduler.servers(entry.hint.destination).provider;
-        let mut results = results.iter();
-        let suspicion =
-            results.find_map(|(_, result)| state.senders.note(account, provider, result, now));
+        let suspicion = results.iter().find_map(|(to, result)| {
+            let judgement = match result {
+                RecipientResult::Sent(_) => Judgement::Accepted,
+                RecipientResult::Rejected(_) => {
+                    Judgement::Rejected(entry.id.message, facts.blame(to))
+                }
+                RecipientResult::Deferred(_) | RecipientResult::Unanswered(_) => return None,
+            };
+            state.senders.note(account, provider, judgement, now)
+        });
         if let Some(suspicion) = suspicion {
             let hold = Errand::HoldSender(account, suspicion);
             state.errands.push_back(hold);
             self.has_errands.notify_one();
         }
-    }
-
-    /// Notes which targets of aliases refuse what is forwarded.
-    pub(super) fn watch_targets(&self, results: &Results) {
-        let now = self.now();
-        let mut state = self.state();
-        for (target, result) in results {
-            state.targets.note(target, result, now);
-        }
-    }
-
-    /// How long a forwarded message has to wait, since a target refuses such mail.
-    pub(super) fn target_pause(&self, entry: &QueueEntry) -> Option<Duration> {
-        let (now, state) = (self.now(), self.state());
-        let mut targets = entry.waiting().filter(|_| entry.account.is_none());
-        targets.find_map(|target| state.targets.pause(target, now))
     }
 
     /// Lets a suspicious account send nothing further, and holds what waits.

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use cassmail_mail::{Address, EnhancedStatus, RecipientResult, RemoteReply};
-use cassmail_smtp::client::Results;
 use cassmail_store::{SendingStops, StoreResult, SuppressedRecipient, sending_stops};
 use cassmail_wire::Moment;
 
 use super::Outbound;
+use super::conclusion::Results;
 use super::errands::Errand;
 use super::events::queue_failed;
 use super::retry::later;

@@ -4,9 +4,10 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use cassmail_mail::{
-    AccountId, Address, EntryId, IdMinter, Needs, NodeId, QueueHint, ReversePath, SenderOptions,
-    UnixTime,
+    AccountId, Address, EntryId, IdMinter, Needs, NodeId, QueueHint, RemoteReply, ReversePath,
+    SenderOptions, UnixTime,
 };
+use cassmail_smtp::client::Stage;
 use cassmail_store::{EntryState, QueueEntry, QueuedRecipient, RecipientState};
 use cassmail_wire::Moment;
 
@@ -14,6 +15,29 @@ use crate::clock::Clock;
 
 /// The time at which all messages of these tests are accepted.
 pub(super) const ACCEPTED_AT: UnixTime = UnixTime::from_micros(1_700_000_000_000_000);
+
+pub(super) const STAGES: [Stage; 11] = [
+    Stage::Connect,
+    Stage::Greeting,
+    Stage::Hello,
+    Stage::StartTls,
+    Stage::Login,
+    Stage::Extensions,
+    Stage::Mail,
+    Stage::Rcpt,
+    Stage::Data,
+    Stage::Text,
+    Stage::FinalDot,
+];
+
+/// A reply such as `550 5.1.1` or `550`. A status alone stands for a reply that is missing.
+pub(super) fn reply(text: &str) -> RemoteReply {
+    let (code, status) = text.split_once(' ').unwrap_or((text, ""));
+    match code.parse() {
+        Ok(code) => RemoteReply::new(code, status.parse().ok(), "no"),
+        Err(_) => RemoteReply::missing(code.parse().unwrap(), "no reply"),
+    }
+}
 
 /// An entry for some recipients, separated by spaces, that was not tried yet.
 pub(super) fn entry(recipients: &str) -> QueueEntry {

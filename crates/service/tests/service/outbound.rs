@@ -4,6 +4,7 @@ mod faults;
 mod forwards;
 mod full_queue;
 mod held_senders;
+mod hosts;
 mod nodes;
 mod queue;
 mod remote_servers;
@@ -152,22 +153,6 @@ async fn the_next_mail_host_is_tried_if_the_first_is_down_or_busy() {
     world.settle();
     assert_eq!(world.servers.copies("a@two.example"), 1);
     assert_eq!(world.servers.copies("b@two.example"), 1);
-}
-
-#[tokio::test]
-async fn a_server_whose_tls_does_not_work_gets_its_mail_in_clear() {
-    let mut world = World::new().await;
-    let offers = Behaviour::Replies("250-there\r\n250 STARTTLS");
-    world.servers.set("EHLO", Some(offers));
-    for (message, connections) in [(1, 2), (2, 3)] {
-        world.send(&[ANN]).await;
-        world.pass(MINUTE, Duration::from_secs(1));
-        assert_eq!(world.servers.copies(ANN), message);
-        assert_eq!(world.servers.connections().len(), connections);
-    }
-    let metrics = world.node.metrics.encode();
-    let in_clear = "cassmail_outbound_tls_total{how=\"clear_after_failure\"} 2\n";
-    assert!(metrics.contains(in_clear));
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use cassmail_mail::{EnhancedStatus, RemoteReply, SenderOptions};
 
 use super::capabilities::{Capabilities, Extension};
 use super::parameters::{self, AddressForm};
-use super::question::Transaction;
+use super::question::{Stage, Transaction};
 use super::recipients::Recipients;
 use super::reply::ServerReply;
 use crate::reply::Class;
@@ -74,7 +74,7 @@ impl Envelope {
         let mut recipients = Recipients::new(transaction.recipients);
         let mut unsent = VecDeque::new();
         match mail {
-            Err(reason) => recipients.refuse_message(&reason),
+            Err(reason) => recipients.refuse_message(Stage::Extensions, &reason),
             Ok(mail) => {
                 let named = name_recipients(&mut recipients, &transaction.options, server, form);
                 if !named.is_empty() {
@@ -131,6 +131,15 @@ impl Envelope {
         self.unanswered.front() == Some(&EnvelopeCommand::Data)
     }
 
+    /// The stage to which the next reply belongs.
+    pub(super) fn stage(&self) -> Stage {
+        match self.unanswered.front() {
+            Some(EnvelopeCommand::Rset | EnvelopeCommand::Mail) | None => Stage::Mail,
+            Some(EnvelopeCommand::Rcpt(_)) => Stage::Rcpt,
+            Some(EnvelopeCommand::Data) => Stage::Data,
+        }
+    }
+
     /// The command to which the next reply belongs, as a part of a sentence.
     pub(super) fn awaited(&self) -> &'static str {
         match self.unanswered.front() {
@@ -152,7 +161,8 @@ impl Envelope {
             // The sender or the declared size, for now or for good (RFC 1870 6.2).
             (EnvelopeCommand::Mail, Class::TryLater | Class::Never) => {
                 self.mail = MailReply::Refused;
-                self.recipients.refuse_message(&reply.to_remote());
+                self.recipients
+                    .refuse_message(Stage::Mail, &reply.to_remote());
             }
             (EnvelopeCommand::Rcpt(number), Class::Done) => self.recipients.accept(number),
             (EnvelopeCommand::Rcpt(number), Class::TryLater | Class::Never) => {
@@ -166,7 +176,8 @@ impl Envelope {
                 };
             }
             (EnvelopeCommand::Data, Class::TryLater | Class::Never) => {
-                self.recipients.refuse_message(&reply.to_remote());
+                self.recipients
+                    .refuse_message(Stage::Data, &reply.to_remote());
             }
             (EnvelopeCommand::Rset, _)
             | (EnvelopeCommand::Mail | EnvelopeCommand::Rcpt(_), Class::Continue)
@@ -199,7 +210,7 @@ impl Envelope {
         if is_too_many(&remote) && self.recipients.has_accepted() {
             self.recipients.postpone(number);
         } else {
-            self.recipients.refuse(number, remote);
+            self.recipients.refuse(number, Stage::Rcpt, remote);
         }
     }
 }
@@ -225,7 +236,7 @@ fn name_recipients(
         }
     }
     for (number, reason) in refused {
-        recipients.refuse(number, reason);
+        recipients.refuse(number, Stage::Extensions, reason);
     }
     for number in postponed {
         recipients.postpone(number);

@@ -24,11 +24,19 @@ pub enum Question {
     /// It is asked once for each transaction, unless the driver ends the connection first, see
     /// [`Session::unrecorded`](super::Session::unrecorded). Recipients without a result were not
     /// tried: they belong to the next transaction, on this or another connection.
-    Record(Results),
+    Record(Vec<Outcome>),
 }
 
-/// The results of a transaction, for the recipients that were tried.
-pub type Results = Vec<(Address, RecipientResult)>;
+/// What a transaction has achieved for one recipient.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Outcome {
+    /// The recipient.
+    pub to: Address,
+    /// The stage at which the server decided, or the connection ended.
+    pub stage: Stage,
+    /// The result, by the class of the reply alone.
+    pub result: RecipientResult,
+}
 
 /// The handler's answers, in the order of the questions.
 #[derive(Debug, PartialEq, Eq)]
@@ -81,15 +89,30 @@ pub struct Failure {
     pub reply: RemoteReply,
 }
 
-/// What the session does before its first transaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+/// The steps of the dialogue, in their order. A reply means little without the step that it
+/// answers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Stage {
-    /// It waits for the greeting.
+    /// The driver opens the connection.
+    Connect,
+    /// The session waits for the greeting.
     Greeting,
-    /// It says EHLO or HELO.
+    /// EHLO or HELO.
     Hello,
-    /// It needs TLS.
+    /// STARTTLS and the handshake.
     StartTls,
-    /// It logs in.
+    /// AUTH.
     Login,
+    /// The message is compared with the extensions of the server, which is not asked.
+    Extensions,
+    /// MAIL, and the RSET before it.
+    Mail,
+    /// RCPT.
+    Rcpt,
+    /// DATA.
+    Data,
+    /// The text is being sent.
+    Text,
+    /// The final dot was sent.
+    FinalDot,
 }

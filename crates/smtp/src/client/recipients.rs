@@ -2,7 +2,7 @@
 
 use cassmail_mail::{Address, RecipientResult, RemoteReply, Sent};
 
-use super::question::Results;
+use super::question::{Outcome, Stage};
 use super::reply::ServerReply;
 use crate::reply::Class;
 
@@ -24,7 +24,7 @@ enum RecipientState {
     Accepted,
     /// It belongs to a further transaction, since this one has enough recipients.
     Postponed,
-    Refused(RemoteReply),
+    Refused(Stage, RemoteReply),
 }
 
 impl Recipients {
@@ -47,8 +47,8 @@ impl Recipients {
         self.settle(number, RecipientState::Accepted);
     }
 
-    pub(super) fn refuse(&mut self, number: usize, reply: RemoteReply) {
-        self.settle(number, RecipientState::Refused(reply));
+    pub(super) fn refuse(&mut self, number: usize, stage: Stage, reply: RemoteReply) {
+        self.settle(number, RecipientState::Refused(stage, reply));
     }
 
     pub(super) fn postpone(&mut self, number: usize) {
@@ -64,13 +64,13 @@ impl Recipients {
     }
 
     /// The whole message is refused: for all that were accepted or are still open.
-    pub(super) fn refuse_message(&mut self, reply: &RemoteReply) {
+    pub(super) fn refuse_message(&mut self, stage: Stage, reply: &RemoteReply) {
         for recipient in &mut self.0 {
             if matches!(
                 recipient.state,
                 RecipientState::Open | RecipientState::Accepted
             ) {
-                recipient.state = RecipientState::Refused(reply.clone());
+                recipient.state = RecipientState::Refused(stage, reply.clone());
             }
         }
     }
@@ -80,25 +80,35 @@ impl Recipients {
         all.any(|recipient| recipient.state == RecipientState::Accepted)
     }
 
-    /// The results, if the transaction ends here. `rest` is that of the recipients for which the
-    /// server has the message or not; none if they were not tried.
-    pub(super) fn conclude(self, rest: impl Fn() -> Option<RecipientResult>) -> Results {
-        let result = |recipient: Recipient| {
-            let result = match recipient.state {
-                RecipientState::Refused(reply) => Some(RecipientResult::refused(reply)),
-                RecipientState::Postponed => None,
-                RecipientState::Open | RecipientState::Accepted => rest(),
+    /// The outcomes of a transaction that ends at this stage. `rest` gives the result of the
+    /// recipients that the server has not refused; none if they count as not tried.
+    pub(super) fn conclude(
+        self,
+        stage: Stage,
+        rest: impl Fn() -> Option<RecipientResult>,
+    ) -> Vec<Outcome> {
+        let outcome = |recipient: Recipient| {
+            let (stage, result) = match recipient.state {
+                RecipientState::Refused(stage, reply) => (stage, RecipientResult::refused(reply)),
+                RecipientState::Postponed => return None,
+                RecipientState::Open | RecipientState::Accepted => (stage, rest()?),
             };
-            Some((recipient.address, result?))
+            let to = recipient.address;
+            Some(Outcome { to, stage, result })
         };
-        self.0.into_iter().filter_map(result).collect()
+        self.0.into_iter().filter_map(outcome).collect()
+    }
+
+    /// The outcomes of the refused recipients. The others count as not tried.
+    pub(super) fn into_refusals(self) -> Vec<Outcome> {
+        self.conclude(Stage::Mail, || None)
     }
 
     /// The results after the reply to the final dot. Only the state that waits for this reply may
     /// call it: it creates [`Sent`].
-    pub(super) fn conclude_sent(self, reply: &ServerReply) -> Results {
+    pub(super) fn conclude_sent(self, reply: &ServerReply) -> Vec<Outcome> {
         let remote = reply.to_remote();
-        self.conclude(|| {
+        self.conclude(Stage::FinalDot, || {
             let remote = remote.clone();
             Some(match reply.class() {
                 Class::Done => RecipientResult::Sent(Sent::asserted_accepted(remote)),

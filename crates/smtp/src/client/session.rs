@@ -14,7 +14,7 @@ use super::envelope::{Envelope, EnvelopeStep};
 use super::limits::{Login, Options, TlsUse};
 use super::login::{LoginAttempts, LoginStep};
 use super::note::Note;
-use super::question::{Answer, Failure, Permission, Question, Results, Stage, Transaction};
+use super::question::{Answer, Failure, Outcome, Permission, Question, Stage, Transaction};
 use super::recipients::Recipients;
 use super::reply::{LINE_LIMIT, ReplyError, ReplyReader, ServerReply};
 use super::state::{AfterRecord, Handshake, HelloCommand, State};
@@ -145,7 +145,7 @@ impl Session {
     /// The results of a transaction that the driver interrupts now, because the server does not
     /// read or the connection is broken; none if no transaction is open. The handler needs them
     /// when the session has ended: no [`Question::Record`] was asked for them.
-    pub fn unrecorded(&self) -> Option<Results> {
+    pub fn unrecorded(&self) -> Option<Vec<Outcome>> {
         let reason = format!("connection lost {}", self.state.awaited());
         self.interrupted(&RemoteReply::missing(BAD_CONNECTION, &reason))
     }
@@ -323,7 +323,7 @@ impl Session {
         match self.leave_state() {
             State::FinalDot(recipients) => self.message_answered(recipients, reply),
             State::EmptyText(recipients) => {
-                self.record(recipients.conclude(|| None), after(reply));
+                self.record(recipients.into_refusals(), after(reply));
             }
             State::Body(body) => self.interrupted_by(body, reply),
             State::Quit => self.close(CloseReason::Quit),
@@ -372,18 +372,23 @@ impl Session {
     }
 
     /// The results of the open transaction, if it ends here for this reason.
-    fn interrupted(&self, reply: &RemoteReply) -> Option<Results> {
+    fn interrupted(&self, reply: &RemoteReply) -> Option<Vec<Outcome>> {
         let deferred = || Some(RecipientResult::Deferred(reply.clone()));
         let unanswered = || Some(RecipientResult::Unanswered(reply.clone()));
         Some(match &self.state {
             // Servers close idle connections at any time. That is no failed attempt.
             State::Envelope(envelope) if self.is_reused() && !envelope.has_begun() => {
-                envelope.recipients.clone().conclude(|| None)
+                envelope.recipients.clone().into_refusals()
             }
-            State::Envelope(envelope) => envelope.recipients.clone().conclude(deferred),
-            State::Body(body) | State::Complete(body) => body.recipients.clone().conclude(deferred),
-            State::FinalDot(recipients) => recipients.clone().conclude(unanswered),
-            State::EmptyText(recipients) => recipients.clone().conclude(|| None),
+            State::Envelope(envelope) => envelope
+                .recipients
+                .clone()
+                .conclude(envelope.stage(), deferred),
+            State::Body(body) | State::Complete(body) => {
+                body.recipients.clone().conclude(Stage::Text, deferred)
+            }
+            State::FinalDot(recipients) => recipients.clone().conclude(Stage::FinalDot, unanswered),
+            State::EmptyText(recipients) => recipients.clone().into_refusals(),
             _ => return None,
         })
     }
@@ -614,7 +619,7 @@ impl Session {
     fn begin(&mut self, transaction: Transaction, output: &mut Vec<u8>) {
         let mut envelope = Envelope::new(transaction, &self.server, self.counts.unfinished);
         if envelope.is_empty() {
-            let results = envelope.recipients.conclude(|| None);
+            let results = envelope.recipients.into_refusals();
             return self.record(results, AfterRecord::Continue);
         }
         self.counts.unfinished = false;
@@ -641,7 +646,7 @@ impl Session {
             }
             EnvelopeStep::End => {
                 self.counts.unfinished = envelope.is_open();
-                let results = envelope.recipients.conclude(|| None);
+                let results = envelope.recipients.into_refusals();
                 self.record(results, AfterRecord::Continue);
             }
             EnvelopeStep::Violation => {
@@ -667,18 +672,18 @@ impl Session {
             return self.violation(&format!("unexpected reply {}", reply.to_remote()));
         }
         let refused = || Some(RecipientResult::refused(reply.to_remote()));
-        let results = body.recipients.conclude(refused);
+        let results = body.recipients.conclude(Stage::Text, refused);
         self.record(results, AfterRecord::Close(CloseReason::Dropped));
     }
 
     /// Ends a message without its final dot, since the handler says so: its recipients were not
     /// tried.
     fn abandon(&mut self, body: Body, reason: CloseReason) {
-        let results = body.recipients.conclude(|| None);
+        let results = body.recipients.into_refusals();
         self.record(results, AfterRecord::Close(reason));
     }
 
-    fn record(&mut self, results: Results, after: AfterRecord) {
+    fn record(&mut self, results: Vec<Outcome>, after: AfterRecord) {
         self.state = State::Recording(after);
         self.ask(Question::Record(results));
     }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use cassmail_mail::{Address, Needs, RecipientResult, ReversePath, Secret, SenderOptions, TlsNeed};
 use cassmail_smtp::Command;
 use cassmail_smtp::client::{
-    Answer, BodyError, Limits, Login, Options, Permission, Question, Results, Session, TlsUse,
+    Answer, BodyError, Limits, Login, Options, Outcome, Permission, Question, Session, TlsUse,
     Transaction,
 };
 use cassmail_wire::sasl::Credentials;
@@ -202,11 +202,11 @@ impl ClientWorld {
         Some(transaction)
     }
 
-    fn record(&mut self, results: Results) {
+    fn record(&mut self, results: Vec<Outcome>) {
         let transaction = self.transaction.take();
         let mut open = transaction.expect("a transaction is open").recipients;
-        for (recipient, result) in results {
-            let found = open.iter().position(|one| *one == recipient);
+        for Outcome { to, result, .. } in results {
+            let found = open.iter().position(|one| *one == to);
             open.remove(found.expect("one result for each recipient"));
             let needs_dot = matches!(
                 result,

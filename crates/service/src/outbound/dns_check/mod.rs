@@ -226,7 +226,7 @@ impl DnsCheck {
         match found.await {
             Ok(Route::Local) => RecipientRoute::Local,
             Ok(Route::Remote(route)) => {
-                RecipientRoute::Remote(route.hosts.into_iter().map(host).collect())
+                RecipientRoute::Remote(route.hosts.iter().cloned().map(host).collect())
             }
             Err(NoRoute::Refused(reply) | NoRoute::Distrusted { reply, .. }) => {
                 RecipientRoute::None(reply.text().to_owned())

@@ -1,115 +1,131 @@
-//! Connects a handler with one server after the other, until one takes the first message.
+//! Connects a handler with one host after the other, until its attempt is over.
 
-use std::collections::VecDeque;
-
-use cassmail_mail::{EnhancedStatus, EntryId, RecipientResult, RemoteReply, TlsNeed};
+use cassmail_mail::{EnhancedStatus, RemoteReply, TlsNeed};
 use cassmail_smtp::client::{Limits, Login, Options, Session, Stage, TlsUse};
 use cassmail_telemetry::Protection;
 use cassmail_wire::{CloseReason, ConnectionEnd, ConnectionRequest};
 
-use super::OutboundHandler;
-use crate::outbound::Outbound;
-use crate::outbound::batch::Batch;
+use super::{Ending, OutboundHandler};
+use crate::outbound::events::{host_skipped, tls_failed};
+use crate::outbound::open_attempt::OpenAttempt;
 use crate::outbound::route::{Host, HostKind, source};
 use crate::outbound::smarthost_login::SmarthostLogin;
 use crate::outbound::tls_rule::{RuleSource, unprotected};
 
-/// One attempt has at most this many connections on which no message could be sent.
-const USELESS_SESSIONS: usize = 2;
-
-/// The code of a server that never accepts mail (RFC 7504 3).
-const NO_MAIL_HOST: u16 = 521;
-
 impl OutboundHandler {
-    /// Requests a connection to the first of these servers.
-    pub(in crate::outbound) async fn connect(mut self, hosts: VecDeque<Host>) {
-        self.others = hosts;
-        let last = RemoteReply::missing(EnhancedStatus::new(4, 4, 1), "no server");
-        self.connect_next(last).await;
-    }
-
-    /// Requests a connection to the next server. If there is none, the attempt has failed for this
-    /// reason.
-    async fn connect_next(mut self, mut failure: RemoteReply) {
-        while self.useless_sessions < USELESS_SESSIONS {
-            let Some(host) = self.others.pop_front() else {
-                break;
-            };
-            match login(&host) {
-                Ok(login) => return self.request(host, login),
-                Err(reason) => {
-                    failure = RemoteReply::missing(EnhancedStatus::new(4, 3, 0), &reason);
-                }
+    /// Requests a connection to the next host. If there is none, the attempt is over.
+    pub(in crate::outbound) async fn connect_next(mut self) {
+        while let Some(position) = self.next_host() {
+            if let Some(reply) = self.attempt.as_ref().and_then(OpenAttempt::current_refusal) {
+                host_skipped(&self.label(), reply);
             }
+            self.go_to(position);
+            let Some(unconnected) = self.request() else {
+                return;
+            };
+            self = unconnected;
         }
-        if let Some(batch) = self.next.take() {
-            let results = batch.all(|| failed(&failure));
-            self.settle(batch, results).await;
-        }
+        self.finish_attempt().await;
         self.outbound.close(self.id);
     }
 
-    fn request(mut self, mut host: Host, login: Option<Login>) {
+    /// Requests a connection to the current host. Returns the handler if that is not possible.
+    fn request(mut self) -> Option<Self> {
+        let (Some(host), Some(attempt)) = (&self.session.host, &self.attempt) else {
+            return Some(self);
+        };
+        let login = match login(host) {
+            Ok(login) => login,
+            Err(reason) => {
+                let reply = RemoteReply::missing(EnhancedStatus::new(4, 3, 0), &reason);
+                self.refuse_all(Stage::Login, &reply);
+                return Some(self);
+            }
+        };
         let outbound = self.outbound.clone();
-        if outbound.needs_clear(&host) {
-            host.tls.usage = TlsUse::Never;
-        }
+        let activity = format!("waiting for an answer of {}", host.label());
+        outbound.note_activity(self.id, &attempt.batch, activity);
         let options = Options {
             hostname: outbound.options.hostname.clone(),
             tls: host.tls.usage,
             login,
             limits: Limits::default().at_most(outbound.options.smtp_timeout),
         };
-        let (to, identity) = (host.address, host.identity());
-        self.host = Some(host);
         let request = ConnectionRequest {
-            to,
-            from: source(&outbound.options.source_addresses, to),
-            tls: identity,
+            to: host.address,
+            from: source(&outbound.options.source_addresses, host.address),
+            tls: host.identity(),
             session: Session::new(options),
             handler: self,
         };
         // There is room, and the receiver lives as long as the sender.
         let _ = outbound.requests.try_send(request);
+        None
     }
 
-    /// Records what the session has left open, and connects to the next server if no message could
-    /// be sent to this one.
+    /// Records what the session has left open, and continues the attempt if it is not over.
     pub(in crate::outbound) async fn ended(mut self, session: &Session, end: ConnectionEnd) {
         self.count_messages(session);
         self.count_tls(session, &end);
-        if let Some(results) = session.unrecorded() {
-            self.record(results).await;
+        if let Some(outcomes) = session.unrecorded() {
+            self.record(outcomes).await;
         }
-        if let Some(batch) = self.current.take() {
+        if self.session.transaction.take().is_some() {
             // The session has ended in an impossible state.
             let reply = RemoteReply::missing(EnhancedStatus::new(4, 3, 0), "internal error");
-            let results = batch.all(|| RecipientResult::Deferred(reply.clone()));
-            self.settle(batch, results).await;
+            self.refuse_all(Stage::Text, &reply);
         }
-        let Some(waiting) = self.next.as_ref().map(Batch::ids) else {
-            return self.outbound.close(self.id);
-        };
-        if self.outbound.is_stopping()
-            || matches!(end, ConnectionEnd::Closed(CloseReason::Stopped, _))
-        {
-            return self.leave(&waiting);
+        let is_stopped = self.outbound.is_stopping()
+            || matches!(end, ConnectionEnd::Closed(CloseReason::Stopped, _));
+        if is_stopped || self.attempt.is_none() {
+            return self.leave().await;
         }
-        let reply = self.failure(session, end);
-        self.connect_next(reply).await;
+        if self.session.transactions == 0 && self.has_recipients() {
+            self.judge_failed_session(session, end);
+        }
+        if self.session.ending == Some(Ending::Reconnect) {
+            let Some(unconnected) = self.reconnect() else {
+                return;
+            };
+            self = unconnected;
+        }
+        if self.attempt.as_ref().is_some_and(OpenAttempt::has_refusals) {
+            self.connect_next().await;
+        } else {
+            // Servers close used connections at any time. That is no failed attempt.
+            self.leave().await;
+        }
+    }
+
+    /// Gives the connection up. Entries that no host has refused wait for another one.
+    async fn leave(mut self) {
+        self.finish_attempt().await;
+        self.outbound.close(self.id);
+    }
+
+    /// Requests a new connection to the current host, in clear if its TLS has failed.
+    fn reconnect(mut self) -> Option<Self> {
+        let is_tls_fallback = self.session.facts.is_tls_fallback;
+        self.begin_session(self.session.position);
+        if let Some(host) = self.session.host.as_mut().filter(|_| is_tls_fallback) {
+            host.tls.usage = TlsUse::Never;
+            self.session.facts.is_tls_fallback = true;
+            self.session.is_for_one_attempt = true;
+        }
+        self.request()
     }
 
     fn count_messages(&self, session: &Session) {
-        let host = self.host.as_ref();
+        let host = self.session.host.as_ref();
         let Some(host) = host.filter(|host| host.kind != HostKind::Local) else {
             return;
         };
         let is_secure = session.tls().is_some();
-        let protection = match (host.tls.source, host.tls.usage) {
-            (RuleSource::Dane, _) if is_secure => Protection::Dane,
-            (RuleSource::MtaSts, _) if is_secure => Protection::MtaSts,
+        let protection = match host.tls.source {
+            RuleSource::Dane if is_secure => Protection::Dane,
+            RuleSource::MtaSts if is_secure => Protection::MtaSts,
             _ if is_secure => Protection::Tls,
-            (RuleSource::Opportunity, TlsUse::Never) => Protection::ClearAfterFailure,
+            _ if self.session.facts.is_tls_fallback => Protection::ClearAfterFailure,
             _ => Protection::Clear,
         };
         let metrics = &self.outbound.events.metrics;
@@ -117,122 +133,85 @@ impl OutboundHandler {
         counter.inc_by(session.messages());
     }
 
-    /// The entries stay in the queue, since this process ends.
-    fn leave(&self, waiting: &[EntryId]) {
-        for &id in waiting {
-            self.outbound.finish(id);
-        }
-        self.outbound.close(self.id);
-    }
-
-    /// Why no message could be sent to the server. Notes what that says about it.
-    fn failure(&mut self, session: &Session, end: ConnectionEnd) -> RemoteReply {
-        let Some(host) = self.host.clone() else {
-            return RemoteReply::missing(EnhancedStatus::new(4, 3, 0), "no server");
+    /// Notes why a session has ended before its first transaction.
+    fn judge_failed_session(&mut self, session: &Session, end: ConnectionEnd) {
+        let Some(host) = self.session.host.clone() else {
+            return;
         };
-        if let Some(reason) = self
-            .tls_failure(session, &end)
-            .filter(|_| host.tls.is_strict())
-        {
-            return self.distrust(&host, &reason);
+        if let Some(reason) = tls_failure(session, &end) {
+            return self.judge_failed_tls(&host, &reason);
         }
-        let now = self.outbound.now();
-        let mut state = self.outbound.state();
-        let because = |subject, detail, reason: &str| {
+        let because = |detail, reason: &str| {
             let reason = format!("{}: {reason}", host.label());
-            RemoteReply::missing(EnhancedStatus::new(4, subject, detail), &reason)
+            RemoteReply::missing(EnhancedStatus::new(4, 4, detail), &reason)
         };
-        match end {
-            ConnectionEnd::NotConnected(cause, reason) => {
-                let reply = because(4, 1, &reason);
-                let failure = (cause, &reply);
-                state.hosts.fail_to_connect(host.address, failure, now);
-                reply
+        match (end, session.failure()) {
+            (ConnectionEnd::NotConnected(cause, reason), _) => {
+                let reply = because(1, &reason);
+                self.refuse_all(Stage::Connect, &reply);
+                let (now, mut state) = (self.outbound.now(), self.outbound.state());
+                state
+                    .hosts
+                    .fail_to_connect(host.address, (cause, &reply), now);
             }
-            ConnectionEnd::TlsFailed(_, reason) => {
-                let reply = because(7, 5, &reason);
-                // Mail to such a server is better sent in clear than not at all.
-                state.hosts.fail_tls(host.address, now);
-                self.others.push_front(host);
-                reply
+            (_, Some(failure)) => {
+                let pause = self.refuse_all(failure.stage, &failure.reply);
+                self.pause(pause, &failure.reply);
             }
-            ConnectionEnd::Closed(reason, _) => {
-                self.useless_sessions += 1;
-                let Some(failure) = session.failure() else {
-                    return because(4, 2, reason.as_str());
-                };
-                let is_early = matches!(failure.stage, Stage::Greeting | Stage::Hello);
-                if is_early && failure.reply.code().is_some_and(|code| code < 500) {
-                    let flow = state.scheduler.flow(self.servers.provider);
-                    flow.refuse(&failure.reply, now);
-                } else {
-                    state.hosts.fail(host.address, &failure.reply, now);
-                }
-                failure.reply.clone()
+            (_, None) => {
+                let reply = because(2, "the connection ended before the first message");
+                self.refuse_all(Stage::Hello, &reply);
             }
         }
     }
 
-    /// Why the server does not have the TLS that the next message may need; none if it has.
-    fn tls_failure(&self, session: &Session, end: &ConnectionEnd) -> Option<String> {
-        match end {
-            ConnectionEnd::TlsFailed(_, reason) => Some(reason.clone()),
-            _ if self.ignores_require_tls => {
-                let reason = "it does not support REQUIRETLS, which the sender needs";
-                Some(reason.to_owned())
-            }
-            ConnectionEnd::Closed(CloseReason::Quit, _) => {
-                let failure = session.failure()?;
-                let is_without_tls = failure.stage == Stage::StartTls;
-                is_without_tls.then(|| match failure.reply.code() {
-                    Some(_) => failure.reply.to_string(),
-                    None => failure.reply.text().to_owned(),
-                })
-            }
-            _ => None,
-        }
-    }
-
-    /// Notes that a server does not have the TLS that the next message needs.
-    fn distrust(&mut self, host: &Host, reason: &str) -> RemoteReply {
-        let need = self.next.as_ref().map(Batch::tls_need).unwrap_or_default();
+    /// A reset or a timeout proves nothing about the TLS of a host, so nothing is remembered: only
+    /// a message that has waited is sent in clear, and only if nothing requires TLS (RFC 7435 3).
+    fn judge_failed_tls(&mut self, host: &Host, reason: &str) {
+        let Some(batch) = self.attempt.as_ref().map(|attempt| &attempt.batch) else {
+            return;
+        };
+        let need = batch.tls_need();
         let reply = |need, reason: &str| {
             let reason = format!("{}: {reason}", host.label());
             RemoteReply::missing(unprotected(need), &reason)
         };
-        if std::mem::take(&mut self.ignores_require_tls) {
-            return reply(need, reason);
+        if host.tls.is_strict() {
+            let reason = host.tls.explain(reason);
+            self.refuse_all(Stage::StartTls, &reply(need, &reason));
+            let (now, mut state) = (self.outbound.now(), self.outbound.state());
+            let of_others = reply(TlsNeed::Usual, &reason);
+            return state
+                .hosts
+                .fail_to_prove(host.address, &host.name, &of_others, now);
         }
-        self.useless_sessions += 1;
-        let reason = host.tls.explain(reason);
-        let (now, mut state) = (self.outbound.now(), self.outbound.state());
-        let of_others = reply(TlsNeed::Usual, &reason);
-        let hosts = &mut state.hosts;
-        hosts.fail_to_prove(host.address, &host.name, &of_others, now);
-        reply(need, &reason)
+        let falls_back = need == TlsNeed::Optional || batch.has_waited(self.outbound.time());
+        tls_failed(&host.label(), reason, falls_back);
+        if falls_back {
+            self.session.facts.is_tls_fallback = true;
+            self.session.ending = Some(Ending::Reconnect);
+        } else {
+            self.refuse_all(
+                Stage::StartTls,
+                &reply(need, &format!("TLS failed: {reason}")),
+            );
+        }
     }
 }
 
-impl Outbound {
-    fn needs_clear(&self, host: &Host) -> bool {
-        let state = self.state();
-        let is_optional = host.tls.usage == TlsUse::IfOffered;
-        is_optional && state.hosts.needs_clear(host.address, self.now())
+/// Why TLS has not worked in a session; none if the session has failed for another reason.
+fn tls_failure(session: &Session, end: &ConnectionEnd) -> Option<String> {
+    if let ConnectionEnd::TlsFailed(_, reason) = end {
+        return Some(reason.clone());
     }
-}
-
-/// The result if no server took the connection. Only one that never accepts mail rejects the
-/// message, or one without the TLS that its sender requires; other refusals are those of this
-/// server, and may end.
-fn failed(reply: &RemoteReply) -> RecipientResult {
-    let is_final = match reply.code() {
-        Some(code) => code == NO_MAIL_HOST,
-        None => reply.is_permanent(),
-    };
-    if is_final {
-        RecipientResult::Rejected(reply.clone())
-    } else {
-        RecipientResult::Deferred(reply.clone())
+    let failure = session.failure()?;
+    let has_quit = matches!(end, ConnectionEnd::Closed(CloseReason::Quit, _));
+    match (failure.stage, failure.reply.code()) {
+        (Stage::StartTls, Some(_)) if has_quit => Some(failure.reply.to_string()),
+        (Stage::StartTls, None) => Some(failure.reply.text().to_owned()),
+        // Some servers and firewalls break only after the handshake.
+        (Stage::Hello, None) if session.tls().is_some() => Some(failure.reply.text().to_owned()),
+        _ => None,
     }
 }
 

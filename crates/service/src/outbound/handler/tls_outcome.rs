@@ -16,7 +16,7 @@ type TlsOutcome = Result<(), (ResultType, String)>;
 impl OutboundHandler {
     /// Counts a connection that has ended.
     pub(super) fn count_tls(&self, session: &Session, end: &ConnectionEnd) {
-        let (Some(domain), Some(host)) = (&self.reported_to, &self.host) else {
+        let (Some(domain), Some(host)) = (&self.reported_to, &self.session.host) else {
             return;
         };
         let Some(policy) = policy_of(host) else {
@@ -48,7 +48,7 @@ impl OutboundHandler {
         let Some(tls) = session.tls() else {
             let failure = session.failure();
             let is_refused = failure.is_some_and(|failure| failure.stage == Stage::StartTls);
-            let is_clear = host.tls.usage == TlsUse::IfOffered && self.began.is_some();
+            let is_clear = host.tls.usage == TlsUse::IfOffered && self.session.ready_at.is_some();
             let has_none = is_refused || is_clear;
             return has_none.then(|| Err((ResultType::NoStartTls, String::new())));
         };

@@ -23,7 +23,11 @@ fn servers_of(destination: u64) -> Servers {
     let nth = destination - 1;
     let provider = 1000 + nth / 3;
     let hosts = 2000 + nth / 3 * 2 + nth % 3 / 2;
-    Servers { provider, hosts }
+    Servers {
+        provider,
+        hosts,
+        is_smarthost: true,
+    }
 }
 
 /// A queue in the store, servers that take mail, and what is on its way.

@@ -150,21 +150,19 @@ async fn the_sender_learns_that_a_target_does_not_exist_but_not_that_it_refuses_
 }
 
 #[tokio::test]
-async fn a_target_that_refuses_all_forwarded_mail_as_spam_gets_a_rest() {
+async fn spam_for_an_alias_does_not_delay_its_other_mail() {
     let mut world = with_alias(&[ANN]).await;
-    let refused = Behaviour::Replies("550 5.7.1 Rejected as spam");
     world
         .servers
-        .set(&format!("RCPT TO:<{ANN}>"), Some(refused));
-    for _ in 0..21 {
+        .set(".", Some(Behaviour::Replies("550 5.7.1 Rejected as spam")));
+    for _ in 0..25 {
         assert!(is_stored(&world.node.deliver(&[SALES], MESSAGE).await));
         world.settle();
     }
-    world.servers.set(&format!("RCPT TO:<{ANN}>"), None);
-    world.pass(50 * MINUTE, MINUTE);
-    assert_eq!((world.waiting().await, world.servers.copies(ANN)), (1, 0));
-    world.pass(20 * MINUTE, MINUTE);
-    assert_eq!((world.waiting().await, world.servers.copies(ANN)), (0, 1));
+    world.servers.set(".", None);
+    assert!(is_stored(&world.node.deliver(&[SALES], MESSAGE).await));
+    world.settle();
+    assert_eq!(world.servers.copies(ANN), 1);
 }
 
 #[tokio::test]

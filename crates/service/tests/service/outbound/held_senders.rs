@@ -104,6 +104,28 @@ async fn an_account_whose_mail_a_provider_considers_spam_is_held() {
 }
 
 #[tokio::test]
+async fn one_refused_message_does_not_hold_its_author() {
+    let colleagues: Vec<String> = (0..20).map(|n| format!("c{n}@far.example")).collect();
+    let colleagues: Vec<&str> = colleagues.iter().map(String::as_str).collect();
+    for (command, reply) in [
+        (".", "552 5.3.4 Message too big"),
+        (".", "550 5.7.1 Message rejected as spam"),
+        ("MAIL", "550 5.7.1 Your network is on our block list"),
+    ] {
+        let (mut world, queue) = with_waiting_mail().await;
+        world.servers.set(command, Some(Behaviour::Replies(reply)));
+        world.send_as(DAVE, &colleagues).await;
+        world.settle();
+        assert_eq!(world.mailbox(DAVE).await.len(), 1, "{reply}");
+        assert_eq!(
+            queue.held_senders(&DomainAccess::All).await.unwrap(),
+            [],
+            "{reply}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn users_cannot_write_to_an_address_that_was_rejected_on_two_days() {
     const GHOST: &str = "ghost@far.example";
     let (mut world, queue) = with_waiting_mail().await;

@@ -54,7 +54,8 @@ pub(crate) enum ServerCertificate {
 
 impl RemoteServers {
     /// Changes the reply to a command, such as `RCPT TO:<ghost@far.example>`, to the final dot
-    /// (`.`), or to the connection (the address).
+    /// (`.`), or to the connection (the address). With an address and a space in front, a command
+    /// means only that server; `second MAIL` means each MAIL after the first of a connection.
     pub(crate) fn set(&self, what: &str, behaviour: Option<Behaviour>) {
         let mut state = self.state.lock().unwrap();
         match behaviour {
@@ -149,7 +150,7 @@ impl RemoteServers {
             let end = ConnectionEnd::NotConnected(ConnectFailure::TimedOut, reason);
             return (session, handler, end);
         }
-        let mut server = Conversation::new(self);
+        let mut server = Conversation::new(self, to);
         let mut input = server.reply(&to.ip().to_string(), "220 there ESMTP");
         let mut output = Vec::new();
         session.tick(clock.now());
@@ -214,6 +215,9 @@ fn next_question(session: &mut Session, output: &mut Vec<u8>) -> ClientStep {
 /// The server's side of one connection.
 struct Conversation {
     servers: Arc<RemoteServers>,
+    address: SocketAddr,
+    transactions: usize,
+    has_sender: bool,
     input: String,
     recipients: Vec<String>,
     is_in_text: bool,
@@ -221,9 +225,12 @@ struct Conversation {
 }
 
 impl Conversation {
-    fn new(servers: Arc<RemoteServers>) -> Self {
+    fn new(servers: Arc<RemoteServers>, address: SocketAddr) -> Self {
         Self {
             servers,
+            address,
+            transactions: 0,
+            has_sender: false,
             input: String::new(),
             recipients: Vec::new(),
             is_in_text: false,
@@ -233,7 +240,10 @@ impl Conversation {
 
     /// The reply, unless the test wants another one.
     fn reply(&mut self, what: &str, usual: &str) -> String {
-        match self.servers.behaviour(what) {
+        let own = self
+            .servers
+            .behaviour(&format!("{} {what}", self.address.ip()));
+        match own.or_else(|| self.servers.behaviour(what)) {
             Some(Behaviour::HangsUp) => {
                 self.is_closed = true;
                 String::new()
@@ -273,8 +283,18 @@ impl Conversation {
             "MAIL" => {
                 self.recipients.clear();
                 command.clone_into(&mut self.servers.state.lock().unwrap().last_mail);
-                self.reply("MAIL", "250 OK")
+                self.transactions += 1;
+                let is_limited = self.servers.behaviour("second MAIL").is_some();
+                let what = if is_limited && self.transactions > 1 {
+                    "second MAIL"
+                } else {
+                    "MAIL"
+                };
+                let reply = self.reply(what, "250 OK");
+                self.has_sender = reply.starts_with('2');
+                reply
             }
+            "RCPT" if !self.has_sender => "503 5.5.1 Need MAIL\r\n".to_owned(),
             "RCPT" => {
                 let reply = self.reply(command, "250 OK");
                 if reply.starts_with('2') {

@@ -42,6 +42,11 @@ const TABLE: &str = "
     two.example        MX   20 b.two.example
     a.two.example      A    11.0.1.1
     b.two.example      A    11.0.1.2
+    twin.example       MX   10 mx.far.example
+    dual.example       A    11.0.3.1
+    dual.example       AAAA 2a00::1
+    evil.example       MX   10 mx.far.example
+    evil.example       MX   20 other.example
     other.example      A    11.0.2.1
     broken.example     FAIL servfail
     nomail.example     MX   0 .
