@@ -204,6 +204,9 @@ pub struct QueueEntryInfo {
     /// The next attempt, in seconds since 1970; omitted if the entry is not sent now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_at: Option<u64>,
+    /// What it waits for besides that time, such as a greeting or the end of a pause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<String>,
     /// When it fails if it was not sent until then, in seconds since 1970.
     pub expires_at: u64,
     /// The number of attempts.

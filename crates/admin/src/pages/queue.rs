@@ -255,7 +255,10 @@ fn next(entry: &QueueEntryInfo) -> Markup {
     match (entry.state, entry.next_at) {
         (EntryWord::Held, _) => html! { span.warn { "held" } },
         (EntryWord::Cancelled, _) => html! { "cancelled" },
-        (EntryWord::Waiting, Some(at)) => html! { "next attempt " (time(Some(at))) },
+        (EntryWord::Waiting, Some(at)) => html! {
+            "next attempt " (time(Some(at)))
+            @if let Some(reason) = &entry.waits_for { ": " (reason) }
+        },
         (EntryWord::Waiting, None) => html! { "no mail is sent now (outbound.mode)" },
     }
 }

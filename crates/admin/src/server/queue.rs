@@ -258,6 +258,7 @@ impl From<QueueLine> for QueueEntryInfo {
                 EntryState::Cancelled(_) => EntryWord::Cancelled,
             },
             next_at: line.next_attempt.map(UnixTime::as_secs),
+            waits_for: line.waits_for,
             expires_at: line.expires_at.as_secs(),
             attempts: entry.attempts,
             history: entry.history.iter().map(Into::into).collect(),

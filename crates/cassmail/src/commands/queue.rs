@@ -338,7 +338,9 @@ fn print_line(entry: &Value) {
     let recipients = recipients.filter(|one| one["state"] == "waiting");
     let recipients: Vec<_> = recipients.map(|one| text(&one["address"])).collect();
     let last = list(&entry["history"]).last();
-    let reason = last.map_or_else(String::new, |last| format!(": {}", text(&last["reply"])));
+    let last = last.map(|last| text(&last["reply"]));
+    let reason = entry["waits_for"].as_str().or(last);
+    let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
     print::data(format!(
         "{}\t{}\t{}\t{}{reason}",
         text(&entry["id"]),
@@ -379,13 +381,15 @@ fn details(entry: &Value) -> Vec<String> {
         let (address, state) = (text(&to["address"]), text(&to["state"]));
         format!("to        {address}, {state}{reply}")
     }));
+    let waits_for = entry["waits_for"].as_str();
+    let waits_for = waits_for.map_or_else(String::new, |reason| format!(": {reason}"));
     lines.extend([
         format!(
             "size      {}",
             size(entry["size"].as_u64().unwrap_or_default())
         ),
         format!("accepted  {}", seconds("accepted_at")),
-        format!("now       {}", next(entry)),
+        format!("now       {}{waits_for}", next(entry)),
         format!("expires   {}", seconds("expires_at")),
         format!("attempts  {}", entry["attempts"]),
     ]);

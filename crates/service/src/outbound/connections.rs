@@ -42,6 +42,14 @@ impl Connections {
         self.of_provider.get(&provider).copied().unwrap_or(0)
     }
 
+    /// The connections to a provider that are being opened, or send.
+    pub(super) fn busy_of_provider(&self, provider: u64) -> usize {
+        let is_busy = |one: &&Connection| {
+            one.servers.provider == provider && matches!(one.state, ConnectionState::Busy { .. })
+        };
+        self.all.values().filter(is_busy).count()
+    }
+
     /// The connections that send entries which failed before.
     pub(super) fn retries(&self) -> usize {
         let retries = ConnectionState::Busy { has_failed: true };

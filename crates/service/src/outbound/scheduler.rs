@@ -441,9 +441,9 @@ impl Scheduler {
         self.connections.close(id);
     }
 
-    /// The number of connections to a provider.
+    /// The number of connections to a provider that are not idle.
     pub(super) fn connections_of(&self, provider: u64) -> usize {
-        self.connections.of_provider(provider)
+        self.connections.busy_of_provider(provider)
     }
 }
 

@@ -256,20 +256,23 @@ pub struct AttemptRecord {
     pub at: UnixTime,
     /// The server that was asked, with its address; empty if there was none.
     pub server: String,
-    /// The reply for the first recipient that was not sent, else for the first one.
+    /// The reply for the first recipient that waits, else that failed, else for the first one.
     pub reply: RemoteReply,
 }
 
 impl AttemptRecord {
     /// None if no recipient was tried.
     fn of(attempt: &StoredAttempt) -> Option<Self> {
-        let results = || attempt.results.iter().map(|(_, state)| state);
-        let is_sent = |state: &&RecipientState| matches!(state, RecipientState::Sent(_));
-        let shown = results().find(|state| !is_sent(state));
+        let results = attempt.results.iter().map(|(_, state)| state);
+        let shown = results.min_by_key(|state| match state {
+            RecipientState::Waiting(_) => 0,
+            RecipientState::Failed(_) => 1,
+            RecipientState::Sent(_) => 2,
+        });
         Some(Self {
             at: attempt.at,
             server: attempt.server.clone(),
-            reply: shown.or_else(|| results().next())?.reply()?.clone(),
+            reply: shown?.reply()?.clone(),
         })
     }
 }

@@ -351,3 +351,35 @@ async fn administrators_of_a_domain_see_and_change_what_it_sends() {
     assert_eq!(none.unwrap().changed, 0);
     assert_eq!(queue.change(hold, &[id], &own).await.unwrap().changed, 1);
 }
+
+#[tokio::test]
+async fn the_queue_shows_the_reply_for_a_recipient_that_waits() {
+    let mut world = World::new().await;
+    for (to, reply) in [("gone", "550 5.1.1 Unknown"), ("full", "452 4.2.2 Full")] {
+        let command = format!("RCPT TO:<{to}@far.example>");
+        world.servers.set(&command, Some(Behaviour::Replies(reply)));
+    }
+    world.send(&["gone@far.example", "full@far.example"]).await;
+    world.settle();
+    let view = world.outbound.view().await.unwrap();
+    let DestinationState::Waiting { reason, .. } = &view.destinations[0].state else {
+        panic!("an idle connection is no reason: {view:?}");
+    };
+    assert_eq!(reason.as_ref().unwrap().text(), "Full");
+}
+
+#[tokio::test]
+async fn an_entry_says_that_it_waits_for_a_greeting() {
+    let mut world = World::new().await;
+    world
+        .servers
+        .set("11.0.0.1", Some(Behaviour::Replies("220-wait")));
+    let id = first_of(world.send(&[ANN]).await);
+    world.settle();
+    let queue = MailQueue::new(world.outbound.clone());
+    let line = queue.entry(id, &DomainAccess::All).await.unwrap();
+    assert_eq!(
+        line.waits_for.unwrap(),
+        "waiting for an answer of mx.far.example [11.0.0.1]"
+    );
+}
