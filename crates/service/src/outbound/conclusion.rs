@@ -12,7 +12,7 @@ use cassmail_mail::{
 use cassmail_smtp::client::{Capabilities, Extension};
 use cassmail_store::{Attempt, DueEntry, DuePosition, EntryState, Notify, QueueEntry};
 
-use super::retry::{LONGEST_WAIT, RetryRule, later, released_at};
+use super::retry::{FIRST_WAIT, LONGEST_WAIT, RetryRule, later, released_at};
 use super::verdict::Blame;
 
 /// The results of an attempt, for the recipients that were tried.
@@ -28,7 +28,8 @@ pub(super) struct Rules {
 
 impl Rules {
     /// When an entry is due again that was listed but not read, since its servers do not answer.
-    /// None if its sender may have to be told before: then it has to be read.
+    /// None if it has to be read: its sender may have to be told before, or it is new, and its
+    /// trace has to say why it waits.
     pub(super) fn next_unread(
         &self,
         listed: DueEntry,
@@ -37,6 +38,9 @@ impl Rules {
         random: u64,
     ) -> Option<DueEntry> {
         let accepted_at = listed.position.id.message.minted_at();
+        if now.since(accepted_at) < FIRST_WAIT {
+            return None;
+        }
         let may_need_notice = self.delay_notice.is_some_and(|delay| {
             // The first attempt after this time, which is due a few hours later at most.
             let notice_at = later(accepted_at, delay);
@@ -111,6 +115,9 @@ impl Conclusion {
                 results,
                 due: if untried {
                     now
+                } else if entry.attempts == 0 && !facts.pause.is_zero() {
+                    // No server has refused it, so it goes first when the pause ends.
+                    later(now, facts.pause).min(rules.retry.expiry(entry))
                 } else {
                     rules.retry.next(entry, now, facts.pause, random)
                 },

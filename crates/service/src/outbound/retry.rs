@@ -75,12 +75,12 @@ impl RetryRule {
     }
 }
 
-/// The time until the next attempt. `random` changes it by up to a tenth.
+/// The time until the next attempt. `random` adds up to a tenth of the wait, and never shortens it:
+/// most servers greylist for five minutes.
 fn spread(wait: Duration, pause: Duration, random: u64) -> Duration {
-    let fifth = u64::try_from(wait.as_micros() / 5).unwrap_or(u64::MAX);
-    let spread = Duration::from_micros(random % fifth.max(1));
-    let wait = (wait * 9 / 10).saturating_add(spread);
-    wait.max(pause.saturating_add(spread)).min(LONGEST_WAIT)
+    let tenth = u64::try_from(wait.as_micros() / 10).unwrap_or(u64::MAX);
+    let spread = Duration::from_micros(random % tenth.max(1));
+    wait.max(pause).saturating_add(spread).min(LONGEST_WAIT)
 }
 
 /// When the first attempt could be made: senders can hold their messages back (RFC 4865).
@@ -122,8 +122,6 @@ pub(crate) fn later(time: UnixTime, by: Duration) -> UnixTime {
 fn wait(age: Duration, attempts: u32) -> Duration {
     let last = WAITS.len() - 1;
     let by_attempts = usize::try_from(attempts).unwrap_or(last).min(last);
-    // Attempts may come a tenth earlier than planned.
-    let age = age * 9 / 8;
     let mut sum = Duration::ZERO;
     let is_over = |minutes: &u64| {
         sum += Duration::from_mins(*minutes);
@@ -161,11 +159,8 @@ mod tests {
     /// RFC 5321 4.5.4.1.
     #[test]
     fn attempts_are_frequent_at_first_and_then_every_four_hours() {
-        let middle = u64::try_from(Duration::from_mins(5).as_micros() / 10).unwrap();
-        let minutes = attempts(&mut entry("a@far.example"), middle);
-        for (minute, expected) in minutes.iter().zip([0, 5, 15, 35, 75, 135, 255]) {
-            assert!(minute.abs_diff(expected) <= expected / 10, "{minutes:?}");
-        }
+        let minutes = attempts(&mut entry("a@far.example"), 0);
+        assert_eq!(minutes[..7], [0, 5, 15, 35, 75, 135, 255]);
         assert!((30..=40).contains(&minutes.len()), "{}", minutes.len());
         for random in [0, u64::MAX] {
             let minutes = attempts(&mut entry("a@far.example"), random);
@@ -180,7 +175,7 @@ mod tests {
         entry.attempts = 99;
         let now = later(begun_at(&entry), Duration::from_secs(50));
         let due = RULE.next(&entry, now, Duration::ZERO, 0);
-        assert_eq!(due.since(now), Duration::from_secs(270));
+        assert_eq!(due.since(now), Duration::from_mins(5));
     }
 
     #[test]
@@ -188,7 +183,7 @@ mod tests {
         let entry = entry("a@far.example");
         let now = later(begun_at(&entry), Duration::from_hours(3));
         let due = RULE.next(&entry, now, Duration::ZERO, 0);
-        assert_eq!(due.since(now), Duration::from_secs(270));
+        assert_eq!(due.since(now), Duration::from_mins(5));
     }
 
     #[test]

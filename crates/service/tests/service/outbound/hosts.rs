@@ -1,5 +1,7 @@
 //! Which host gets a message after a refusal, and which other mail a refusal delays.
 
+use cassmail_mail::EntryId;
+
 use super::remote_servers::Behaviour::{self, HangsUp, Replies};
 use super::remote_servers::ServerCertificate;
 use super::world::World;
@@ -199,5 +201,29 @@ async fn the_host_of_a_stranger_cannot_pause_a_provider() {
     }
     world.send(&[ANN]).await;
     world.settle();
+    assert_eq!(world.servers.copies(ANN), 1);
+}
+
+#[tokio::test]
+async fn a_message_that_meets_a_pause_is_sent_when_the_pause_ends() {
+    let mut world = World::new().await;
+    world
+        .servers
+        .set("11.0.0.1", Some(Replies("421 4.7.0 Too much mail")));
+    for _ in 0..5 {
+        world.send(&["early@far.example"]).await;
+        world.settle();
+    }
+    world.servers.set("11.0.0.1", None);
+    let message = world.send(&[ANN]).await;
+    world.pass(MINUTE / 2, MINUTE / 6);
+    let queue = world.store.queue().unwrap();
+    let entry = queue
+        .entry(EntryId { message, part: 0 })
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(entry.history[0].reply.text(), "Too much mail");
+    world.pass(MINUTE, MINUTE / 6);
     assert_eq!(world.servers.copies(ANN), 1);
 }
