@@ -53,6 +53,10 @@ impl ReplyReader {
         let InputLine::Whole(line) = line else {
             return Err(ReplyError::Malformed);
         };
+        // Some servers send an empty line after their greeting.
+        if line.is_empty() {
+            return Ok(None);
+        }
         let (code, class, rest) = split_code(line).ok_or(ReplyError::Malformed)?;
         let (continues, text) = match rest.split_first() {
             None => (false, rest),
@@ -74,7 +78,7 @@ impl ReplyReader {
 
     /// Whether a reply has begun.
     pub(super) fn is_within_reply(&self) -> bool {
-        self.lines > 0
+        !self.text.is_empty()
     }
 
     /// The octets that it holds.
@@ -179,7 +183,6 @@ mod tests {
     #[test]
     fn other_lines_are_no_replies() {
         for input in [
-            "\r\n",
             "25\r\n",
             "+25 x\r\n",
             "250_x\r\n",
