@@ -10,7 +10,7 @@ use std::str::FromStr;
 pub struct Needs {
     /// It has bytes above 127: 8BITMIME (RFC 6152 3).
     pub eight_bit: bool,
-    /// Its header has UTF-8: SMTPUTF8 (RFC 6531 3.1).
+    /// Its header has UTF-8, and it came with SMTPUTF8, which it then needs (RFC 6531 3.1).
     pub utf8_header: bool,
     /// Whether it needs TLS.
     pub tls: TlsNeed,

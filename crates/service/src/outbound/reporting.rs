@@ -258,7 +258,12 @@ pub(super) fn remote_report(
     let mut text = TextScan::default();
     text.take(report);
     let OutgoingText { skipped, needs, .. } = text.finish();
-    let needs = Needs { tls: need, ..needs };
+    // Only the addresses of a report need SMTPUTF8.
+    let needs = Needs {
+        tls: need,
+        utf8_header: false,
+        ..needs
+    };
     (!parts.is_empty()).then(|| RemoteDelivery {
         account: None,
         skipped,

@@ -140,13 +140,18 @@ impl Transaction {
     }
 
     /// What a message with this text needs from other servers, also if it is forwarded (RFC 8689
-    /// 6). REQUIRETLS goes before what its header says (RFC 8689 4.1).
+    /// 6). REQUIRETLS goes before what its header says (RFC 8689 4.1). Raw UTF-8 in a header is
+    /// older than SMTPUTF8, so it needs that only if the client has asked for it.
     pub(super) fn needs(&self, text: Needs) -> Needs {
-        if self.sender.require_tls {
-            let tls = TlsNeed::Required;
-            return Needs { tls, ..text };
+        Needs {
+            tls: if self.sender.require_tls {
+                TlsNeed::Required
+            } else {
+                text.tls
+            },
+            utf8_header: text.utf8_header && self.sender.smtputf8,
+            ..text
         }
-        text
     }
 
     /// Whether other servers get the message although no user has sent it: an alias forwards it.

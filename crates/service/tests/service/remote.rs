@@ -302,12 +302,17 @@ async fn other_servers_get_only_what_is_from_the_user() {
 #[tokio::test]
 async fn an_entry_knows_what_its_message_needs() {
     let node = outbound_node().await;
-    for (message, eight_bit, utf8_header) in [
-        ("Subject: x\r\n\r\nbody\r\n", false, false),
-        ("Subject: x\r\n\r\nb\u{f6}dy\r\n", true, false),
-        ("Subject: \u{f6}\r\n\r\nbody\r\n", true, true),
+    for (parameter, message, eight_bit, utf8_header) in [
+        (" SMTPUTF8", "Subject: x\r\n\r\nbody\r\n", false, false),
+        ("", "Subject: x\r\n\r\nb\u{f6}dy\r\n", true, false),
+        ("", "Subject: \u{f6}\r\n\r\nbody\r\n", true, false),
+        (" SMTPUTF8", "Subject: \u{f6}\r\n\r\nbody\r\n", true, true),
     ] {
-        let answers = submit(&node, &["ann@far.example"], message).await;
+        let input = format!(
+            "{BOB}MAIL FROM:<bob@here.example>{parameter}\r\nRCPT TO:<ann@far.example>\r\n\
+             DATA\r\n{message}.\r\n"
+        );
+        let answers = node.submission(input.as_bytes()).await;
         assert!(is_stored(&answers), "{answers}");
         let needs = Needs {
             eight_bit,

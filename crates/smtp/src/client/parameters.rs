@@ -1,7 +1,7 @@
 //! Writes addresses and parameters of MAIL and RCPT, each parameter only if the server offers it
 //! and the message needs it.
 //!
-//! A message that needs an extension which is not offered is rejected without asking the server.
+//! A message that cannot be sent without an extension is rejected without asking the server.
 //! The parameters of other extensions have their place here.
 
 use std::fmt::Write as _;
@@ -81,12 +81,8 @@ pub(super) fn mail(
         // Writing to a string cannot fail.
         let _ = write!(command, " SIZE={size}");
     }
-    if needs.eight_bit {
-        require(
-            server,
-            Extension::EightBitMime,
-            EnhancedStatus::new(5, 6, 3),
-        )?;
+    // Servers without 8BITMIME take such text all the same. Converting it would break signatures.
+    if needs.eight_bit && server.offers(Extension::EightBitMime) {
         command.push_str(" BODY=8BITMIME");
     }
     if needs.utf8_header {
