@@ -9,7 +9,7 @@ use cassmail_store::{
 use crate::header::HeaderScan;
 use crate::outbound::report::HeaderCopy;
 use crate::outbound::text_scan::{OutgoingText, TextScan};
-use crate::smtp::first_line::FirstLine;
+use crate::smtp::header_end::HeaderEnd;
 use crate::smtp::outgoing_copy::{OutgoingCopy, OutgoingTexts};
 use crate::submission::HeaderCompletion;
 use crate::surrogate::SurrogateSizer;
@@ -18,8 +18,8 @@ use crate::surrogate::SurrogateSizer;
 pub(crate) struct IncomingMessage {
     /// One for each round of copies; none after a failure.
     writers: Vec<Box<dyn MessageWriter>>,
-    /// Held back until it is complete.
-    first_line: Option<FirstLine>,
+    /// None after the header.
+    header_end: Option<HeaderEnd>,
     pub(crate) scan: HeaderScan,
     completion: Option<HeaderCompletion>,
     sizer: Option<SurrogateSizer>,
@@ -65,7 +65,7 @@ impl IncomingMessage {
         }
         let mut message = Self {
             writers,
-            first_line: Some(FirstLine::default()),
+            header_end: Some(HeaderEnd::default()),
             scan: HeaderScan::default(),
             completion: steps.completion,
             sizer: steps.sizer,
@@ -85,13 +85,13 @@ impl IncomingMessage {
     /// The octets in memory that the store's engine does not have yet.
     pub(crate) fn held(&self) -> usize {
         let by_writers: usize = self.writers.iter().map(|writer| writer.held()).sum();
-        let of_first_line = self.first_line.as_ref().map_or(0, FirstLine::held);
+        let of_line = self.header_end.as_ref().map_or(0, HeaderEnd::held);
         let for_completion = self.completion.as_ref().map_or(0, HeaderCompletion::held);
         let for_scan = self.text_scan.as_ref().map_or(0, TextScan::held);
         let in_copy = self.outgoing_copy.as_ref().map_or(0, OutgoingCopy::held);
         let of_header = self.header_copy.as_ref().map_or(0, HeaderCopy::held);
         let copied = in_copy + of_header;
-        by_writers + of_first_line + for_completion + for_scan + copied
+        by_writers + of_line + for_completion + for_scan + copied
     }
 
     /// Takes a piece as it was received; [`IncomingMessage::finish`] returns a failure.
@@ -102,13 +102,13 @@ impl IncomingMessage {
     }
 
     async fn take_piece(&mut self, piece: Bytes) -> StoreResult<()> {
-        let Some(first_line) = &mut self.first_line else {
+        let Some(header_end) = &mut self.header_end else {
             return self.take_text(piece).await;
         };
-        let Some(ready) = first_line.take(piece) else {
-            return Ok(());
-        };
-        self.first_line = None;
+        let ready = header_end.feed(piece);
+        if header_end.is_reached() {
+            self.header_end = None;
+        }
         self.take_all(ready).await
     }
 
@@ -175,8 +175,8 @@ impl IncomingMessage {
     }
 
     async fn write_rest(&mut self) -> StoreResult<()> {
-        if let Some(first_line) = self.first_line.take() {
-            self.take_all(first_line.finish()).await?;
+        if let Some(header_end) = self.header_end.take() {
+            self.take_all(header_end.finish()).await?;
         }
         if let Some(completion) = self.completion.take() {
             for piece in completion.finish(self.scan.seen()) {

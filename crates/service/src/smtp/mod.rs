@@ -16,9 +16,9 @@
 mod arrival_reports;
 mod connection;
 mod copies;
-mod first_line;
 mod forwards;
 mod future_release;
+mod header_end;
 mod message;
 mod outgoing_copy;
 mod remote;
