@@ -32,6 +32,7 @@ pub(crate) mod forwarding;
 mod handler;
 mod host_memory;
 mod host_rules;
+pub(crate) mod line_folder;
 mod loopback;
 mod message_text;
 mod mta_sts;

@@ -14,6 +14,7 @@ use cassmail_store::{
 use super::Outbound;
 use super::conclusion::Conclusion;
 use super::events::queue_failed;
+use super::line_folder::LineFolder;
 use super::remote_recipients::queue_parts;
 use super::report::{self, HeaderCopy, Report, ReportKind, Returned};
 use super::retry::begun_at;
@@ -217,7 +218,7 @@ pub(crate) fn for_accounts(
     accounts: &[AccountId],
     received_at: UnixTime,
 ) -> (Bytes, Delivery) {
-    let body = Bytes::from(report.compose());
+    let body = LineFolder::fold(report.compose().into());
     let surrogate_size = report.is_international().then(|| surrogate_size(&body));
     let owner = |&account| Owner {
         account,

@@ -91,6 +91,10 @@ impl Clock for FixedClock {
 pub(super) struct TestRandom(pub(super) u64);
 
 impl TestRandom {
+    pub(super) fn index(&mut self, length: usize) -> usize {
+        usize::try_from(self.below(length as u64)).unwrap()
+    }
+
     pub(super) fn below(&mut self, end: u64) -> u64 {
         self.0 = self
             .0

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use cassmail_dkim::Signer;
 
+use crate::outbound::line_folder::LineFolder;
 use crate::outbound::signing::TextToSign;
 
 /// Octets that are kept, at most. Most messages are smaller, most octets are in larger ones.
@@ -16,6 +17,8 @@ pub(super) struct OutgoingCopy {
     text: Option<Vec<u8>>,
     /// Has what is not in `text`. None if the message is not to be signed.
     signer: Option<Box<Signer>>,
+    /// The signer gets the text as it is sent.
+    folder: LineFolder,
 }
 
 /// The same when the message is complete.
@@ -33,10 +36,11 @@ impl OutgoingCopy {
         Self {
             text: Some(Vec::new()),
             signer: may_be_signed.then(Box::default),
+            folder: LineFolder::default(),
         }
     }
 
-    pub(super) fn take(&mut self, piece: &[u8]) {
+    pub(super) fn take(&mut self, piece: &Bytes) {
         if let Some(text) = &mut self.text
             && text.len() + piece.len() <= LARGEST
         {
@@ -44,8 +48,8 @@ impl OutgoingCopy {
         }
         let before = self.text.take().unwrap_or_default();
         if let Some(signer) = &mut self.signer {
-            signer.take(&before);
-            signer.take(piece);
+            signer.take(&self.folder.feed(before.into()));
+            signer.take(&self.folder.feed(piece.clone()));
         }
     }
 
@@ -58,11 +62,13 @@ impl OutgoingCopy {
     /// Ends the message.
     pub(super) fn finish(self) -> OutgoingTexts {
         let whole = self.text.map(Bytes::from);
-        let rest = whole.clone().unwrap_or_default();
-        OutgoingTexts {
-            whole,
-            to_sign: self.signer.map(|signer| TextToSign { signer, rest }),
-        }
+        let to_sign = self.signer.map(|signer| {
+            let rest = whole
+                .clone()
+                .map_or_else(|| self.folder.finish(), LineFolder::fold);
+            TextToSign { signer, rest }
+        });
+        OutgoingTexts { whole, to_sign }
     }
 }
 
@@ -73,17 +79,17 @@ mod tests {
     #[test]
     fn a_small_text_is_kept_and_a_large_one_dropped() {
         let mut copy = OutgoingCopy::new(false);
-        copy.take(&vec![b'x'; LARGEST - 1]);
-        copy.take(b"y");
+        copy.take(&vec![b'x'; LARGEST - 1].into());
+        copy.take(&"y".into());
         assert_eq!(copy.held(), LARGEST);
         let texts = copy.finish();
         assert!(texts.whole.unwrap().ends_with(b"xy"));
         assert!(texts.to_sign.is_none());
 
         let mut copy = OutgoingCopy::new(false);
-        copy.take(&vec![b'x'; LARGEST]);
-        copy.take(b"y");
-        copy.take(b"z");
+        copy.take(&vec![b'x'; LARGEST].into());
+        copy.take(&"y".into());
+        copy.take(&"z".into());
         assert_eq!(copy.held(), 0);
         assert!(copy.finish().whole.is_none());
     }
@@ -94,15 +100,15 @@ mod tests {
         let mut copy = OutgoingCopy::new(true);
         let mut signer = Signer::default();
         for piece in text.as_bytes().chunks(10_000) {
-            copy.take(piece);
-            signer.take(piece);
+            copy.take(&Bytes::copy_from_slice(piece));
         }
+        signer.take(&LineFolder::fold(text.into()));
         let hashed = copy.finish().to_sign.unwrap().hash();
         [hashed, signer.finish()].map(|hashed| format!("{hashed:?}"))
     }
 
     #[test]
-    fn small_and_large_texts_have_their_hashes() {
+    fn small_and_large_texts_have_the_hashes_of_what_is_sent() {
         for octets in [10, LARGEST - 40, LARGEST, 3 * LARGEST] {
             let [own, expected] = hashes(octets);
             assert_eq!(own, expected, "{octets}");

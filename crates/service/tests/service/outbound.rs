@@ -86,6 +86,25 @@ async fn a_message_that_a_user_submits_is_sent_with_the_250() {
     assert!(text.contains("\r\nSubject: hello"), "{text}");
 }
 
+/// RFC 5321 4.5.3.1.6.
+#[tokio::test]
+async fn long_lines_are_broken_for_other_servers_and_kept_for_mailboxes() {
+    let mut world = World::new().await;
+    world.node.add_account("dave@here.example").await;
+    let line = "word ".repeat(600);
+    let submission = format!(
+        "EHLO pc.example\r\nAUTH PLAIN AGRhdmUAb3BlbiBzZXNhbWU=\r\n\
+         MAIL FROM:<dave@here.example>\r\nRCPT TO:<{ANN}>\r\nRCPT TO:<{BOB}>\r\n\
+         DATA\r\nSubject: {line}\r\n\r\n{line}\r\n.\r\nQUIT\r\n"
+    );
+    world.node.submission(submission.as_bytes()).await;
+    world.settle();
+    let sent = world.servers.last_text();
+    assert!(sent.lines().all(|line| line.len() <= 998));
+    assert_eq!(sent.matches("word").count(), 1200);
+    assert_eq!(world.mailbox(BOB).await[0].matches(&line).count(), 2);
+}
+
 #[tokio::test]
 async fn messages_for_the_same_servers_share_a_connection_for_a_while() {
     let mut world = World::new().await;
