@@ -238,19 +238,30 @@ impl SmtpHandler {
         };
         let to = self.destinations(&recipient).await?;
         let to = Box::pin(self.hold_back(&recipient, to)).await?;
-        if self.has_all_copies(&to.accounts) {
+        let named = match recipient {
+            Recipient::Mailbox(address) => Some(address),
+            Recipient::Name(_) | Recipient::Postmaster => None,
+        };
+        let open = self.transaction.as_ref().ok_or(RecipientRefusal::Fault)?;
+        let is_repeated = open.has_recipient(named.as_ref(), &self.service.directory);
+        if !is_repeated && self.has_all_copies(&to.accounts) {
             return Err(RecipientRefusal::AnotherMessage);
+        }
+        if !is_repeated && !to.remote.is_empty() {
+            self.check_sender(open, to.remote.len())
+                .map_err(RecipientRefusal::Remote)?;
         }
         let declared = self.transaction.as_ref().and_then(|open| open.sender.size);
         let quotas = &self.service.quotas;
         let room = quotas.room(&to.accounts, declared.unwrap_or_default());
         room.await.map_err(RecipientRefusal::NoRoom)?;
         let transaction = self.transaction.as_mut().ok_or(RecipientRefusal::Fault)?;
-        let named = match recipient {
-            Recipient::Mailbox(address) => Some(address),
-            Recipient::Name(_) | Recipient::Postmaster => None,
+        let accepted = AcceptedRecipient {
+            named,
+            to,
+            options,
+            is_repeated,
         };
-        let accepted = AcceptedRecipient { named, to, options };
         transaction.recipients.push(accepted);
         Ok(())
     }
@@ -263,7 +274,9 @@ impl SmtpHandler {
         // With fewer recipients, no mailbox can have that many copies.
         open.recipients.len() >= copies::MOST
             && receivers.iter().any(|receiver| {
-                let accepted = open.recipients.iter().flat_map(|other| &other.to.accounts);
+                let accepted = open
+                    .distinct_recipients()
+                    .flat_map(|other| &other.to.accounts);
                 accepted
                     .filter(|other| other.account == receiver.account)
                     .count()

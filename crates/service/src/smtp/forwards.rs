@@ -40,11 +40,6 @@ impl SmtpHandler {
         }
         match self.resolve(recipient).await {
             Err(RecipientRefusal::NotLocal) => Box::pin(self.accept_remote(recipient)).await,
-            Ok(to) if !to.remote.is_empty() => {
-                let checked = self.check_forwards(to.remote.len());
-                checked.map_err(RecipientRefusal::Remote)?;
-                Ok(to)
-            }
             resolved => resolved,
         }
     }
@@ -67,15 +62,6 @@ impl SmtpHandler {
                 self.store_failed(&error);
                 Err(RecipientRefusal::Fault)
             }
-        }
-    }
-
-    /// Whether the message may be forwarded to `count` recipients. To users, the same limits apply
-    /// as if they had named them.
-    fn check_forwards(&self, count: usize) -> Result<(), RemoteRefusal> {
-        match &self.transaction {
-            Some(open) => self.check_sender(open, count),
-            None => Ok(()),
         }
     }
 }

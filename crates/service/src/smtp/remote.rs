@@ -105,10 +105,7 @@ impl SmtpHandler {
         if needs_tls.is_some_and(|outbound| outbound.is_sent_in_clear(address.domain())) {
             return Err(RecipientRefusal::Remote(RemoteRefusal::RequireTls));
         }
-        let checked = match self.check_sender(open, 1) {
-            Ok(()) => self.check_domain(check, address.domain()).await,
-            refused => refused,
-        };
+        let checked = self.check_domain(check, address.domain()).await;
         checked.map_err(RecipientRefusal::Remote)?;
         Ok(Destinations {
             accounts: Vec::new(),
@@ -125,14 +122,17 @@ impl SmtpHandler {
             .is_some_and(|(outbound, account)| outbound.is_held(account))
     }
 
-    /// Whether the message may have `more` recipients at other servers.
+    /// Whether the message may have `more` recipients at other servers, named or behind an alias.
     pub(super) fn check_sender(
         &self,
         open: &Transaction,
         more: usize,
     ) -> Result<(), RemoteRefusal> {
         let mail_source = MailSource::new(self.peer.source, open.user());
-        let count = open.remote_recipients().count() + more;
+        let before = open
+            .distinct_recipients()
+            .map(|recipient| recipient.to.remote.len());
+        let count = before.sum::<usize>() + more;
         let (rates, now) = (&self.service.rates, self.service.clock.now());
         if self.is_over_rate(rates.allows_remote(&mail_source, count, now)) {
             return Err(RemoteRefusal::TooMany);

@@ -54,6 +54,8 @@ pub(crate) struct AcceptedRecipient {
     pub(super) to: Destinations,
     /// What the sender asks for besides the delivery.
     pub(super) options: RcptOptions,
+    /// Whether an earlier RCPT has named the same address, so that this one costs nothing.
+    pub(super) is_repeated: bool,
 }
 
 impl AcceptedRecipient {
@@ -130,6 +132,30 @@ impl Transaction {
 
     pub(crate) fn user(&self) -> Option<&Address> {
         self.sender.user.as_ref().map(|user| &user.address)
+    }
+
+    /// Whether this address is a recipient already; none stands for `<Postmaster>`.
+    pub(super) fn has_recipient(&self, named: Option<&Address>, directory: &Directory) -> bool {
+        self.recipients
+            .iter()
+            .any(|other| match (&other.named, named) {
+                // The first comparison is cheap, and nearly always fails.
+                (Some(other), Some(named)) => {
+                    other
+                        .local()
+                        .as_str()
+                        .eq_ignore_ascii_case(named.local().as_str())
+                        && directory.canonical(other) == directory.canonical(named)
+                }
+                (other, named) => other.is_none() && named.is_none(),
+            })
+    }
+
+    /// The recipients without repetitions.
+    pub(super) fn distinct_recipients(&self) -> impl Iterator<Item = &AcceptedRecipient> {
+        self.recipients
+            .iter()
+            .filter(|recipient| !recipient.is_repeated)
     }
 
     /// The recipients at other servers, as often as they were named.

@@ -238,3 +238,14 @@ async fn a_message_is_stored_for_the_mailboxes_that_are_left() {
     assert!(reply.starts_with("250 2.0.0 "), "{reply}");
     assert_eq!(node.maildrop("bob@here.example").await.len(), 1);
 }
+
+/// RFC 5321 4.5.3.1.8.
+#[tokio::test]
+async fn a_recipient_that_is_named_a_hundred_times_gets_one_copy() {
+    let node = TestNode::build().await;
+    let answers = node
+        .deliver(&["bob@here.example"; 100], "Subject: x\r\n\r\n")
+        .await;
+    assert_eq!(answers.matches("\r\n250 2.1.5 ").count(), 100, "{answers}");
+    assert_eq!(node.maildrop("bob@here.example").await.len(), 1);
+}
