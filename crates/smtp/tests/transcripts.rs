@@ -124,7 +124,6 @@ impl Scripted for TestServer {
             (Question::Sender(_), text) => Answer::Sender(Err(match text {
                 "notyours" => SenderRefusal::NotYours,
                 "toomany" => SenderRefusal::TooMany,
-                "held" => SenderRefusal::Held,
                 "badrelease" => SenderRefusal::BadRelease,
                 "full" => SenderRefusal::Full,
                 "fault" => SenderRefusal::Fault,
@@ -199,6 +198,7 @@ fn recipient_refusal(text: &str) -> Result<RecipientRefusal, String> {
         "addressliteral" => RecipientRefusal::Remote(RemoteRefusal::AddressLiteral),
         "requiretls" => RecipientRefusal::Remote(RemoteRefusal::RequireTls),
         "toomanyremote" => RecipientRefusal::Remote(RemoteRefusal::TooMany),
+        "held" => RecipientRefusal::Remote(RemoteRefusal::Held),
         "upgrading" => RecipientRefusal::Remote(RemoteRefusal::Upgrading),
         "fault" => RecipientRefusal::Fault,
         _ => return Err(format!("no answer to a recipient: {text}")),

@@ -177,9 +177,6 @@ impl SmtpHandler {
         if !self.may_send_as(&sender).await? {
             return Err(SenderRefusal::NotYours);
         }
-        if self.is_held(&sender) {
-            return Err(SenderRefusal::Held);
-        }
         let release_at = self.service.release_at(&sender)?;
         let mail_source = MailSource::new(
             self.peer.source,

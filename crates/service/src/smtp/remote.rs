@@ -114,7 +114,7 @@ impl SmtpHandler {
     }
 
     /// Whether the mail of a user is held, since their password was probably stolen.
-    pub(super) fn is_held(&self, sender: &Sender) -> bool {
+    fn is_held(&self, sender: &Sender) -> bool {
         let account = self.account.filter(|_| sender.user.is_some());
         let outbound = self.service.outbound.get();
         outbound
@@ -128,6 +128,9 @@ impl SmtpHandler {
         open: &Transaction,
         more: usize,
     ) -> Result<(), RemoteRefusal> {
+        if self.is_held(&open.sender) {
+            return Err(RemoteRefusal::Held);
+        }
         let mail_source = MailSource::new(self.peer.source, open.user());
         let before = open
             .distinct_recipients()

@@ -160,9 +160,6 @@ pub enum SenderRefusal {
     NotYours,
     /// Too many messages from this source or account: 450 4.7.1.
     TooMany,
-    /// The mail of the logged-in account is held, since other servers rejected much of it: 450
-    /// 4.7.1.
-    Held,
     /// The message cannot be held back until that time: 501 5.5.4.
     BadRelease,
     /// No room for messages: 452 4.3.1.
@@ -207,6 +204,9 @@ pub enum RemoteRefusal {
     RequireTls,
     /// The account has as many recipients at other servers as it may have in a day: 450 4.7.1.
     TooMany,
+    /// The mail of the logged-in account is held, since other servers rejected much of it: 450
+    /// 4.7.1.
+    Held,
     /// An older server on the same store could not send the message if this one died: 451 4.3.2.
     Upgrading,
 }

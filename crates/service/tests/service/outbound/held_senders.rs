@@ -26,10 +26,14 @@ async fn with_waiting_mail() -> (World, MailQueue) {
     (world, queue)
 }
 
+/// The replies to a message of dave for a colleague, and for a recipient at another server.
 async fn submit(world: &World) -> String {
     let submission = "EHLO pc.example\r\nAUTH PLAIN AGRhdmUAb3BlbiBzZXNhbWU=\r\n\
-                      MAIL FROM:<dave@here.example>\r\nQUIT\r\n";
-    world.node.submission(submission.as_bytes()).await
+                      MAIL FROM:<dave@here.example>\r\nRCPT TO:<bob@here.example>\r\n\
+                      RCPT TO:<ann@far.example>\r\nQUIT\r\n";
+    let replies = world.node.submission(submission.as_bytes()).await;
+    assert!(replies.contains("\r\n250 2.1.5 "), "{replies}");
+    replies
 }
 
 async fn set_state(world: &World, state: AccountState) {
@@ -57,7 +61,7 @@ async fn an_account_whose_recipients_are_rejected_is_held_until_it_is_released()
         world.servers.set(&format!("RCPT TO:<{ghost}>"), Some(no));
     }
     for ghost in &ghosts {
-        assert!(submit(&world).await.contains("\r\n250 2.1.0 "));
+        assert!(!submit(&world).await.contains("\r\n450 "));
         world.send_as(DAVE, &[ghost]).await;
         world.settle();
     }
@@ -80,7 +84,7 @@ async fn an_account_whose_recipients_are_rejected_is_held_until_it_is_released()
     assert!(submit(&world).await.contains("\r\n450 4.7.1 "));
     let queue = MailQueue::new(world.outbound.clone());
     queue.release_sender(&address(DAVE)).await.unwrap();
-    assert!(submit(&world).await.contains("\r\n250 2.1.0 "));
+    assert!(!submit(&world).await.contains("\r\n450 "));
     world.pass(HOUR, MINUTE);
     assert_eq!(world.servers.copies(OTHER), 0, "it may be spam");
     assert_eq!(release_mail(&queue).await, 2);

@@ -108,7 +108,6 @@ pub(super) fn answered(
         }
         Err(SenderRefusal::NotYours) => Reply::not_your_address(),
         Err(SenderRefusal::TooMany) => Reply::too_many_messages(),
-        Err(SenderRefusal::Held) => Reply::sender_held(),
         Err(SenderRefusal::BadRelease) => Reply::bad_parameter(),
         Err(SenderRefusal::Full) => Reply::full(),
         Err(SenderRefusal::Fault) => Reply::fault(),

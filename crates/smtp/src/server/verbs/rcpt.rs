@@ -96,6 +96,7 @@ fn remote(why: RemoteRefusal) -> Reply {
         RemoteRefusal::AddressLiteral => Reply::address_literal(),
         RemoteRefusal::RequireTls => Reply::tls_not_guaranteed(),
         RemoteRefusal::TooMany => Reply::too_many_remote_recipients(),
+        RemoteRefusal::Held => Reply::sender_held(),
         RemoteRefusal::Upgrading => Reply::upgrading(),
     }
 }
