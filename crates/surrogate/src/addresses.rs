@@ -15,16 +15,30 @@ const INVALID_MAILBOX: &[u8] = b"<invalid@internationalized-address.invalid>";
 /// The addresses in the value of a field such as `From` (RFC 5322 3.4), without names and comments.
 ///
 /// Nothing is hidden that a mail client could show as an address: a part that is malformed is
-/// returned as it is, and so is the name of a group.
+/// returned as it is, and so are the name of a group and a name that is an address without quotes.
 pub fn addresses(value: &[u8]) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
     let mut rest = value;
     while !rest.is_empty() {
         let (piece, _, behind) = split_piece(rest);
+        found.extend(name_like_an_address(piece));
         found.extend(address(piece));
         rest = behind;
     }
     found
+}
+
+/// The name of a mailbox, if it has an unquoted `@` and a domain after that. No name may (RFC 5322
+/// 3.2.5), and some programs take it for the address.
+fn name_like_an_address(piece: &[u8]) -> Option<Vec<u8>> {
+    let name = without_comments(piece.get(..angle_in(piece)?)?).0;
+    let mut quoting = Quoting::default();
+    let at = name
+        .iter()
+        .position(|&octet| quoting.is_outside(octet) && octet == b'@')?;
+    let domain = name.get(at..)?.trim_ascii_end();
+    let has_labels = domain.strip_suffix(b".").unwrap_or(domain).contains(&b'.');
+    has_labels.then(|| name.trim_ascii().to_vec())
 }
 
 /// The address of a mailbox; none if the piece is empty.
@@ -316,6 +330,7 @@ mod tests {
                 &["\"a b\"@x.example", "j\u{f6}@x.example"],
             ),
             (" ,, a@[192.0.2.1] ,", &["a@[192.0.2.1]"]),
+            (" Ann @ Acme Inc. <a@x.example>", &["a@x.example"]),
             ("", &[]),
             (" \r\n", &[]),
             (" (a@x.example)", &[]),
@@ -333,6 +348,7 @@ mod tests {
             (" <a@x.example>, <c@z.example", "c@z.example"),
             (" a@x.example (<c@z.example>", "c@z.example"),
             (" a@x.example \"<c@z.example>", "c@z.example"),
+            (" c@z.example <a@x.example>", "c@z.example"),
             (" c@z.example: a@x.example;", "c@z.example"),
             (" [<c@z.example>, <a@x.example>", "c@z.example"),
         ] {

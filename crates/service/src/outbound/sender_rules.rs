@@ -1,4 +1,4 @@
-//! The rule for the `From` header of mail to other servers. They trust that a server lets its users
+//! The rule for the senders and authors of mail to other servers. They trust that a server lets its users
 //! write only in their own names.
 
 use cassmail_mail::{AccountId, Address, Domain};
@@ -14,13 +14,14 @@ const MOST: usize = 20;
 /// 6409 6.1). Addresses in domains that are not served here may be listed as its further senders
 /// instead.
 ///
-/// Returns the domain that signs the message: the first one that is served here.
+/// Returns the domain that signs the message: the first one that is served here, or else that of
+/// the account.
 pub(crate) async fn check_authors(
     authors: &[Address],
     (id, account): (AccountId, &Address),
     directory: &Directory,
     store: &(impl RecordRows + ?Sized),
-) -> StoreResult<Result<Option<Domain>, AuthorRefusal>> {
+) -> StoreResult<Result<Domain, AuthorRefusal>> {
     if authors.is_empty() || authors.len() > MOST {
         return Ok(Err(AuthorRefusal::Malformed));
     }
@@ -36,6 +37,7 @@ pub(crate) async fn check_authors(
             }
         }
     }
+    let here = here.unwrap_or_else(|| account.domain().clone());
     if elsewhere.is_empty() {
         return Ok(Ok(here));
     }
@@ -49,4 +51,25 @@ pub(crate) async fn check_authors(
             author: author.clone(),
         })))
     }))
+}
+
+/// Whether an account may name this address in MAIL (RFC 6409 6.1). Mail programs use the address
+/// of `From` there, so the same addresses are allowed.
+pub(crate) async fn is_own_sender(
+    sender: &Address,
+    account: AccountId,
+    directory: &Directory,
+    store: &(impl RecordRows + ?Sized),
+) -> StoreResult<bool> {
+    Ok(match directory.resolve(sender).await? {
+        Resolution::Found(to) => to.include(account),
+        Resolution::NotLocal => {
+            let (listed, sender) = (
+                further_senders(store, account).await?,
+                directory.canonical(sender),
+            );
+            listed.iter().any(|one| directory.canonical(one) == sender)
+        }
+        Resolution::Unknown | Resolution::Disabled => false,
+    })
 }

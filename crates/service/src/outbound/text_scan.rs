@@ -1,11 +1,14 @@
 //! Notes what other servers need to know of a message, while it is written to the store.
 
-use cassmail_mail::{Address, Needs, TlsNeed};
+use cassmail_mail::{Address, Domain, Needs, TlsNeed};
 use cassmail_surrogate::addresses;
 use memchr::memmem;
 
 /// At most this many octets of a header are read. Most servers accept less.
 const LONGEST_HEADER: usize = 128 * 1024;
+
+/// The fields besides `From` in which a sender names themselves (RFC 5322 3.6.2, 3.6.6).
+const AGENT_FIELDS: [&[u8]; 3] = [b"Sender", b"Resent-From", b"Resent-Sender"];
 
 /// Reads a message in pieces, which may be cut anywhere.
 #[derive(Debug, Default)]
@@ -28,9 +31,12 @@ pub(crate) struct OutgoingText {
     /// it (RFC 5321 4.4).
     pub(crate) skipped: u64,
     pub(crate) needs: Needs,
-    /// The addresses in all `From` fields. None if a part of one is no address, or if the header is
-    /// too long to know them all.
+    /// The addresses in which a user writes: those of `From`, then those of [`AGENT_FIELDS`]. None
+    /// unless there is one `From` with nothing but addresses, in a header that is not too long.
     pub(crate) authors: Option<Vec<Address>>,
+    /// Each domain that a program may find in `From`, however malformed that is. None if the header
+    /// is too long to know them all.
+    pub(crate) author_domains: Option<Vec<Domain>>,
 }
 
 impl Default for HeaderPart {
@@ -70,7 +76,7 @@ impl TextScan {
         let rest = &piece[fitting.len()..];
         if !rest.is_empty() {
             self.end_header();
-            self.text.authors = None;
+            (self.text.authors, self.text.author_domains) = (None, None);
         }
         rest
     }
@@ -82,6 +88,8 @@ impl TextScan {
         };
         let skipped = memchr::memchr(b'\n', &header).map_or(header.len(), |at| at + 1);
         let sent = &header[skipped..];
+        let from = values_of(b"From", sent);
+        let from: Vec<_> = from.iter().map(|value| addresses(value)).collect();
         self.text = OutgoingText {
             skipped: skipped as u64,
             needs: Needs {
@@ -90,7 +98,8 @@ impl TextScan {
                 utf8_header: !sent.is_ascii() && std::str::from_utf8(sent).is_ok(),
                 tls: tls_need(sent),
             },
-            authors: authors(sent),
+            authors: authors(&from, sent),
+            author_domains: Some(domains_in(&from)),
         };
     }
 
@@ -112,15 +121,29 @@ fn header_end(before: &[u8], piece: &[u8]) -> Option<usize> {
     across.or_else(|| memmem::find(piece, END).map(|at| at + END.len()))
 }
 
-/// The addresses in all `From` fields; none if a part of them is no address.
-fn authors(header: &[u8]) -> Option<Vec<Address>> {
-    let mut authors = Vec::new();
-    for value in values_of(b"From", header) {
-        for address in addresses(&value) {
-            authors.push(std::str::from_utf8(&address).ok()?.parse().ok()?);
-        }
-    }
-    Some(authors)
+/// `from` has the parts of each `From` field.
+fn authors(from: &[Vec<Vec<u8>>], header: &[u8]) -> Option<Vec<Address>> {
+    let [from] = from else { return None };
+    let agents = AGENT_FIELDS.iter().flat_map(|name| values_of(name, header));
+    let agents = agents.flat_map(|value| addresses(&value));
+    // Scripts write the name of their user into `Sender`, which claims no address.
+    let agents: Vec<_> = agents.filter(|part| part.contains(&b'@')).collect();
+    let parse = |part: &Vec<u8>| std::str::from_utf8(part).ok()?.parse().ok();
+    let authors = from.iter().chain(&agents).map(parse);
+    authors.collect::<Option<_>>().filter(|_| !from.is_empty())
+}
+
+/// What follows each `@`, as far as it is a domain.
+fn domains_in(from: &[Vec<Vec<u8>>]) -> Vec<Domain> {
+    let domain = |text: &[u8]| {
+        let is_in_name = |c: &char| c.is_alphanumeric() || matches!(c, '.' | '-');
+        let text = String::from_utf8_lossy(text.trim_ascii_start());
+        let name: String = text.chars().take_while(is_in_name).collect();
+        name.trim_end_matches('.').parse().ok()
+    };
+    let parts = from.iter().flatten();
+    let after_at = parts.flat_map(|part| part.split(|&octet| octet == b'@').skip(1));
+    after_at.filter_map(domain).collect()
 }
 
 /// What the header says about TLS (RFC 8689 3). A field that is there twice says nothing.
@@ -218,27 +241,55 @@ mod tests {
     }
 
     #[test]
-    fn the_addresses_of_all_from_fields_are_found() {
+    fn all_addresses_in_which_a_user_writes_are_found() {
         for (message, expected) in [
             (
                 "Sender: x@y.example\r\nFrom: Ann <a@x.example>,\r\n\tb@x.example\r\n\
                  To: c@x.example\r\n\r\nFrom: d@x.example\r\n",
-                &["a@x.example", "b@x.example"][..],
+                &["a@x.example", "b@x.example", "x@y.example"][..],
             ),
             (
                 "from : a@x.example\r\nSubject: x\r\n From: no\r\n\
-                 FROM             : b@x.example\r\n\r\n",
+                 RESENT-FROM             : b@x.example\r\nSender: root\r\n\r\n",
                 &["a@x.example", "b@x.example"],
             ),
             ("From:\r\n a@x.example\r\n", &["a@x.example"]),
-            ("Subject: x\r\n\r\nbody\r\n", &[]),
+            (
+                "From: b@x.example <a@x.example>\r\n",
+                &["b@x.example", "a@x.example"],
+            ),
         ] {
             let expected: Vec<_> = expected.iter().map(|&text| text.to_owned()).collect();
             assert_eq!(authors_of(message), Some(expected), "{message}");
         }
-        for malformed in ["my printer", "a@x.example, me", "Team: a@x.example;", "a@"] {
+        let twice = "a@x.example\r\nFrom: a@x.example";
+        for malformed in [
+            "",
+            "my printer",
+            "a@x.example, me",
+            "Team: a@x.example;",
+            "a@",
+            twice,
+        ] {
             let message = format!("From: {malformed}\r\n\r\n");
             assert_eq!(authors_of(&message), None, "{malformed}");
+        }
+    }
+
+    #[test]
+    fn the_domains_of_a_malformed_author_are_found() {
+        for (from, expected) in [
+            ("Doe, John <john@x.example>", "x.example"),
+            ("\"a@x.example\" <b@y.example>", "y.example"),
+            (
+                "a@ x.example. <b@y.example> c@z.example",
+                "x.example y.example z.example",
+            ),
+            ("my printer", ""),
+        ] {
+            let found = scanned(format!("From: {from}\r\n\r\n").as_bytes()).author_domains;
+            let found: Vec<_> = found.iter().flatten().map(Domain::as_str).collect();
+            assert_eq!(found.join(" "), expected);
         }
     }
 

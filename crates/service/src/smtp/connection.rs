@@ -24,6 +24,7 @@ use super::{SmtpService, copies};
 use crate::directory::{Destinations, Resolution};
 use crate::events::Event;
 use crate::login::{LoggedIn, LoginFailure};
+use crate::outbound::sender_rules::is_own_sender;
 use crate::policy::quota::Receiver;
 use crate::policy::rate_limits::MailSource;
 use crate::policy::session_count::SessionGuard;
@@ -198,20 +199,21 @@ impl SmtpHandler {
         Ok(())
     }
 
-    /// Users may send from all addresses that deliver to their own account (RFC 6409 4.2, 6.1), or
-    /// with an empty sender, as reports do.
+    /// Users may send from their own addresses (RFC 6409 4.2), or with an empty sender, as reports
+    /// do.
     async fn may_send_as(&mut self, sender: &Sender) -> Result<bool, SenderRefusal> {
         let (Some(_), ReversePath::Mailbox(address)) = (&sender.user, &sender.reverse_path) else {
             return Ok(true);
         };
-        match self.service.directory.resolve(address).await {
-            Ok(Resolution::Found(to)) => Ok(self.account.is_some_and(|own| to.include(own))),
-            Ok(_) => Ok(false),
-            Err(error) => {
-                self.store_failed(&error);
-                Err(SenderRefusal::Fault)
-            }
-        }
+        let Some(account) = self.account else {
+            return Ok(false);
+        };
+        let service = &self.service;
+        let is_own = is_own_sender(address, account, &service.directory, &*service.store).await;
+        is_own.map_err(|error| {
+            self.store_failed(&error);
+            SenderRefusal::Fault
+        })
     }
 
     async fn accept_recipient(

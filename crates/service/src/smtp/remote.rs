@@ -66,7 +66,7 @@ impl SmtpService {
                     parts,
                 }),
             };
-            (outgoing, signing_domain)
+            (outgoing, Some(signing_domain))
         };
         Ok(checked.map(outgoing).map_err(CommitRefusal::Author))
     }

@@ -296,6 +296,11 @@ async fn other_servers_get_only_what_is_from_the_user() {
     assert!(is_stored(&answers), "{answers}");
     let answers = from("eve@old.example", "ann@far.example").await;
     assert!(!is_stored(&answers), "{answers}");
+    for (sender, reply) in [("bob", "\r\n250 2.1.0 "), ("eve", "\r\n553 5.7.1 ")] {
+        let input = format!("{BOB}MAIL FROM:<{sender}@old.example>\r\n");
+        let answers = node.submission(input.as_bytes()).await;
+        assert!(answers.contains(reply), "{answers}");
+    }
 }
 
 /// RFC 6152 3, RFC 6531 3.1.
