@@ -2,10 +2,12 @@
 
 use axum::Json;
 use cassmail_mail::Address;
+use cassmail_store::DomainAccess;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::field;
 use crate::api::senders::{CHANGE, SHOW, SendersChange, SendersInfo};
+use crate::problem::Problem;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes.serve(SHOW, show).serve(CHANGE, change)
@@ -35,6 +37,15 @@ async fn change(
         add: addresses("add", &call.input.add)?,
         remove: addresses("remove", &call.input.remove)?,
     };
+    // No customer can prove an address elsewhere, and its abuse falls back on all customers.
+    if call.by.rights.domain_access != DomainAccess::All {
+        let allowed = api.administration.further_senders(&call.at).await?;
+        if let Some(new) = change.add.iter().find(|one| !allowed.contains(one)) {
+            let reason = "only an administrator of all domains may allow another sender";
+            let text = format!("add: permission denied for {new}: {reason}");
+            return Err(Problem::forbidden(text).about("add"));
+        }
+    }
     let changed = api.administration.change_further_senders(&call.at, change);
     Ok(Json(SendersInfo::of(&changed.await?)))
 }

@@ -39,3 +39,18 @@ async fn invalid_further_senders_are_refused_with_a_reason() {
         .await
         .problem(404);
 }
+
+#[tokio::test]
+async fn a_customer_can_remove_a_further_sender_but_not_add_one() {
+    let api = TestApi::with_accounts().await;
+    api.post(BOBS, &json!({ "add": ["bob@old.example"] })).await;
+    let rights = json!({ "scopes": ["accounts:write"], "domains": ["here.example"] });
+    let customer = api.token(rights).await;
+    let change =
+        async |body: serde_json::Value| api.as_(&customer, "POST", BOBS, &body.to_string()).await;
+    change(json!({ "add": ["boss@bank.example"] }))
+        .await
+        .problem(403);
+    let removed = change(json!({ "remove": ["bob@old.example"] })).await;
+    assert_eq!(removed.json(), json!({ "senders": [] }));
+}
