@@ -55,7 +55,7 @@ pub use remote::{
 };
 pub use secret::Secret;
 pub use sender_options::{
-    EnvelopeId, MailOptions, NotifyOn, OriginalRecipient, ParameterError, RcptOptions,
+    EnvelopeId, Forward, MailOptions, NotifyOn, OriginalRecipient, ParameterError, RcptOptions,
     ReturnedPart, SenderOptions,
 };
 pub use time::UnixTime;

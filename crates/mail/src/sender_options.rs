@@ -16,6 +16,19 @@ pub struct SenderOptions {
     pub release_at: Option<UnixTime>,
     /// For single recipients.
     pub recipients: BTreeMap<Address, RcptOptions>,
+    /// For the recipients that the sender has not named, but an alias of this server.
+    pub forwards: BTreeMap<Address, Forward>,
+}
+
+/// How a recipient at another server gets a message through an alias.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Forward {
+    /// The address that the sender has named. The forward belongs to its domain.
+    pub alias: Address,
+    /// Whether the alias has delivered the message to a mailbox here, too.
+    pub has_local_copy: bool,
+    /// The envelope sender, if it is not that of the message: each domain has its own.
+    pub sender: Option<Address>,
 }
 
 /// What parameters of MAIL say about the message.
@@ -86,12 +99,18 @@ impl SenderOptions {
     /// The same for some of the recipients.
     #[must_use]
     pub fn for_recipients(&self, recipients: &[Address]) -> Self {
-        let of = |to| self.recipients.get_key_value(to);
-        let kept = recipients.iter().filter_map(of);
+        fn kept<T: Clone>(
+            all: &BTreeMap<Address, T>,
+            recipients: &[Address],
+        ) -> BTreeMap<Address, T> {
+            let kept = recipients.iter().filter_map(|to| all.get_key_value(to));
+            kept.map(|(to, own)| (to.clone(), own.clone())).collect()
+        }
         Self {
             message: self.message.clone(),
             release_at: self.release_at,
-            recipients: kept.map(|(to, own)| (to.clone(), own.clone())).collect(),
+            recipients: kept(&self.recipients, recipients),
+            forwards: kept(&self.forwards, recipients),
         }
     }
 

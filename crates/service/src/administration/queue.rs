@@ -20,7 +20,7 @@ const PAGE: usize = 1000;
 /// At most this many pages are searched for one answer; the next one continues behind them.
 const PAGES: usize = 20;
 
-/// Shows and changes the queue. Administrators of single domains see what these have sent.
+/// Shows and changes the queue. Administrators of single domains see what these send or forward.
 #[derive(Clone)]
 pub struct MailQueue {
     outbound: Arc<Outbound>,
@@ -244,8 +244,12 @@ impl MailQueue {
     }
 }
 
-/// Reports of this server belong to none of its domains.
+/// A forward belongs to the domain of its alias, whoever has sent it. Reports of this server belong
+/// to none of its domains.
 fn is_visible(entry: &QueueEntry, visible: &DomainAccess) -> bool {
+    if let Some(forward) = entry.forward() {
+        return visible.has(forward.alias.domain());
+    }
     match &entry.reverse_path {
         ReversePath::Mailbox(sender) => visible.has(sender.domain()),
         ReversePath::Null => *visible == DomainAccess::All,

@@ -27,7 +27,7 @@ pub(super) const HELD: QueueHint = QueueHint {
 /// The status of an entry that no server has refused.
 const NO_STATUS: EnhancedStatus = EnhancedStatus::new(5, 0, 0);
 
-/// Entries of one message that go to the same servers.
+/// Entries of one message that go to the same servers, through the same alias or none.
 #[derive(Debug)]
 pub(super) struct Batch {
     /// At least one.
@@ -81,7 +81,7 @@ impl Batch {
         Some(Transaction {
             sender: first.reverse_path.clone(),
             recipients,
-            size: first.size,
+            size: first.size + self.mark().map_or(0, |mark| mark.len() as u64),
             needs: first.needs,
             options,
         })
@@ -140,7 +140,10 @@ impl Outbound {
                 Ok(None) => {}
                 Ok(Some(entry)) => {
                     let more = entry.waiting().count();
-                    if recipients > 0 && recipients + more > QueuePart::MOST {
+                    let fits = |first: &QueueEntry| {
+                        first.forward() == entry.forward() && recipients + more <= QueuePart::MOST
+                    };
+                    if !entries.first().is_none_or(fits) {
                         self.put_back(&[id]);
                         continue;
                     }

@@ -32,10 +32,42 @@ pub(crate) struct ForwardedMessage<'a> {
     pub(crate) reverse_path: &'a ReversePath,
     /// The domain of the alias.
     pub(crate) domain: &'a Domain,
-    /// The addresses in `From`; none if they cannot be read.
-    pub(crate) authors: Option<&'a [Address]>,
+    /// The domains in `From`; none if they are not known.
+    pub(crate) author_domains: Option<&'a [Domain]>,
+    /// The name of this server, for which SPF is checked if the sender is empty (RFC 7208 2.4).
+    pub(crate) hostname: &'a str,
     /// Whether it comes from another server of the same operator, which knows its users.
     pub(crate) is_trusted: bool,
+}
+
+impl ForwardedMessage<'_> {
+    /// Whether SPF for this domain would count for an author. DMARC compares the organizational
+    /// domains (RFC 7489 3.1.2), so that includes parents, subdomains and their siblings.
+    fn is_aligned_with(&self, domain: &str) -> bool {
+        let is_aligned =
+            |author: &Domain| organization(author.canonical().as_str()) == organization(domain);
+        self.author_domains
+            .is_none_or(|authors| authors.iter().any(is_aligned))
+    }
+}
+
+/// The part of a name that its owner has registered (RFC 7489 3.2).
+fn organization(name: &str) -> &str {
+    psl::domain_str(name).unwrap_or(name)
+}
+
+/// The name of the field that marks a message with the alias that has forwarded it. It is not
+/// `Delivered-To`, which the previous provider of an address writes into mail that is moved here.
+pub(crate) const FORWARDED_BY: &str = "X-Forwarded-By";
+
+/// The value of that field, in ASCII.
+pub(crate) fn mark_of(alias: &Address) -> String {
+    alias
+        .canonical()
+        .to_string()
+        .to_lowercase()
+        .escape_default()
+        .to_string()
 }
 
 impl Forwarder {
@@ -50,46 +82,37 @@ impl Forwarder {
 
     /// The sender with which a message is forwarded.
     ///
-    /// Anyone can write any address into `From`. If that is one of this server, the message must
-    /// not go out with a sender of this server, too: others would believe that the two belong
-    /// together (DMARC).
+    /// Anyone can write any address into MAIL and `From`. So a stranger's message leaves with a
+    /// return address of the alias's domain, unless others would take that for a proof of its
+    /// author. Then it keeps its sender, and is refused if this server may send for that one.
     pub(crate) async fn sender(
         &self,
         message: ForwardedMessage<'_>,
     ) -> StoreResult<Result<ReversePath, AuthorRefusal>> {
-        let ReversePath::Mailbox(sender) = message.reverse_path else {
-            return Ok(Ok(ReversePath::Null));
+        let kept_unless = |vouches: bool| {
+            if vouches && !message.is_trusted {
+                return Err(AuthorRefusal::NotYours);
+            }
+            Ok(message.reverse_path.clone())
         };
-        let has_own_author = self.has_own(message.authors).await?;
-        let is_own_sender = self.directory.domain(sender.domain()).await?.is_some();
-        if is_own_sender && has_own_author && !message.is_trusted {
-            return Ok(Err(AuthorRefusal::NotYours));
+        let ReversePath::Mailbox(sender) = message.reverse_path else {
+            return Ok(kept_unless(message.is_aligned_with(message.hostname)));
+        };
+        let is_own_sender = sender.domain().canonical().as_str() == message.hostname
+            || self.directory.domain(sender.domain()).await?.is_some();
+        if (is_own_sender && message.is_trusted)
+            || message.is_aligned_with(message.domain.canonical().as_str())
+        {
+            return Ok(kept_unless(is_own_sender));
         }
-        if is_own_sender || has_own_author {
-            return Ok(Ok(message.reverse_path.clone()));
-        }
-        let keys = self.keys_to_sign().await?;
-        let now = self.clock.wall();
+        let (keys, now) = (self.keys_to_sign().await?, self.clock.wall());
         let rewritten = keys
             .first()
             .and_then(|key| rewrite(sender, message.domain, key, now));
-        Ok(Ok(rewritten.map_or_else(
-            || message.reverse_path.clone(),
-            ReversePath::Mailbox,
-        )))
-    }
-
-    /// Whether one of the authors is an address of this server. What cannot be read may be one.
-    async fn has_own(&self, authors: Option<&[Address]>) -> StoreResult<bool> {
-        let Some(authors) = authors else {
-            return Ok(true);
-        };
-        for author in authors {
-            if self.directory.domain(author.domain()).await?.is_some() {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        Ok(match rewritten {
+            Some(rewritten) => Ok(ReversePath::Mailbox(rewritten)),
+            None => kept_unless(is_own_sender),
+        })
     }
 
     /// The sender of a forwarded message, by the address with which it was forwarded; none if that

@@ -5,10 +5,13 @@ use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreResult};
 
 use super::Outbound;
 use super::batch::Batch;
+use super::forwarding::{FORWARDED_BY, mark_of};
 use super::line_folder::LineFolder;
 
 /// The text of a message, in pieces.
 pub(super) struct MessageText {
+    /// The field in front of a forwarded message, until it is read.
+    mark: Option<Bytes>,
     /// None after its end.
     reader: Option<Box<dyn BodyReader>>,
     /// None if long lines stay as they are.
@@ -18,6 +21,9 @@ pub(super) struct MessageText {
 impl MessageText {
     /// The next piece; none at the end.
     pub(super) async fn next(&mut self) -> StoreResult<Option<Bytes>> {
+        if self.mark.is_some() {
+            return Ok(self.mark.take());
+        }
         let Some(reader) = &mut self.reader else {
             return Ok(None);
         };
@@ -35,6 +41,14 @@ impl MessageText {
     }
 }
 
+impl Batch {
+    /// The field by which a forwarded message is recognized if it returns (RFC 5321 6.3).
+    pub(super) fn mark(&self) -> Option<Bytes> {
+        let alias = &self.entries.first()?.forward()?.alias;
+        Some(format!("{FORWARDED_BY}: {}\r\n", mark_of(alias)).into())
+    }
+}
+
 impl Outbound {
     pub(super) async fn open_text(&self, batch: &Batch) -> StoreResult<MessageText> {
         let missing = || StoreError::new(ErrorKind::Missing, "open the message");
@@ -45,6 +59,7 @@ impl Outbound {
             None => self.queue()?.open_queued(entry.id.message).await?,
         };
         Ok(MessageText {
+            mark: batch.mark(),
             reader: Some(reader),
             // Forwarded mail may have a signature over its long lines.
             folder: entry.account.map(|_| LineFolder::default()),

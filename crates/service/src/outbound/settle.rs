@@ -117,7 +117,10 @@ impl Outbound {
     ) -> Option<(Arc<Attempt>, bool)> {
         self.events.count_results(&results, &facts.server);
         if let Some(account) = entry.account {
-            self.watch_sender(account, entry, &results, facts);
+            // A user does not know the targets of an alias.
+            if entry.forward().is_none() {
+                self.watch_sender(account, entry, &results, facts);
+            }
             self.watch_recipients(&results);
         }
         let mut conclusion = Conclusion::new(entry, results, facts, &self.rules(), moment);

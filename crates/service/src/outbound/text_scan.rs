@@ -4,6 +4,8 @@ use cassmail_mail::{Address, Domain, Needs, TlsNeed};
 use cassmail_surrogate::addresses;
 use memchr::memmem;
 
+use super::forwarding::FORWARDED_BY;
+
 /// At most this many octets of a header are read. Most servers accept less.
 const LONGEST_HEADER: usize = 128 * 1024;
 
@@ -37,6 +39,8 @@ pub(crate) struct OutgoingText {
     /// Each domain that a program may find in `From`, however malformed that is. None if the header
     /// is too long to know them all.
     pub(crate) author_domains: Option<Vec<Domain>>,
+    /// The marks of the aliases that have forwarded the message before.
+    pub(crate) forwarded_by: Vec<Vec<u8>>,
 }
 
 impl Default for HeaderPart {
@@ -100,6 +104,7 @@ impl TextScan {
             },
             authors: authors(&from, sent),
             author_domains: Some(domains_in(&from)),
+            forwarded_by: values_of(FORWARDED_BY.as_bytes(), sent),
         };
     }
 
@@ -282,7 +287,7 @@ mod tests {
             ("Doe, John <john@x.example>", "x.example"),
             ("\"a@x.example\" <b@y.example>", "y.example"),
             (
-                "a@ x.example. <b@y.example> c@z.example",
+                "a@ x.example., <b@y.example> c@z.example",
                 "x.example y.example z.example",
             ),
             ("my printer", ""),

@@ -129,8 +129,8 @@ impl SmtpService {
         };
         let options = SenderOptions {
             message: transaction.sender.options.clone(),
-            release_at: None,
             recipients: transaction.recipients.iter().filter_map(named).collect(),
+            ..SenderOptions::default()
         };
         let report = Report {
             kind,

@@ -1,17 +1,87 @@
 //! Mail that aliases forward to other servers, and bounces to it.
 
-use cassmail_mail::{Address, RemoteDelivery, ReversePath, SenderOptions};
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use cassmail_mail::{
+    AccountId, Address, Domain, Forward, QueuePart, RemoteDelivery, ReversePath, SenderOptions,
+    TlsNeed,
+};
 use cassmail_smtp::server::{CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal};
 use cassmail_store::{Queue, StoreResult};
 
 use super::SmtpService;
 use super::connection::SmtpHandler;
-use super::transaction::{OutgoingMessage, Transaction};
+use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction};
 use crate::directory::{Destinations, Resolution};
-use crate::outbound::forwarding::ForwardedMessage;
+use crate::outbound::forwarding::{ForwardedMessage, mark_of};
 use crate::outbound::remote_recipients::queue_parts;
 use crate::outbound::return_address::is_return_address;
 use crate::outbound::text_scan::OutgoingText;
+
+impl AcceptedRecipient {
+    /// The address that was named, if it is an alias with targets at other servers.
+    fn alias(&self) -> Option<&Address> {
+        let targets = &self.to.remote;
+        let is_alias = |named: &&Address| {
+            !targets.is_empty() && !targets.contains(named) && !is_return_address(named)
+        };
+        self.named.as_ref().filter(is_alias)
+    }
+}
+
+impl Transaction {
+    /// Whether one of the aliases has forwarded this message before (RFC 5321 6.3). The limit of
+    /// hops alone would let a loop with two targets double a message fifty times.
+    pub(super) fn is_loop(&self, text: &OutgoingText) -> bool {
+        let marks: HashSet<_> = text
+            .forwarded_by
+            .iter()
+            .map(|mark| mark.trim_ascii())
+            .collect();
+        let mut aliases = self.recipients.iter().filter_map(AcceptedRecipient::alias);
+        aliases.any(|alias| marks.contains(mark_of(alias).as_bytes()))
+    }
+
+    /// The entries for other servers, with those of each alias apart, and the aliases by target.
+    pub(super) fn queue_parts(
+        &self,
+        sender: Option<AccountId>,
+        need: TlsNeed,
+    ) -> (Vec<QueuePart>, BTreeMap<Address, Forward>) {
+        let without_alias = self.recipients.iter().filter(|one| one.alias().is_none());
+        let direct = without_alias.flat_map(|one| &one.to.remote);
+        let mut parts = queue_parts(direct.clone(), sender, need);
+        let (mut forwards, mut seen) = (BTreeMap::new(), None::<HashSet<Address>>);
+        for recipient in &self.recipients {
+            let Some(alias) = recipient.alias() else {
+                continue;
+            };
+            let seen = seen.get_or_insert_with(|| direct.clone().map(Address::canonical).collect());
+            let targets = recipient.to.remote.iter();
+            let targets: Vec<_> = targets.filter(|to| seen.insert(to.canonical())).collect();
+            let forward = Forward {
+                alias: alias.clone(),
+                has_local_copy: !recipient.to.accounts.is_empty(),
+                sender: None,
+            };
+            forwards.extend(targets.iter().map(|&to| (to.clone(), forward.clone())));
+            parts.extend(queue_parts(targets.into_iter(), sender, need));
+        }
+        (parts, forwards)
+    }
+
+    /// The domains of the addresses that lead to other servers; those without an alias are first.
+    fn forwarding_domains(&self) -> Vec<&Domain> {
+        let forwarding = self
+            .recipients
+            .iter()
+            .filter(|one| !one.to.remote.is_empty());
+        let mut forwarding: Vec<_> = forwarding.collect();
+        forwarding.sort_by_key(|one| one.alias().is_some());
+        let named = forwarding.into_iter().filter_map(|one| one.named.as_ref());
+        named.map(Address::domain).collect()
+    }
+}
 
 impl SmtpHandler {
     /// Where the mail for a recipient goes, here and at other servers.
@@ -91,32 +161,50 @@ impl SmtpService {
         text: OutgoingText,
         is_trusted: bool,
     ) -> StoreResult<Result<OutgoingMessage, CommitRefusal>> {
-        let reverse_path = &transaction.sender.reverse_path;
-        let sender = match transaction.forwarding_domain() {
-            Some(domain) => {
-                let forwarded = ForwardedMessage {
-                    reverse_path,
-                    domain,
-                    authors: text.authors.as_deref(),
-                    is_trusted,
-                };
-                self.forwarder.sender(forwarded).await?
+        let domains = transaction.forwarding_domains();
+        let mut senders = HashMap::new();
+        for &domain in &domains {
+            if senders.contains_key(domain) {
+                continue;
             }
-            // `<Postmaster>` has no domain.
-            None => Ok(reverse_path.clone()),
-        };
+            let forwarded = ForwardedMessage {
+                reverse_path: &transaction.sender.reverse_path,
+                domain,
+                author_domains: text.author_domains.as_deref(),
+                hostname: &self.options.hostname,
+                is_trusted,
+            };
+            match self.forwarder.sender(forwarded).await? {
+                Ok(sender) => senders.insert(domain, sender),
+                Err(refusal) => return Ok(Err(CommitRefusal::Author(refusal))),
+            };
+        }
+        // `<Postmaster>` has no domain.
+        let first = domains.first().and_then(|domain| senders.get(domain));
+        let reverse_path = first.unwrap_or(&transaction.sender.reverse_path);
         let needs = transaction.needs(text.needs);
-        let outgoing = |reverse_path| OutgoingMessage {
-            reverse_path,
+        let (parts, mut forwards) = transaction.queue_parts(None, needs.tls);
+        for forward in forwards.values_mut() {
+            let own = senders
+                .get(forward.alias.domain())
+                .filter(|own| *own != reverse_path);
+            if let Some(ReversePath::Mailbox(own)) = own {
+                forward.sender = Some(own.clone());
+            }
+        }
+        Ok(Ok(OutgoingMessage {
+            reverse_path: reverse_path.clone(),
             remote: Box::new(RemoteDelivery {
                 account: None,
                 skipped: text.skipped,
                 prepended: Box::default(),
                 needs,
-                options: SenderOptions::default(),
-                parts: queue_parts(transaction.remote_recipients(), None, needs.tls),
+                options: SenderOptions {
+                    forwards,
+                    ..SenderOptions::default()
+                },
+                parts,
             }),
-        };
-        Ok(sender.map(outgoing).map_err(CommitRefusal::Author))
+        }))
     }
 }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, Delivery, Domain, MessageId, RemoteDelivery, Stored, UnixTime,
+    AccountId, Address, Delivery, Domain, MessageId, RemoteDelivery, SenderOptions, Stored,
+    UnixTime,
 };
 use cassmail_smtp::server::{
     AuthorRefusal, CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal, Sender,
@@ -20,7 +21,6 @@ use super::transaction::{OutgoingMessage, Transaction};
 use crate::directory::Destinations;
 use crate::outbound::Outbound;
 use crate::outbound::recipient_check::{PATIENCE, RecipientCheck};
-use crate::outbound::remote_recipients::queue_parts;
 use crate::outbound::sender_rules::check_authors;
 use crate::outbound::signing::TextToSign;
 use crate::outbound::text_scan::OutgoingText;
@@ -47,10 +47,12 @@ impl SmtpService {
             None => Err(AuthorRefusal::Malformed),
         };
         let needs = transaction.needs(text.needs);
-        let options = transaction.sender_options();
+        let (mut parts, forwards) = transaction.queue_parts(Some(account), needs.tls);
+        let options = SenderOptions {
+            forwards,
+            ..transaction.sender_options()
+        };
         let priority = options.message.priority.unwrap_or_default();
-        let recipients = transaction.remote_recipients();
-        let mut parts = queue_parts(recipients, Some(account), needs.tls);
         for part in &mut parts {
             part.hint = part.hint.with_priority(priority);
         }
@@ -174,6 +176,9 @@ impl SmtpHandler {
         text: OutgoingText,
         begun_at: Moment,
     ) -> Result<Stored, CommitRefusal> {
+        if transaction.is_loop(&text) {
+            return Err(CommitRefusal::Loop);
+        }
         let outgoing = match self.account.zip(transaction.user()) {
             Some(sender) => self.service.submitted(transaction, sender, text).await,
             None => {

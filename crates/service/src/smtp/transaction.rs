@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cassmail_mail::{
-    Address, Delivery, Domain, MessageId, Needs, Owner, RcptOptions, RemoteDelivery, ReversePath,
-    TlsNeed, Uidl, UnixTime,
+    Address, Delivery, MessageId, Needs, Owner, RcptOptions, RemoteDelivery, ReversePath, TlsNeed,
+    Uidl, UnixTime,
 };
 use cassmail_smtp::server::{Helo, Hop, Recipient, Sender};
 use cassmail_store::{
@@ -183,15 +183,6 @@ impl Transaction {
     /// Whether other servers get the message although no user has sent it: an alias forwards it.
     pub(super) fn is_forwarded(&self) -> bool {
         self.sender.user.is_none() && self.remote_recipients().next().is_some()
-    }
-
-    /// The domain of the first alias that forwards the message.
-    pub(super) fn forwarding_domain(&self) -> Option<&Domain> {
-        let mut forwarding = self
-            .recipients
-            .iter()
-            .filter(|one| !one.to.remote.is_empty());
-        forwarding.find_map(|one| one.named.as_ref().map(Address::domain))
     }
 
     /// UTF-8 in the header would keep a message from servers without SMTPUTF8.

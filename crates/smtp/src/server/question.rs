@@ -234,7 +234,8 @@ pub enum BeginRefusal {
 /// Why a message was not stored.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum CommitRefusal {
-    /// Too many `Received` headers: a loop, 554 5.4.6 (RFC 5321 6.3).
+    /// Too many `Received` headers, or an alias has forwarded it before: a loop,
+    /// 554 5.4.6 (RFC 5321 6.3).
     Loop,
     /// No room for messages: 452 4.3.1.
     Full,

@@ -5,7 +5,7 @@
 
 use std::str::FromStr;
 
-use cassmail_mail::{Address, OriginalRecipient, RcptOptions, SenderOptions, UnixTime};
+use cassmail_mail::{Address, Forward, OriginalRecipient, RcptOptions, SenderOptions, UnixTime};
 
 use super::queue::{put_address, take_address};
 use super::{Decoder, put_bytes, put_text};
@@ -16,6 +16,7 @@ const RECIPIENT: u8 = 3;
 const DELIVER_BY: u8 = 4;
 const PRIORITY: u8 = 5;
 const RELEASE_AT: u8 = 6;
+const FORWARD: u8 = 7;
 
 /// Writes the fields at the end of a value: nothing may follow.
 pub fn put_options(value: &mut Vec<u8>, options: &SenderOptions) {
@@ -38,6 +39,9 @@ pub fn put_options(value: &mut Vec<u8>, options: &SenderOptions) {
     for (to, own) in &options.recipients {
         put_field(value, RECIPIENT, &encode_recipient(to, own));
     }
+    for (to, forward) in &options.forwards {
+        put_field(value, FORWARD, &encode_forward(to, forward));
+    }
 }
 
 /// Reads what [`put_options`] writes, up to the end.
@@ -57,6 +61,10 @@ pub fn take_options(decoder: &mut Decoder<'_>) -> Option<SenderOptions> {
             RECIPIENT => {
                 let (to, own) = decode_recipient(content)?;
                 options.recipients.insert(to, own);
+            }
+            FORWARD => {
+                let (to, forward) = decode_forward(content)?;
+                options.forwards.insert(to, forward);
             }
             _ => {}
         }
@@ -100,6 +108,31 @@ fn decode_recipient(content: &[u8]) -> Option<(Address, RcptOptions)> {
     Some((to, RcptOptions { notify, original }))
 }
 
+/// The target, the alias, whether there is a local copy, and the sender; an empty text for none.
+fn encode_forward(to: &Address, forward: &Forward) -> Vec<u8> {
+    let mut value = Vec::new();
+    put_address(&mut value, to);
+    put_address(&mut value, &forward.alias);
+    value.push(forward.has_local_copy.into());
+    let sender = forward.sender.as_ref().map(Address::to_string);
+    put_text(&mut value, &sender.unwrap_or_default());
+    value
+}
+
+fn decode_forward(content: &[u8]) -> Option<(Address, Forward)> {
+    let mut decoder = Decoder(content);
+    let to = take_address(&mut decoder)?;
+    let forward = Forward {
+        alias: take_address(&mut decoder)?,
+        has_local_copy: decoder.u8()? != 0,
+        sender: match decoder.text()? {
+            "" => None,
+            sender => Some(sender.parse().ok()?),
+        },
+    };
+    Some((to, forward))
+}
+
 #[cfg(test)]
 mod tests {
     use cassmail_mail::{MailOptions, NotifyOn, ReturnedPart};
@@ -116,7 +149,13 @@ mod tests {
             original: OriginalRecipient::new("utf-8", "j\u{f6}rg+x@far.example").ok(),
         };
         let recipients = [("a@far.example", never), ("b@far.example", original)];
+        let forward = Forward {
+            alias: "team@here.example".parse().unwrap(),
+            has_local_copy: true,
+            sender: "SRS0=1=2=x.example=a@here.example".parse().ok(),
+        };
         SenderOptions {
+            forwards: [("c@far.example".parse().unwrap(), forward)].into(),
             message: MailOptions {
                 returned: Some(ReturnedPart::Full),
                 envelope_id: Some("order+207".parse().unwrap()),

@@ -1,7 +1,7 @@
 //! A queue entry: its message, its recipients, and what was tried.
 
 use cassmail_mail::{
-    AccountId, Address, Delivery, EntryId, MessageId, Needs, QueueHint, RecipientResult,
+    AccountId, Address, Delivery, EntryId, Forward, MessageId, Needs, QueueHint, RecipientResult,
     RemoteReply, ReversePath, SenderOptions, UnixTime,
 };
 
@@ -12,9 +12,9 @@ use super::{DueEntry, DuePosition, QueuedBody};
 pub struct QueueEntry {
     /// Its ID, which names the message.
     pub id: EntryId,
-    /// The address for reports.
+    /// The address for reports: that of the message, or that of the entry's forward.
     pub reverse_path: ReversePath,
-    /// The account that sent the message; none for reports of this server.
+    /// The account that sent the message; none for forwarded mail and reports of this server.
     pub account: Option<AccountId>,
     /// When the message was accepted.
     pub received_at: UnixTime,
@@ -48,20 +48,28 @@ impl QueueEntry {
         let Some(remote) = &delivery.remote else {
             return Vec::new();
         };
-        let entry = |(part, queued): (u32, &cassmail_mail::QueuePart)| Self {
-            id: EntryId { message, part },
-            reverse_path: delivery.reverse_path.clone(),
-            account: remote.account,
-            received_at: delivery.received_at,
-            size: QueuedBody::size(stored, remote),
-            needs: remote.needs,
-            options: remote.options.for_recipients(&queued.recipients),
-            recipients: queued.recipients.iter().map(QueuedRecipient::new).collect(),
-            state: EntryState::Active,
-            due: delivery.received_at,
-            hint: queued.hint,
-            attempts: 0,
-            history: Vec::new(),
+        let entry = |(part, queued): (u32, &cassmail_mail::QueuePart)| {
+            let options = remote.options.for_recipients(&queued.recipients);
+            let own_sender = options
+                .forwards
+                .values()
+                .find_map(|forward| forward.sender.clone());
+            Self {
+                id: EntryId { message, part },
+                reverse_path: own_sender
+                    .map_or_else(|| delivery.reverse_path.clone(), ReversePath::Mailbox),
+                account: remote.account,
+                received_at: delivery.received_at,
+                size: QueuedBody::size(stored, remote),
+                needs: remote.needs,
+                options,
+                recipients: queued.recipients.iter().map(QueuedRecipient::new).collect(),
+                state: EntryState::Active,
+                due: delivery.received_at,
+                hint: queued.hint,
+                attempts: 0,
+                history: Vec::new(),
+            }
         };
         (0..).zip(&remote.parts).map(entry).collect()
     }
@@ -70,6 +78,11 @@ impl QueueEntry {
     pub fn waiting(&self) -> impl Iterator<Item = &Address> {
         let waiting = |to: &&QueuedRecipient| matches!(to.state, RecipientState::Waiting(_));
         self.recipients.iter().filter(waiting).map(|to| &to.address)
+    }
+
+    /// The alias through which its recipients get the message; all have the same one, or none.
+    pub fn forward(&self) -> Option<&Forward> {
+        self.options.forwards.values().next()
     }
 
     /// Whether no recipient waits any more.

@@ -183,3 +183,45 @@ async fn users_write_to_a_forwarding_alias_as_to_its_targets() {
     world.settle();
     assert_eq!(senders(&world).await, ["dave@here.example"]);
 }
+
+/// RFC 7489 3.1.2.
+#[tokio::test]
+async fn no_sender_is_chosen_that_dmarc_would_take_for_the_author() {
+    for (sender, author, leaves_as) in [
+        (SENDER, "ceo@hr.here.example", Some(SENDER)),
+        (SENDER, "Doe, John <john@far.example>", Some("SRS0=")),
+        (BOB, SENDER, Some("SRS0=")),
+        ("", SENDER, Some("")),
+        ("", "ceo@here.example", None),
+        ("x@mx.here.example", "ceo@here.example", None),
+    ] {
+        let world = with_alias(&[ANN]).await;
+        let answers = deliver(&world, sender, author).await;
+        let senders = senders(&world).await;
+        match leaves_as {
+            Some(expected) => assert!(senders[0].starts_with(expected), "{author}: {senders:?}"),
+            None => assert!(answers.contains("\r\n550 5.7.1 "), "{sender}: {answers}"),
+        }
+    }
+}
+
+/// RFC 5321 6.3.
+#[tokio::test]
+async fn a_loop_with_two_targets_ends_in_its_second_round() {
+    let mut world = with_alias(&[ANN, "b@other.example", BOB]).await;
+    assert!(is_stored(&world.node.deliver(&[SALES], MESSAGE).await));
+    world.settle();
+    let returned = format!(
+        "Received: by far.example\r\n{}\r\n",
+        world.servers.last_text()
+    );
+    for alias in [SALES, "SALES@here.example"] {
+        let answers = world.node.deliver(&[alias], &returned).await;
+        assert!(answers.contains("\r\n554 5.4.6 "), "{answers}");
+    }
+    world.settle();
+    assert_eq!(
+        (world.servers.messages(), world.mailbox(BOB).await.len()),
+        (2, 1)
+    );
+}
