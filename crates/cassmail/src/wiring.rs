@@ -263,6 +263,7 @@ fn rate_options(settings: &Settings) -> RateOptions {
         messages_per_account: Rate::per_hour(limits.messages_per_account_and_hour),
         recipients_per_account: Rate::per_hour(limits.recipients_per_account_and_hour),
         remote_recipients_per_account: Rate::per_day(limits.remote_recipients_per_account_and_day),
+        forwards_per_source: Rate::per_day(limits.forwards_per_source_and_day),
         remembered: limits.remembered as usize,
     }
 }

@@ -569,6 +569,7 @@ table! {
         messages_per_account_and_hour: u32 [1, 10_000_000],
         recipients_per_account_and_hour: u32 [1, 1_000_000_000],
         remote_recipients_per_account_and_day: u32 [1, 1_000_000_000],
+        forwards_per_source_and_day: u32 [1, 1_000_000_000],
         sessions_per_account: u32 [1, 1_000_000],
         remembered: u32 [100, 100_000_000],
         exempt: Vec<String>,

@@ -100,6 +100,10 @@ labels! {
         RecipientsPerAccount = "recipients_per_account",
         /// Recipients of an account at other servers.
         RemoteRecipientsPerAccount = "remote_recipients_per_account",
+        /// Recipients at other servers to which the mail of a source is forwarded.
+        ForwardsPerSource = "forwards_per_source",
+        /// Messages to one return address of forwarded mail.
+        MessagesPerReturnAddress = "messages_per_return_address",
         /// Sessions of an account.
         SessionsPerAccount = "sessions_per_account",
         /// Failed logins of a source.

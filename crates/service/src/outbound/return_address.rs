@@ -5,7 +5,7 @@
 //! on to the original sender.
 //!
 //! An address that was rewritten by another server becomes `SRS1`, which leads back to that server
-//! and does not grow with each one.
+//! and does not grow with each one. It has no field for the day, so the signature covers that.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -56,7 +56,8 @@ pub(super) fn rewrite(
         (None, Some(rest)) => (SRS1, format!("{}={rest}", sender.domain())),
         (None, None) => (SRS0, format!("{}={}={local}", day(now), sender.domain())),
     };
-    let signature = sign(kind, &content, key);
+    let signed_on = (kind == SRS1).then(|| day(now));
+    let signature = sign(kind, &content, signed_on, key);
     let local = LocalPart::from_name(&format!("{kind}={signature}={content}")).ok()?;
     let rewritten = Address::new(local, domain.clone()).to_string();
     // It may be too long now.
@@ -72,9 +73,13 @@ pub(super) fn restore(address: &Address, keys: &[ForwardingKey], now: UnixTime) 
     };
     let (signature, content) = rest[1..].split_once('=')?;
     let signature = signature.to_ascii_lowercase();
-    let is_signed = keys.iter().any(|key| {
-        let expected = sign(kind, content, key);
-        expected.as_bytes().ct_eq(signature.as_bytes()).into()
+    let days = (day(now).saturating_sub(VALID)..=day(now) + 1).filter(|_| kind == SRS1);
+    // Without a day: SRS0, and the SRS1 of earlier versions.
+    let is_signed = days.map(Some).chain([None]).any(|signed_on| {
+        keys.iter().any(|key| {
+            let expected = sign(kind, content, signed_on, key);
+            expected.as_bytes().ct_eq(signature.as_bytes()).into()
+        })
     });
     if !is_signed {
         return None;
@@ -97,9 +102,10 @@ fn day(time: UnixTime) -> u64 {
 }
 
 /// Case does not count, since servers may change it.
-fn sign(kind: &str, content: &str, key: &ForwardingKey) -> String {
+fn sign(kind: &str, content: &str, day: Option<u64>, key: &ForwardingKey) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, key);
-    let signed = format!("{kind}={}", content.to_lowercase());
+    let day = day.map(|day| format!("/{day}")).unwrap_or_default();
+    let signed = format!("{kind}{day}={}", content.to_lowercase());
     let tag = hmac::sign(&key, signed.as_bytes());
     let octets = tag.as_ref().iter().take(SIGNATURE);
     octets.fold(String::new(), |mut text, octet| {
@@ -176,7 +182,7 @@ mod tests {
             "{text}"
         );
         assert_eq!(text.matches('@').count(), 1);
-        assert_eq!(restore(&third, &[KEY], later(99)), Some(first));
+        assert_eq!(restore(&third, &[KEY], later(VALID)), Some(first));
     }
 
     #[test]
@@ -197,5 +203,15 @@ mod tests {
         ] {
             assert_eq!(restore(&address(text), &[KEY], now()), None, "{text}");
         }
+    }
+
+    #[test]
+    fn an_address_that_was_rewritten_twice_expires_too() {
+        let on = |day: u64| UnixTime::from_micros((20_000 + day) * DAY.as_secs() * 1_000_000);
+        let (key, here) = (ForwardingKey::default(), "here.example".parse().unwrap());
+        let first: Address = "SRS0=ab=cd=x.example=ann@y.example".parse().unwrap();
+        let second = rewrite(&first, &here, &key, on(0)).unwrap();
+        assert_eq!(restore(&second, &[key], on(VALID)), Some(first));
+        assert_eq!(restore(&second, &[key], on(VALID + 1)), None);
     }
 }

@@ -9,6 +9,10 @@ use cassmail_wire::{Moment, Rate, Source, TokenBucket};
 
 use crate::lru::LruMap;
 
+/// Messages that one return address passes on in a day. Everyone who gets forwarded mail knows
+/// such an address, and could use it to reach its owner through this server.
+const RETURNED_PER_DAY: u32 = 100;
+
 /// Rate limits of messages and recipients.
 #[derive(Debug, Clone, Copy)]
 pub struct RateOptions {
@@ -22,6 +26,8 @@ pub struct RateOptions {
     pub recipients_per_account: Rate,
     /// Recipients at other servers of an account's messages that are accepted.
     pub remote_recipients_per_account: Rate,
+    /// Recipients at other servers to which aliases forward the messages of a source.
+    pub forwards_per_source: Rate,
     /// How many sources and accounts are remembered, each.
     pub remembered: usize,
 }
@@ -34,6 +40,7 @@ impl Default for RateOptions {
             messages_per_account: Rate::per_hour(1000),
             recipients_per_account: Rate::per_hour(5000),
             remote_recipients_per_account: Rate::per_day(500),
+            forwards_per_source: Rate::per_day(10_000),
             remembered: 100_000,
         }
     }
@@ -71,6 +78,8 @@ pub(crate) struct RateLimits {
 struct RateTables {
     sources: LruMap<Source, RateBuckets>,
     accounts: LruMap<Address, RateBuckets>,
+    /// By the original sender.
+    return_addresses: LruMap<Address, TokenBucket>,
 }
 
 #[derive(Debug, Default)]
@@ -87,6 +96,7 @@ impl RateLimits {
             tables: Mutex::new(RateTables {
                 sources: LruMap::at_most(options.remembered),
                 accounts: LruMap::at_most(options.remembered),
+                return_addresses: LruMap::at_most(options.remembered),
             }),
         }
     }
@@ -126,7 +136,7 @@ impl RateLimits {
         )
     }
 
-    /// Whether the account may send a message to `count` recipients at other servers.
+    /// Whether a message may be sent to `count` recipients at other servers.
     ///
     /// They count with [`RateLimits::remote_recipients`] when the message is complete: a user who
     /// corrects a message and sends it again must not reach the limit of a whole day.
@@ -162,22 +172,42 @@ impl RateLimits {
         });
     }
 
-    /// Only accounts can have such recipients.
+    /// Counts a message that a return address passes on to this original sender.
+    pub(crate) fn returned_message(&self, original: &Address, now: Moment) -> Result<(), Limit> {
+        let mut tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        // The signature of a return address does not depend on case.
+        let key = original
+            .with_local(original.local().to_lowercase())
+            .canonical();
+        let used = tables.return_addresses.entry(&key);
+        let is_allowed = used.spend(&Rate::per_day(RETURNED_PER_DAY), now);
+        is_allowed
+            .then_some(())
+            .ok_or(Limit::MessagesPerReturnAddress)
+    }
+
     fn with_remote(
         &self,
         mail_source: &MailSource,
         is_allowed: impl FnOnce(&mut TokenBucket, &Rate) -> bool,
     ) -> Result<(), Limit> {
-        let MailSource::Account(account) = mail_source else {
-            return Ok(());
-        };
         let mut tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
-        let used = &mut tables.accounts.entry(account).remote_recipients;
-        if is_allowed(used, &self.options.remote_recipients_per_account) {
-            Ok(())
-        } else {
-            Err(Limit::RemoteRecipientsPerAccount)
-        }
+        let (buckets, rate, limit) = match mail_source {
+            MailSource::Exempt => return Ok(()),
+            MailSource::Source(source) => (
+                tables.sources.entry(source),
+                &self.options.forwards_per_source,
+                Limit::ForwardsPerSource,
+            ),
+            MailSource::Account(account) => (
+                tables.accounts.entry(account),
+                &self.options.remote_recipients_per_account,
+                Limit::RemoteRecipientsPerAccount,
+            ),
+        };
+        is_allowed(&mut buckets.remote_recipients, rate)
+            .then_some(())
+            .ok_or(limit)
     }
 
     fn spend(
@@ -223,6 +253,7 @@ mod tests {
             messages_per_account: Rate::per_hour(1),
             recipients_per_account: Rate::per_hour(2),
             remote_recipients_per_account: Rate::per_day(4),
+            forwards_per_source: Rate::per_day(1000),
             remembered: 10,
         })
     }

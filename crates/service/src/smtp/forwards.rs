@@ -104,9 +104,9 @@ impl SmtpHandler {
         // Work for other servers is boxed, so that local mail needs no memory for it.
         if let Recipient::Mailbox(address) = recipient
             && is_return_address(address)
-            && self.is_bounce()
+            && let Some(to) = Box::pin(self.original_sender(address)).await?
         {
-            return Box::pin(self.original_sender(address)).await;
+            return Ok(to);
         }
         match self.resolve(recipient).await {
             Err(RecipientRefusal::NotLocal) => Box::pin(self.accept_remote(recipient)).await,
@@ -114,25 +114,43 @@ impl SmtpHandler {
         }
     }
 
-    /// Whether the open transaction is one of a bounce from another server.
-    fn is_bounce(&self) -> bool {
-        self.transaction.as_ref().is_some_and(|open| {
-            open.sender.user.is_none() && open.sender.reverse_path == ReversePath::Null
-        })
-    }
-
-    /// Where a bounce to forwarded mail goes: to the sender whose message was forwarded.
+    /// Where mail for a return address goes: to the sender whose message was forwarded. It is
+    /// accepted from every sender, since servers verify such an address with a sender of their own,
+    /// and automatic replies may have one (RFC 3834 3.3). None if it is an ordinary address.
     async fn original_sender(
         &mut self,
         address: &Address,
-    ) -> Result<Destinations, RecipientRefusal> {
+    ) -> Result<Option<Destinations>, RecipientRefusal> {
+        let Some(open) = self
+            .transaction
+            .as_ref()
+            .filter(|open| open.user().is_none())
+        else {
+            return Ok(None);
+        };
         match self.service.original_sender(address).await {
-            Ok(found) => found.ok_or(RecipientRefusal::Unknown),
+            // A catch-all does not get the bounces of forged mail.
+            Ok(None) if open.sender.reverse_path == ReversePath::Null => {
+                Err(RecipientRefusal::Unknown)
+            }
+            Ok(found) => Ok(found),
             Err(error) => {
                 self.store_failed(&error);
                 Err(RecipientRefusal::Fault)
             }
         }
+    }
+
+    /// Counts a message for each return address through which it goes to another server. Returns
+    /// whether one of them has had too many.
+    pub(super) fn is_returned_too_often(&self, transaction: &Transaction) -> bool {
+        let (rates, now) = (&self.service.rates, self.service.clock.now());
+        let is_returned = |one: &&AcceptedRecipient| {
+            transaction.user().is_none() && one.named.as_ref().is_some_and(is_return_address)
+        };
+        let returned = transaction.distinct_recipients().filter(is_returned);
+        let mut originals = returned.flat_map(|one| &one.to.remote);
+        originals.any(|original| self.is_over_rate(rates.returned_message(original, now)))
     }
 }
 

@@ -196,7 +196,9 @@ impl SmtpHandler {
         let parts = outgoing.remote.parts.iter();
         let count = parts.map(|part| part.recipients.len()).sum();
         let rates = &self.service.rates;
-        if self.is_over_rate(rates.remote_recipients(&mail_source, count, begun_at)) {
+        if self.is_returned_too_often(transaction)
+            || self.is_over_rate(rates.remote_recipients(&mail_source, count, begun_at))
+        {
             return Err(CommitRefusal::TooManyRemote);
         }
         let OutgoingTexts { whole, to_sign } = message.outgoing_texts();

@@ -81,12 +81,18 @@ async fn bounces_to_a_forwarded_message_go_on_to_its_sender() {
         world.node.mx(input.as_bytes()).await
     };
     assert!(is_stored(&bounce("", &sender).await));
-    let others = bounce("x@other.example", &sender).await;
-    assert!(others.contains("\r\n550 5.1.1 "), "{others}");
+    assert!(is_stored(
+        &bounce("double-bounce@other.example", &sender).await
+    ));
     let forged = bounce("", &sender.replace("=a@", "=b@")).await;
     assert!(forged.contains("\r\n550 5.1.1 "), "{forged}");
     world.settle();
-    assert_eq!(world.servers.copies(SENDER), 1);
+    assert_eq!(world.servers.copies(SENDER), 2);
+    for _ in 2..100 {
+        assert!(is_stored(&bounce("", &sender).await));
+    }
+    let flood = bounce("", &sender.to_uppercase()).await;
+    assert!(flood.contains("\r\n450 4.7.1 "), "{flood}");
 }
 
 #[tokio::test]
@@ -224,4 +230,18 @@ async fn a_loop_with_two_targets_ends_in_its_second_round() {
         (world.servers.messages(), world.mailbox(BOB).await.len()),
         (2, 1)
     );
+}
+
+#[tokio::test]
+async fn one_source_has_a_daily_limit_of_forwards() {
+    let targets: Vec<String> = (0..100).map(|n| format!("t{n}@far.example")).collect();
+    let world = with_alias(&targets.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    for _ in 0..100 {
+        assert!(is_stored(&world.node.deliver(&[SALES], MESSAGE).await));
+    }
+    let answers = world
+        .node
+        .mx(format!("HELO x.example\r\nMAIL FROM:<>\r\nRCPT TO:<{SALES}>\r\n").as_bytes())
+        .await;
+    assert!(answers.contains("\r\n450 4.7.1 "), "{answers}");
 }
