@@ -116,6 +116,9 @@ catalogue! {
         "Messages, counted for each recipient, that were sent completely without getting a reply. \
          They are sent again.",
         "How many recipients got a message twice?";
+    outbound_given_up_total: Counter = "cassmail_outbound_given_up_total",
+        "Messages that failed and have no sender to report it to, mostly reports.",
+        "Do reports reach their recipients?";
     outbound_tls_total: PerLabel<Protection, Counter> = "cassmail_outbound_tls_total",
         "Messages that other servers accepted, by the protection of the connection.",
         "Is mail encrypted on its way?";

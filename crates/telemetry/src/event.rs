@@ -49,6 +49,10 @@ events! {
     OUTBOUND_FAILED = "outbound.failed";
     /// The sender of a message got a report: it failed, still waits, or has arrived.
     OUTBOUND_NOTIFIED = "outbound.notified";
+    /// A forwarded message failed and cannot be reported, so the postmaster gets it.
+    OUTBOUND_KEPT = "outbound.kept";
+    /// A message without a sender, mostly a report, failed, and no one is told.
+    OUTBOUND_GIVEN_UP = "outbound.given_up";
     /// A connection to another server did not go as usual.
     OUTBOUND_CONNECTION = "outbound.connection";
     /// No other server can be reached, or some can be again.

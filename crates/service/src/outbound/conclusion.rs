@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{
-    Address, DeliverBy, EnhancedStatus, LateMail, NotifyOn, RecipientResult, RemoteReply,
-    ReversePath, UnixTime,
+    Address, DeliverBy, EnhancedStatus, LateMail, NotifyOn, RecipientResult, RemoteReply, UnixTime,
 };
 use cassmail_smtp::client::{Capabilities, Extension};
 use cassmail_store::{Attempt, DueEntry, DuePosition, EntryState, Notify, QueueEntry};
@@ -82,6 +81,9 @@ pub(super) struct Conclusion {
     pub(super) attempt: Attempt,
     /// The sender is told that the message has failed for these.
     pub(super) failed: Vec<(Address, RemoteReply)>,
+    /// The message has failed for these, and its sender may be forged: it is forwarded, and a
+    /// server has taken it for spam. A report is the last resort.
+    pub(super) suspect: Vec<(Address, RemoteReply)>,
     /// The sender is told that it still waits for these.
     pub(super) delayed: Vec<(Address, RemoteReply)>,
     /// The sender is told that these have it.
@@ -106,6 +108,7 @@ impl Conclusion {
             .collect();
         let mut conclusion = Self {
             failed: Vec::new(),
+            suspect: Vec::new(),
             delayed: Vec::new(),
             arrived: Vec::new(),
             attempt: Attempt {
@@ -129,10 +132,8 @@ impl Conclusion {
     }
 
     /// Decides what the sender is told, by what they want to know (RFC 3461 5.2.5, RFC 3461 5.2.6).
-    /// There is never a report about a report (RFC 5321 4.5.4).
     fn tell(&mut self, entry: &QueueEntry, facts: &AttemptFacts, rules: &Rules) {
-        let is_silent = entry.state == EntryState::Cancelled(Notify::None);
-        if is_silent || entry.reverse_path == ReversePath::Null {
+        if entry.state == EntryState::Cancelled(Notify::None) {
             return;
         }
         // The sender of what was forwarded may be forged, above all of spam. They hear only of what
@@ -142,7 +143,10 @@ impl Conclusion {
         for (to, result) in &self.attempt.results {
             let notify = entry.options.notify(to);
             match result {
-                RecipientResult::Rejected(_) if is_forwarded && facts.blame(to).doubts_sender() => {
+                RecipientResult::Rejected(reply)
+                    if is_forwarded && facts.blame(to).doubts_sender() =>
+                {
+                    self.suspect.push((to.clone(), reply.clone()));
                 }
                 RecipientResult::Rejected(reply) if notify.failure => {
                     self.failed.push((to.clone(), reply.clone()));
@@ -281,13 +285,8 @@ mod tests {
         assert_eq!(told(&entry, deferred(), hours(120)), (1, 0, false));
     }
 
-    /// RFC 5321 4.5.4, 4.5.5.
     #[test]
-    fn there_is_no_report_about_a_report_or_after_a_silent_cancellation() {
-        let mut report = entry(A);
-        report.reverse_path = ReversePath::Null;
-        assert_eq!(told(&report, rejected("5.1.1"), hours(0)), (0, 0, false));
-        assert_eq!(told(&report, deferred(), hours(24)), (0, 0, false));
+    fn there_is_no_report_after_a_silent_cancellation() {
         let mut cancelled = entry(A);
         cancelled.state = EntryState::Cancelled(Notify::None);
         assert_eq!(told(&cancelled, rejected("5.0.0"), hours(0)), (0, 0, false));

@@ -113,6 +113,47 @@ impl OutboundEvents {
         });
     }
 
+    /// A forwarded message that could not be delivered is in a postmaster's mailbox, with this ID.
+    pub(super) fn kept(
+        &self,
+        entry: &QueueEntry,
+        copy: MessageId,
+        failed: &[(Address, RemoteReply)],
+    ) {
+        tracing::info!(
+            event = name::OUTBOUND_KEPT, message.id = %entry.id.message, copy.id = %copy,
+            mail.to = %listed(failed.iter().map(|(to, _)| Some(to))),
+            "forwarded message not accepted, the postmaster gets it"
+        );
+        self.record_end(entry, failed, &format!("the postmaster has it as {copy}"));
+    }
+
+    /// A message has failed, and there is no one to tell.
+    pub(super) fn given_up(&self, entry: &QueueEntry, failed: &[(Address, RemoteReply)]) {
+        self.metrics.outbound_given_up_total.inc();
+        let reason = "given up, since there is no sender to report it to";
+        tracing::warn!(
+            event = name::OUTBOUND_GIVEN_UP, message.id = %entry.id.message,
+            mail.from = %entry.reverse_path,
+            mail.to = %listed(failed.iter().map(|(to, _)| Some(to))), "message {reason}"
+        );
+        self.record_end(entry, failed, reason);
+    }
+
+    /// Adds to the trace what has become of a failed message without a report.
+    fn record_end(&self, entry: &QueueEntry, failed: &[(Address, RemoteReply)], end: &str) {
+        self.record(|| {
+            EventKind::Failed(Box::new(RemoteAttempt {
+                message: entry.id.message,
+                reverse_path: entry.reverse_path.clone(),
+                recipients: failed.iter().map(|(to, _)| to.clone()).collect(),
+                server: String::new(),
+                reply: end.to_owned(),
+                next_at: None,
+            }))
+        });
+    }
+
     /// Whether no other server can be reached.
     pub(super) fn unreachable(&self, is_unreachable: bool) {
         let before = self

@@ -65,6 +65,7 @@ mod testing;
 pub(crate) mod text_scan;
 mod tls_reports;
 mod tls_rule;
+mod undeliverable;
 mod verdict;
 mod web_server;
 
@@ -80,6 +81,7 @@ use cassmail_wire::{ConnectionEnd, ConnectionRequest, ConnectionRequests, HttpsC
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::clock::Clock;
+use crate::policy::quota::Quotas;
 use crate::policy::retention::TrustedClock;
 use crate::services::OutboundSetup;
 use crate::smtp::SmtpService;
@@ -132,6 +134,7 @@ pub struct Outbound {
     trusted_clock: Arc<TrustedClock>,
     router: Router,
     forwarder: Arc<Forwarder>,
+    quotas: Arc<Quotas>,
     options: OutboundOptions,
     events: OutboundEvents,
     state: Mutex<State>,
@@ -224,6 +227,7 @@ impl Outbound {
             trusted_clock: service.trusted_clock.clone(),
             router,
             forwarder: service.forwarder.clone(),
+            quotas: service.quotas.clone(),
             events: OutboundEvents {
                 metrics: service.events.metrics.clone(),
                 recorder: service.events.recorder.clone(),

@@ -15,7 +15,7 @@ use cassmail_store::QueueEntry;
 
 use crate::header::HeaderScan;
 use crate::received_header::date;
-use advice::advice;
+use advice::{Way, advice};
 pub(crate) use header_copy::HeaderCopy;
 
 /// What a report is about.
@@ -53,6 +53,8 @@ pub(crate) struct Report<'a> {
     pub(crate) recipients: &'a [(Address, RemoteReply)],
     /// The server that was asked last; empty if there was none.
     pub(crate) server: &'a str,
+    /// Whether the recipients get their mail through a server that the configuration names.
+    pub(crate) is_smarthost: bool,
     /// When the attempt ended.
     pub(crate) at: UnixTime,
     /// What the report returns of the message.
@@ -150,7 +152,10 @@ impl Report<'_> {
     /// Whether an address has other characters than ASCII.
     pub(crate) fn is_international(&self) -> bool {
         let mut recipients = self.recipients.iter();
-        !self.sender.is_ascii() || recipients.any(|(to, _)| !to.is_ascii())
+        !self.sender.is_ascii()
+            || recipients.any(|(to, _)| {
+                !to.is_ascii() || self.alias(to).is_some_and(|alias| !alias.is_ascii())
+            })
     }
 
     /// No line of a message can be like this by accident.
@@ -218,9 +223,11 @@ impl Report<'_> {
         for (to, reply) in self.recipients {
             let cause = match (reply.code(), self.server) {
                 (Some(_), server) if !server.is_empty() => format!("{server} replied: {reply}"),
-                _ => reply.text().to_owned(),
+                (Some(_), _) => format!("The last reply was: {reply}"),
+                (None, _) => reply.text().to_owned(),
             };
-            let _ = write!(text, "\r\n  {to}\r\n");
+            let alias = self.alias(to);
+            let _ = write!(text, "\r\n  {}\r\n", alias.unwrap_or(to));
             if !cause.is_empty() {
                 text.push_str(&wrapped(&cause));
             }
@@ -230,10 +237,20 @@ impl Report<'_> {
             if !reply.is_permanent() {
                 text.push_str(&wrapped(&self.tried()));
             }
-            text.push_str(&advice(reply).map(wrapped).unwrap_or_default());
+            let way = match alias {
+                Some(_) => Way::Forwarded,
+                None if self.is_smarthost => Way::Smarthost,
+                None => Way::Direct,
+            };
+            text.push_str(&advice(reply, way).map(wrapped).unwrap_or_default());
         }
         text.push_str("\r\n");
         text
+    }
+
+    /// The address to which the sender has written, if that forwards to this recipient.
+    fn alias(&self, to: &Address) -> Option<&Address> {
+        self.options.forwards.get(to).map(|forward| &forward.alias)
     }
 
     fn tried(&self) -> String {
@@ -257,11 +274,17 @@ impl Report<'_> {
         )?;
         let action = self.kind.action();
         for (to, reply) in self.recipients {
-            let kind = if to.is_ascii() { "rfc822" } else { "utf-8" };
+            let kind = address_type(to);
             let status = self.status(reply);
             text.push_str("\r\n");
             if let Some(original) = self.options.original(to) {
                 write!(text, "Original-Recipient: {original}\r\n")?;
+            } else if let Some(alias) = self.alias(to) {
+                write!(
+                    text,
+                    "Original-Recipient: {}; {alias}\r\n",
+                    address_type(alias)
+                )?;
             }
             write!(
                 text,
@@ -300,6 +323,15 @@ impl Report<'_> {
         }
         let ascii = |c: char| if c.is_ascii() { c } else { '?' };
         reply.chars().map(ascii).collect()
+    }
+}
+
+/// RFC 3464 2.1.2, RFC 6533 3.
+fn address_type(address: &Address) -> &'static str {
+    if address.is_ascii() {
+        "rfc822"
+    } else {
+        "utf-8"
     }
 }
 

@@ -13,18 +13,17 @@ use cassmail_store::{
 
 use super::Outbound;
 use super::conclusion::Conclusion;
-use super::events::queue_failed;
 use super::line_folder::LineFolder;
 use super::remote_recipients::queue_parts;
 use super::report::{self, HeaderCopy, Report, ReportKind, Returned};
 use super::retry::begun_at;
-use super::return_address::is_return_address;
+use super::signing::TextToSign;
 use super::text_scan::{OutgoingText, TextScan};
 use crate::directory::Resolution;
 use crate::surrogate::SurrogateSizer;
 
 /// How long storing a report may take.
-const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+pub(super) const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
 /// The ID of a report has the time at which its entry was due. If that was longer ago, the entry is
 /// made due now before, or the report would look old.
@@ -43,35 +42,22 @@ struct ReportRecipient {
 }
 
 impl Outbound {
-    /// Sends a report to the sender of a message. Returns whether they know all that they can know.
-    pub(super) async fn tell_sender(
+    /// Sends a report to the sender of a message. Returns whether there is one: there is never a
+    /// report about a report (RFC 5321 4.5.5).
+    pub(super) async fn send_report(
         &self,
         entry: &mut QueueEntry,
         kind: ReportKind,
         recipients: &[(Address, RemoteReply)],
         conclusion: &Conclusion,
-    ) -> bool {
-        let told = self.try_to_tell(entry, kind, recipients, conclusion).await;
-        if let Err(error) = &told {
-            queue_failed(error);
-        }
-        told.is_ok()
-    }
-
-    async fn try_to_tell(
-        &self,
-        entry: &mut QueueEntry,
-        kind: ReportKind,
-        recipients: &[(Address, RemoteReply)],
-        conclusion: &Conclusion,
-    ) -> StoreResult<()> {
+    ) -> StoreResult<bool> {
         let Some(to) = self.report_recipient(entry).await? else {
-            return Ok(());
+            return Ok(false);
         };
         let header = self.header(entry.id.message).await;
         let is_delayed = matches!(kind, ReportKind::Delayed { .. });
         if is_delayed && report::is_automatic(&header) {
-            return Ok(());
+            return Ok(true);
         }
         let message = match kind {
             ReportKind::Failed => self.returned_message(entry).await,
@@ -79,16 +65,25 @@ impl Outbound {
         };
         self.make_recent(entry).await?;
         let id = report::id(entry, kind, recipients);
+        let domain = self.report_domain(entry).await?;
+        // Without an attempt of its own, an entry has the reply that its servers gave last.
+        let earlier = entry.history.iter().rev().map(|attempt| &attempt.server);
+        let mut servers = std::iter::once(&conclusion.attempt.server).chain(earlier);
+        let has_reply = recipients.iter().any(|(_, reply)| reply.code().is_some());
+        let server = servers.find(|server| !has_reply || !server.is_empty());
         let report = Report {
             kind,
             id,
             hostname: self.options.hostname.as_str(),
             sender: &to.address,
-            domain: self.report_domain(entry),
+            domain: domain.as_ref().unwrap_or(&self.options.hostname),
             accepted_at: begun_at(entry),
             options: &entry.options,
             recipients,
-            server: &conclusion.attempt.server,
+            server: server.map_or("", String::as_str),
+            is_smarthost: recipients
+                .iter()
+                .any(|(to, _)| !self.options.is_direct(to.domain())),
             at: conclusion.attempt.at,
             returned: match &message {
                 Some(message) => Returned::Message(message),
@@ -96,7 +91,10 @@ impl Outbound {
             },
         };
         let (body, delivery) = for_accounts(&report, &to.accounts, self.clock.wall());
-        let remote = remote_report(&to.remote, &body, entry.needs.tls).map(Box::new);
+        let mut remote = remote_report(&to.remote, &body, entry.needs.tls).map(Box::new);
+        if let (Some(remote), Some(domain)) = (&mut remote, &domain) {
+            remote.prepended = self.sign_report(domain, &body).await.unwrap_or_default();
+        }
         let delivery = Delivery {
             remote: remote.clone(),
             ..delivery
@@ -107,14 +105,25 @@ impl Outbound {
             // An earlier attempt has stored it, and its result was not recorded.
             Ok(()) | Err((ErrorKind::Conflict, _)) => {}
             // The account does not exist any more.
-            Err((ErrorKind::Missing, _)) => return Ok(()),
+            Err((ErrorKind::Missing, _)) => return Ok(false),
             Err((_, error)) => return Err(error),
         }
         if let Some(remote) = remote {
             self.accepted(id, delivery.received_at, &remote);
         }
         self.events.notified(entry, id, recipients);
-        Ok(())
+        Ok(true)
+    }
+
+    /// The signature of a report. Without one, large providers refuse mail with an empty sender.
+    pub(super) async fn sign_report(&self, domain: &Domain, report: &Bytes) -> Option<Box<[u8]>> {
+        // `Return-Path` is not sent, and not signed.
+        let text = TextToSign {
+            signer: Box::default(),
+            rest: report.clone(),
+        };
+        let signature = self.signer.as_ref()?.sign(domain, text).await;
+        signature.map(Box::from)
     }
 
     /// The recipient of a report: the account that has sent the message, or the original sender of
@@ -147,20 +156,20 @@ impl Outbound {
         })
     }
 
-    /// The domain whose postmaster sends the report.
-    fn report_domain<'e>(&'e self, entry: &'e QueueEntry) -> &'e Domain {
-        match &entry.reverse_path {
-            ReversePath::Mailbox(sender)
-                if entry.account.is_some() || is_return_address(sender) =>
-            {
-                sender.domain()
-            }
-            _ => &self.options.hostname,
-        }
+    /// The domain whose postmaster sends the report: the one that has sent or forwarded the
+    /// message. None if that is not served here.
+    async fn report_domain(&self, entry: &QueueEntry) -> StoreResult<Option<Domain>> {
+        let domain = match (entry.forward(), &entry.reverse_path) {
+            (Some(forward), _) => forward.alias.domain(),
+            (None, ReversePath::Mailbox(sender)) => sender.domain(),
+            (None, ReversePath::Null) => return Ok(None),
+        };
+        let served = self.router.directory.domain(domain).await?;
+        Ok(served.map(|_| domain.clone()))
     }
 
     /// Makes sure that the entry was due lately.
-    async fn make_recent(&self, entry: &mut QueueEntry) -> StoreResult<()> {
+    pub(super) async fn make_recent(&self, entry: &mut QueueEntry) -> StoreResult<()> {
         let now = self.time();
         if entry.due <= now && now.since(entry.due) <= RECENT {
             return Ok(());

@@ -124,9 +124,10 @@ impl Outbound {
             self.watch_recipients(&results);
         }
         let mut conclusion = Conclusion::new(entry, results, facts, &self.rules(), moment);
-        let failed = std::mem::take(&mut conclusion.failed);
-        let delayed = std::mem::take(&mut conclusion.delayed);
-        let arrived = std::mem::take(&mut conclusion.arrived);
+        if let Err(error) = self.report_failures(entry, &conclusion).await {
+            queue_failed(&error);
+            conclusion.keep_open();
+        }
         let expiry = self.rules().retry.expiry(entry);
         let arrival = if facts.is_local {
             ReportKind::Delivered
@@ -134,16 +135,13 @@ impl Outbound {
             ReportKind::Relayed
         };
         for (kind, recipients) in [
-            (ReportKind::Failed, failed),
-            (ReportKind::Delayed { until: expiry }, delayed),
-            (arrival, arrived),
+            (ReportKind::Delayed { until: expiry }, &conclusion.delayed),
+            (arrival, &conclusion.arrived),
         ] {
-            let is_told = recipients.is_empty()
-                || self
-                    .tell_sender(entry, kind, &recipients, &conclusion)
-                    .await;
-            if !is_told && kind == ReportKind::Failed {
-                conclusion.keep_open();
+            if !recipients.is_empty()
+                && let Err(error) = self.send_report(entry, kind, recipients, &conclusion).await
+            {
+                queue_failed(&error);
             }
         }
         let (id, is_open) = (entry.id, conclusion.is_open(entry));

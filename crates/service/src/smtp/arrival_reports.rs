@@ -142,6 +142,7 @@ impl SmtpService {
             options: &options,
             recipients: &recipients,
             server: "",
+            is_smarthost: false,
             at: now,
             returned: Returned::Header(header),
         };

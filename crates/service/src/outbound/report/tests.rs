@@ -52,6 +52,7 @@ fn a_failure_names_the_recipients_the_reasons_and_what_to_do() {
         options: &entry.options,
         recipients: &recipients,
         server: "mx.far.example [192.0.2.1]",
+        is_smarthost: false,
         at: later(ACCEPTED_AT, std::time::Duration::from_secs(3)),
         returned: Returned::Header(HEADER),
     };
@@ -76,6 +77,7 @@ fn a_notice_says_until_when_the_message_is_tried() {
         options: &entry.options,
         recipients: &recipients,
         server: "mx.far.example [192.0.2.1]",
+        is_smarthost: false,
         at: hours(4),
         returned: Returned::Header(HEADER),
     };
@@ -97,6 +99,7 @@ fn a_message_that_was_given_up_says_how_long_it_was_tried() {
         options: &entry.options,
         recipients: &recipients,
         server: "mx.far.example [192.0.2.1]",
+        is_smarthost: false,
         at: later(ACCEPTED_AT, std::time::Duration::from_hours(120)),
         returned: Returned::Header(b""),
     };
@@ -121,6 +124,7 @@ fn a_report_about_an_international_address_has_the_international_forms() {
         options: &entry.options,
         recipients: &recipients,
         server: "mx.far.example [192.0.2.1]",
+        is_smarthost: false,
         at: ACCEPTED_AT,
         returned: Returned::Header("Subject: Gr\u{fc}\u{df}e\r\n".as_bytes()),
     };
@@ -180,6 +184,7 @@ fn a_relayed_message_is_reported_with_what_the_sender_has_given() {
         options: &entry.options,
         recipients: &recipients,
         server: "mx.far.example [192.0.2.1]",
+        is_smarthost: false,
         at: later(ACCEPTED_AT, std::time::Duration::from_secs(3)),
         returned: Returned::Header(HEADER),
     };
@@ -202,6 +207,7 @@ fn a_delivered_message_is_reported_without_a_server() {
         options: &entry.options,
         recipients: &recipients,
         server: "",
+        is_smarthost: false,
         at: ACCEPTED_AT,
         returned: Returned::Header(HEADER),
     };

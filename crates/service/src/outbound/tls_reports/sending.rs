@@ -17,7 +17,6 @@ use crate::outbound::Outbound;
 use crate::outbound::events::{queue_failed, tls_report_failed, tls_report_sent};
 use crate::outbound::options::OutboundMode;
 use crate::outbound::reporting::{remote_report, store_report};
-use crate::outbound::signing::TextToSign;
 use crate::outbound::web_server::web_addresses;
 
 /// The time between two visits.
@@ -168,17 +167,9 @@ impl Outbound {
         let Some(mut remote) = remote_report(recipients, &body, TlsNeed::Optional) else {
             return Ok(());
         };
-        let skipped = usize::try_from(remote.skipped).unwrap_or(usize::MAX);
         let body = Bytes::from(body);
-        let text = TextToSign {
-            signer: Box::default(),
-            rest: body.slice(skipped.min(body.len())..),
-        };
-        let signature = match &self.signer {
-            Some(signer) => signer.sign(report.submitter, text).await,
-            None => None,
-        };
-        remote.prepended = signature.ok_or(ReportError::Unsigned)?.into();
+        let signature = self.sign_report(report.submitter, &body).await;
+        remote.prepended = signature.ok_or(ReportError::Unsigned)?;
         let received_at = self.clock.wall();
         let delivery = Delivery {
             reverse_path: ReversePath::Null,

@@ -4,13 +4,16 @@ use cassmail_mail::{ReversePath, UnixTime};
 
 use super::remote_servers::Behaviour;
 use super::world::World;
-use super::{ANN, BOB, MINUTE};
+use super::{ANN, BOB, HOUR, MINUTE};
 use crate::node::address;
 
 const SALES: &str = "sales@here.example";
 
 /// The sender of all messages that `TestNode::deliver` brings.
 const SENDER: &str = "a@far.example";
+
+/// A sender whose server is not that of `ANN`.
+const OTHER: &str = "a@other.example";
 
 const MESSAGE: &str = "From: a@far.example\r\nSubject: hello\r\n\r\nIt works.\r\n";
 
@@ -86,13 +89,13 @@ async fn bounces_to_a_forwarded_message_go_on_to_its_sender() {
     ));
     let forged = bounce("", &sender.replace("=a@", "=b@")).await;
     assert!(forged.contains("\r\n550 5.1.1 "), "{forged}");
-    world.settle();
-    assert_eq!(world.servers.copies(SENDER), 2);
     for _ in 2..100 {
         assert!(is_stored(&bounce("", &sender).await));
     }
     let flood = bounce("", &sender.to_uppercase()).await;
     assert!(flood.contains("\r\n450 4.7.1 "), "{flood}");
+    world.settle();
+    assert_eq!(world.servers.copies(SENDER), 100);
 }
 
 #[tokio::test]
@@ -131,28 +134,86 @@ async fn mail_from_outside_is_not_forwarded_in_the_name_of_own_users() {
     assert_eq!(senders(&world).await.len(), 2);
 }
 
+/// RFC 5321 6.1, RFC 5321 6.2.
 #[tokio::test]
-async fn the_sender_learns_that_a_target_does_not_exist_but_not_that_it_refuses_spam() {
-    for (reply, reports) in [
-        ("550 5.1.1 User unknown", 1),
-        ("550 5.7.1 Rejected as spam", 0),
+async fn a_forward_that_fails_is_reported_or_ends_in_a_mailbox() {
+    let rcpt = format!("RCPT TO:<{ANN}>");
+    for (sender, command, reply, is_reported) in [
+        (OTHER, &*rcpt, "550 5.1.1 User unknown", true),
+        (OTHER, &rcpt, "554 5.7.1 Relay access denied", true),
+        (OTHER, &rcpt, "451 4.7.1 Greylisted", true),
+        (
+            OTHER,
+            "11.0.0.1 MAIL",
+            "530 5.7.0 Authentication required",
+            true,
+        ),
+        (OTHER, "11.0.0.1 .", "550 5.7.13 Account disabled", true),
+        (OTHER, "11.0.0.1 .", "550 5.7.1 Rejected as spam", false),
+        (OTHER, "11.0.0.1 .", "550 5.7.26 Unauthenticated", false),
+        ("", &rcpt, "550 5.1.1 User unknown", false),
     ] {
         let mut world = with_alias(&[ANN]).await;
-        let refused = Behaviour::Replies(reply);
-        world
-            .servers
-            .set(&format!("RCPT TO:<{ANN}>"), Some(refused));
-        assert!(is_stored(&world.node.deliver(&[SALES], MESSAGE).await));
-        world.settle();
-        assert_eq!(world.servers.copies(SENDER), reports, "{reply}");
-        if reports > 0 {
+        let (administration, postmaster) = (
+            &world.node.administration,
+            address("postmaster@here.example"),
+        );
+        administration
+            .add_alias(&postmaster, vec![address(BOB)])
+            .await
+            .unwrap();
+        world.servers.set(command, Some(Behaviour::Replies(reply)));
+        assert!(is_stored(&deliver(&world, sender, OTHER).await));
+        world.pass(124 * HOUR, 4 * HOUR);
+        let kept = world.mailbox(BOB).await;
+        let ends = (
+            world.servers.copies(OTHER),
+            kept.len(),
+            world.waiting().await,
+        );
+        assert_eq!(
+            ends,
+            (is_reported.into(), (!is_reported).into(), 0),
+            "{reply}"
+        );
+        if is_reported {
             let report = world.servers.last_text();
-            assert!(report.contains("\r\nSubject: Mail not delivered\r\n"));
             assert!(report.contains("<postmaster@here.example>"), "{report}");
-            assert!(!report.contains("Return-Path:"), "{report}");
+            assert!(report.contains(&format!("\r\n  {SALES}\r\n")), "{report}");
+            assert!(report.contains(&format!("Original-Recipient: rfc822; {SALES}")));
+        } else {
+            assert!(kept[0].contains(&format!("X-Forward-Failed: {ANN}: {reply}\r\n")));
+            assert!(kept[0].ends_with("\r\nhello\r\n"));
         }
-        assert_eq!(world.waiting().await, 0);
     }
+}
+
+#[tokio::test]
+async fn refused_spam_is_reported_only_if_no_mailbox_can_have_it() {
+    for (targets, reports) in [(&[ANN, BOB][..], 0), (&[ANN], 1)] {
+        let mut world = with_alias(targets).await;
+        world.servers.set(
+            "11.0.0.1 .",
+            Some(Behaviour::Replies("550 5.7.1 Rejected as spam")),
+        );
+        assert!(is_stored(&deliver(&world, OTHER, OTHER).await));
+        world.settle();
+        assert_eq!(world.servers.copies(OTHER), reports);
+        assert_eq!(world.mailbox(BOB).await.len(), 1 - reports);
+    }
+}
+
+/// RFC 5321 4.5.5.
+#[tokio::test]
+async fn a_report_that_cannot_be_delivered_is_given_up_and_counted() {
+    let mut world = with_alias(&[ANN]).await;
+    world
+        .servers
+        .set("MAIL", Some(Behaviour::Replies("550 5.7.1 Blocked")));
+    assert!(is_stored(&deliver(&world, OTHER, OTHER).await));
+    world.settle();
+    let given_up = world.node.metrics.outbound_given_up_total.get();
+    assert_eq!((given_up, world.waiting().await), (1, 0));
 }
 
 #[tokio::test]
