@@ -1,5 +1,6 @@
 //! Sends mail to other servers, with servers in memory and a clock that the tests move.
 
+mod customers;
 mod faults;
 mod forwards;
 mod full_queue;

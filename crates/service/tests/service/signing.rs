@@ -119,14 +119,14 @@ impl World {
 }
 
 /// The name and the record of a key that was stored without a secret.
-fn published(domain: &str, key: &StoredKey) -> (String, String) {
+pub(crate) fn published(domain: &str, key: &StoredKey) -> (String, String) {
     let name = KeyName::new(&domain.parse().unwrap(), &key.selector).unwrap();
     let key = SigningKey::from_pkcs8(&STANDARD.decode(&key.key).unwrap()).unwrap();
     (name.to_string(), key.record())
 }
 
 /// The domain and the selector of the signature; none if there is none.
-fn signature(message: &str) -> Option<(&str, &str)> {
+pub(crate) fn signature(message: &str) -> Option<(&str, &str)> {
     let signature = message.strip_prefix("DKIM-Signature: ")?;
     let value = |tag| Some(signature.split_once(tag)?.1.split_once(';')?.0);
     Some((value("d=")?, value("s=")?))
