@@ -23,7 +23,7 @@ pub(crate) struct IncomingMessage {
     pub(crate) scan: HeaderScan,
     completion: Option<HeaderCompletion>,
     sizer: Option<SurrogateSizer>,
-    text_scan: Option<TextScan>,
+    text_scan: Option<Box<TextScan>>,
     outgoing_copy: Option<OutgoingCopy>,
     header_copy: Option<HeaderCopy>,
     failure: Option<StoreError>,
@@ -42,7 +42,7 @@ pub(crate) struct OptionalSteps {
     /// Computes the size of the surrogate of internationalized mail.
     pub(crate) sizer: Option<SurrogateSizer>,
     /// Notes what other servers need, if they get the message.
-    pub(crate) text_scan: Option<TextScan>,
+    pub(crate) text_scan: Option<Box<TextScan>>,
     /// Keeps what other servers get.
     pub(super) outgoing_copy: Option<OutgoingCopy>,
     /// Copies the header for a report.
@@ -87,7 +87,7 @@ impl IncomingMessage {
         let by_writers: usize = self.writers.iter().map(|writer| writer.held()).sum();
         let of_line = self.header_end.as_ref().map_or(0, HeaderEnd::held);
         let for_completion = self.completion.as_ref().map_or(0, HeaderCompletion::held);
-        let for_scan = self.text_scan.as_ref().map_or(0, TextScan::held);
+        let for_scan = self.text_scan.as_ref().map_or(0, |scan| scan.held());
         let in_copy = self.outgoing_copy.as_ref().map_or(0, OutgoingCopy::held);
         let of_header = self.header_copy.as_ref().map_or(0, HeaderCopy::held);
         let copied = in_copy + of_header;
@@ -190,7 +190,7 @@ impl IncomingMessage {
     /// a failure, which [`IncomingMessage::finish`] returns.
     pub(crate) fn outgoing_text(&mut self) -> Option<OutgoingText> {
         let text_scan = self.text_scan.take().filter(|_| self.failure.is_none());
-        text_scan.map(TextScan::finish)
+        text_scan.map(|scan| scan.finish())
     }
 
     /// All that was written of a complete message, if other servers get it.

@@ -16,7 +16,6 @@ use super::copies::RecipientCopy;
 use super::{SmtpService, copies};
 use crate::directory::{Destinations, Directory};
 use crate::outbound::report::HeaderCopy;
-use crate::outbound::text_scan::TextScan;
 use crate::policy::quota::{IncomingCopy, Receiver};
 use crate::received_header::ReceivedHeader;
 use crate::smtp::message::{IncomingMessage, OptionalSteps};
@@ -97,7 +96,7 @@ impl Transaction {
                 let (id, hostname) = (self.id, &service.options.hostname);
                 HeaderCompletion::new(&user.address, id, hostname, received_at)
             }),
-            text_scan: is_remote.then(TextScan::default),
+            text_scan: is_remote.then(Box::default),
             header_copy: self.reports_arrival().then(HeaderCopy::default),
             outgoing_copy: is_remote.then(|| {
                 // What others have written is forwarded as it is.
