@@ -72,6 +72,7 @@ pub use old_server::{
     FetchHandler, FetchedMail, OldMailboxes, OldServerError, OldServerSession, OldServers,
 };
 pub use outbound::dns_check::{DnsCheck, DnsRecord, RecipientRoute, RecordState, RouteHost};
+pub use outbound::line_folder::LineFolder;
 pub use outbound::recipient_check::RecipientCheck;
 pub use outbound::signing::{MailSigner, SigningOptions};
 pub use outbound::{

@@ -295,7 +295,11 @@ impl OutboundHandler {
         };
         let text = match &mut transaction.text {
             Some(text) => text,
-            unopened => unopened.insert(self.outbound.open_text(&attempt.batch).await?),
+            unopened => unopened.insert(
+                self.outbound
+                    .open_text(&attempt.batch, self.session.host.as_ref())
+                    .await?,
+            ),
         };
         text.next().await
     }

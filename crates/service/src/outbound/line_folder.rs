@@ -12,14 +12,14 @@ const MAX_LINE: usize = 998;
 
 /// Reads a message in pieces. The result does not depend on where they are cut.
 #[derive(Debug, Default)]
-pub(crate) struct LineFolder {
+pub struct LineFolder {
     /// The beginning of a line that has not ended yet.
     held: Vec<u8>,
 }
 
 impl LineFolder {
     /// Breaks the long lines of a whole message.
-    pub(crate) fn fold(message: Bytes) -> Bytes {
+    pub fn fold(message: Bytes) -> Bytes {
         if may_have_long_line(&message) {
             broken(&message).into()
         } else {

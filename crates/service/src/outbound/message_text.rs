@@ -7,6 +7,8 @@ use super::Outbound;
 use super::batch::Batch;
 use super::forwarding::{FORWARDED_BY, mark_of};
 use super::line_folder::LineFolder;
+use super::route::Host;
+use super::signing::text_for;
 
 /// The text of a message, in pieces.
 pub(super) struct MessageText {
@@ -50,7 +52,11 @@ impl Batch {
 }
 
 impl Outbound {
-    pub(super) async fn open_text(&self, batch: &Batch) -> StoreResult<MessageText> {
+    pub(super) async fn open_text(
+        &self,
+        batch: &Batch,
+        host: Option<&Host>,
+    ) -> StoreResult<MessageText> {
         let missing = || StoreError::new(ErrorKind::Missing, "open the message");
         let entry = batch.entries.first().ok_or_else(missing)?;
         let new = self.state().new_messages.text(entry.id.message);
@@ -60,7 +66,7 @@ impl Outbound {
         };
         Ok(MessageText {
             mark: batch.mark(),
-            reader: Some(reader),
+            reader: Some(text_for(host, reader)),
             // Forwarded mail may have a signature over its long lines.
             folder: entry.account.map(|_| LineFolder::default()),
         })

@@ -17,7 +17,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_dkim::{KeyName, SigningKey};
 use cassmail_dns::Resolver;
-use cassmail_service::{RecipientCheck, ServiceOptions, SigningOptions, StoreSecret};
+use cassmail_service::{LineFolder, RecipientCheck, ServiceOptions, SigningOptions, StoreSecret};
 use cassmail_store::{
     At, ErrorKind, FaultyStore, InjectedFault, MemoryStore, Reason, Script, StoredKey, Verb,
     signing_keys,
@@ -114,7 +114,8 @@ impl World {
             let entry_id = entry.id.message.to_string();
             id.starts_with(&entry_id)
         });
-        Some(sent_octets(node, entry.unwrap()).await)
+        let stored = sent_octets(node, entry.unwrap()).await;
+        Some(LineFolder::fold(stored.into()).into())
     }
 }
 
@@ -360,7 +361,7 @@ fn messages() -> Vec<(String, Vec<u8>)> {
     messages.map(message).collect()
 }
 
-/// The message without `From`, which submission adds.
+/// The message without the fields that name its senders. Submission adds `From`.
 fn without_author(message: &[u8]) -> Vec<u8> {
     let mut kept = Vec::new();
     let (mut is_header, mut is_kept) = (true, true);
@@ -368,7 +369,12 @@ fn without_author(message: &[u8]) -> Vec<u8> {
         is_header &= line != b"\r\n";
         if !matches!(line[0], b' ' | b'\t') {
             let name = line.split(|&octet| octet == b':').next().unwrap();
-            is_kept = !is_header || !name.trim_ascii().eq_ignore_ascii_case(b"from");
+            let name = name.trim_ascii().to_ascii_lowercase();
+            let names_sender = matches!(
+                &name[..],
+                b"from" | b"sender" | b"resent-from" | b"resent-sender"
+            );
+            is_kept = !is_header || !names_sender;
         }
         if is_kept {
             kept.extend_from_slice(line);
