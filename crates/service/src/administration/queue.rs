@@ -244,8 +244,8 @@ impl MailQueue {
     }
 }
 
-/// A forward belongs to the domain of its alias, whoever has sent it. Reports of this server belong
-/// to none of its domains.
+/// A forward belongs to the domain of its alias, not to that of its sender. Reports of this server
+/// belong to none of its domains.
 fn is_visible(entry: &QueueEntry, visible: &DomainAccess) -> bool {
     if let Some(forward) = entry.forward() {
         return visible.has(forward.alias.domain());

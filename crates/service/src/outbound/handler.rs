@@ -222,7 +222,7 @@ impl OutboundHandler {
         }
         let need = attempt.batch.tls_need();
         if let Some(to) = attempt.batch.recipient().filter(|_| self.is_loop()) {
-            // The hosts after this one would send the message back here (RFC 5321 5.1).
+            // The hosts after this one would send the message back here (RFC 5321 5).
             let reply = looped(to.domain());
             self.refuse_all(Stage::Hello, &reply);
             self.finish_attempt().await;

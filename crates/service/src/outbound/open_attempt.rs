@@ -1,4 +1,4 @@
-//! An attempt on its way from host to host (RFC 5321 5.1): which host is next, which recipients it
+//! An attempt on its way from host to host (RFC 5321 5): which host is next, which recipients it
 //! is asked for, and what follows from the refusals of all hosts.
 
 use std::sync::Arc;

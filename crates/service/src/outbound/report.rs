@@ -326,7 +326,7 @@ impl Report<'_> {
     }
 }
 
-/// RFC 3464 2.1.2, RFC 6533 3.
+/// RFC 3464 2, RFC 6533 3.
 fn address_type(address: &Address) -> &'static str {
     if address.is_ascii() {
         "rfc822"

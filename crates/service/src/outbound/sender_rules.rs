@@ -1,5 +1,5 @@
-//! The rule for the senders and authors of mail to other servers. They trust that a server lets its users
-//! write only in their own names.
+//! The rule for the senders and authors of mail to other servers. They trust that a server lets
+//! its users write only in their own names.
 
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_smtp::server::{AuthorRefusal, ForeignAuthor};

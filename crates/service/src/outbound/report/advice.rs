@@ -27,7 +27,8 @@ pub(super) fn advice(reply: &RemoteReply, way: Way) -> Option<&'static str> {
              the recipient in another way, and tell them.",
         ),
         Way::Smarthost if !is_about_message => Some(
-            "The server that passes your mail on did not take the message. Tell your administrator.",
+            "The server that passes your mail on did not take the message. Tell your \
+             administrator.",
         ),
         // A server that replies was reached.
         _ if reply.code().is_some() && matches!(status, Some((4, ..6))) => None,

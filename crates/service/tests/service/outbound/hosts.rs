@@ -9,7 +9,7 @@ use super::{ANN, BOB, HOUR, MINUTE};
 
 const OFFERS_TLS: Behaviour = Replies("250-there\r\n250 STARTTLS");
 
-/// RFC 5321 5.1.
+/// RFC 5321 5.
 #[tokio::test]
 async fn what_the_first_host_defers_goes_to_the_second_in_the_same_attempt() {
     for (command, behaviour) in [
