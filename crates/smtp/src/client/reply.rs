@@ -27,7 +27,7 @@ pub(super) struct ServerReply {
 /// Why the server's output is no reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum ReplyError {
-    /// A line does not begin with a code, or is too long.
+    /// A line begins with a digit but not with a code, or is too long.
     #[error("malformed reply")]
     Malformed,
     /// There are too many lines.
@@ -40,6 +40,7 @@ pub(super) enum ReplyError {
 pub(super) struct ReplyReader {
     lines: usize,
     text: String,
+    has_skipped_text: bool,
 }
 
 impl ReplyReader {
@@ -53,8 +54,9 @@ impl ReplyReader {
         let InputLine::Whole(line) = line else {
             return Err(ReplyError::Malformed);
         };
-        // Some servers send an empty line after their greeting.
-        if line.is_empty() {
+        // Some servers send an empty line after their greeting, or the output of a filter.
+        if !line.first().is_some_and(u8::is_ascii_digit) {
+            self.has_skipped_text |= !line.is_empty();
             return Ok(None);
         }
         let (code, class, rest) = split_code(line).ok_or(ReplyError::Malformed)?;
@@ -74,6 +76,11 @@ impl ReplyReader {
         }
         let text = std::mem::take(self).text;
         Ok(Some(ServerReply { code, class, text }))
+    }
+
+    /// Whether a line that is neither empty nor part of a reply has come since the last reply.
+    pub(super) fn has_skipped_text(&self) -> bool {
+        self.has_skipped_text
     }
 
     /// Whether a reply has begun.
@@ -181,15 +188,15 @@ mod tests {
     }
 
     #[test]
-    fn other_lines_are_no_replies() {
-        for input in [
-            "25\r\n",
-            "+25 x\r\n",
-            "250_x\r\n",
-            "150 x\r\n",
-            "650 x\r\n",
-            "HTTP/1.1 400\r\n",
-        ] {
+    fn lines_that_begin_with_no_digit_are_skipped() {
+        assert_eq!(shown("+25 x\r\n\r\n250 OK\r\n"), "250 OK");
+        assert_eq!(shown("550-No\nsuch\r\n550 user\r\n"), "550 No user");
+        assert_eq!(read(&b"x\r\n".repeat(101)), Err(ReplyError::Endless));
+    }
+
+    #[test]
+    fn damaged_replies_are_errors() {
+        for input in ["25\r\n", "250_x\r\n", "150 x\r\n", "650 x\r\n"] {
             assert_eq!(
                 read(input.as_bytes()),
                 Err(ReplyError::Malformed),

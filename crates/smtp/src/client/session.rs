@@ -354,7 +354,10 @@ impl Session {
 
     /// No reply will come.
     fn give_up(&mut self, reason: CloseReason, what: &str) {
-        let text = format!("{what} {}", self.state.awaited());
+        let mut text = format!("{what} {}", self.state.awaited());
+        if self.reader.has_skipped_text() {
+            text.push_str("; the server has sent a line that is no SMTP reply");
+        }
         self.end(reason, &RemoteReply::missing(BAD_CONNECTION, &text));
     }
 
