@@ -84,6 +84,8 @@ enum Ending {
     Useless,
     /// The attempt continues on a new connection to the same host.
     Reconnect,
+    /// The attempt continues on a new connection to the same host, without TLS.
+    ReconnectInClear,
 }
 
 impl Handler for OutboundHandler {
@@ -173,6 +175,17 @@ impl OutboundHandler {
         }
     }
 
+    /// Whether the message is sent to the current host in clear if TLS fails. A reset or a timeout
+    /// proves nothing about the TLS of a host, so the message has to have waited (RFC 7435 3).
+    fn may_send_in_clear(&self) -> bool {
+        let (Some(host), Some(attempt)) = (&self.session.host, &self.attempt) else {
+            return false;
+        };
+        let batch = &attempt.batch;
+        !host.tls.is_strict()
+            && (batch.tls_need() == TlsNeed::Optional || batch.has_waited(self.outbound.time()))
+    }
+
     fn is_at(&self, kind: &HostKind) -> bool {
         self.session
             .host
@@ -204,6 +217,9 @@ impl OutboundHandler {
             .transaction(recipients, self.outbound.time())?;
         self.session.facts.is_reused =
             self.session.transactions > 0 && !self.is_at(&HostKind::Local);
+        self.session.facts.may_fall_back = self.session.transactions == 0
+            && self.session.capabilities.is_under_tls
+            && self.may_send_in_clear();
         self.session.transactions += 1;
         self.session.transaction = Some(OpenTransaction::default());
         Some(transaction)

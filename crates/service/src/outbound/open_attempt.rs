@@ -259,7 +259,10 @@ impl OpenRecipient {
                 Action::Defer => 3,
                 Action::OtherFamily => 2,
                 Action::NextHostOrReturn => 0,
-                Action::NextHost | Action::Reconnect | Action::Return => 1,
+                Action::NextHost
+                | Action::Reconnect
+                | Action::ReconnectInClear
+                | Action::Return => 1,
             };
             (weight, refusal.stage)
         })

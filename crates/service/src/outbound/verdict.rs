@@ -14,6 +14,7 @@ pub(super) struct Refusal<'a> {
 
 /// What is known about the connection on which a refusal came.
 #[derive(Debug, Clone, Copy, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct ConnectionFacts {
     /// The host does not belong to the provider of its route. Any domain can name the hosts of a
     /// large provider next to its own.
@@ -22,6 +23,8 @@ pub(super) struct ConnectionFacts {
     pub(super) is_reused: bool,
     /// The host offers TLS, but that has failed, so the connection is in clear.
     pub(super) is_tls_fallback: bool,
+    /// The connection has TLS, but its message may be sent in clear if that fails.
+    pub(super) may_fall_back: bool,
 }
 
 /// What follows from a refusal.
@@ -37,6 +40,8 @@ pub(super) struct Verdict {
 pub(super) enum Action {
     /// Try the same host on a new connection.
     Reconnect,
+    /// Try the same host on a new connection without TLS.
+    ReconnectInClear,
     /// Try the next host; without one, defer.
     NextHost,
     /// Try the next host; return the message if all hosts refuse it like this.
@@ -105,7 +110,7 @@ impl Refusal<'_> {
         Verdict {
             action,
             pause: match action {
-                Action::Reconnect => Pause::None,
+                Action::Reconnect | Action::ReconnectInClear => Pause::None,
                 _ => self.pause(),
             },
             blame: if is_rejection {
@@ -130,6 +135,8 @@ impl Refusal<'_> {
             (Stage::FinalDot, None | Some(..400)) => Action::Defer,
             // Servers limit the messages of a connection with any code.
             (Stage::Mail, Some(_)) if self.connection.is_reused => Action::Reconnect,
+            // Some firewalls and TLS libraries break a connection only when it carries more data.
+            (_, None) if !is_permanent && self.connection.may_fall_back => Action::ReconnectInClear,
             _ if !is_permanent => Action::NextHost,
             // The next attempt begins with TLS again.
             _ if self.connection.is_tls_fallback && may_need_tls => Action::NextHost,
@@ -196,8 +203,11 @@ mod tests {
         Login      | 535 5.7.8   |          | NextHost Host None
         Login      | 454 4.7.0   |          | NextHost Host None
         Extensions | 5.6.7       |          | Return None None
+        Extensions | 5.6.7       | waited   | Return None None
         Extensions | 5.3.4       |          | Return None None
         Mail       | 4.4.2       |          | NextHost None None
+        Mail       | 4.4.2       | waited   | ReconnectInClear None None
+        Mail       | 421         | waited   | NextHost Provider None
         Mail       | 451 4.3.0   |          | NextHost None None
         Mail       | 451 4.7.650 |          | NextHost Provider None
         Mail       | 421         |          | NextHost Provider None
@@ -224,8 +234,10 @@ mod tests {
         Data       | 451         |          | NextHost None None
         Data       | 550 5.4.5   |          | Return None None
         Text       | 4.4.2       |          | NextHost None None
+        Text       | 4.4.2       | waited   | ReconnectInClear None None
         Text       | 552 5.3.4   |          | Return None None
         FinalDot   | 4.4.2       |          | Defer None None
+        FinalDot   | 4.4.2       | waited   | Defer None None
         FinalDot   | 354         |          | Defer None None
         FinalDot   | 452 4.3.1   |          | NextHost None None
         FinalDot   | 451 4.7.1   |          | NextHost None None
@@ -249,6 +261,7 @@ mod tests {
                     is_other_provider: cells[2] == "other",
                     is_reused: cells[2] == "reused",
                     is_tls_fallback: cells[2] == "fallback",
+                    may_fall_back: cells[2] == "waited",
                 },
             };
             let verdict = refusal.judge();

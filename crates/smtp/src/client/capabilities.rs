@@ -72,6 +72,8 @@ pub struct Capabilities {
     pub recipients: Option<usize>,
     /// The transactions of a connection, at most: MAILMAX (RFC 9422 4).
     pub transactions: Option<usize>,
+    /// Whether the server has said this under TLS.
+    pub is_under_tls: bool,
 }
 
 impl Capabilities {

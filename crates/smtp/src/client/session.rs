@@ -444,12 +444,13 @@ impl Session {
 
     fn hello_answered(&mut self, command: HelloCommand, reply: &ServerReply, output: &mut Vec<u8>) {
         match (command, reply.class()) {
-            (HelloCommand::Ehlo, Class::Done) => {
-                self.server = Arc::new(Capabilities::of_ehlo(reply));
-                self.secure(output);
-            }
-            (HelloCommand::Helo, Class::Done) => {
-                self.server = Arc::new(Capabilities::of_helo(reply));
+            (_, Class::Done) => {
+                let mut server = match command {
+                    HelloCommand::Ehlo => Capabilities::of_ehlo(reply),
+                    HelloCommand::Helo => Capabilities::of_helo(reply),
+                };
+                server.is_under_tls = self.tls.is_some();
+                self.server = Arc::new(server);
                 self.secure(output);
             }
             (HelloCommand::Ehlo, Class::Never) => self.say_hello(HelloCommand::Helo, output),

@@ -83,7 +83,10 @@ impl OutboundHandler {
         if self.session.transactions == 0 && self.has_recipients() {
             self.judge_failed_session(session, end);
         }
-        if self.session.ending == Some(Ending::Reconnect) {
+        if matches!(
+            self.session.ending,
+            Some(Ending::Reconnect | Ending::ReconnectInClear)
+        ) {
             let Some(unconnected) = self.reconnect() else {
                 return;
             };
@@ -105,7 +108,8 @@ impl OutboundHandler {
 
     /// Requests a new connection to the current host, in clear if its TLS has failed.
     fn reconnect(mut self) -> Option<Self> {
-        let is_tls_fallback = self.session.facts.is_tls_fallback;
+        let is_tls_fallback = self.session.facts.is_tls_fallback
+            || self.session.ending == Some(Ending::ReconnectInClear);
         self.begin_session(self.session.position);
         if let Some(host) = self.session.host.as_mut().filter(|_| is_tls_fallback) {
             host.tls.usage = TlsUse::Never;
@@ -165,8 +169,8 @@ impl OutboundHandler {
         }
     }
 
-    /// A reset or a timeout proves nothing about the TLS of a host, so nothing is remembered: only
-    /// a message that has waited is sent in clear, and only if nothing requires TLS (RFC 7435 3).
+    /// Notes that TLS has failed before the first transaction. Unless TLS is required, nothing is
+    /// remembered about the host.
     fn judge_failed_tls(&mut self, host: &Host, reason: &str) {
         let Some(batch) = self.attempt.as_ref().map(|attempt| &attempt.batch) else {
             return;
@@ -185,11 +189,10 @@ impl OutboundHandler {
                 .hosts
                 .fail_to_prove(host.address, &host.name, &of_others, now);
         }
-        let falls_back = need == TlsNeed::Optional || batch.has_waited(self.outbound.time());
+        let falls_back = self.may_send_in_clear();
         tls_failed(&host.label(), reason, falls_back);
         if falls_back {
-            self.session.facts.is_tls_fallback = true;
-            self.session.ending = Some(Ending::Reconnect);
+            self.session.ending = Some(Ending::ReconnectInClear);
         } else {
             self.refuse_all(
                 Stage::StartTls,

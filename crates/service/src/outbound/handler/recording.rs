@@ -6,6 +6,7 @@ use cassmail_store::ErrorKind;
 
 use super::{Ending, Interruption, OutboundHandler};
 use crate::outbound::conclusion::{AttemptFacts, Results};
+use crate::outbound::events::tls_failed;
 use crate::outbound::open_attempt::KnownHosts;
 use crate::outbound::route::HostKind;
 use crate::outbound::verdict::{Action, Blame, Pause, Refusal, Verdict};
@@ -61,6 +62,12 @@ impl OutboundHandler {
                     results.push((to, RecipientResult::Rejected(reply)));
                 }
                 (Action::Reconnect, _) => self.session.ending = Some(Ending::Reconnect),
+                (Action::ReconnectInClear, _) => {
+                    let before = self.session.ending.replace(Ending::ReconnectInClear);
+                    if before != self.session.ending {
+                        tls_failed(&self.label(), reply.text(), true);
+                    }
+                }
                 (_, Some(attempt)) => attempt.refuse(&to, stage, reply, verdict),
                 (_, None) => {}
             }

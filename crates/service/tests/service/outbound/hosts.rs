@@ -128,6 +128,21 @@ async fn a_server_whose_tls_does_not_work_gets_a_message_in_clear_after_it_has_w
 }
 
 #[tokio::test]
+async fn a_connection_that_breaks_under_tls_is_repeated_in_clear_unless_tls_is_required() {
+    for (to, connections) in [(ANN, 3), ("a@signed.example", 2)] {
+        let mut world = World::new().await;
+        world.servers.set("EHLO", Some(OFFERS_TLS));
+        world.servers.set_certificate(ServerCertificate::Valid);
+        world.servers.set("MAIL", Some(HangsUp));
+        world.send(&[to]).await;
+        world.settle();
+        assert_eq!(world.servers.connections().len(), 1, "{to}");
+        world.pass(7 * MINUTE, MINUTE);
+        assert_eq!(world.servers.connections().len(), connections, "{to}");
+    }
+}
+
+#[tokio::test]
 async fn a_refusal_in_clear_after_a_failed_handshake_returns_nothing() {
     let mut world = World::new().await;
     world.servers.set("EHLO", Some(OFFERS_TLS));
