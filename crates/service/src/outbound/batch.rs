@@ -7,14 +7,14 @@ use cassmail_mail::{
     Address, Domain, EnhancedStatus, EntryId, QueueHint, QueuePart, RecipientResult, RemoteReply,
     ReversePath, TlsNeed, UnixTime,
 };
-use cassmail_smtp::client::Transaction;
+use cassmail_smtp::client::{BAD_CONNECTION, Transaction};
 use cassmail_store::{DueEntry, DuePosition, EntryState, Queue, QueueEntry, StoreResult};
 
 use super::Outbound;
 use super::conclusion::{AttemptFacts, Results};
 use super::events::queue_failed;
 use super::retry::{FIRST_WAIT, LONGEST_WAIT, begun_at, is_late, later, released_at};
-use super::route::NoRoute;
+use super::route::{Host, NoRoute};
 use super::scheduler::Servers;
 
 /// The hint of entries that are not sent, since they are held or cancelled. So they can be counted
@@ -108,6 +108,15 @@ impl Batch {
     pub(super) fn has_waited(&self, now: UnixTime) -> bool {
         let mut history = self.entries.iter().flat_map(|entry| &entry.history);
         history.any(|attempt| !attempt.server.is_empty()) || self.age(now) >= FIRST_WAIT
+    }
+
+    /// Whether an earlier attempt has ended since its connection to this host broke or timed out.
+    pub(super) fn has_lost_connection_to(&self, host: &Host) -> bool {
+        let mut history = self.entries.iter().flat_map(|entry| &entry.history);
+        history.any(|attempt| {
+            (attempt.reply.code(), attempt.reply.status()) == (None, Some(BAD_CONNECTION))
+                && attempt.server.starts_with(&host.label())
+        })
     }
 }
 

@@ -180,11 +180,14 @@ impl OpenAttempt {
         refusals.any(|refusal| refusal.host == host && refusal.stage >= Stage::Login)
     }
 
-    /// Whether other addresses of the same name have failed, so that another name is a better bet.
+    /// Whether another host is a better bet: other addresses of the same name have failed, or this
+    /// one has ended an earlier attempt, as it may do each time after the final dot.
     fn has_had_its_turn(&self, host: usize) -> bool {
         let has_its_name = |&&other: &&usize| self.hosts[other].name == self.hosts[host].name;
         let namesakes = || self.tried.iter().filter(has_its_name);
-        namesakes().count() >= ADDRESSES_PER_NAME || namesakes().any(|&one| self.had_session(one))
+        namesakes().count() >= ADDRESSES_PER_NAME
+            || namesakes().any(|&one| self.had_session(one))
+            || self.batch.has_lost_connection_to(&self.hosts[host])
     }
 
     /// Ends the attempt, and adds the results of the open recipients. If no host has refused any,

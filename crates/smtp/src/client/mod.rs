@@ -26,4 +26,4 @@ pub use capabilities::{Capabilities, Extension};
 pub use limits::{Limits, Login, Options, TlsUse};
 pub use note::Note;
 pub use question::*;
-pub use session::Session;
+pub use session::{BAD_CONNECTION, Session};

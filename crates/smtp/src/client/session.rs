@@ -25,8 +25,8 @@ const QUIT: &[u8] = b"QUIT\r\n";
 /// The code of a server that closes the connection (RFC 5321 3.8).
 const CLOSING: u16 = 421;
 
-/// A connection that broke.
-const BAD_CONNECTION: EnhancedStatus = EnhancedStatus::new(4, 4, 2);
+/// The status of a connection that broke or timed out.
+pub const BAD_CONNECTION: EnhancedStatus = EnhancedStatus::new(4, 4, 2);
 /// A server that broke the protocol.
 const BAD_PROTOCOL: EnhancedStatus = EnhancedStatus::new(4, 5, 0);
 /// A server that cannot be trusted with the mail.

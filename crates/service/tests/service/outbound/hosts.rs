@@ -38,6 +38,18 @@ async fn what_the_first_host_defers_goes_to_the_second_in_the_same_attempt() {
 }
 
 #[tokio::test]
+async fn after_a_final_dot_without_a_reply_the_next_attempt_begins_with_another_host() {
+    let mut world = World::new().await;
+    world.servers.set("11.0.1.1 .", Some(HangsUp));
+    world.send(&["a@two.example"]).await;
+    world.settle();
+    assert_eq!(world.servers.connections(), ["11.0.1.1:25"]);
+    world.pass(HOUR, MINUTE);
+    assert_eq!(world.servers.connections(), ["11.0.1.1:25", "11.0.1.2:25"]);
+    assert_eq!(world.waiting().await, 0);
+}
+
+#[tokio::test]
 async fn a_report_names_the_host_that_has_rejected_its_recipient() {
     let mut world = World::new().await;
     let rule = |host: &str, to: &str, reply| {
