@@ -21,8 +21,10 @@ pub struct Configuration {
     pub scram_plus: bool,
     /// Whether the limits per source are off. All tests connect from the same source.
     pub exempt: bool,
-    /// Whether users can send to other servers, which have to be on the loopback.
+    /// Whether users can send to other servers.
     pub outbound: bool,
+    /// The other lines of `[outbound]`. By default, other servers have to be on the loopback.
+    pub outbound_settings: &'static str,
 }
 
 impl Default for Configuration {
@@ -41,6 +43,7 @@ impl Configuration {
         scram_plus: false,
         exempt: true,
         outbound: false,
+        outbound_settings: "allowed_networks = [\"127.0.0.0/8\"]",
     };
 
     /// Writes the file and the certificate; returns the path of the file.
@@ -106,7 +109,7 @@ impl Configuration {
              [limits]\nexempt = [{}]\n\
              [login]\nmemory = \"8 KiB\"\niterations = 1\nfailure_delay = \"0s\"\n\
              min_password_length = 6\nscram_iterations = 4096\nscram_plus = {}\n\
-             [outbound]\nmode = \"{}\"\nallowed_networks = [\"127.0.0.0/8\"]\n\
+             [outbound]\nmode = \"{}\"\n{}\n\
              [store.embedded]\nsegment_size = \"16 MiB\"\nlow_water = \"64 MiB\"\n\
              [admin]\naudit_days = {}\nmetrics_listen = \"127.0.0.1:{}\"\n\
              listen_in_clear = [\"127.0.0.1:{}\"]\nlisten = [{}]\n",
@@ -117,6 +120,7 @@ impl Configuration {
             if self.exempt { "\"127.0.0.0/8\"" } else { "" },
             self.scram_plus,
             if self.outbound { "on" } else { "off" },
+            self.outbound_settings,
             self.audit_days,
             Port::Admin as u16 + offset,
             Port::ApiInClear as u16 + offset,

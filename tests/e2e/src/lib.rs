@@ -7,9 +7,10 @@
 //!
 //! The tests that need no other program are in `crates/cassmail/tests/e2e`.
 //!
-//! The tests use no crate of cassmail except the reader of transcripts. They test the binary, and
-//! what they expect is written down a second time, on purpose. For the same reason this crate has
-//! its own small and strict SMTP sender and POP3 reader, with which clients are compared.
+//! The tests use no crate of cassmail except the reader of transcripts and the cases for sending.
+//! They test the binary, and what they expect is written down a second time, on purpose. For the
+//! same reason this crate has its own small and strict SMTP sender and POP3 reader, with which
+//! clients are compared.
 //!
 //! There are no sleeps and no retries, and no test trusts the exit code of a client where it can
 //! compare octets.
@@ -46,7 +47,7 @@ pub use keyspace::Keyspace;
 pub use later::faketime;
 pub use machine::Machine;
 pub use manual::{ManualStep, is_alike, manual_steps};
-pub use name_server::{Record, serve_names};
+pub use name_server::{NameServer, Record, serve_names};
 pub use pop3::Maildrop;
 pub use ports::{Port, free_address, free_offset, free_port};
 pub use process::{GETMAIL, Process, ProgramResult, installed, run};

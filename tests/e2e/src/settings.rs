@@ -67,6 +67,19 @@ pub fn differences_wanted() -> bool {
     variable("CASSMAIL_DIFFERENCES").is_some_and(|value| value == "1")
 }
 
+/// Whether tests write the files with which they would compare: `CASSMAIL_BLESS=1`.
+pub fn is_blessing() -> bool {
+    variable("CASSMAIL_BLESS").is_some_and(|value| value == "1")
+}
+
+/// The variable with which a test tells a second process of its own that it is in a new network.
+pub const OWN_NETWORK: &str = "CASSMAIL_OWN_NETWORK";
+
+/// Whether [`OWN_NETWORK`] is set.
+pub fn has_own_network() -> bool {
+    variable(OWN_NETWORK).is_some()
+}
+
 /// The folder for the pictures of the manual: `CASSMAIL_PICTURES`.
 pub fn pictures() -> Option<PathBuf> {
     variable("CASSMAIL_PICTURES").map(PathBuf::from)

@@ -4,7 +4,7 @@ use anyhow::Result;
 use xtask::command::{cargo, run as run_command};
 use xtask::setup;
 
-/// Sends the same bytes to all of them, and prints each difference.
+/// Runs the comparisons for receiving, fetching and sending, and prints each difference.
 pub(crate) fn run() -> Result<()> {
     setup::run(setup::Extent::Full)?;
     run_command(cargo(&["build", "--package", "cassmail"]))?;

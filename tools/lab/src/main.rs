@@ -14,8 +14,9 @@ const HELP: &str = "\
 cargo lab COMMAND
 
   cassandra ...      run real Cassandra clusters of one to six nodes; lists its commands if alone
-  compare            send the same bytes to cassmail, Postfix and Dovecot; print each difference,
-                     and whether docs/engineering/behaviour.md has a reason for it
+  compare            send the same bytes to cassmail, Postfix and Dovecot, and let cassmail and
+                     Postfix send the same mail; print each difference, and whether
+                     docs/engineering/behaviour.md has a reason for it
   fuzz [TARGETS] [--seconds N] [--seed S] [--at-once N]
                      send random bytes to every parser and session, ten seconds each;
                      --list, --replay TARGET FILE

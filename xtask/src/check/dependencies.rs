@@ -116,6 +116,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
         &["fjall"],
     ),
     ("cassmail-seeded-random", &[], RUNTIMES),
+    ("cassmail-sending-cases", &[], RUNTIMES),
     ("cassmail-bench", &[], &["fjall", "scylla", "axum"]),
     ("cassmail-e2e", &[], &["fjall", "scylla", "axum"]),
     (

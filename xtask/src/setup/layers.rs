@@ -28,7 +28,8 @@ const LAYERS: [(&str, &[&str]); 11] = [
     ("lintian", &["lintian"]),
     ("opendkim", &["opendkim"]),
     ("opensmtpd", &["opensmtpd"]),
-    ("postfix", &["postfix"]),
+    // With the mechanisms for a login at a smarthost.
+    ("postfix", &["postfix", "libsasl2-modules"]),
     ("thunderbird", &["thunderbird"]),
     // With programs that sign zones.
     ("unbound", &["unbound", "ldnsutils"]),

@@ -3,6 +3,7 @@
 mod account_policy;
 mod administrators;
 mod arrival_reports;
+mod beside_postfix;
 mod clocks;
 mod deputies;
 mod directory;

@@ -341,6 +341,13 @@ impl TestNode {
 
 /// All messages of an account, as RETR sends them.
 pub(crate) async fn read_all(store: &dyn Store, account: AccountId) -> Vec<String> {
+    let messages = read_bytes(store, account).await.into_iter();
+    let text = |message| String::from_utf8(message).unwrap();
+    messages.map(text).collect()
+}
+
+/// The bytes of all messages of an account, which need not be UTF-8.
+pub(crate) async fn read_bytes(store: &dyn Store, account: AccountId) -> Vec<Vec<u8>> {
     let mut messages = Vec::new();
     for entry in store.list(account).await.unwrap() {
         let mut body = store.open(account, entry.id).await.unwrap();
@@ -353,7 +360,7 @@ pub(crate) async fn read_all(store: &dyn Store, account: AccountId) -> Vec<Strin
             entry.size,
             "the size that is listed is given out"
         );
-        messages.push(String::from_utf8(octets).unwrap());
+        messages.push(octets);
     }
     messages
 }

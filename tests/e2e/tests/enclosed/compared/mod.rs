@@ -2,7 +2,8 @@
 //! and Dovecot (LMTP, POP3): the same bytes for each.
 //!
 //! The test compares what they accept, refuse, store and deliver. `docs/engineering/behaviour.md`
-//! has a reason for each difference; `cargo lab compare` prints them all.
+//! has a reason for each difference; `cargo lab compare` prints them all. [`sending`] is the
+//! comparison for mail to other servers.
 //!
 //! Read first: [`exchange`], [`difference`].
 
@@ -12,6 +13,7 @@ mod exchange;
 mod messages;
 mod postfix;
 mod reply;
+mod sending;
 mod sessions;
 mod variants;
 

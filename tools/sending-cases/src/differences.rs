@@ -1,0 +1,160 @@
+//! Requires a reason in `docs/engineering/behaviour.md` for each verdict that differs from the one
+//! of Postfix.
+
+use std::fmt;
+use std::fs;
+
+use crate::verdicts::Verdicts;
+
+const PAGE: &str = "../../docs/engineering/behaviour.md";
+const SECTION: &str = "## Sending beside Postfix\n";
+
+/// The verdicts of cassmail, compared with the table of those of Postfix.
+#[derive(Debug)]
+pub struct Comparison {
+    cases: usize,
+    /// One line for each difference with a reason.
+    pub explained: Vec<String>,
+    unexplained: Vec<String>,
+    /// The patterns for cases that explain no difference.
+    unused: Vec<String>,
+}
+
+/// A row of the table of reasons. Each field is a list of patterns.
+#[derive(Debug)]
+struct Reason {
+    cassmail: Vec<String>,
+    postfix: Vec<String>,
+    cases: Vec<String>,
+}
+
+impl Comparison {
+    /// Compares the verdicts of cassmail with those of Postfix, and looks for the reasons.
+    pub fn of(cassmail: &Verdicts) -> Self {
+        let (postfix, reasons) = (Verdicts::of_postfix(), reasons());
+        let differences = cassmail.differences(&postfix);
+        let mut comparison = Self {
+            cases: cassmail.0.len(),
+            explained: Vec::new(),
+            unexplained: Vec::new(),
+            unused: Vec::new(),
+        };
+        for difference @ [name, ours, theirs] in &differences {
+            let line = format!("{name}: cassmail: {ours}; Postfix: {theirs}");
+            if reasons.iter().any(|reason| reason.explains(difference)) {
+                comparison.explained.push(line);
+            } else {
+                comparison.unexplained.push(line);
+            }
+        }
+        for reason in &reasons {
+            let explained = differences.iter().filter(|it| reason.explains(it));
+            let is_used = |it: &String| explained.clone().any(|[name, ..]| matches(it, name));
+            let unused = reason.cases.iter().filter(|pattern| !is_used(pattern));
+            comparison.unused.extend(unused.cloned());
+        }
+        comparison
+    }
+
+    /// Checks that reasons and differences fit each other.
+    ///
+    /// # Panics
+    ///
+    /// If a difference has no reason, or if a reason names cases that do not differ in its way.
+    pub fn assert_explained(&self) {
+        assert!(
+            self.unexplained.is_empty() && self.unused.is_empty(),
+            "{self} in docs/engineering/behaviour.md:\n{}\nreasons without a difference: {:?}",
+            self.unexplained.join("\n"),
+            self.unused
+        );
+    }
+}
+
+impl fmt::Display for Comparison {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (cases, unexplained) = (self.cases, self.unexplained.len());
+        let count = self.explained.len() + unexplained;
+        write!(
+            f,
+            "sending: {cases} cases, {count} differences to Postfix, {unexplained} without a reason"
+        )
+    }
+}
+
+impl Reason {
+    /// Reads `| cassmail | Postfix | why | cases |`; none for other lines and for the heading.
+    fn parse(line: &str) -> Option<Self> {
+        let cells: Vec<&str> = line.strip_prefix('|')?.split('|').collect();
+        let [cassmail, postfix, _why, cases, ""] = cells.as_slice() else {
+            return None;
+        };
+        let patterns = |cell: &str| -> Vec<String> {
+            let in_backticks = cell.split('`').skip(1).step_by(2);
+            in_backticks.map(str::to_owned).collect()
+        };
+        let reason = Self {
+            cassmail: patterns(cassmail),
+            postfix: patterns(postfix),
+            cases: patterns(cases),
+        };
+        (!reason.cases.is_empty()).then_some(reason)
+    }
+
+    fn explains(&self, [name, ours, theirs]: &[&str; 3]) -> bool {
+        let fits = |patterns: &[String], text| patterns.iter().any(|it| matches(it, text));
+        fits(&self.cases, name) && fits(&self.cassmail, ours) && fits(&self.postfix, theirs)
+    }
+}
+
+fn reasons() -> Vec<Reason> {
+    let page = fs::read_to_string(PAGE).expect("the page is part of the sources");
+    let (_, section) = page.split_once(SECTION).expect("the section is there");
+    let section = section.split("\n## ").next().unwrap_or_default();
+    section.lines().filter_map(Reason::parse).collect()
+}
+
+/// Whether a whole text matches a pattern as in a shell: `*` is any text, `{a,b}` is one of both.
+fn matches(pattern: &str, text: &str) -> bool {
+    let Some(at) = pattern.find(['*', '{']) else {
+        return pattern == text;
+    };
+    let Some(text) = text.strip_prefix(&pattern[..at]) else {
+        return false;
+    };
+    let (special, rest) = pattern[at..].split_at(1);
+    if special == "*" {
+        return (0..=text.len()).any(|at| text.get(at..).is_some_and(|end| matches(rest, end)));
+    }
+    let (choices, rest) = rest.split_once('}').unwrap_or((rest, ""));
+    let mut choices = choices.split(',');
+    choices.any(|choice| matches(&format!("{choice}{rest}"), text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_have_stars_and_choices() {
+        for (pattern, text, is_match) in [
+            ("one/dot-4xx", "one/dot-4xx", true),
+            ("one/dot", "one/dot-4xx", false),
+            ("*/dot-*", "one/dot-4xx", true),
+            ("{one,two}/*-{4xx,421}", "two/dot-421", true),
+            ("{one,two}/*", "once/dot-421", false),
+            ("sent{, changed}", "sent", true),
+        ] {
+            assert_eq!(matches(pattern, text), is_match, "{pattern} {text}");
+        }
+    }
+
+    #[test]
+    fn a_reason_explains_only_its_verdicts_in_its_cases() {
+        let reason = Reason::parse("| `sent *` | `returned` | Why | `one/*` `two/*` |").unwrap();
+        assert!(reason.explains(&["two/a", "sent to mx1 tls", "returned"]));
+        assert!(!reason.explains(&["three/a", "sent to mx1 tls", "returned"]));
+        assert!(!reason.explains(&["two/a", "lost", "returned"]));
+        assert!(!reason.explains(&["two/a", "sent to mx1 tls", "deferred"]));
+    }
+}
