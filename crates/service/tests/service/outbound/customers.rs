@@ -220,6 +220,7 @@ async fn check_access(queue: &MailQueue, message: &Message, entry: &QueueEntry) 
     }
 }
 
+/// RFC 5322 3.2.5, RFC 5322 3.6.2.
 #[tokio::test]
 async fn no_one_can_send_as_sign_for_pause_see_or_cancel_what_is_anothers() {
     let mut world = Box::pin(two_customers()).await;
