@@ -5,7 +5,7 @@ use std::ops::Range;
 
 /// These fields are listed once more than they occur, so that none can be added in front of them
 /// without breaking the signature (RFC 6376 5.4, 8.15). They are what a client shows or obeys.
-const CLOSED: [&str; 11] = [
+const CLOSED: [&str; 10] = [
     "from",
     "to",
     "cc",
@@ -13,7 +13,6 @@ const CLOSED: [&str; 11] = [
     "date",
     "message-id",
     "reply-to",
-    "sender",
     "mime-version",
     "content-type",
     "content-transfer-encoding",
@@ -21,11 +20,13 @@ const CLOSED: [&str; 11] = [
 
 /// These fields are signed as often as they occur. Mailing lists and people who resend a message
 /// may add more of them (RFC 6376 5.4.1).
-const OPEN: [&str; 17] = [
+const OPEN: [&str; 19] = [
+    "sender",
     "in-reply-to",
     "references",
     "resent-date",
     "resent-from",
+    "resent-sender",
     "resent-to",
     "resent-cc",
     "resent-message-id",
@@ -304,8 +305,8 @@ mod tests {
 
     /// Some clients show `Sender` as the author, "on behalf of" `From`.
     #[test]
-    fn the_sender_is_signed_and_cannot_be_added() {
-        for (header, count) in [("From: 1\r\n", 1), ("From: 1\r\nSender: 2\r\n", 2)] {
+    fn the_sender_is_signed_and_a_mailing_list_may_add_one() {
+        for (header, count) in [("From: 1\r\n", 0), ("From: 1\r\nSender: 2\r\n", 1)] {
             let names = read(header).names().unwrap();
             let senders = names.iter().filter(|name| **name == "sender");
             assert_eq!(senders.count(), count, "{header}");

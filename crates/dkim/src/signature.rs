@@ -198,10 +198,10 @@ mod tests {
         let expected = "DKIM-Signature: v=1; a=ed25519-sha256; c=relaxed/relaxed;\r\n\
             \td=football.example.com; s=brisbane; t=1528637909;\r\n\
             \th=from:from:to:to:cc:subject:subject:date:date:message-id:message-id:\r\n\
-            \treply-to:sender:mime-version:content-type:content-transfer-encoding;\r\n\
+            \treply-to:mime-version:content-type:content-transfer-encoding;\r\n\
             \tbh=2jUSOH9NhtVGCQWNr9BrIAPreKQjO6Sn7XIkfJVOzv8=;\r\n\
-            \tb=qKcahIY2B6MYDjh5zH8FA+LPU3RIJplBp6MIhbszF11aiZcBrk14nseY+iw4IMR1dIBt8qV/w\r\n\
-            \tp/7Gy02cUaqBQ==\r\n";
+            \tb=a2a144YEP9LJKt5qUxe0H3IAQWv/wG0U1FpeFwEAMZbrg7ZklJbGXwx1Us2mgia7LzdFC1axH\r\n\
+            \twjde4qX4DgXCg==\r\n";
         assert_eq!(String::from_utf8(field).unwrap(), expected);
     }
 
