@@ -101,6 +101,23 @@ tests:
               summary: "most of the mail from limited to other servers waits"
               runbook: docs/manual/alerts.md#cassmailoutboundwaits
 
+  # A signing key that cannot be read is a ticket at once.
+  - interval: 1m
+    input_series:
+      - series: cassmail_outbound_keys_unreadable{instance="a"}
+        values: 0x5 1x5
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: CassmailKeyUnreadable
+        exp_alerts: []
+      - eval_time: 8m
+        alertname: CassmailKeyUnreadable
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a}
+            exp_annotations:
+              summary: "a sends mail unsigned, since it cannot read a signing key"
+              runbook: docs/manual/alerts.md#cassmailkeyunreadable
+
   # DANE that goes off is a ticket, unless it was never on or was off for one check only.
   - interval: 10m
     input_series:
