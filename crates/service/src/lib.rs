@@ -92,7 +92,7 @@ pub use policy::retention::{
 pub use pop3::{MaildropLock, Pop3Handler, Pop3Options, Pop3Service};
 pub use sealing::StoreSecret;
 pub use services::{OutboundSetup, ServiceOptions, Services};
-pub use smtp::{SmtpHandler, SmtpOptions, SmtpService};
+pub use smtp::{HeaderEnd, SmtpHandler, SmtpOptions, SmtpService};
 pub use submission::HeaderCompletion;
 pub use trace_recorder::{TraceRecorder, TraceRecorderOptions};
 

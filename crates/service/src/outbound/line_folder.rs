@@ -28,7 +28,7 @@ impl LineFolder {
     }
 
     /// Takes the next piece; returns the lines that are complete.
-    pub(crate) fn feed(&mut self, mut piece: Bytes) -> Bytes {
+    pub fn feed(&mut self, mut piece: Bytes) -> Bytes {
         if !self.held.is_empty() {
             piece = [&self.held[..], &piece].concat().into();
         }
@@ -39,7 +39,7 @@ impl LineFolder {
     }
 
     /// The rest of a message that ends without a line end.
-    pub(crate) fn finish(self) -> Bytes {
+    pub fn finish(self) -> Bytes {
         self.held.into()
     }
 }

@@ -12,7 +12,7 @@ const MAX_CHECKED: usize = 1000;
 
 /// Reads a header in pieces, and holds the beginning of a line back until its kind is known.
 #[derive(Debug, Default)]
-pub(crate) struct HeaderEnd {
+pub struct HeaderEnd {
     held: Vec<u8>,
     place: Place,
 }
@@ -27,16 +27,16 @@ enum Place {
 }
 
 /// The pieces to write, in their order; most are empty.
-pub(crate) type Pieces = [Bytes; 4];
+type Pieces = [Bytes; 4];
 
 impl HeaderEnd {
     /// Takes the next piece of the message.
-    pub(crate) fn feed(&mut self, piece: Bytes) -> Pieces {
+    pub fn feed(&mut self, piece: Bytes) -> Pieces {
         self.read(piece, false)
     }
 
     /// Ends the message.
-    pub(crate) fn finish(mut self) -> Pieces {
+    pub fn finish(mut self) -> Pieces {
         self.read(Bytes::new(), true)
     }
 

@@ -44,6 +44,7 @@ use crate::policy::retention::TrustedClock;
 use crate::policy::session_count::SessionCounter;
 
 pub use connection::SmtpHandler;
+pub use header_end::HeaderEnd;
 pub(crate) use transaction::Transaction;
 
 /// Options of the SMTP service.

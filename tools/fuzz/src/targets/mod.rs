@@ -7,6 +7,7 @@ mod dkim;
 mod dots;
 mod embedded_records;
 mod headers;
+mod line_repairs;
 mod lines;
 mod lmtp;
 mod mailbox_files;
@@ -44,7 +45,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 27] = [
+pub const TARGETS: [Target; 28] = [
     smtp_command::TARGET,
     smtp::SESSION,
     smtp::LOGIN,
@@ -67,6 +68,7 @@ pub const TARGETS: [Target; 27] = [
     embedded_records::TARGET,
     cassandra_records::TARGET,
     headers::TARGET,
+    line_repairs::TARGET,
     surrogates::TARGET,
     dkim::SIGNATURES,
     dkim::KEYS,
