@@ -11,6 +11,7 @@ use cassmail_store::{
 };
 use cassmail_wire::Moment;
 
+use super::provider::organization;
 use super::return_address::{restore, rewrite};
 use crate::clock::Clock;
 use crate::directory::Directory;
@@ -49,11 +50,6 @@ impl ForwardedMessage<'_> {
         self.author_domains
             .is_none_or(|authors| authors.iter().any(is_aligned))
     }
-}
-
-/// The part of a name that its owner has registered (RFC 7489 3.2).
-fn organization(name: &str) -> &str {
-    psl::domain_str(name).unwrap_or(name)
 }
 
 /// The name of the field that marks a message with the alias that has forwarded it. It is not

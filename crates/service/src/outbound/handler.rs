@@ -141,21 +141,19 @@ impl OutboundHandler {
         if let Some(attempt) = &mut self.attempt {
             attempt.go_to(position);
         }
-        let is_for_one_attempt = self.session.is_for_one_attempt || self.session.transactions > 0;
-        self.begin_session(position);
-        self.session.is_for_one_attempt = is_for_one_attempt;
+        let is_backup = self.session.facts.is_backup || self.session.transactions > 0;
+        self.begin_session(position, is_backup);
     }
 
-    fn begin_session(&mut self, position: usize) {
-        let host = self.route.hosts.get(position);
+    fn begin_session(&mut self, position: usize, is_backup: bool) {
         self.session = SessionState {
             position,
+            host: self.route.hosts.get(position).cloned(),
             facts: ConnectionFacts {
-                is_other_provider: host.is_some_and(|host| !host.belongs_to(&self.route.provider)),
+                is_backup,
                 ..ConnectionFacts::default()
             },
-            host: host.cloned(),
-            is_for_one_attempt: self.session.is_for_one_attempt,
+            is_for_one_attempt: is_backup,
             ..SessionState::default()
         };
     }

@@ -41,6 +41,7 @@ mod node_note;
 mod open_attempt;
 mod options;
 mod other_nodes;
+mod provider;
 mod put_off;
 pub(crate) mod queue_control;
 mod queue_reader;

@@ -9,6 +9,7 @@ use cassmail_store::{DuePosition, QueueEntry, StoreResult};
 
 use super::batch::HELD;
 use super::census::{Census, WaitingByAge};
+use super::provider::first_provider;
 use super::retry::later;
 use super::route::provider_key;
 use super::scheduler::paused_by_hand;
@@ -114,13 +115,13 @@ impl Outbound {
                 until: None,
                 reason: paused_by_hand(),
             };
-            match destinations.iter_mut().find(|line| line.to == to) {
-                Some(line) => line.state = state,
-                None => destinations.push(DestinationLine {
-                    to,
-                    waiting: WaitingByAge::default(),
-                    state,
-                }),
+            let is_meant = |line: &DestinationLine| first_provider(&line.to) == to;
+            for line in destinations.iter_mut().filter(|line| is_meant(line)) {
+                line.state = state.clone();
+            }
+            if !destinations.iter().any(is_meant) {
+                let waiting = WaitingByAge::default();
+                destinations.push(DestinationLine { to, waiting, state });
             }
         }
     }

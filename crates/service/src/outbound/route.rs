@@ -17,6 +17,7 @@ use sha2::{Digest as _, Sha256};
 use super::host_rules::{HostRules, need_mark};
 use super::mta_sts::StsPolicies;
 use super::options::{OutboundOptions, Smarthost, SmarthostTls, canonical};
+use super::provider::provider_name;
 use super::scheduler::Servers;
 use super::smarthost_login::SmarthostLogin;
 use super::tls_rule::{Distrust, RuleSource, ServerTrust, TlsRule};
@@ -122,12 +123,6 @@ impl Host {
     /// Whether `other` is an address of the same host in the other family.
     pub(super) fn is_other_family_of(&self, other: &Self) -> bool {
         self.name == other.name && self.address.is_ipv4() != other.address.is_ipv4()
-    }
-
-    /// Whether its name is that of this provider, or below it.
-    pub(super) fn belongs_to(&self, provider: &str) -> bool {
-        let front = self.name.strip_suffix(provider);
-        front.is_some_and(|front| front.is_empty() || front.ends_with('.'))
     }
 
     /// The name under which it has to prove its TLS, if it gets nothing without.
@@ -439,19 +434,13 @@ fn with_source(hosts: Arc<[Host]>, sources: &[IpAddr]) -> Arc<[Host]> {
     hosts.iter().filter(has_source).cloned().collect()
 }
 
-/// The operator of mail hosts: the name of the first one that is `usable`, without its first label
-/// if it has four or more. So all customers of a large provider count together.
+/// The provider of those mail hosts that are `usable`.
 fn provider(hosts: &[MailHost], usable: &[Host]) -> String {
-    let is_usable = |host: &&MailHost| usable.iter().any(|one| one.name == host.name.as_str());
-    let best = hosts
+    let hosts = hosts
         .iter()
-        .filter(is_usable)
         .map(|host| (host.preference, host.name.as_str()));
-    let name = best.min().map_or("", |(_, name)| name);
-    match name.split_once('.') {
-        Some((_, rest)) if name.split('.').count() >= 4 => rest.to_owned(),
-        _ => name.to_owned(),
-    }
+    let hosts = hosts.filter(|(_, name)| usable.iter().any(|one| one.name == *name));
+    provider_name(&hosts.collect::<Vec<_>>())
 }
 
 /// Identifies a provider by its name.
@@ -657,8 +646,6 @@ mod tests {
     async fn a_domain_cannot_name_a_provider_that_gets_none_of_its_mail() {
         let route = remote("evil.example", &options()).await;
         assert_eq!(route.provider, "plain.example");
-        assert!(route.hosts[0].belongs_to("plain.example"));
-        assert!(!route.hosts[0].belongs_to("ain.example"));
     }
 
     fn smarthost() -> Smarthost {

@@ -19,6 +19,8 @@ use super::batch::HELD;
 use super::connections::{ConnectionId, ConnectionState, Connections};
 use super::fair_queue::{FairQueue, Rank, WaitingEntry};
 use super::flow::{Flow, LeftOut, LeftOutReason, PauseElsewhere};
+use super::provider::first_provider;
+use super::route::provider_key;
 use crate::lru::LruMap;
 
 /// An entry that is due this long after its message was accepted has failed before.
@@ -502,6 +504,13 @@ impl Scheduler {
         let mut is_any_resumed = false;
         for provider in before.difference(&self.paused) {
             self.flows.entry(provider).resume(from);
+            for (_, flow) in self
+                .flows
+                .iter_mut()
+                .filter(|(_, flow)| first_key(flow) == *provider)
+            {
+                flow.resume(from);
+            }
             is_any_resumed = true;
         }
         is_any_resumed
@@ -562,7 +571,10 @@ impl Scheduler {
 
     /// Whether an administrator lets no mail be sent: that of a provider, or what is held.
     fn is_stopped(&self, provider: u64) -> bool {
-        provider == HELD.destination || self.paused.contains(&provider)
+        let is_first_paused = |flow: &Flow| self.paused.contains(&first_key(flow));
+        provider == HELD.destination
+            || self.paused.contains(&provider)
+            || (!self.paused.is_empty() && self.flows.peek(&provider).is_some_and(is_first_paused))
     }
 
     /// Whether no further entry has room, for whatever provider.
@@ -574,6 +586,11 @@ impl Scheduler {
 /// Why a provider gets no mail that an administrator has paused.
 pub(super) fn paused_by_hand() -> RemoteReply {
     RemoteReply::missing(EnhancedStatus::new(4, 3, 2), "paused by an administrator")
+}
+
+/// The key under which an administrator pauses a provider.
+fn first_key(flow: &Flow) -> u64 {
+    provider_key(first_provider(&flow.name))
 }
 
 fn servers(routes: &LruMap<u64, Option<Servers>>, destination: u64) -> Servers {

@@ -17,6 +17,7 @@ use super::Outbound;
 use super::conclusion::{AttemptFacts, Results};
 use super::errands::Errand;
 use super::events::{queue_failed, sender_held};
+use super::provider::first_provider;
 use super::queue_control::QueueAction;
 use super::queue_reader::PAGE;
 use super::route::{Route, provider_key};
@@ -221,7 +222,7 @@ impl Outbound {
     /// be given whose mail it gets.
     pub(crate) async fn set_paused(&self, name: &str, is_paused: bool) -> StoreResult<String> {
         let known = sending_stops(&*self.store).await?.paused_providers;
-        let provider = self.provider_named(name, known).await;
+        let provider = first_provider(&self.provider_named(name, known).await).to_owned();
         let pause = |stops: &mut SendingStops| {
             stops.paused_providers.retain(|other| *other != provider);
             if is_paused {

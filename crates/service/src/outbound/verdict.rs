@@ -16,9 +16,9 @@ pub(super) struct Refusal<'a> {
 #[derive(Debug, Clone, Copy, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct ConnectionFacts {
-    /// The host does not belong to the provider of its route. Any domain can name the hosts of a
-    /// large provider next to its own.
-    pub(super) is_other_provider: bool,
+    /// Another host has deferred the message in this attempt. So this one, often a backup that is
+    /// always busy, does not speak for the provider.
+    pub(super) is_backup: bool,
     /// The connection has had a transaction before.
     pub(super) is_reused: bool,
     /// The host offers TLS, but that has failed, so the connection is in clear.
@@ -147,8 +147,8 @@ impl Refusal<'_> {
     }
 
     fn pause(self) -> Pause {
-        let provider = if self.connection.is_other_provider {
-            Pause::Host
+        let provider = if self.connection.is_backup {
+            Pause::None
         } else {
             Pause::Provider
         };
@@ -192,7 +192,7 @@ mod tests {
         Connect    | 4.4.1       |          | NextHost Host None
         Greeting   | 421 4.7.0   |          | NextHost Provider None
         Greeting   | 450         |          | NextHost Provider None
-        Greeting   | 421         | other    | NextHost Host None
+        Greeting   | 421         | backup   | NextHost None None
         Greeting   | 554 5.7.1   |          | NextHost Host None
         Greeting   | 521 5.3.2   |          | NextHostOrReturn Host None
         Greeting   | 4.4.2       |          | NextHost Host None
@@ -258,7 +258,7 @@ mod tests {
                 stage: STAGES.into_iter().find(is_named).unwrap(),
                 reply: &reply(cells[1]),
                 connection: ConnectionFacts {
-                    is_other_provider: cells[2] == "other",
+                    is_backup: cells[2] == "backup",
                     is_reused: cells[2] == "reused",
                     is_tls_fallback: cells[2] == "fallback",
                     may_fall_back: cells[2] == "waited",

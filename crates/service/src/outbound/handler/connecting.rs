@@ -110,7 +110,7 @@ impl OutboundHandler {
     fn reconnect(mut self) -> Option<Self> {
         let is_tls_fallback = self.session.facts.is_tls_fallback
             || self.session.ending == Some(Ending::ReconnectInClear);
-        self.begin_session(self.session.position);
+        self.begin_session(self.session.position, self.session.facts.is_backup);
         if let Some(host) = self.session.host.as_mut().filter(|_| is_tls_fallback) {
             host.tls.usage = TlsUse::Never;
             self.session.facts.is_tls_fallback = true;

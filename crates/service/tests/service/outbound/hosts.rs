@@ -1,6 +1,7 @@
 //! Which host gets a message after a refusal, and which other mail a refusal delays.
 
 use cassmail_mail::EntryId;
+use cassmail_service::MailQueue;
 
 use super::remote_servers::Behaviour::{self, HangsUp, Replies};
 use super::remote_servers::ServerCertificate;
@@ -213,22 +214,35 @@ async fn deferred_recipients_do_not_delay_other_mail() {
 }
 
 #[tokio::test]
-async fn the_host_of_a_stranger_cannot_pause_a_provider() {
-    let mut world = World::new().await;
-    world.servers.set(
-        "11.0.0.1 RCPT TO:<a@evil.example>",
-        Some(Replies("454 4.7.1 Relay access denied")),
-    );
-    world
-        .servers
-        .set("11.0.2.1", Some(Replies("421 4.7.0 Go away")));
-    for _ in 0..12 {
-        world.send(&["a@evil.example"]).await;
+async fn the_host_of_a_stranger_cannot_pause_a_provider_or_hold_its_connections() {
+    for greeting in ["421 4.7.0 Go away", "220-and never more"] {
+        let mut world = World::new().await;
+        let denied = Replies("454 4.7.1 Relay access denied");
+        world
+            .servers
+            .set("11.0.0.1 RCPT TO:<a@evil.example>", Some(denied));
+        world.servers.set("11.0.2.1", Some(Replies(greeting)));
+        for _ in 0..12 {
+            world.send(&["a@evil.example"]).await;
+            world.settle();
+        }
+        world.send(&[ANN]).await;
         world.settle();
+        assert_eq!(world.servers.copies(ANN), 1, "{greeting}");
     }
-    world.send(&[ANN]).await;
-    world.settle();
-    assert_eq!(world.servers.copies(ANN), 1);
+}
+
+#[tokio::test]
+async fn a_pause_of_an_administrator_holds_for_all_routes_that_begin_at_the_provider() {
+    let mut world = World::new().await;
+    let queue = MailQueue::new(world.outbound.clone());
+    queue.set_paused("far.example", true).await.unwrap();
+    world.send(&["a@evil.example"]).await;
+    world.pass(2 * MINUTE, MINUTE);
+    assert_eq!(world.servers.messages(), 0);
+    let name = queue.set_paused("evil.example", false).await.unwrap();
+    world.pass(2 * MINUTE, MINUTE);
+    assert_eq!((&*name, world.servers.messages()), ("mx.far.example", 1));
 }
 
 #[tokio::test]
