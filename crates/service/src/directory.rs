@@ -247,37 +247,46 @@ impl Directory {
     /// The accounts that get mail for `<Postmaster>` without a domain: those of the configured
     /// postmaster, else those of the first domain that has one.
     pub async fn resolve_postmaster(&self) -> Result<Resolution, StoreError> {
+        let found = self.find_postmaster().await?;
+        Ok(found.map_or(Resolution::Unknown, |(_, to)| Resolution::Found(to)))
+    }
+
+    /// The address that `<Postmaster>` stands for, and where its mail goes.
+    pub(crate) async fn find_postmaster(
+        &self,
+    ) -> Result<Option<(Address, Destinations)>, StoreError> {
         if let Some(configured) = &self.options.postmaster
-            && let found @ Resolution::Found(_) = self.resolve(configured).await?
+            && let Resolution::Found(to) = self.resolve(configured).await?
         {
-            return Ok(found);
+            return Ok(Some((configured.clone(), to)));
         }
         let _searching = self.postmaster_search.lock().await;
         if let Ok(cached) = self.first_postmaster.get(&(), self.clock.now()) {
             let Some(postmaster) = cached else {
-                return Ok(Resolution::Unknown);
+                return Ok(None);
             };
-            if let found @ Resolution::Found(_) = self.resolve(&postmaster).await? {
-                return Ok(found);
+            if let Resolution::Found(to) = self.resolve(&postmaster).await? {
+                return Ok(Some((postmaster, to)));
             }
         }
         self.search_postmaster().await
     }
 
     /// Reads one domain after the other until one has a postmaster, and caches which one it is.
-    async fn search_postmaster(&self) -> Result<Resolution, StoreError> {
+    async fn search_postmaster(&self) -> Result<Option<(Address, Destinations)>, StoreError> {
         let cache_age = self.first_postmaster.age();
-        let (mut postmaster, mut resolution) = (None, Resolution::Unknown);
+        let mut found = None;
         for domain in self.store.list_records::<DomainEntry>().await? {
-            if let found @ Resolution::Found(_) = self.resolve_postmaster_of(&domain).await? {
-                (postmaster, resolution) = (postmaster_of(&domain), found);
+            if let Resolution::Found(to) = self.resolve_postmaster_of(&domain).await? {
+                found = postmaster_of(&domain).zip(Some(to));
                 break;
             }
         }
+        let postmaster = found.as_ref().map(|(address, _)| address.clone());
         let (is_found, now) = (postmaster.is_some(), self.clock.now());
         self.first_postmaster
             .put(cache_age, &(), &postmaster, is_found, now);
-        Ok(resolution)
+        Ok(found)
     }
 
     /// The accounts that get mail for postmaster of a domain.

@@ -233,7 +233,8 @@ impl SmtpHandler {
                 let address = self.service.logins.in_default_domain(name);
                 Recipient::Mailbox(address.ok_or(RecipientRefusal::Unknown)?)
             }
-            named => named,
+            Recipient::Postmaster => Box::pin(self.postmaster()).await?,
+            named @ Recipient::Mailbox(_) => named,
         };
         let to = self.destinations(&recipient).await?;
         let to = Box::pin(self.hold_back(&recipient, to)).await?;

@@ -97,6 +97,18 @@ impl SmtpHandler {
         Err(RecipientRefusal::Remote(RemoteRefusal::Upgrading))
     }
 
+    /// `<Postmaster>`, by its address if that is an alias which forwards: a forward needs a domain.
+    pub(super) async fn postmaster(&mut self) -> Result<Recipient, RecipientRefusal> {
+        match self.service.directory.find_postmaster().await {
+            Ok(Some((address, to))) if !to.remote.is_empty() => Ok(Recipient::Mailbox(address)),
+            Ok(_) => Ok(Recipient::Postmaster),
+            Err(error) => {
+                self.store_failed(&error);
+                Err(RecipientRefusal::Fault)
+            }
+        }
+    }
+
     async fn all_destinations(
         &mut self,
         recipient: &Recipient,

@@ -29,9 +29,17 @@ async fn with_alias(targets: &[&str]) -> World {
 
 /// What the MX port answers to a message for the alias.
 async fn deliver(world: &World, sender: &str, author: &str) -> String {
+    deliver_to(world, sender, author, &[SALES]).await
+}
+
+async fn deliver_to(world: &World, sender: &str, author: &str, recipients: &[&str]) -> String {
+    let recipients = recipients
+        .iter()
+        .map(|to| ["RCPT TO:<", to, ">\r\n"].concat());
     let input = format!(
-        "EHLO client.example\r\nMAIL FROM:<{sender}>\r\nRCPT TO:<{SALES}>\r\n\
-         DATA\r\nFrom: {author}\r\n\r\nhello\r\n.\r\nQUIT\r\n"
+        "EHLO client.example\r\nMAIL FROM:<{sender}>\r\n{}\
+         DATA\r\nFrom: {author}\r\n\r\nhello\r\n.\r\nQUIT\r\n",
+        recipients.collect::<String>()
     );
     world.node.mx(input.as_bytes()).await
 }
@@ -305,4 +313,23 @@ async fn one_source_has_a_daily_limit_of_forwards() {
         .mx(format!("HELO x.example\r\nMAIL FROM:<>\r\nRCPT TO:<{SALES}>\r\n").as_bytes())
         .await;
     assert!(answers.contains("\r\n450 4.7.1 "), "{answers}");
+}
+
+#[tokio::test]
+async fn mail_for_postmaster_without_a_domain_is_forwarded_by_the_same_rules() {
+    let world = World::new().await;
+    let (administration, alias) = (
+        &world.node.administration,
+        address("postmaster@here.example"),
+    );
+    administration
+        .add_alias(&alias, vec![address(ANN)])
+        .await
+        .unwrap();
+    let forged = deliver_to(&world, BOB, BOB, &["Postmaster"]).await;
+    assert!(forged.contains("\r\n550 5.7.1 "), "{forged}");
+    assert!(is_stored(
+        &deliver_to(&world, OTHER, OTHER, &["Postmaster"]).await
+    ));
+    assert!(senders(&world).await[0].starts_with("SRS0="));
 }
