@@ -42,13 +42,16 @@ pub(crate) struct ForwardedMessage<'a> {
 }
 
 impl ForwardedMessage<'_> {
-    /// Whether SPF for this domain would count for an author. DMARC compares the organizational
+    /// Whether SPF for this domain may count for an author. DMARC compares the organizational
     /// domains (RFC 7489 3.1.2), so that includes parents, subdomains and their siblings.
     fn is_aligned_with(&self, domain: &str) -> bool {
+        self.author_domains.is_none() || self.author_aligned_with(domain).is_some()
+    }
+
+    fn author_aligned_with(&self, domain: &str) -> Option<&Domain> {
         let is_aligned =
-            |author: &Domain| organization(author.canonical().as_str()) == organization(domain);
-        self.author_domains
-            .is_none_or(|authors| authors.iter().any(is_aligned))
+            |author: &&Domain| organization(author.canonical().as_str()) == organization(domain);
+        self.author_domains?.iter().find(is_aligned)
     }
 }
 
@@ -92,10 +95,9 @@ impl Forwarder {
             Ok(message.reverse_path.clone())
         };
         let ReversePath::Mailbox(sender) = message.reverse_path else {
-            return Ok(kept_unless(message.is_aligned_with(message.hostname)));
+            return self.sender_of_report(&message).await;
         };
-        let is_own_sender = sender.domain().canonical().as_str() == message.hostname
-            || self.directory.domain(sender.domain()).await?.is_some();
+        let is_own_sender = self.is_own(sender.domain(), message.hostname).await?;
         if (is_own_sender && message.is_trusted)
             || message.is_aligned_with(message.domain.canonical().as_str())
         {
@@ -109,6 +111,33 @@ impl Forwarder {
             Some(rewritten) => Ok(ReversePath::Mailbox(rewritten)),
             None => kept_unless(is_own_sender),
         })
+    }
+
+    /// The sender of a message that has come without one. It stays empty, unless SPF for the name of
+    /// this server would then prove the author. A report of a neighbour, such as the smarthost,
+    /// leaves in the name of that neighbour instead.
+    async fn sender_of_report(
+        &self,
+        message: &ForwardedMessage<'_>,
+    ) -> StoreResult<Result<ReversePath, AuthorRefusal>> {
+        if message.is_trusted || !message.is_aligned_with(message.hostname) {
+            return Ok(Ok(ReversePath::Null));
+        }
+        let mut sender = None;
+        if let Some(author) = message.author_aligned_with(message.hostname)
+            && !self.is_own(author, message.hostname).await?
+        {
+            sender = format!("MAILER-DAEMON@{author}").parse().ok();
+        }
+        Ok(sender
+            .map(ReversePath::Mailbox)
+            .ok_or(AuthorRefusal::NotYours))
+    }
+
+    /// Whether SPF for this domain names this server.
+    async fn is_own(&self, domain: &Domain, hostname: &str) -> StoreResult<bool> {
+        Ok(domain.canonical().as_str() == hostname
+            || self.directory.domain(domain).await?.is_some())
     }
 
     /// The sender of a forwarded message, by the address with which it was forwarded; none if that

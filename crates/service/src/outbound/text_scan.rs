@@ -138,17 +138,34 @@ fn authors(from: &[Vec<Vec<u8>>], header: &[u8]) -> Option<Vec<Address>> {
     authors.collect::<Option<_>>().filter(|_| !from.is_empty())
 }
 
-/// What follows each `@`, as far as it is a domain.
+/// The domains that programs may read after each `@`: some end a name at the first odd character,
+/// others accept it in a label.
 fn domains_in(from: &[Vec<Vec<u8>>]) -> Vec<Domain> {
-    let domain = |text: &[u8]| {
-        let is_in_name = |c: &char| c.is_alphanumeric() || matches!(c, '.' | '-');
-        let text = String::from_utf8_lossy(text.trim_ascii_start());
-        let name: String = text.chars().take_while(is_in_name).collect();
-        name.trim_end_matches('.').parse().ok()
-    };
-    let parts = from.iter().flatten();
-    let after_at = parts.flat_map(|part| part.split(|&octet| octet == b'@').skip(1));
-    after_at.filter_map(domain).collect()
+    let is_odd: fn(char) -> bool = |c| !c.is_alphanumeric() && !matches!(c, '.' | '-');
+    let is_special: fn(char) -> bool = |c| c.is_whitespace() || "<>(),;:\"".contains(c);
+    let mut domains = Vec::new();
+    for part in from.iter().flatten() {
+        // The other dots of IDNA.
+        let part = String::from_utf8_lossy(part).replace(['\u{3002}', '\u{ff0e}', '\u{ff61}'], ".");
+        for text in part.split('@').skip(1) {
+            let names = [is_odd, is_special].map(|ends| text.trim_start().split(ends).next());
+            domains.extend(names.into_iter().flatten().filter_map(valid_end));
+        }
+    }
+    domains.dedup();
+    domains
+}
+
+/// The last labels of a name, as far as they are valid. More than a few say nothing more about its
+/// organization.
+fn valid_end(name: &str) -> Option<Domain> {
+    const MAX_LABELS: usize = 8;
+    let name = name.trim_end_matches('.');
+    let starts = name.rmatch_indices('.').map(|(dot, _)| dot + 1).chain([0]);
+    let ends = starts
+        .take(MAX_LABELS)
+        .filter_map(|start| name[start..].parse().ok());
+    ends.last()
 }
 
 /// What the header says about TLS (RFC 8689 3). A field that is there twice says nothing.
@@ -290,6 +307,8 @@ mod tests {
                 "a@ x.example., <b@y.example> c@z.example",
                 "x.example y.example z.example",
             ),
+            ("a@x_y.z.example", "x x_y.z.example"),
+            ("a@-x.z\u{3002}example", "z.example"),
             ("my printer", ""),
         ] {
             let found = scanned(format!("From: {from}\r\n\r\n").as_bytes()).author_domains;

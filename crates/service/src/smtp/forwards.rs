@@ -1,10 +1,10 @@
 //! Mail that aliases forward to other servers, and bounces to it.
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use cassmail_mail::{
-    AccountId, Address, Domain, Forward, QueuePart, RemoteDelivery, ReversePath, SenderOptions,
-    TlsNeed,
+    AccountId, Address, Forward, QueuePart, RemoteDelivery, ReversePath, SenderOptions, TlsNeed,
 };
 use cassmail_smtp::server::{CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal};
 use cassmail_store::{Queue, StoreResult};
@@ -70,16 +70,18 @@ impl Transaction {
         (parts, forwards)
     }
 
-    /// The domains of the addresses that lead to other servers; those without an alias are first.
-    fn forwarding_domains(&self) -> Vec<&Domain> {
+    /// The addresses that lead to other servers, each with whether it is an alias. The others are
+    /// return addresses, and come first.
+    fn forwarding_addresses(&self) -> Vec<(bool, &Address)> {
         let forwarding = self
             .recipients
             .iter()
             .filter(|one| !one.to.remote.is_empty());
-        let mut forwarding: Vec<_> = forwarding.collect();
-        forwarding.sort_by_key(|one| one.alias().is_some());
-        let named = forwarding.into_iter().filter_map(|one| one.named.as_ref());
-        named.map(Address::domain).collect()
+        let mut addresses: Vec<_> = forwarding
+            .filter_map(|one| Some((one.alias().is_some(), one.named.as_ref()?)))
+            .collect();
+        addresses.sort_by_key(|&(is_alias, _)| is_alias);
+        addresses
     }
 }
 
@@ -191,34 +193,40 @@ impl SmtpService {
         text: OutgoingText,
         is_trusted: bool,
     ) -> StoreResult<Result<OutgoingMessage, CommitRefusal>> {
-        let domains = transaction.forwarding_domains();
+        let addresses = transaction.forwarding_addresses();
         let mut senders = HashMap::new();
-        for &domain in &domains {
-            if senders.contains_key(domain) {
+        for &(is_alias, address) in &addresses {
+            let Entry::Vacant(unknown) = senders.entry((is_alias, address.domain())) else {
                 continue;
-            }
+            };
+            // A return address is valid in each domain, so it lends its mail the name of none.
+            let reverse_path = if is_alias {
+                &transaction.sender.reverse_path
+            } else {
+                &ReversePath::Null
+            };
             let forwarded = ForwardedMessage {
-                reverse_path: &transaction.sender.reverse_path,
-                domain,
+                reverse_path,
+                domain: address.domain(),
                 author_domains: text.author_domains.as_deref(),
                 hostname: &self.options.hostname,
                 is_trusted,
             };
             match self.forwarder.sender(forwarded).await? {
-                Ok(sender) => senders.insert(domain, sender),
+                Ok(sender) => unknown.insert(sender),
                 Err(refusal) => return Ok(Err(CommitRefusal::Author(refusal))),
             };
         }
-        // `<Postmaster>` has no domain.
-        let first = domains.first().and_then(|domain| senders.get(domain));
-        let reverse_path = first.unwrap_or(&transaction.sender.reverse_path);
+        let first = addresses.first();
+        let first =
+            first.and_then(|&(is_alias, address)| senders.get(&(is_alias, address.domain())));
+        let reverse_path = first.unwrap_or(&ReversePath::Null);
         let needs = transaction.needs(text.needs);
         let (parts, mut forwards) = transaction.queue_parts(None, needs.tls);
         for forward in forwards.values_mut() {
-            let own = senders
-                .get(forward.alias.domain())
-                .filter(|own| *own != reverse_path);
-            if let Some(ReversePath::Mailbox(own)) = own {
+            let alias = forward.alias.clone();
+            let own = senders.get(&(true, alias.domain()));
+            if let Some(ReversePath::Mailbox(own)) = own.filter(|own| *own != reverse_path) {
                 forward.sender = Some(own.clone());
             }
         }

@@ -97,6 +97,7 @@ async fn bounces_to_a_forwarded_message_go_on_to_its_sender() {
     ));
     let forged = bounce("", &sender.replace("=a@", "=b@")).await;
     assert!(forged.contains("\r\n550 5.1.1 "), "{forged}");
+    assert_eq!(senders(&world).await, ["", ""], "in the name of no domain");
     for _ in 2..100 {
         assert!(is_stored(&bounce("", &sender).await));
     }
@@ -268,6 +269,12 @@ async fn no_sender_is_chosen_that_dmarc_would_take_for_the_author() {
         (BOB, SENDER, Some("SRS0=")),
         ("", SENDER, Some("")),
         ("", "ceo@here.example", None),
+        (
+            "",
+            "daemon@relay.here.example",
+            Some("MAILER-DAEMON@relay.here.example"),
+        ),
+        (SENDER, "ceo@x_y.here.example", Some(SENDER)),
         ("x@mx.here.example", "ceo@here.example", None),
     ] {
         let world = with_alias(&[ANN]).await;
