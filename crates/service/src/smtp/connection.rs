@@ -248,6 +248,9 @@ impl SmtpHandler {
             return Err(RecipientRefusal::AnotherMessage);
         }
         if !is_repeated && !to.remote.is_empty() {
+            if open.user().is_none() && open.shares_target(named.as_ref(), &to.remote) {
+                return Err(RecipientRefusal::AnotherMessage);
+            }
             self.check_sender(open, to.remote.len())
                 .map_err(RecipientRefusal::Remote)?;
         }

@@ -4,7 +4,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use cassmail_mail::{
-    AccountId, Address, Forward, QueuePart, RemoteDelivery, ReversePath, SenderOptions, TlsNeed,
+    AccountId, Address, Forward, QueuePart, RemoteDelivery, ReversePath, SenderOptions,
 };
 use cassmail_smtp::server::{CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal};
 use cassmail_store::{Queue, StoreResult};
@@ -27,35 +27,52 @@ impl AcceptedRecipient {
         };
         self.named.as_ref().filter(is_alias)
     }
+
+    /// Whether it is an alias that has forwarded this message before (RFC 5321 6.3). The limit of
+    /// hops alone would let a loop with two targets double a message fifty times.
+    pub(super) fn is_loop(&self, text: &OutgoingText) -> bool {
+        self.alias().map(mark_of).is_some_and(|own| {
+            let mut marks = text.forwarded_by.iter();
+            marks.any(|mark| mark.trim_ascii() == own.as_bytes())
+        })
+    }
 }
 
 impl Transaction {
-    /// Whether one of the aliases has forwarded this message before (RFC 5321 6.3). The limit of
-    /// hops alone would let a loop with two targets double a message fifty times.
-    pub(super) fn is_loop(&self, text: &OutgoingText) -> bool {
-        let marks: HashSet<_> = text
-            .forwarded_by
-            .iter()
-            .map(|mark| mark.trim_ascii())
+    /// Whether an alias of another domain forwards to one of these targets already. A target is in
+    /// one entry of a message, and an entry belongs to one domain.
+    pub(super) fn shares_target(&self, named: Option<&Address>, targets: &[Address]) -> bool {
+        let domain = named.map(Address::domain);
+        let is_elsewhere =
+            |one: &&AcceptedRecipient| one.named.as_ref().map(Address::domain) != domain;
+        let others = self.distinct_recipients().filter(is_elsewhere);
+        let others: HashSet<_> = others
+            .flat_map(|one| &one.to.remote)
+            .map(Address::canonical)
             .collect();
-        let mut aliases = self.recipients.iter().filter_map(AcceptedRecipient::alias);
-        aliases.any(|alias| marks.contains(mark_of(alias).as_bytes()))
+        targets.iter().any(|to| others.contains(&to.canonical()))
     }
 
     /// The entries for other servers, with those of each alias apart, and the aliases by target.
+    /// An alias does not forward a message twice.
     pub(super) fn queue_parts(
         &self,
         sender: Option<AccountId>,
-        need: TlsNeed,
+        text: &OutgoingText,
     ) -> (Vec<QueuePart>, BTreeMap<Address, Forward>) {
+        let need = self.needs(text.needs).tls;
         let without_alias = self.recipients.iter().filter(|one| one.alias().is_none());
         let direct = without_alias.flat_map(|one| &one.to.remote);
         let mut parts = queue_parts(direct.clone(), sender, need);
         let (mut forwards, mut seen) = (BTreeMap::new(), None::<HashSet<Address>>);
-        for recipient in &self.recipients {
-            let Some(alias) = recipient.alias() else {
-                continue;
-            };
+        let mut aliases: Vec<_> = self
+            .recipients
+            .iter()
+            .filter_map(|one| Some((one, one.alias()?)))
+            .collect();
+        // Of two aliases with one target, the one that depends on it gets it.
+        aliases.sort_by_key(|(one, _)| !one.to.accounts.is_empty());
+        for (recipient, alias) in aliases.into_iter().filter(|(one, _)| !one.is_loop(text)) {
             let seen = seen.get_or_insert_with(|| direct.clone().map(Address::canonical).collect());
             let targets = recipient.to.remote.iter();
             let targets: Vec<_> = targets.filter(|to| seen.insert(to.canonical())).collect();
@@ -222,7 +239,7 @@ impl SmtpService {
             first.and_then(|&(is_alias, address)| senders.get(&(is_alias, address.domain())));
         let reverse_path = first.unwrap_or(&ReversePath::Null);
         let needs = transaction.needs(text.needs);
-        let (parts, mut forwards) = transaction.queue_parts(None, needs.tls);
+        let (parts, mut forwards) = transaction.queue_parts(None, &text);
         for forward in forwards.values_mut() {
             let alias = forward.alias.clone();
             let own = senders.get(&(true, alias.domain()));

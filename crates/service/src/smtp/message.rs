@@ -229,6 +229,10 @@ impl IncomingMessage {
         let mut missing = None;
         let mut stored: Vec<(MessageId, Vec<AccountId>)> = Vec::new();
         for (writer, mut delivery) in self.writers.drain(..).zip(deliveries).rev() {
+            // The round of a forward is empty if the message has been forwarded before.
+            if delivery.owners.is_empty() && delivery.remote.is_none() {
+                continue;
+            }
             delivery.surrogate_size = surrogate_size;
             let owners = delivery.owners.iter().map(|owner| owner.account).collect();
             let is_local = delivery.remote.is_none();

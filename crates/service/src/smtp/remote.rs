@@ -42,12 +42,12 @@ impl SmtpService {
         text: OutgoingText,
     ) -> StoreResult<Result<(OutgoingMessage, Option<Domain>), CommitRefusal>> {
         let (account, _) = sender;
-        let checked = match text.authors {
-            Some(authors) => check_authors(&authors, sender, &self.directory, &*self.store).await?,
+        let checked = match &text.authors {
+            Some(authors) => check_authors(authors, sender, &self.directory, &*self.store).await?,
             None => Err(AuthorRefusal::Malformed),
         };
         let needs = transaction.needs(text.needs);
-        let (mut parts, forwards) = transaction.queue_parts(Some(account), needs.tls);
+        let (mut parts, forwards) = transaction.queue_parts(Some(account), &text);
         let options = SenderOptions {
             forwards,
             ..transaction.sender_options()
@@ -176,7 +176,7 @@ impl SmtpHandler {
         text: OutgoingText,
         begun_at: Moment,
     ) -> Result<Stored, CommitRefusal> {
-        if transaction.is_loop(&text) {
+        if transaction.recipients.iter().all(|one| one.is_loop(&text)) {
             return Err(CommitRefusal::Loop);
         }
         let outgoing = match self.account.zip(transaction.user()) {
@@ -192,6 +192,11 @@ impl SmtpHandler {
             self.store_failed(&error);
             CommitRefusal::Fault
         })??;
+        if outgoing.remote.parts.is_empty() {
+            return self
+                .commit_rounds(transaction, message, None, begun_at)
+                .await;
+        }
         let mail_source = MailSource::new(self.peer.source, transaction.user());
         let parts = outgoing.remote.parts.iter();
         let count = parts.map(|part| part.recipients.len()).sum();

@@ -340,3 +340,37 @@ async fn mail_for_postmaster_without_a_domain_is_forwarded_by_the_same_rules() {
     ));
     assert!(senders(&world).await[0].starts_with("SRS0="));
 }
+
+#[tokio::test]
+async fn a_loop_of_one_alias_does_not_cost_other_recipients_their_copy() {
+    let mut world = with_alias(&[ANN]).await;
+    let returned = format!("X-Forwarded-By: {SALES}\r\n{MESSAGE}");
+    assert!(is_stored(
+        &world.node.deliver(&[SALES, BOB], &returned).await
+    ));
+    world.settle();
+    assert_eq!(
+        (world.servers.messages(), world.mailbox(BOB).await.len()),
+        (0, 1)
+    );
+}
+
+#[tokio::test]
+async fn aliases_of_two_domains_with_one_target_need_a_message_each() {
+    let world = with_alias(&[ANN]).await;
+    let (administration, team) = (&world.node.administration, "team@second.example");
+    let domain = address(team).domain().clone();
+    administration
+        .add_domain(domain, Some(address(BOB)))
+        .await
+        .unwrap();
+    administration
+        .add_alias(&address(team), vec![address(ANN)])
+        .await
+        .unwrap();
+    let answers = deliver_to(&world, OTHER, OTHER, &[SALES, team]).await;
+    assert!(
+        answers.contains("\r\n452 4.5.3 ") && is_stored(&answers),
+        "{answers}"
+    );
+}
