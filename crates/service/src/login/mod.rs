@@ -389,9 +389,11 @@ impl Logins {
         let hash = &found.credentials.password_hash;
         let digest = self.verified.digest(password.expose(), hash);
         if !self.verified.contains(&digest) {
-            let verified = self
-                .passwords
-                .verify(password.clone(), Some(&found.credentials));
+            let verified = self.passwords.verify_in_turn(
+                found.profile.address.domain(),
+                password.clone(),
+                &found.credentials,
+            );
             if !verified.await.map_err(|error| unverified(found, error))? {
                 return Ok(None);
             }

@@ -12,13 +12,14 @@ mod argon2id;
 mod crypt64;
 mod md5_crypt;
 mod schemes;
+mod turns;
 mod verify;
 mod workers;
 
 use std::sync::Arc;
 
 use argon2::{Algorithm, Params};
-use cassmail_mail::Secret;
+use cassmail_mail::{Domain, Secret};
 use cassmail_store::{AppPassword, Credentials};
 use cassmail_wire::sasl::saslprep;
 use cassmail_wire::sasl::scram::ScramKeys;
@@ -29,6 +30,7 @@ use crate::login::salt::{SaltSecret, Salts, ScramParameters};
 use argon2id::{decoy, hash};
 pub use schemes::HashError;
 use schemes::{DigestSalt, Hash};
+use turns::DomainTurns;
 use workers::HashWorkers;
 
 /// The cost of a hash, and how many may be computed at once.
@@ -82,6 +84,8 @@ pub struct Passwords {
     workers: HashWorkers,
     /// For all other hashes.
     foreign: HashWorkers,
+    /// The order in which logins get to `foreign`.
+    turns: DomainTurns,
     min_length: usize,
     salts: Salts,
     makes_scram_keys: bool,
@@ -107,6 +111,7 @@ impl Passwords {
             params,
             workers: HashWorkers::start(options.workers, options.queue, options.cpu_work)?,
             foreign: HashWorkers::start(1, options.queue, options.cpu_work)?,
+            turns: DomainTurns::default(),
             min_length: options.min_length,
             salts: Salts::new(options.scram.as_ref()),
             makes_scram_keys: options.scram.is_some(),
@@ -248,6 +253,24 @@ impl Passwords {
             scram_sha_256: self.scram_keys(password, name, &credentials).await?,
             ..credentials
         })
+    }
+
+    /// [`Passwords::verify`] for an account. Domains take turns with their foreign hashes, so that
+    /// the costly ones of a customer delay the logins of others by one hash at most.
+    pub(crate) async fn verify_in_turn(
+        &self,
+        domain: &Domain,
+        password: Secret,
+        credentials: &Credentials,
+    ) -> Result<bool, PasswordError> {
+        let is_foreign =
+            credentials.has_password() && !self.is_within_cost(&credentials.password_hash);
+        let _turn = if is_foreign {
+            Some(self.turns.wait(domain).await)
+        } else {
+            None
+        };
+        self.verify(password, Some(credentials)).await
     }
 
     /// Whether the password matches these credentials. Without credentials, or if they have no
