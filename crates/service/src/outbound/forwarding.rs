@@ -113,8 +113,8 @@ impl Forwarder {
         })
     }
 
-    /// The sender of a message that has come without one. It stays empty, unless SPF for the name of
-    /// this server would then prove the author. A report of a neighbour, such as the smarthost,
+    /// The sender of a message that has come without one. It stays empty, unless SPF for the name
+    /// of this server would then prove the author. A report of a neighbour, such as the smarthost,
     /// leaves in the name of that neighbour instead.
     async fn sender_of_report(
         &self,

@@ -1,8 +1,8 @@
 //! Names the operator of a domain's mail hosts. Limits of connections and pauses are for each one.
 //!
 //! Any domain can list the hosts of a large provider next to its own. So a route with hosts of
-//! several organizations has a name of its own, such as `mx.big.example+other.example`: the hosts of
-//! a stranger can neither pause `mx.big.example` nor hold its connections.
+//! several organizations has a name of its own, such as `mx.big.example+other.example`: the hosts
+//! of a stranger can neither pause `mx.big.example` nor hold its connections.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,8 @@ pub(super) fn provider_name(hosts: &[(u16, &str)]) -> String {
     name
 }
 
-/// The provider of the best host alone. Administrators pause that, with all routes that begin there.
+/// The provider of the best host alone. Administrators pause that, with all routes that begin
+/// there.
 pub(super) fn first_provider(name: &str) -> &str {
     name.split_once(AND).map_or(name, |(first, _)| first)
 }
