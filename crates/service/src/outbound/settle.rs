@@ -124,7 +124,7 @@ impl Outbound {
             self.watch_recipients(&results);
         }
         let mut conclusion = Conclusion::new(entry, results, facts, &self.rules(), moment);
-        if let Err(error) = self.report_failures(entry, &conclusion).await {
+        if let Err(error) = self.report_failures(entry, &conclusion, facts).await {
             queue_failed(&error);
             conclusion.keep_open();
         }

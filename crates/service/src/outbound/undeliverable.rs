@@ -6,10 +6,11 @@ use cassmail_mail::{Address, Delivery, MessageId, Owner, RemoteReply, ReversePat
 use cassmail_store::{ErrorKind, QueueEntry, StoreResult, delivered_size};
 
 use super::Outbound;
-use super::conclusion::Conclusion;
+use super::conclusion::{AttemptFacts, Conclusion};
 use super::report::ReportKind;
 use super::reporting::TIMEOUT;
 use super::return_address::is_return_address;
+use super::verdict::Blame;
 use crate::directory::Resolution;
 use crate::policy::quota::{IncomingCopy, Receiver};
 use crate::surrogate::SurrogateSizer;
@@ -26,10 +27,19 @@ impl Outbound {
         &self,
         entry: &mut QueueEntry,
         conclusion: &Conclusion,
+        facts: &AttemptFacts,
     ) -> StoreResult<()> {
         let mut failed = conclusion.failed.clone();
         if !self.keep_forward(entry, &conclusion.suspect).await? {
             failed.extend_from_slice(&conclusion.suspect);
+        }
+        // The report takes the same way, and a smarthost that refuses a forward may refuse it, too.
+        let mut at_risk = failed.clone();
+        at_risk.retain(|(to, _)| {
+            facts.blame(to) != Blame::Recipient && !self.options.is_direct(to.domain())
+        });
+        if entry.account.is_none() {
+            self.keep_forward(entry, &at_risk).await?;
         }
         let is_known = failed.is_empty()
             || self

@@ -4,7 +4,7 @@ use cassmail_mail::{ReversePath, UnixTime};
 
 use super::remote_servers::Behaviour;
 use super::world::World;
-use super::{ANN, BOB, HOUR, MINUTE};
+use super::{ANN, BOB, HOUR, MINUTE, smarthost};
 use crate::node::address;
 
 const SALES: &str = "sales@here.example";
@@ -372,5 +372,30 @@ async fn aliases_of_two_domains_with_one_target_need_a_message_each() {
     assert!(
         answers.contains("\r\n452 4.5.3 ") && is_stored(&answers),
         "{answers}"
+    );
+}
+
+#[tokio::test]
+async fn a_forward_that_the_smarthost_refuses_with_its_report_ends_in_a_mailbox() {
+    let mut world = with_alias(&[ANN])
+        .await
+        .crash(|options| options.smarthost = Some(smarthost()));
+    let (administration, postmaster) = (
+        &world.node.administration,
+        address("postmaster@here.example"),
+    );
+    administration
+        .add_alias(&postmaster, vec![address(BOB)])
+        .await
+        .unwrap();
+    world.servers.set(
+        "MAIL",
+        Some(Behaviour::Replies("553 5.7.1 Sender not owned by user")),
+    );
+    assert!(is_stored(&deliver(&world, OTHER, OTHER).await));
+    world.settle();
+    assert_eq!(
+        (world.mailbox(BOB).await.len(), world.waiting().await),
+        (1, 0)
     );
 }
