@@ -170,7 +170,8 @@ impl Refusal<'_> {
             (Stage::Rcpt, Some((1, ..7 | 10) | (2 | 4, 1) | (5, 0))) => Blame::Recipient,
             (Stage::Rcpt | Stage::FinalDot, None) => Blame::Message,
             (Stage::FinalDot, Some((POLICY, 0 | 1))) => Blame::Spam,
-            (Stage::FinalDot, Some((POLICY, 20..30))) => Blame::Author,
+            // The last two are those of Microsoft for DMARC.
+            (Stage::FinalDot, Some((POLICY, 20..30 | 509 | 515))) => Blame::Author,
             _ => Blame::None,
         }
     }
@@ -246,6 +247,7 @@ mod tests {
         FinalDot   | 554         |          | Return None Message
         FinalDot   | 550 5.7.1   |          | OtherFamily None Spam
         FinalDot   | 550 5.7.26  |          | OtherFamily None Author
+        FinalDot   | 550 5.7.509 |          | OtherFamily None Author
         FinalDot   | 550 5.7.13  |          | OtherFamily None None
     ";
 
