@@ -79,12 +79,13 @@ fn length(line: &[u8]) -> usize {
 }
 
 /// Where the next line begins in a text that is one byte too long: at the last space after a word,
-/// or else as late as possible, but not within a character of UTF-8.
+/// or else as late as possible, but not within a character of UTF-8 or an escape such as `=C3`.
 fn break_point(text: &[u8]) -> usize {
     let indent = text.iter().take_while(|&&byte| is_space(byte)).count();
     let space = text.iter().rposition(|&byte| is_space(byte));
     let last = text.len() - 1;
-    let begins_character = |&at: &usize| text[at] & 0xc0 != 0x80;
+    let begins_character =
+        |&at: &usize| text[at] & 0xc0 != 0x80 && !text[at - 2..at].contains(&b'=');
     let character = || (last - 3..=last).rfind(begins_character);
     space
         .filter(|&at| at > indent)
@@ -110,6 +111,8 @@ mod tests {
         let word = "x".repeat(MAX_LINE);
         assert_eq!(folded(format!("{word}\r\n")), format!("{word}\r\n"));
         assert_eq!(folded(format!("{word}y\r\n")), format!("{word}\r\n y\r\n"));
+        let escaped = folded(format!("x{}", "=C3".repeat(400)));
+        assert!(escaped.contains("=C3\r\n =C3"));
         let id = &word[..600];
         let folded = folded(format!("References: {id} {id}\r\n"));
         assert_eq!(folded, format!("References: {id}\r\n {id}\r\n"));
