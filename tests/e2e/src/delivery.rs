@@ -2,8 +2,9 @@
 //!
 //! Final delivery writes these fields in front, in this order, and nothing else: one `Return-Path`,
 //! one `Delivered-To`, one `Received` (RFC 5321 4.4), and an empty line if no header follows. Below
-//! them, an MX changes no octet. Submission adds `Message-ID`, `Date` and `From` if they are
-//! missing, and removes `Bcc` and `Return-Path`.
+//! them, an MX only adds an empty line in front of a line of the header that is no field.
+//! Submission adds `Message-ID`, `Date` and `From` if they are missing, and removes `Bcc` and
+//! `Return-Path`.
 
 /// Checks a message that arrived at the MX port.
 ///
@@ -11,7 +12,7 @@
 ///
 /// The first difference, in words.
 pub fn unchanged(sent: &[u8], fetched: &[u8]) -> Result<(), String> {
-    let sent = [closing(sent), sent].concat();
+    let sent = [closing(sent), &with_header_end(sent)].concat();
     let trace = fetched
         .strip_suffix(&sent[..])
         .ok_or_else(|| difference(&sent, below_trace(fetched)))?;
@@ -24,7 +25,7 @@ pub fn unchanged(sent: &[u8], fetched: &[u8]) -> Result<(), String> {
 ///
 /// The first difference, in words.
 pub fn submitted(sent: &[u8], fetched: &[u8]) -> Result<(), String> {
-    let sent = &without_senders_fields(sent)[..];
+    let sent = &without_senders_fields(&with_header_end(sent))[..];
     let missing = missing_fields(sent);
     if missing.is_empty() {
         return unchanged(sent, fetched);
@@ -95,6 +96,24 @@ pub fn closing(sent: &[u8]) -> &'static [u8] {
     } else {
         b"\r\n"
     }
+}
+
+/// The message with an empty line after its fields, if a text follows them without one.
+fn with_header_end(sent: &[u8]) -> Vec<u8> {
+    if closing(sent) == b"\r\n" {
+        return sent.to_vec();
+    }
+    let mut end = 0;
+    for line in sent.split_inclusive(|octet| *octet == b'\n') {
+        if line == b"\r\n" {
+            break;
+        }
+        if end > 0 && !matches!(line[0], b' ' | b'\t') && !closing(line).is_empty() {
+            return [&sent[..end], b"\r\n", &sent[end..]].concat();
+        }
+        end += line.len();
+    }
+    sent.to_vec()
 }
 
 fn is_from_line(line: &[u8]) -> bool {

@@ -17,8 +17,13 @@ use crate::skip::{installed, say};
 /// The time limit of one start with its steps.
 const PATIENCE: Duration = Duration::from_mins(3);
 
-/// Thunderbird quotes lines that begin with `From ` in its mailbox files.
-const CHANGED: [&str; 1] = ["mbox-from-lines"];
+/// cassmail ends the header of the first two. Thunderbird quotes lines that begin with `From ` in
+/// its mailbox files.
+const CHANGED: [&str; 3] = [
+    "header-line-without-colon",
+    "header-lone-colons",
+    "mbox-from-lines",
+];
 
 /// Its numbers for the kinds of TLS.
 #[derive(Debug, Clone, Copy)]
