@@ -1,7 +1,8 @@
 //! OpenSMTPD, whose filters refuse recipients.
 //!
 //! In Debian 12 it announces STARTTLS, and every handshake fails (OpenSMTPD#1171). So mail from
-//! other servers arrives in clear after that, and as a smarthost it has neither TLS nor logins.
+//! other servers arrives in clear in its second attempt, and as a smarthost it has neither TLS nor
+//! logins.
 
 use cassmail_e2e::{EnclosedProgram, Enclosure};
 

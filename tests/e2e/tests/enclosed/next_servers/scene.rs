@@ -42,6 +42,8 @@ pub(super) struct Scene {
     server: Server,
     /// The protocol in the `Received` field of the next server.
     with: &'static str,
+    /// Whether the next server offers TLS that fails, so that each message needs a second attempt.
+    has_broken_tls: bool,
     /// The user's server.
     programs: Vec<EnclosedProgram>,
     enclosure: Enclosure,
@@ -72,6 +74,7 @@ impl Scene {
                 Route::MailHost => "with esmtps ",
                 Route::Smarthost | Route::OtherName => "with esmtpsa ",
             },
+            has_broken_tls: !S::HAS_TLS && matches!(route, Route::MailHost),
             programs,
             enclosure,
             _folder: folder,
@@ -129,6 +132,7 @@ impl Scene {
     fn send(&self, to: &[&str], message: &[u8]) {
         let port = self.server.port(Port::Submissions);
         let mut conversation = Conversation::log_in(port, SENDER).expect("logs in");
+        let first = format!("{}@far.example", to[0]);
         let to: Vec<_> = to
             .iter()
             .map(|name| format!("<{name}@far.example>"))
@@ -137,6 +141,14 @@ impl Scene {
         let reply = conversation.hand_over_to_all(&from, &to, &stuffed(message));
         let reply = reply.expect("mail for other servers is accepted");
         assert!(reply.starts_with("250"), "{reply}");
+        if self.has_broken_tls {
+            self.wait_for("a failed handshake", || {
+                let listed = self.server.answer(&["queue", "list", "--to", &first], "");
+                listed.contains("TLS failed").then_some(())
+            });
+            self.server
+                .administer(&["queue", "retry", "--to", &first, "--yes"], "");
+        }
     }
 
     /// Waits for a message in a mailbox of the next server, which must have no other.
