@@ -92,19 +92,22 @@ impl TextScan {
         };
         let skipped = memchr::memchr(b'\n', &header).map_or(header.len(), |at| at + 1);
         let sent = &header[skipped..];
-        let from = values_of(b"From", sent);
-        let from: Vec<_> = from.iter().map(|value| addresses(value)).collect();
+        let fields = Fields::of(sent);
+        let from: Vec<_> = fields.values(b"From").map(addresses).collect();
         self.text = OutgoingText {
             skipped: skipped as u64,
             needs: Needs {
                 eight_bit: !sent.is_ascii(),
                 // Other character sets are older than SMTPUTF8, and are sent without it.
                 utf8_header: !sent.is_ascii() && std::str::from_utf8(sent).is_ok(),
-                tls: tls_need(sent),
+                tls: tls_need(&fields),
             },
-            authors: authors(&from, sent),
+            authors: authors(&from, &fields),
             author_domains: Some(domains_in(&from)),
-            forwarded_by: values_of(FORWARDED_BY.as_bytes(), sent),
+            forwarded_by: fields
+                .values(FORWARDED_BY.as_bytes())
+                .map(Vec::from)
+                .collect(),
         };
     }
 
@@ -127,10 +130,10 @@ fn header_end(before: &[u8], piece: &[u8]) -> Option<usize> {
 }
 
 /// `from` has the parts of each `From` field.
-fn authors(from: &[Vec<Vec<u8>>], header: &[u8]) -> Option<Vec<Address>> {
+fn authors(from: &[Vec<Vec<u8>>], fields: &Fields<'_>) -> Option<Vec<Address>> {
     let [from] = from else { return None };
-    let agents = AGENT_FIELDS.iter().flat_map(|name| values_of(name, header));
-    let agents = agents.flat_map(|value| addresses(&value));
+    let agents = AGENT_FIELDS.iter().flat_map(|name| fields.values(name));
+    let agents = agents.flat_map(addresses);
     // Scripts write the name of their user into `Sender`, which claims no address.
     let agents: Vec<_> = agents.filter(|part| part.contains(&b'@')).collect();
     let parse = |part: &Vec<u8>| std::str::from_utf8(part).ok()?.parse().ok();
@@ -169,34 +172,39 @@ fn valid_end(name: &str) -> Option<Domain> {
 }
 
 /// What the header says about TLS (RFC 8689 3). A field that is there twice says nothing.
-fn tls_need(header: &[u8]) -> TlsNeed {
-    match &values_of(b"TLS-Required", header)[..] {
+fn tls_need(fields: &Fields<'_>) -> TlsNeed {
+    match fields.values(b"TLS-Required").collect::<Vec<_>>()[..] {
         [value] if value.trim_ascii().eq_ignore_ascii_case(b"no") => TlsNeed::Optional,
         _ => TlsNeed::Usual,
     }
 }
 
-/// The values of all fields with this name, with their folds.
-fn values_of(name: &[u8], header: &[u8]) -> Vec<Vec<u8>> {
-    let mut values: Vec<Vec<u8>> = Vec::new();
-    let mut is_wanted = false;
-    for line in header.split_inclusive(|&octet| octet == b'\n') {
-        if matches!(line.first(), Some(b' ' | b'\t')) {
-            if let Some(value) = values.last_mut().filter(|_| is_wanted) {
-                value.extend_from_slice(line);
+/// The names and values of the fields of a header; the values have their folds.
+struct Fields<'h>(Vec<(&'h [u8], &'h [u8])>);
+
+impl<'h> Fields<'h> {
+    fn of(header: &'h [u8]) -> Self {
+        let is_fold = |&start: &usize| matches!(header.get(start), Some(b' ' | b'\t'));
+        let lines = memchr::memchr_iter(b'\n', header).map(|end| end + 1);
+        let (mut fields, mut start) = (Vec::new(), 0);
+        for end in lines.filter(|start| !is_fold(start)).chain([header.len()]) {
+            let field = &header[start..end];
+            if let Some(colon) = memchr::memchr(b':', field) {
+                fields.push((field[..colon].trim_ascii_end(), &field[colon + 1..]));
             }
-            continue;
+            start = end;
         }
-        let (found, value) = match memchr::memchr(b':', line) {
-            Some(colon) => (line[..colon].trim_ascii_end(), &line[colon + 1..]),
-            None => (line, &[][..]),
-        };
-        is_wanted = found.eq_ignore_ascii_case(name);
-        if is_wanted {
-            values.push(value.to_vec());
-        }
+        Self(fields)
     }
-    values
+
+    /// The values of all fields with this name.
+    fn values(&self, name: &[u8]) -> impl Iterator<Item = &'h [u8]> {
+        let named = self
+            .0
+            .iter()
+            .filter(move |(found, _)| found.eq_ignore_ascii_case(name));
+        named.map(|(_, value)| *value)
+    }
 }
 
 #[cfg(test)]
