@@ -29,22 +29,27 @@ impl Outbound {
         conclusion: &Conclusion,
         facts: &AttemptFacts,
     ) -> StoreResult<()> {
-        let mut failed = conclusion.failed.clone();
-        if !self.keep_forward(entry, &conclusion.suspect).await? {
-            failed.extend_from_slice(&conclusion.suspect);
-        }
+        let Conclusion {
+            failed, suspect, ..
+        } = conclusion;
         // The report takes the same way, and a smarthost that refuses a forward may refuse it, too.
-        let mut at_risk = failed.clone();
-        at_risk.retain(|(to, _)| {
-            facts.blame(to) != Blame::Recipient && !self.options.is_direct(to.domain())
-        });
-        if entry.account.is_none() {
-            self.keep_forward(entry, &at_risk).await?;
+        let is_at_risk = |(to, _): &&(Address, RemoteReply)| {
+            entry.account.is_none()
+                && facts.blame(to) != Blame::Recipient
+                && !self.options.is_direct(to.domain())
+        };
+        let to_keep = suspect.iter().chain(failed.iter().filter(is_at_risk));
+        let to_keep: Vec<_> = to_keep.cloned().collect();
+        let is_kept = self.keep_forward(entry, &to_keep).await?;
+        let mut failed = failed.clone();
+        if !is_kept {
+            failed.extend_from_slice(suspect);
         }
         let is_known = failed.is_empty()
             || self
                 .send_report(entry, ReportKind::Failed, &failed, conclusion)
                 .await?
+            || is_kept
             || self.keep_forward(entry, &failed).await?;
         if !is_known {
             self.events.given_up(entry, &failed);

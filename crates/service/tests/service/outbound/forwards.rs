@@ -27,6 +27,12 @@ async fn with_alias(targets: &[&str]) -> World {
     world
 }
 
+async fn make_bob_postmaster(world: &World) {
+    let (alias, bob) = (address("postmaster@here.example"), address(BOB));
+    let added = world.node.administration.add_alias(&alias, vec![bob]);
+    added.await.unwrap();
+}
+
 /// What the MX port answers to a message for the alias.
 async fn deliver(world: &World, sender: &str, author: &str) -> String {
     deliver_to(world, sender, author, &[SALES]).await
@@ -163,14 +169,7 @@ async fn a_forward_that_fails_is_reported_or_ends_in_a_mailbox() {
         ("", &rcpt, "550 5.1.1 User unknown", false),
     ] {
         let mut world = with_alias(&[ANN]).await;
-        let (administration, postmaster) = (
-            &world.node.administration,
-            address("postmaster@here.example"),
-        );
-        administration
-            .add_alias(&postmaster, vec![address(BOB)])
-            .await
-            .unwrap();
+        make_bob_postmaster(&world).await;
         world.servers.set(command, Some(Behaviour::Replies(reply)));
         assert!(is_stored(&deliver(&world, sender, OTHER).await));
         world.pass(124 * HOUR, 4 * HOUR);
@@ -380,14 +379,7 @@ async fn a_forward_that_the_smarthost_refuses_with_its_report_ends_in_a_mailbox(
     let mut world = with_alias(&[ANN])
         .await
         .crash(|options| options.smarthost = Some(smarthost()));
-    let (administration, postmaster) = (
-        &world.node.administration,
-        address("postmaster@here.example"),
-    );
-    administration
-        .add_alias(&postmaster, vec![address(BOB)])
-        .await
-        .unwrap();
+    make_bob_postmaster(&world).await;
     world.servers.set(
         "MAIL",
         Some(Behaviour::Replies("553 5.7.1 Sender not owned by user")),
