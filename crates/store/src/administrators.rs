@@ -94,8 +94,9 @@ scopes! {
     ForwardsWrite = "forwards:write",
 }
 
-/// The number of scopes in the first versions, which are the first of [`Scope::ALL`].
-const FIRST_SCOPES: usize = 14;
+/// The numbers of scopes in the released versions that did not mark logins with all scopes. Their
+/// scopes are the first of [`Scope::ALL`], so a new one belongs at its end.
+const UNMARKED_SCOPE_COUNTS: [usize; 2] = [14, 17];
 
 /// The text is not a scope.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -351,38 +352,23 @@ impl Rights {
                     Some(domains.iter().map(ToString::to_string).collect())
                 }
             },
-            has_all_scopes: None,
-        }
-    }
-
-    /// The same for an administrator. One with all scopes also has those of later versions.
-    fn json_of_administrator(&self) -> json::Rights {
-        json::Rights {
             has_all_scopes: Some(self.scopes.len() == Scope::ALL.len()),
-            ..self.json()
         }
     }
 
-    /// Reads what [`Rights::json_of_administrator`] has written, here or in another version.
-    fn read_of_administrator(
-        record: &'static str,
-        json: json::Rights,
-    ) -> Result<Self, RecordError> {
-        let has_all_scopes = json.has_all_scopes;
-        let mut rights = Self::read(record, json)?;
-        let has_first = || {
-            let mut first = Scope::ALL.iter().take(FIRST_SCOPES);
-            first.all(|scope| rights.scopes.contains(scope))
-        };
-        if has_all_scopes.unwrap_or_else(has_first) {
-            rights.scopes.extend(Scope::ALL);
-        }
-        Ok(rights)
-    }
-
-    /// Unknown scopes of a later version are ignored, so they grant nothing.
+    /// A login with all scopes of the version that wrote it has all scopes of this one. Otherwise
+    /// an upgrade would make it weaker than the logins that it administers. Unknown scopes of a
+    /// later version are ignored, so they grant nothing.
     fn read(record: &'static str, json: json::Rights) -> Result<Self, RecordError> {
-        let scopes = json.scopes.iter().filter_map(|name| name.parse().ok());
+        let names = json.scopes.iter();
+        let mut scopes: BTreeSet<Scope> = names.filter_map(|name| name.parse().ok()).collect();
+        let are_all_of_a_version = || {
+            let is_version = |count: &usize| scopes.iter().eq(Scope::ALL.iter().take(*count));
+            UNMARKED_SCOPE_COUNTS.iter().any(is_version)
+        };
+        if json.has_all_scopes.unwrap_or_else(are_all_of_a_version) {
+            scopes.extend(Scope::ALL);
+        }
         let domain_access = match json.domains {
             None => DomainAccess::All,
             Some(names) => {
@@ -391,7 +377,7 @@ impl Rights {
             }
         };
         Ok(Self {
-            scopes: scopes.collect(),
+            scopes,
             domain_access,
         })
     }
@@ -410,7 +396,7 @@ impl Record for Administrator {
         encode(&json::Administrator {
             name: self.name.to_string(),
             password_hash: self.password_hash.clone(),
-            rights: self.rights.json_of_administrator(),
+            rights: self.rights.json(),
             created_at: self.created_at.as_micros(),
         })
     }
@@ -421,7 +407,7 @@ impl Record for Administrator {
         Ok(Self {
             name: parse(WHAT, &json.name)?,
             password_hash: json.password_hash,
-            rights: Rights::read_of_administrator(WHAT, json.rights)?,
+            rights: Rights::read(WHAT, json.rights)?,
             created_at: UnixTime::from_micros(json.created_at),
         })
     }
@@ -522,36 +508,47 @@ mod tests {
         assert_eq!(read.rights, rights(&[Scope::AuditRead], DomainAccess::All));
     }
 
-    #[test]
-    fn an_administrator_with_all_scopes_gets_those_of_later_versions() {
-        let first: Vec<_> = Scope::ALL[..FIRST_SCOPES].iter().collect();
-        assert_eq!(first.last(), Some(&&Scope::AuditRead));
-        let names: Vec<_> = first.iter().map(|scope| scope.name()).collect();
-        let read = |scopes: &[&str], more: &str| {
-            let record = format!(
-                "{{\"name\":\"a\",\"password_hash\":\"\",\"rights\":{{\"scopes\":{scopes:?},\
-                 \"domains\":null{more}}},\"created_at\":0}}"
-            );
-            Administrator::decode(record.as_bytes()).unwrap().rights
-        };
-        assert_eq!(read(&names, ""), Rights::all(), "of an earlier version");
-        assert_eq!(read(&names[1..], "").scopes.len(), FIRST_SCOPES - 1);
-        let later = read(&names, ",\"has_all_scopes\":true");
-        assert_eq!(later, Rights::all());
-        let mut without_queue = alice();
-        without_queue.rights.scopes.remove(&Scope::QueueRead);
-        without_queue.rights.scopes.remove(&Scope::QueueWrite);
-        let read = Administrator::decode(&without_queue.encode()).unwrap();
-        assert_eq!(read.rights, without_queue.rights, "as it was chosen");
+    /// The scopes of the released versions, in their order: c6aedb4 had the first 14.
+    const RELEASED: &str = "domains:read domains:write accounts:read accounts:write mail:read \
+        mail:write trace:read service:read service:write limits:read limits:write admins:read \
+        admins:write audit:read queue:read queue:write forwards:write";
+
+    /// The number of scopes of an administrator and of a token with this record.
+    fn scope_counts(scopes: &[&str], mark: &str) -> [usize; 2] {
+        let record = format!(
+            r#"{{"name":"a","password_hash":"","id":"abcdefghabcdefg2","label":"","sha_256":"",
+                "rights":{{"scopes":{scopes:?},"domains":null{mark}}},"created_at":0}}"#
+        );
+        let administrator = Administrator::decode(record.as_bytes()).unwrap();
+        let token = Token::decode(record.as_bytes()).unwrap();
+        [administrator.rights, token.rights].map(|rights| rights.scopes.len())
     }
 
-    /// A program needs no scope that its version did not know.
     #[test]
-    fn a_token_has_only_the_scopes_with_which_it_was_created() {
-        let mut token = token();
-        token.rights = Rights::all();
-        token.rights.scopes.remove(&Scope::QueueRead);
-        token.rights.scopes.remove(&Scope::QueueWrite);
+    fn a_login_with_all_scopes_of_its_version_has_all_of_this_one() {
+        let released: Vec<_> = RELEASED.split(' ').collect();
+        let all = [Scope::ALL.len(); 2];
+        assert_eq!(scope_counts(&released[..14], ""), all);
+        assert_eq!(scope_counts(&released, ""), all);
+        // As a later version reads what this one writes.
+        let mark = r#","has_all_scopes":true"#;
+        assert_eq!(scope_counts(&released[..3], mark), all);
+        let token = Token {
+            rights: Rights::all(),
+            ..token()
+        };
+        assert!(String::from_utf8(token.encode()).unwrap().contains(mark));
+    }
+
+    #[test]
+    fn a_login_with_chosen_scopes_gets_no_others() {
+        let released: Vec<_> = RELEASED.split(' ').collect();
+        assert_eq!(scope_counts(&released[1..15], ""), [14; 2]);
+        assert_eq!(scope_counts(&released[..16], ""), [16; 2]);
+        let token = Token {
+            rights: rights(&Scope::ALL[..14], DomainAccess::All),
+            ..token()
+        };
         assert!(Token::decode(&token.encode()).unwrap() == token);
     }
 
