@@ -228,7 +228,7 @@ fn password_options(settings: &Settings) -> Outcome<PasswordOptions> {
         workers: login.workers as usize,
         cpu_work: CpuWork::OffThread,
         queue: login.queue as usize,
-        min_length: login.min_password_length as usize,
+        min_length: login.min_password_length.unwrap_or_default() as usize,
         scram,
     })
 }

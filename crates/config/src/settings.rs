@@ -585,7 +585,7 @@ table! {
         parallelism: u32 [1, 64],
         workers: u32 [1, 256],
         queue: u32 [1, 100_000],
-        min_password_length: u32 [1, 64],
+        min_password_length: Option<u32> [None, Some(64)],
         failure_delay: Interval [Interval::seconds(0), Interval::seconds(30)],
         longest_delay: Interval [Interval::seconds(0), Interval::seconds(30)],
         guesses_per_source_and_hour: u32 [1, 1_000_000],

@@ -87,6 +87,13 @@ impl Measure for u32 {
     }
 }
 
+impl Measure for Option<u32> {
+    fn expected_between(low: &Self, high: &Self) -> String {
+        let number = u32::expected_between(&low.unwrap_or(1), &high.unwrap_or(u32::MAX));
+        format!("{number}, or \"\"")
+    }
+}
+
 impl Value for PathBuf {
     fn expected() -> String {
         "a path in quotes".to_owned()

@@ -39,6 +39,7 @@ mod submission;
 mod surrogate;
 mod trace_recorder;
 
+pub use administration::{ADVISED_PASSWORD_LENGTH, is_short_password};
 pub use administration::{
     AccountLine, AccountRequest, AddressPattern, AddressPatternError, AdminAccounts,
     AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins,

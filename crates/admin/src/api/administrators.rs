@@ -107,6 +107,9 @@ pub struct CallerInfo {
     pub domains: Option<Vec<String>>,
     /// All existing scopes, with their meaning.
     pub all_scopes: Vec<ScopeInfo>,
+    /// The minimum number of characters of a new password of an account. Null: none is configured;
+    /// then passwords should have 8, and shorter ones are accepted with a warning in the log.
+    pub min_password_length: Option<usize>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -14,6 +14,7 @@ use super::parts::{
     Field, Need, PageQuery, address_field, checkbox, choose_domain, confirmation, form, list_with,
     octets, readable_name, section, table, time, username_field, word,
 };
+use super::passwords;
 use super::rules::{quota_fields, quota_sent, retention_form, retention_sent};
 use super::user::{NextPages, PageUser, SubmittedForm};
 use crate::api::accounts::{self, NewAccount, NewState, PasswordChange, Renaming};
@@ -138,6 +139,9 @@ pub(super) fn usage(
 
 async fn add(submitted: SubmittedForm) -> Response {
     let address = submitted.form.text("address").trim();
+    if let Err(problem) = passwords::check_length(&submitted).await {
+        return submitted.show_failure(&problem, &list_with("/accounts", address));
+    }
     let new = NewAccount {
         address: address.to_owned(),
         password: Some(submitted.form.text("password").to_owned()),
@@ -342,6 +346,9 @@ async fn rename(Path(address): Path<String>, submitted: SubmittedForm) -> Respon
 }
 
 async fn set_password(Path(address): Path<String>, submitted: SubmittedForm) -> Response {
+    if let Err(problem) = passwords::check_length(&submitted).await {
+        return submitted.show_failure(&problem, &at(&address));
+    }
     let new = Json(PasswordChange {
         password: Some(submitted.form.text("password").to_owned()),
         password_hash: None,

@@ -26,6 +26,7 @@ mod nodes;
 mod not_found;
 mod overview;
 mod parts;
+mod passwords;
 mod plot;
 mod queue;
 mod rules;

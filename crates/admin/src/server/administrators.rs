@@ -114,7 +114,7 @@ async fn remove(api: Api, call: Call<AdminName, ()>) -> ApiResult<()> {
     Ok(api.admins.remove(&call.by, &call.at).await?)
 }
 
-async fn show_self(_: Api, call: Call<(), ()>) -> ApiResult<Json<CallerInfo>> {
+async fn show_self(api: Api, call: Call<(), ()>) -> ApiResult<Json<CallerInfo>> {
     let by = call.by;
     let name = match &by.identity {
         AdminIdentity::Administrator(name) => Some(name.to_string()),
@@ -130,6 +130,7 @@ async fn show_self(_: Api, call: Call<(), ()>) -> ApiResult<Json<CallerInfo>> {
         scopes: scopes_of(&by.rights),
         domains: domains_of(&by.rights),
         all_scopes: Scope::ALL.iter().map(scope).collect(),
+        min_password_length: api.administration.min_password_length(),
     }))
 }
 

@@ -123,17 +123,17 @@ async fn invalid_accounts_are_refused_with_a_reason() {
         (
             422,
             json!({ "address": "x@here.example", "password": "" }),
-            "expected a password of at least 1 characters",
+            "expected a password of at least 1 character ",
         ),
         (
             422,
             json!({ "address": "x@here.example", "password": long }),
-            "expected a password of at least 1 characters",
+            "expected a password of at least 1 character ",
         ),
         (
             422,
             json!({ "address": "x@here.example", "password": "a\nb" }),
-            "expected a password of at least 1 characters",
+            "expected a password of at least 1 character ",
         ),
         (
             422,
@@ -295,7 +295,7 @@ async fn an_import_reports_each_account_and_creates_only_the_first_duplicate() {
     assert!(problem(1).unwrap().starts_with("duplicate address"));
     assert!(problem(2).unwrap().contains("already"));
     assert!(problem(3).unwrap().contains("does not exist"));
-    assert!(problem(4).unwrap().contains("at least 1 characters"));
+    assert!(problem(4).unwrap().contains("at least 1 character "));
     assert_eq!(problem(5), None);
     assert!(problem(6).unwrap().starts_with("address: "));
     assert_eq!(stored_hash(&api, "dave@here.example").await, HASH);

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::mailboxes::deliver;
 use crate::pages::{Browser, PASSWORD, with_accounts};
 use crate::queue::{hold_bob, with_queue};
-use crate::test_api::{ApiAnswer, TestApi};
+use crate::test_api::{ApiAnswer, FakeStoreControl, TestApi};
 
 async fn alice(api: &TestApi) -> Browser<'_> {
     let mut browser = api.browser();
@@ -671,6 +671,33 @@ async fn a_login_that_is_blocked_at_a_known_source_is_listed_and_unblocked() {
     }
     assert!(bob("open sesame").await);
     assert_eq!(other.log_in("alice", PASSWORD).await.status, 303);
+}
+
+#[tokio::test]
+async fn without_a_minimum_only_pages_refuse_short_passwords() {
+    let (list, bob) = (
+        "/accounts?domain=here.example",
+        "/accounts/bob%40here.example",
+    );
+    let reset = format!("{bob}/password");
+    for (min_password_length, status) in [(None, 422), (Some(6), 303)] {
+        let api = TestApi::with_store_control(FakeStoreControl {
+            min_password_length,
+            ..FakeStoreControl::default()
+        });
+        api.domain("here.example").await;
+        api.administrator("alice", json!({})).await;
+        let new = json!({ "address": "bob@here.example", "password": "k7Rq2w" });
+        assert_eq!(api.post("/v1/accounts", &new).await.status, 201);
+        let mut browser = alice(&api).await;
+        let fields = [("address", "ann@here.example"), ("password", "k7Rq2w")];
+        for (page, action) in [(list, "/accounts"), (bob, &*reset)] {
+            let answer = browser.fill(page, action, &fields).await;
+            assert_eq!(answer.status, status, "{action}: {}", answer.text);
+        }
+        let ann = api.get("/v1/accounts/ann@here.example").await;
+        assert_eq!(ann.status == 200, min_password_length.is_some());
+    }
 }
 
 #[tokio::test]

@@ -67,7 +67,7 @@ pub(crate) struct FakeStoreControl {
     pub(crate) is_ill: bool,
     /// Message traces are off.
     pub(crate) has_no_trace: bool,
-    /// One character is enough, so that tests can have short passwords.
+    /// None by default, as in the configuration.
     pub(crate) min_password_length: Option<usize>,
     /// Off by default.
     pub(crate) retention_mode: Option<RetentionMode>,
@@ -266,7 +266,7 @@ impl TestApi {
             Arc::new(FaultyStore::new(Arc::new(MemoryStore::new()), &script));
         let metrics = Arc::new(Metrics::new());
         let mut options = ServiceOptions::for_tests(1);
-        options.passwords.min_length = store_control.min_password_length.unwrap_or(1);
+        options.passwords.min_length = store_control.min_password_length.unwrap_or_default();
         options.admin_throttle.per_source = Rate::per_hour(3);
         options.pop3.retention.mode = store_control.retention_mode.unwrap_or(RetentionMode::Off);
         options.pop3.retention.shortest = Days(NonZeroU32::new(7).unwrap());

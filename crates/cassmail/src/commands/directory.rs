@@ -181,6 +181,7 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
                 awaits_import: false,
             });
             call(client, &accounts::ADD, [], &new).await?;
+            super::password::warn_if_short(client, &password).await;
         }
         AccountCommand::List {
             domain,
@@ -197,6 +198,7 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
                 password_hash: None,
             });
             call(client, &accounts::SET_PASSWORD, [&address], &new).await?;
+            super::password::warn_if_short(client, &password).await;
         }
         AccountCommand::Rename { old, new } => {
             let to = Json(Renaming { to: new });

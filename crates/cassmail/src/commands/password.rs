@@ -3,7 +3,10 @@
 
 use std::io::{BufRead as _, IsTerminal as _};
 
+use cassmail_admin::Client;
+use cassmail_admin::api::administrators::SHOW_SELF;
 use cassmail_mail::Secret;
+use cassmail_service::{ADVISED_PASSWORD_LENGTH, is_short_password};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
 use crate::exit::{Failure, Outcome};
@@ -53,6 +56,26 @@ impl PasswordSource {
             Self::StandardInput => read_line(),
             Self::Terminal => ask_twice(),
         }
+    }
+}
+
+/// Warns if the new password of an account is short, and was accepted since no minimum is set.
+pub(super) async fn warn_if_short(client: &Client, password: &Secret) {
+    warn_of_short(client, is_short_password(password.expose()).into()).await;
+}
+
+/// Warns of this number of short passwords that accounts have just got, unless a minimum is set.
+pub(super) async fn warn_of_short(client: &Client, count: u64) {
+    if count == 0 {
+        return;
+    }
+    let own = client.call(&SHOW_SELF, [], &()).await;
+    if own.is_ok_and(|own| own["min_password_length"].is_null()) {
+        print::remark(format!(
+            "warning: {} fewer than {ADVISED_PASSWORD_LENGTH} characters and can be guessed; to \
+             refuse such passwords, set login.min_password_length",
+            print::count(count, "password has", "passwords have")
+        ));
     }
 }
 

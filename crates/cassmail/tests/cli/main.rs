@@ -12,6 +12,7 @@ mod import;
 mod mailbox;
 mod old_names;
 mod old_server;
+mod passwords;
 mod queue;
 mod run;
 mod serve;

@@ -13,7 +13,8 @@ use crate::run::{OTHER_USER, ServerFolder, ServerProcess, cassmail, is_root, run
 
 /// A service with its store in memory, on free ports.
 pub(crate) const MEMORY: &str = "hostname = \"mx.here.example\"\n[store]\nkind = \"memory\"\n\
-                                 [login]\nmemory = \"1 MiB\"\niterations = 1\n\
+                                 [login]\nmin_password_length = 8\n\
+                                 memory = \"1 MiB\"\niterations = 1\n\
                                  [[listener]]\nname = \"mx\"\nrole = \"mx\"\n\
                                  addresses = [\"127.0.0.1:0\"]\n";
 

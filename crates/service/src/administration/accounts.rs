@@ -215,8 +215,10 @@ pub enum AdministrationError {
     AliasToItself(Address),
     /// A password that no client could send.
     #[error(
-        "expected a password of at least {0} characters (login.min_password_length) and at most \
-         1024 bytes, without NUL, carriage return or line feed"
+        "expected a password of at least {length} {unit} (login.min_password_length) and at most \
+         1024 bytes, without NUL, carriage return or line feed",
+        length = .0,
+        unit = if *.0 == 1 { "character" } else { "characters" }
     )]
     BadPassword(usize),
     /// A hash that cannot be verified here.
@@ -736,7 +738,7 @@ impl Administration {
                 }
             },
         };
-        check_password(&password, self.passwords.min_length())?;
+        self.check_password(address, &password)?;
         let name = self.directory.canonical(address).to_string();
         Ok(self.passwords.make(password, &name, app_passwords).await?)
     }
@@ -751,17 +753,6 @@ fn each_once<T: PartialEq>(list: Vec<T>) -> Vec<T> {
         }
     }
     unique
-}
-
-/// Long enough, and what POP3's PASS and the SASL mechanisms can carry.
-fn check_password(password: &Secret, min_length: usize) -> AdminResult<()> {
-    let text = password.expose();
-    let is_carried = text.len() <= 1024 && !text.contains(['\0', '\r', '\n']);
-    if is_carried && text.chars().count() >= min_length {
-        Ok(())
-    } else {
-        Err(AdministrationError::BadPassword(min_length))
-    }
 }
 
 pub(super) fn check_account_name(address: &Address) -> AdminResult<()> {

@@ -12,6 +12,7 @@ mod domains;
 mod live_status;
 mod mailboxes;
 mod older_nodes;
+mod password_length;
 mod queue;
 mod quota;
 mod renaming;
@@ -32,6 +33,7 @@ pub use administrators::{AdminAccounts, AdminAccountsError, NewToken, draw_secre
 pub use audit_log::{AuditFilter, AuditLog, AuditedChange};
 pub use live_status::{LiveStatus, LoginKind, SessionLine, ThrottleTarget, ThrottledLine};
 pub use mailboxes::{MailboxReport, MessageHeader, MessageLine};
+pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};
 pub use queue::{
     AddressPattern, AddressPatternError, MailQueue, QueueChange, QueueFilter, QueueLine, QueuePage,
     QueueRange,

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use cassmail_config::Listener;
+use cassmail_service::ADVISED_PASSWORD_LENGTH;
 
 use super::questions::NewServer;
 
@@ -57,6 +58,10 @@ pub(super) fn text(
          # The mail and the accounts.\n\
          data_dir = \"{DATA}\"\n\
          \n\
+         [login]\n\
+         # Shorter passwords are refused, also in imports and by the API.\n\
+         min_password_length = {ADVISED_PASSWORD_LENGTH}\n\
+         \n\
          [tls]\n\
          # After each renewal by certbot, a hook of the package replaces both files.\n\
          certificate = \"{chain}\"\n\
@@ -107,6 +112,7 @@ mod tests {
         let domain = identity.default_domain.as_ref().unwrap();
         assert_eq!(domain.as_str(), "b\u{fc}cher.example");
         assert_eq!(identity.data_dir, Path::new(DATA));
+        assert_eq!(loaded.settings.login.min_password_length, Some(8));
         let key = loaded.settings.tls.key.as_deref();
         assert_eq!(key, Some(Path::new("/etc/cassmail/b.pem")));
         let defaults = load(None, []).unwrap();

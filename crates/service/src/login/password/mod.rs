@@ -48,7 +48,7 @@ pub struct PasswordOptions {
     pub cpu_work: CpuWork,
     /// How many may wait for a worker.
     pub queue: usize,
-    /// Fewest characters of a new password.
+    /// Minimum number of characters of a new password; 0 if none is configured.
     pub min_length: usize,
     /// Options of SCRAM keys; none if SCRAM is not offered.
     pub scram: Option<ScramOptions>,
@@ -119,7 +119,7 @@ impl Passwords {
         })
     }
 
-    /// Fewest characters of a new password; those that exist go on working.
+    /// Minimum number of characters of a new password; 0 if none is configured.
     pub fn min_length(&self) -> usize {
         self.min_length
     }
