@@ -173,6 +173,16 @@ pub(crate) enum Command {
     Version,
 }
 
+impl Command {
+    /// Whether the configuration or the data folder matters to it.
+    pub(crate) fn uses_target(&self) -> bool {
+        !matches!(
+            self,
+            Self::Copy(_) | Self::Completions { .. } | Self::Man { .. } | Self::Version
+        )
+    }
+}
+
 /// The source and the target.
 #[derive(Debug, Args)]
 pub(crate) struct CopyArgs {

@@ -59,7 +59,11 @@ fn run(cli: Cli) -> Outcome {
     target.check()?;
     // `serve` begins with the defaults, as in containers without a file; the unit names the file.
     if !matches!(cli.command, Command::Serve(_) | Command::Setup(_)) {
+        let is_named = target.config.is_some() || target.data.is_some();
         target = target.or_installed();
+        if !is_named && cli.command.uses_target() {
+            settings::mention_store_here(&target);
+        }
     }
     match cli.command {
         Command::Setup(args) => commands::setup::run(&target, &args),

@@ -68,8 +68,6 @@ pub(crate) fn make_absolute(loaded: &mut Loaded, file: &Path) -> Outcome<Vec<Str
 /// created the one below the file, and using that would hide all mail of the other.
 pub(crate) fn check_one_store(loaded: &Loaded, file: &Path) -> Outcome {
     const KEY: &str = "data_dir";
-    // Every store in a folder has this file.
-    let is_store = |folder: &PathBuf| folder.join("FORMAT").exists();
     let folder = file.parent().unwrap_or(Path::new(""));
     let [new, old] = candidates(&loaded.settings.identity.data_dir, folder);
     if !loaded.is_of_file(KEY) || new == old || !is_store(&new) || !is_store(&old) {
@@ -82,6 +80,11 @@ pub(crate) fn check_one_store(loaded: &Loaded, file: &Path) -> Outcome {
         old.display()
     );
     Err(Failure::configuration(anyhow::anyhow!(text)))
+}
+
+/// Whether a folder has an embedded store, or a complete backup of one: this file is written last.
+pub(crate) fn is_store(folder: &Path) -> bool {
+    folder.join("FORMAT").exists()
 }
 
 const KEYS: [&str; 14] = [

@@ -37,6 +37,35 @@ pub(crate) fn load(target: &Target) -> Outcome<Loaded> {
     Ok(loaded)
 }
 
+/// Says that a command uses the installed configuration, if the current folder has another store:
+/// the first version used that one.
+pub(crate) fn mention_store_here(target: &Target) {
+    let unnamed = Target {
+        config: None,
+        data: None,
+    };
+    let (Some(file), Ok(defaults)) = (&target.config, as_written(&unnamed)) else {
+        return;
+    };
+    let here = &defaults.settings.identity.data_dir;
+    if !paths::is_store(here) {
+        return;
+    }
+    // The command itself reports errors of the configuration.
+    let Ok(mut installed) = as_written(target) else {
+        return;
+    };
+    let _ = paths::make_absolute(&mut installed, file);
+    if installed.settings.identity.data_dir.canonicalize().ok() != here.canonicalize().ok() {
+        print::remark(format!(
+            "warning: using the server of {}, not the store in this folder; for that one, add: \
+             --data {}",
+            file.display(),
+            here.display()
+        ));
+    }
+}
+
 /// Loads the settings with their paths as written in the file.
 fn as_written(target: &Target) -> Outcome<Loaded> {
     let text = target.config.as_deref().map(read).transpose()?;

@@ -6,6 +6,7 @@ mod life;
 mod machine;
 mod manual;
 mod quality;
+mod released;
 mod setup;
 
 use std::io::Write as _;
