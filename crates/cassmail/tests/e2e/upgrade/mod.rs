@@ -5,4 +5,5 @@
 
 mod offered;
 mod released;
+mod scripted;
 mod stored;

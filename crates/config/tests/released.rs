@@ -1,0 +1,31 @@
+//! The defaults of released versions stay: an upgrade changes no setting of a server.
+
+use cassmail_config::{Loaded, changes, load};
+
+/// The defaults of a released version, read as a file that sets each of them.
+fn defaults_of(version: &str) -> Loaded {
+    let path = format!("../../tests/upgrade/{version}/default.toml");
+    let text = std::fs::read_to_string(&path).unwrap();
+    load(Some((&path, &text)), []).unwrap()
+}
+
+#[track_caller]
+fn assert_are_the_defaults(released: &Loaded) {
+    let today = load(None, []).unwrap();
+    let changed = changes(released, &today);
+    assert!(released.settings == today.settings, "among: {changed:?}");
+}
+
+#[test]
+fn the_defaults_of_c6aedb4_are_unchanged() {
+    assert_are_the_defaults(&defaults_of("c6aedb4"));
+}
+
+#[test]
+fn the_defaults_of_0730511_are_unchanged() {
+    let mut released = defaults_of("0730511");
+    // The one exception: this default refused passwords that c6aedb4 accepted.
+    assert_eq!(released.settings.login.min_password_length, Some(8));
+    released.settings.login.min_password_length = None;
+    assert_are_the_defaults(&released);
+}
