@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_store::{AdminName, Scope};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
 use super::{Endpoint, List, ListRange, Verb, schemas};
@@ -23,9 +23,9 @@ pub const ADD: Endpoint<(), Json<NewAdministrator>, ()> =
         .summary("Creates an administrator.")
         .checked_by_handler();
 
-pub const SET_RIGHTS: Endpoint<AdminName, Json<RequestedRights>, ()> =
+pub const SET_RIGHTS: Endpoint<AdminName, Json<RightsChange>, ()> =
     Endpoint::put("/v1/administrators/{name}", Scope::AdminsWrite)
-        .summary("Changes the permissions of an administrator.")
+        .summary("Changes the permissions of an administrator; omitted fields are not changed.")
         .checked_by_handler()
         .changes(&SHOW);
 
@@ -48,17 +48,34 @@ pub const SHOW_SELF: Endpoint<(), (), Json<CallerInfo>> =
 pub const SET_OWN_PASSWORD: Endpoint<(), Json<NewAdminPassword>, ()> =
     Endpoint::for_every_login(Verb::Put, "/v1/self/password").summary("Changes your own password.");
 
-/// The permissions to grant.
+/// The permissions to grant. None: all that the caller has.
+pub struct RequestedRights {
+    pub scopes: Option<Vec<String>>,
+    pub domains: Option<Vec<String>>,
+}
+
+/// Omitted fields are not changed.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = Rights)]
-pub struct RequestedRights {
-    #[serde(default)]
-    #[schema(schema_with = schemas::wanted_scopes)]
-    pub scopes: Option<Vec<String>>,
-    /// The domains. Omitted or null: all that you administer.
-    #[serde(default)]
-    pub domains: Option<Vec<String>>,
+pub struct RightsChange {
+    #[serde(default, deserialize_with = "given")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schemas::changed_scopes)]
+    pub scopes: Option<Grant>,
+    /// The domains. Null: all that you administer. Omitted: they are not changed.
+    #[serde(default, deserialize_with = "given")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Vec<String>>)]
+    pub domains: Option<Grant>,
+}
+
+/// Names of scopes or domains. None, which is null in JSON: all that the caller has.
+pub type Grant = Option<Vec<String>>;
+
+/// Reads a field that is there, so that null differs from an omitted field.
+fn given<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Grant>, D::Error> {
+    Grant::deserialize(deserializer).map(Some)
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

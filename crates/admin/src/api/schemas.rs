@@ -38,11 +38,19 @@ pub(crate) fn scopes() -> Array {
     ArrayBuilder::new().items(scope()).build()
 }
 
-/// The same, as it is asked for.
+/// The scopes of a new login.
 pub(crate) fn wanted_scopes() -> Array {
+    scopes_or_null("The permissions. Omitted or null: all that you have.")
+}
+
+/// The scopes in a change.
+pub(crate) fn changed_scopes() -> Array {
+    scopes_or_null("The permissions. Null: all that you have. Omitted: they are not changed.")
+}
+
+fn scopes_or_null(meaning: &str) -> Array {
     let types = SchemaType::from_iter([Type::Array, Type::Null]);
     let scopes = ArrayBuilder::new().schema_type(types).items(scope());
-    let meaning = "The permissions. Omitted or null: all that you have.";
     scopes.description(Some(meaning)).build()
 }
 

@@ -15,7 +15,8 @@ use super::parts::{
 };
 use super::user::{Form, NextPages, PageUser, SubmittedForm};
 use crate::api::administrators::{
-    self, AdministratorInfo, NewAdminPassword, NewAdministrator, RequestedRights, ScopeInfo,
+    self, AdministratorInfo, NewAdminPassword, NewAdministrator, RequestedRights, RightsChange,
+    ScopeInfo,
 };
 use crate::api::tokens::{self, NewToken};
 use crate::api::{List, ListRange};
@@ -134,7 +135,7 @@ fn rights_sent(form: &Form) -> Result<RequestedRights, Problem> {
     let scopes = Some(form.all("scopes").into_iter().map(str::to_owned).collect());
     let domains = form.words("domains");
     match (form.is_set("everywhere"), domains.is_empty()) {
-        // If the API gets no domains, it grants all that the granting administrator has.
+        // For null, the API grants all that the granting administrator has.
         (true, true) => Ok(RequestedRights {
             scopes,
             domains: None,
@@ -274,7 +275,10 @@ async fn one_shown(user: &PageUser, name: &str) -> Result<Markup, Problem> {
 
 async fn change(Path(name): Path<String>, submitted: SubmittedForm) -> Response {
     let rights = match rights_sent(&submitted.form) {
-        Ok(rights) => Json(rights),
+        Ok(RequestedRights { scopes, domains }) => Json(RightsChange {
+            scopes: Some(scopes),
+            domains: Some(domains),
+        }),
         Err(problem) => return submitted.show_failure(&problem, &at(&name)),
     };
     let done = submitted.change(&administrators::SET_RIGHTS, [&name], &rights);

@@ -9,7 +9,8 @@ use cassmail_store::{AdminName, Administrator, DomainAccess, Rights, Scope};
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::administrators::{
     ADD, AdministratorInfo, CallerInfo, LIST, NewAdminPassword, NewAdministrator, REMOVE,
-    RequestedRights, SET_OWN_PASSWORD, SET_PASSWORD, SET_RIGHTS, SHOW, SHOW_SELF, ScopeInfo,
+    RequestedRights, RightsChange, SET_OWN_PASSWORD, SET_PASSWORD, SET_RIGHTS, SHOW, SHOW_SELF,
+    ScopeInfo,
 };
 use crate::api::{List, ListRange, field};
 
@@ -98,8 +99,14 @@ async fn add(api: Api, call: Call<(), Json<NewAdministrator>>) -> ApiResult<()> 
     Ok(api.admins.add(&call.by, name, password, rights).await?)
 }
 
-async fn set_rights(api: Api, call: Call<AdminName, Json<RequestedRights>>) -> ApiResult<()> {
-    let rights = call.input.read(&call.by.rights)?;
+async fn set_rights(api: Api, call: Call<AdminName, Json<RightsChange>>) -> ApiResult<()> {
+    let present = api.admins.administrator(&call.by, &call.at).await?.rights;
+    let RightsChange { scopes, domains } = call.input.0;
+    let rights = RequestedRights {
+        scopes: scopes.unwrap_or_else(|| Some(scopes_of(&present))),
+        domains: domains.unwrap_or_else(|| domains_of(&present)),
+    };
+    let rights = rights.read(&call.by.rights)?;
     let changed = api.admins.set_rights(&call.by, &call.at, rights);
     Ok(changed.await?)
 }

@@ -701,6 +701,28 @@ async fn administrators_cannot_grant_permissions_that_they_do_not_have() {
 }
 
 #[tokio::test]
+async fn a_change_of_permissions_keeps_what_it_does_not_name() {
+    let api = two_domains().await;
+    let (read, write) = (json!(["accounts:read"]), json!(["accounts:write"]));
+    let (here, there) = (json!(["here.example"]), json!(["there.example"]));
+    let all = api.get("/v1/self").await.json()["scopes"].clone();
+    api.admin("frank", json!({ "scopes": read, "domains": here }))
+        .await;
+    for (change, expected) in [
+        (json!({}), [&read, &here]),
+        (json!({ "scopes": write }), [&write, &here]),
+        (json!({ "domains": there }), [&write, &there]),
+        (json!({ "scopes": null }), [&all, &there]),
+        (json!({ "domains": null }), [&all, &json!(null)]),
+    ] {
+        let path = "/v1/administrators/frank";
+        assert_eq!(api.put(path, &change).await.status, 204);
+        let frank = api.get(path).await.json();
+        assert_eq!([&frank["scopes"], &frank["domains"]], expected, "{change}");
+    }
+}
+
+#[tokio::test]
 async fn lists_contain_only_permitted_entries() {
     let api = two_domains().await;
     let token = api.token(json!({"domains": ["there.example"]})).await;

@@ -20,12 +20,12 @@ pub(crate) enum AdminCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Change the permissions of an administrator
+    /// Change the permissions of an administrator; what is not named stays
     Set {
         /// Name of the administrator
         name: String,
         #[command(flatten)]
-        rights: RightsArgs,
+        change: RightsChangeArgs,
     },
     /// Change the password of an administrator
     Password {
@@ -53,6 +53,23 @@ pub(crate) struct RightsArgs {
     /// Only this permission, such as accounts:read; can be repeated [default: all that you have]
     #[arg(long = "scope", value_name = "SCOPE")]
     pub(crate) scopes: Vec<String>,
+}
+
+/// A change of the permissions of an administrator.
+#[derive(Debug, Args)]
+pub(crate) struct RightsChangeArgs {
+    /// Replace the domains with this one; can be repeated
+    #[arg(long = "domain", value_name = "DOMAIN")]
+    pub(crate) domains: Vec<String>,
+    /// Give access to all present and future domains, and to the server itself
+    #[arg(long, conflicts_with = "domains")]
+    pub(crate) all_domains: bool,
+    /// Replace the permissions with this one, such as accounts:read; can be repeated
+    #[arg(long = "scope", value_name = "SCOPE")]
+    pub(crate) scopes: Vec<String>,
+    /// Give all permissions
+    #[arg(long, conflicts_with = "scopes")]
+    pub(crate) all_scopes: bool,
 }
 
 #[derive(Debug, Subcommand)]

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::administrators::{
-    self, NewAdminPassword, NewAdministrator, RequestedRights,
+    self, Grant, NewAdminPassword, NewAdministrator, RequestedRights, RightsChange,
 };
 use cassmail_admin::api::audit::{self, AuditQuery};
 use cassmail_admin::api::tokens::{self, NewToken};
@@ -52,6 +52,7 @@ pub(crate) async fn admin(client: &Client, command: AdminCommand) -> Outcome {
                 domains,
             });
             call(client, &administrators::ADD, [], &new).await?;
+            print_result(client, &new.name, "created with").await?;
         }
         AdminCommand::List { json } => {
             let list = api::all(client, &administrators::LIST, "name").await?;
@@ -61,9 +62,13 @@ pub(crate) async fn admin(client: &Client, command: AdminCommand) -> Outcome {
                 list.iter().for_each(show_admin);
             }
         }
-        AdminCommand::Set { name, rights } => {
-            let rights = Json(of_rights(client, rights).await?);
-            call(client, &administrators::SET_RIGHTS, [&name], &rights).await?;
+        AdminCommand::Set { name, change } => {
+            let change = Json(RightsChange {
+                scopes: grant(change.scopes, change.all_scopes),
+                domains: grant(change.domains, change.all_domains),
+            });
+            call(client, &administrators::SET_RIGHTS, [&name], &change).await?;
+            print_result(client, &name, "now has").await?;
         }
         AdminCommand::Password {
             name,
@@ -73,9 +78,11 @@ pub(crate) async fn admin(client: &Client, command: AdminCommand) -> Outcome {
             let password = password.expose().to_owned();
             let new = Json(NewAdminPassword { password });
             call(client, &administrators::SET_PASSWORD, [&name], &new).await?;
+            print::remark(format!("password of administrator {name} changed"));
         }
         AdminCommand::Remove { name } => {
             call(client, &administrators::REMOVE, [&name], &()).await?;
+            print::remark(format!("administrator {name} removed, with their tokens"));
         }
         AdminCommand::Scopes => scopes(),
     }
@@ -103,6 +110,9 @@ pub(crate) async fn token(client: &Client, command: TokenCommand) -> Outcome {
                 print::data(format!("{made:#}"));
             } else {
                 print::data(text(&made["token"]));
+                let end = day(made["expires_at"].as_i64().unwrap_or_default());
+                let (id, rights) = (text(&made["id"]), rights_in_words(&made));
+                print::remark(format!("token {id} created with {rights}; expires {end}"));
             }
         }
         TokenCommand::List { json } => {
@@ -115,6 +125,7 @@ pub(crate) async fn token(client: &Client, command: TokenCommand) -> Outcome {
         }
         TokenCommand::Revoke { id } => {
             call(client, &tokens::REVOKE, [&id], &()).await?;
+            print::remark(format!("token {id} revoked"));
         }
     }
     Ok(())
@@ -158,6 +169,28 @@ async fn of_rights(client: &Client, rights: RightsArgs) -> Outcome<RequestedRigh
         scopes: Some(scopes),
         domains: Some(rights.domains).filter(|domains| !domains.is_empty()),
     })
+}
+
+/// The change that a list of names and its option for all ask for; none if neither is given.
+fn grant(names: Vec<String>, all: bool) -> Option<Grant> {
+    if all {
+        return Some(None);
+    }
+    (!names.is_empty()).then_some(Some(names))
+}
+
+/// Says what an administrator may do after a change.
+async fn print_result(client: &Client, name: &str, verb: &str) -> Outcome {
+    let one = call(client, &administrators::SHOW, [name], &()).await?;
+    let (name, rights) = (text(&one["name"]), rights_in_words(&one));
+    print::remark(format!("administrator {name} {verb} {rights}"));
+    Ok(())
+}
+
+fn rights_in_words(login: &Value) -> String {
+    let domains = login["domains"].as_array();
+    let domains = domains.map_or_else(|| "the whole server".to_owned(), |names| joined(names));
+    format!("{} for {domains}", scopes_of(login))
 }
 
 fn show_admin(one: &Value) {

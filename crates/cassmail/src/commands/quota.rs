@@ -29,6 +29,7 @@ pub(crate) async fn of_domain(client: &Client, command: DomainQuotaCommand) -> O
         }
         DomainQuotaCommand::Set { name, quota } => {
             call(client, &SET_OF_DOMAIN, [&name], &change(&quota)?).await?;
+            print_result(&name, &call(client, &SHOW_OF_DOMAIN, [&name], &()).await?);
         }
     }
     Ok(())
@@ -50,6 +51,8 @@ pub(crate) async fn of_account(client: &Client, command: AccountQuotaCommand) ->
         }
         AccountQuotaCommand::Set { address, quota } => {
             call(client, &SET_OF_ACCOUNT, [&address], &change(&quota)?).await?;
+            let account = call(client, &SHOW_OF_ACCOUNT, [&address], &()).await?;
+            print_result(&address, &account);
         }
     }
     Ok(())
@@ -63,6 +66,17 @@ fn change(quota: &QuotaArgs) -> Outcome<Json<RequestedQuota>> {
         messages: quota.messages.clone().map(RequestedBound),
         octets: size.map(RequestedBound),
     }))
+}
+
+/// Says which limits are in effect for a domain or an account after a change.
+fn print_result(name: &str, shown: &Value) {
+    let limit = |key: &str| shown["limits"][key].as_u64();
+    let messages = limit("messages").map(|most| print::count(most, "message", "messages"));
+    print::remark(format!(
+        "quota of {name}: {}, {}",
+        limit("octets").map_or_else(|| "any size".to_owned(), size),
+        messages.as_deref().unwrap_or("any number of messages")
+    ));
 }
 
 /// Where the limits in force come from.

@@ -73,7 +73,7 @@ pub(crate) fn note(of: &Value) -> String {
     shown.collect()
 }
 
-/// Changes the rule of a domain or an account, and says so if the service does not keep it.
+/// Changes the rule of a domain or an account. Prints it, and says so if the service ignores it.
 pub(super) async fn set<At: PathVariable, Out>(
     client: &Client,
     change_rule: &Endpoint<At, Json<RequestedRetention>, ()>,
@@ -84,6 +84,8 @@ pub(super) async fn set<At: PathVariable, Out>(
     call(client, change_rule, [name], &change(retention)?).await?;
     // The rule is set; without an answer there is nothing to warn of.
     if let Ok(shown) = call(client, show, [name], &()).await {
+        let rule = in_words(&shown["retention"]);
+        print::remark(format!("retention of {name}: {rule}"));
         let rule = shown["retention"].as_object().into_iter().flatten();
         if rule
             .filter_map(|(_, bound)| bound.as_u64())
@@ -93,6 +95,21 @@ pub(super) async fn set<At: PathVariable, Out>(
         }
     }
     Ok(())
+}
+
+/// All three limits of a rule, with the words of their options.
+fn in_words(rule: &Value) -> String {
+    let limit = |key: &str, shown: fn(u64) -> String| match rule[key].as_u64() {
+        None => "default".to_owned(),
+        Some(0) => "none".to_owned(),
+        Some(most) => shown(most),
+    };
+    format!(
+        "keep-days {}, keep-messages {}, keep-size {}",
+        limit("days", |most| most.to_string()),
+        limit("messages", |most| most.to_string()),
+        limit("octets", super::quota::size)
+    )
 }
 
 fn warn_of_mode(mode: &Value) {

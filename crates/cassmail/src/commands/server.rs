@@ -41,7 +41,13 @@ pub(crate) async fn node(client: &Client, command: NodeCommand) -> Outcome {
 
 async fn drain(client: &Client, drained: bool) -> Outcome {
     let wanted = Json(DrainRequest { drained });
-    call(client, &nodes::DRAIN, [], &wanted).await.map(drop)
+    call(client, &nodes::DRAIN, [], &wanted).await?;
+    print::remark(if drained {
+        "this node is drained until: cassmail node resume"
+    } else {
+        "this node is no longer drained"
+    });
+    Ok(())
 }
 
 /// Runs a `ban` command.
@@ -75,6 +81,7 @@ pub(crate) async fn ban(client: &Client, command: BanCommand) -> Outcome {
             } else {
                 call(client, &limits::UNBLOCK_ADMINISTRATOR, [&who], &()).await?;
             }
+            print::remark(format!("{who} is not blocked on this node any more"));
         }
     }
     Ok(())

@@ -33,7 +33,7 @@ fn administrators(target: CommandTarget) {
     let listed = server.run(&["admin", "list"]);
     assert_eq!(
         listed.done(),
-        "alice\teverything\taccounts:read audit:read\n"
+        "alice\there.example\taccounts:read audit:read\n"
     );
     let password = ["admin", "password", "alice", "--password-stdin"];
     let short = server.run_with(&password, "short\n");
@@ -54,6 +54,45 @@ fn administrators(target: CommandTarget) {
 fn administrators_are_created_listed_changed_and_removed() {
     for target in [IN_MEMORY, SERVED, ALONE] {
         administrators(target);
+    }
+}
+
+#[test]
+fn a_change_keeps_what_it_does_not_name_and_prints_its_result() {
+    let server = ALONE.furnished();
+    let script = "\
+        admin add frank --domain here.example --scope accounts:read --password-stdin
+        administrator frank created with accounts:read for here.example
+        admin set frank --scope mail:read
+        administrator frank now has mail:read for here.example
+        admin set frank --domain there.example
+        administrator frank now has mail:read for there.example
+        admin set frank
+        administrator frank now has mail:read for there.example
+        admin set frank --all-scopes
+        administrator frank now has all scopes for there.example
+        admin set frank --all-domains
+        administrator frank now has all scopes for the whole server
+        admin password frank --password-stdin
+        password of administrator frank changed
+        admin remove frank
+        administrator frank removed, with their tokens
+        domain quota set here.example --size 2GiB
+        quota of here.example: 2 GiB, any number of messages
+        domain quota set here.example --messages 1
+        quota of here.example: 2 GiB, 1 message
+        account quota set bob@here.example --size none
+        quota of bob@here.example: any size, 1 message
+        account set bob@here.example --keep-size 1GiB
+        retention of bob@here.example: keep-days default, keep-messages default, keep-size 1 GiB
+        account set bob@here.example --keep-days none
+        retention of bob@here.example: keep-days none, keep-messages default, keep-size 1 GiB";
+    let mut lines = script.lines().map(str::trim);
+    while let (Some(typed), Some(said)) = (lines.next(), lines.next()) {
+        let words: Vec<_> = typed.split(' ').collect();
+        let result = server.run_with(&words, PASSWORD);
+        assert_eq!(result.done(), "", "scripts may read standard output");
+        assert!(result.stderr.lines().any(|line| line == said), "{result:?}");
     }
 }
 
@@ -80,6 +119,8 @@ fn tokens(target: CommandTarget) {
         panic!("{listed:?}");
     };
     assert!(token.contains(id) && end.len() == 10, "{listed:?}");
+    let said = format!("token {id} created with service:write for the whole server; expires {end}");
+    assert_eq!(made.stderr.trim_end(), said);
     let rest = (*owner, *label, *domains, *scopes);
     assert_eq!(
         rest,
