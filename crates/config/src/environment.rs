@@ -11,7 +11,7 @@ use crate::old_names::OLD_NAMES;
 
 const PREFIX: &str = "CASSMAIL_";
 
-/// The setting of a variable; none if the variable does not begin with `CASSMAIL_`.
+/// The setting of a variable; none if it does not begin with `CASSMAIL_`, or is of Kubernetes.
 pub(crate) fn layer(
     variable: &str,
     value: &str,
@@ -23,10 +23,30 @@ pub(crate) fn layer(
     let old_names = OLD_NAMES.iter().map(|(old, _)| *old);
     let mut keys = known.keys().chain(old_names);
     let Some(key) = keys.find(|key| variable_of(key) == variable) else {
-        return Some(Err(no_such_setting(variable, known)));
+        let is_foreign = is_of_kubernetes(variable, value);
+        return (!is_foreign).then(|| Err(no_such_setting(variable, known)));
     };
     let origin = Origin::Environment(variable.to_owned());
     Some(Ok(Layer::of_value(key, &parse(value), &origin)))
+}
+
+/// Whether a variable has one of the forms in which Kubernetes tells each pod about each Service of
+/// its namespace, such as `cassmail` or `cassmail-smtp`.
+fn is_of_kubernetes(variable: &str, value: &str) -> bool {
+    const PROTOCOLS: [&str; 3] = ["TCP", "UDP", "SCTP"];
+    let is_protocol = |word: &str| PROTOCOLS.contains(&word);
+    let is_port = |word: &str| word.parse::<u16>().is_ok();
+    let words: Vec<&str> = variable.split('_').collect();
+    match words[..] {
+        [.., "SERVICE", "HOST"] => true,
+        // With or without the name of the port.
+        _ if variable.contains("_SERVICE_PORT") => is_port(value),
+        [.., "PORT"] if value.contains("://") => true,
+        [.., "PORT", port, protocol] | [.., "PORT", port, protocol, "PROTO" | "PORT" | "ADDR"] => {
+            is_port(port) && is_protocol(protocol)
+        }
+        _ => false,
+    }
 }
 
 fn no_such_setting(variable: &str, known: &KnownSettings) -> Problem {

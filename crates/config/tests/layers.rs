@@ -158,3 +158,28 @@ fn a_file_is_loaded_by_its_path() {
     std::fs::remove_file(&path).unwrap();
     assert_eq!(loaded.unwrap().settings, load(None, []).unwrap().settings);
 }
+
+#[test]
+fn the_variables_of_kubernetes_are_ignored_and_misspelled_settings_are_not() {
+    let with = |name: String, value: &str| load(None, [(name, value.to_owned())]);
+    let defaults = load(None, []).unwrap().settings;
+    for service in ["CASSMAIL", "CASSMAIL_SMTP", "CASSMAIL_EU__1"] {
+        for (name, value) in [
+            ("SERVICE_HOST", "10.0.0.1"),
+            ("SERVICE_PORT", "25"),
+            ("SERVICE_PORT_POP3_TLS", "995"),
+            ("PORT", "tcp://10.0.0.1:25"),
+            ("PORT_25_TCP", "tcp://[fd00::1]:25"),
+            ("PORT_25_TCP_PROTO", "tcp"),
+            ("PORT_25_TCP_PORT", "25"),
+            ("PORT_53_UDP_ADDR", "10.0.0.1"),
+        ] {
+            let loaded = with(format!("{service}_{name}"), value).unwrap();
+            assert!(loaded.settings == defaults, "{service}_{name}");
+        }
+    }
+    for name in ["PORT", "SMTP__PORT", "HOST", "HOST_NAME", "PORT_SMTP_TCP"] {
+        let refused = with(format!("CASSMAIL_{name}"), "25").unwrap_err();
+        assert!(refused.to_string().contains("no such setting"), "{name}");
+    }
+}
