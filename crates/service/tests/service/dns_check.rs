@@ -207,18 +207,49 @@ async fn other_servers_look_up_the_names_of_this_one() {
     assert_eq!(states().await, [("A", Missing)]);
 }
 
-#[tokio::test]
-async fn with_a_smarthost_only_its_operator_knows_who_sends() {
+async fn with_smarthost(host: &str) -> World {
     let world = World::adjusted(|options| {
         options.smarthost = Some(Smarthost {
-            host: "198.51.100.7".to_owned(),
+            host: host.to_owned(),
             port: None,
             tls: SmarthostTls::Required,
             login: None,
             dkim: true,
         });
     });
-    let world = world.await;
+    world.await
+}
+
+#[tokio::test]
+async fn with_a_smarthost_an_spf_record_has_to_allow_another_server() {
+    use RecordState::{Different, Present, Unknown};
+    let far = "198.51.100.7";
+    for (smarthost, terms, state) in [
+        (far, "mx -all", Different),
+        (far, "a:mx.here.example ip4:192.0.2.1 ~all", Different),
+        (far, "mx -include:provider.example", Different),
+        (far, "mx -all include:provider.example", Different),
+        (far, "mx redirect=provider.example -all", Different),
+        (far, "mx includ:provider.example -all", Different),
+        (far, "mx include:provider.example -all", Present),
+        (far, "mx redirect=provider.example", Present),
+        (far, "mx ip4:198.51.100.7 -all", Present),
+        (far, "mx/24 -all", Present),
+        (far, "mx:far.example -all", Present),
+        ("127.0.0.1", "mx -all", Unknown),
+        ("10.0.0.7", "mx -all", Unknown),
+    ] {
+        let world = with_smarthost(smarthost).await;
+        world.dns.add("here.example MX 10 mx.here.example");
+        world.dns.add(&format!("here.example TXT v=spf1 {terms}"));
+        let spf = &world.records().await[1];
+        assert_eq!(spf.state, state, "{terms}: {:?}", spf.note);
+    }
+}
+
+#[tokio::test]
+async fn with_a_smarthost_only_its_operator_knows_who_sends() {
+    let world = with_smarthost("198.51.100.7").await;
     assert_eq!(world.check().smarthost(), Some("198.51.100.7"));
     assert_eq!(world.check().server().await, []);
     let spf = &world.records().await[1];

@@ -145,7 +145,18 @@ impl DnsCheck {
         let record = DnsRecord::new("TXT", domain, state).with_found(found.clone());
         if let Some(smarthost) = self.smarthost() {
             let note = format!("the operator of {smarthost} knows the value");
-            return record.with_note(&note);
+            let record = record.with_note(&note);
+            let [text] = &found[..] else {
+                return record;
+            };
+            let objection = self.check_smarthost_spf(domain, text, smarthost, of_hostname);
+            return match objection.await {
+                None => record,
+                Some((state, why)) => DnsRecord {
+                    state,
+                    ..record.with_note(&format!("{why}; {note}"))
+                },
+            };
         }
         let sources = self.sources(of_hostname.clone());
         let is_known = |address: &&IpAddr| of_hostname.contains(address);
@@ -172,6 +183,39 @@ impl DnsCheck {
         }
     }
 
+    /// The state and the reason if the only SPF record seems to forbid the smarthost. A smarthost
+    /// sends from addresses that only its operator knows, so any other server may be it.
+    async fn check_smarthost_spf(
+        &self,
+        domain: &Domain,
+        text: &str,
+        smarthost: &str,
+        mut own: Vec<IpAddr>,
+    ) -> Option<(RecordState, String)> {
+        own.extend(&self.options.own_addresses);
+        match spf::may_allow_others(self.resolver(), domain, text, &own).await {
+            Ok(true) => return None,
+            Ok(false) => {}
+            Err(error) => return Some((state_after(&error), error.to_string())),
+        }
+        // One on this machine or in its network may send from the address of this server.
+        let is_near = |address: &IpAddr| {
+            let is_private = match address {
+                IpAddr::V4(address) => address.is_private(),
+                IpAddr::V6(address) => address.is_unique_local(),
+            };
+            is_private || address.is_loopback() || own.contains(address)
+        };
+        let addresses = self.resolver().configured_host(smarthost, 0).await.result;
+        let state = if addresses.is_ok_and(|all| all.iter().any(is_near)) {
+            RecordState::Unknown
+        } else {
+            RecordState::Different
+        };
+        let why = "the present record lets no other server than this one send";
+        Some((state, why.to_owned()))
+    }
+
     /// Whether the only SPF record lets this server send; otherwise, what to add.
     async fn compare_spf(
         &self,
@@ -194,13 +238,8 @@ impl DnsCheck {
                     };
                 }
                 Err(error) => {
-                    let state = if error.is_mistake() {
-                        RecordState::Different
-                    } else {
-                        RecordState::Unknown
-                    };
                     return DnsRecord {
-                        state,
+                        state: state_after(&error),
                         ..record.with_note(&error)
                     };
                 }
@@ -230,6 +269,15 @@ impl DnsCheck {
             }
         }
         DnsRecord::new("TXT", &name, RecordState::Missing).with_value(DMARC)
+    }
+}
+
+/// The state of an SPF record that could not be evaluated.
+fn state_after(error: &spf::SpfError) -> RecordState {
+    if error.is_mistake() {
+        RecordState::Different
+    } else {
+        RecordState::Unknown
     }
 }
 

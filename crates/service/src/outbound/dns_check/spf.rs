@@ -62,6 +62,47 @@ pub(super) async fn allows(
     evaluation.passes(domain, record).await
 }
 
+/// Whether the record of a domain may let a server send that has none of the `own` addresses.
+/// Records that it refers to are not read: they are usually those of a provider.
+pub(super) async fn may_allow_others(
+    resolver: &dyn Resolver,
+    domain: &Domain,
+    record: &str,
+    own: &[IpAddr],
+) -> Result<bool, SpfError> {
+    let has_others = |address: IpAddr, prefix: u32| {
+        prefix < if address.is_ipv4() { 32 } else { 128 } || !own.contains(&address)
+    };
+    let (mut is_redirected, mut lookups) = (false, 0);
+    for term in record.split_ascii_whitespace().skip(1).map(Term::parse) {
+        if term.is_modifier {
+            is_redirected |= term.is("redirect");
+        } else if term.is("all") {
+            return Ok(term.passes);
+        } else if !term.passes {
+            // It allows no server.
+        } else if term.is("ip4") || term.is("ip6") {
+            let (network, prefix) = term.network()?;
+            if has_others(network, prefix) {
+                return Ok(true);
+            }
+        } else if term.is("a") || term.is("mx") {
+            count_lookup(&mut lookups)?;
+            let (name, _) = term.hosts(domain, true)?;
+            for host in addresses(resolver, &term, &name).await? {
+                if has_others(host, term.hosts(domain, host.is_ipv4())?.1) {
+                    return Ok(true);
+                }
+            }
+        } else if term.is("include") || term.is("exists") || term.is("ptr") {
+            return Ok(true);
+        } else {
+            return Err(term.invalid());
+        }
+    }
+    Ok(is_redirected)
+}
+
 struct Evaluation<'a> {
     resolver: &'a dyn Resolver,
     address: IpAddr,
@@ -188,21 +229,15 @@ impl Evaluation<'_> {
         if !term.is("a") && !term.is("mx") {
             return Err(term.invalid());
         }
-        self.count_lookup()?;
+        count_lookup(&mut self.lookups)?;
         let (name, prefix) = term.hosts(domain, address.is_ipv4())?;
-        let hosts = if term.is("a") {
-            found(self.resolver.addresses(&name).await.result)?
-        } else {
-            let hosts = found(self.resolver.mail_hosts(&name, 0).await.result)?.into_iter();
-            let addresses = hosts.flat_map(|host| [host.addresses, host.forbidden]);
-            addresses.flatten().collect()
-        };
+        let hosts = addresses(self.resolver, term, &name).await?;
         Ok(hosts.iter().any(|host| is_within(address, *host, prefix)))
     }
 
     /// The answer of the record of another domain.
     async fn passes_elsewhere(&mut self, domain: Domain) -> Result<bool, SpfError> {
-        self.count_lookup()?;
+        count_lookup(&mut self.lookups)?;
         let texts = found(self.resolver.texts(&domain).await.result)?;
         let records: Vec<&str> = records(&texts).collect();
         match records[..] {
@@ -210,14 +245,28 @@ impl Evaluation<'_> {
             _ => Err(SpfError::NoRecord(domain)),
         }
     }
+}
 
-    fn count_lookup(&mut self) -> Result<(), SpfError> {
-        self.lookups += 1;
-        if self.lookups > LOOKUPS {
-            return Err(SpfError::TooManyLookups);
-        }
-        Ok(())
+fn count_lookup(lookups: &mut u32) -> Result<(), SpfError> {
+    *lookups += 1;
+    if *lookups > LOOKUPS {
+        return Err(SpfError::TooManyLookups);
     }
+    Ok(())
+}
+
+/// The addresses that a term `a` or `mx` means for this name.
+async fn addresses(
+    resolver: &dyn Resolver,
+    term: &Term<'_>,
+    name: &Domain,
+) -> Result<Vec<IpAddr>, DnsFailure> {
+    if term.is("a") {
+        return found(resolver.addresses(name).await.result);
+    }
+    let hosts = found(resolver.mail_hosts(name, 0).await.result)?.into_iter();
+    let addresses = hosts.flat_map(|host| [host.addresses, host.forbidden]);
+    Ok(addresses.flatten().collect())
 }
 
 /// What was found; nothing if it does not exist.
