@@ -169,6 +169,9 @@ pub(crate) enum Command {
         #[arg(long, value_name = "DIR", conflicts_with = "words")]
         all: Option<PathBuf>,
     },
+    /// Work for a command of root as the owner of the store; only cassmail starts this
+    #[command(name = crate::helper::COMMAND, hide = true)]
+    Helper,
     /// Print the version
     Version,
 }
@@ -267,6 +270,9 @@ pub(crate) enum ConfigCommand {
     /// Print the default configuration, with an explanation of every setting
     Default,
     /// Check the configuration, as the server does when it starts
+    ///
+    /// It reads each file that the configuration names. Started as root, it does so with the
+    /// permissions of the user who owns the data folder.
     Check,
     /// Print the settings in effect, and where each was set
     Show {

@@ -1,13 +1,12 @@
 //! Connects a command to the service or store that it means: over the socket of the running
-//! service, else by opening the store in this process.
+//! service, else by opening the store in this process, or for root in a helper.
 
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
-use std::path::Path;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::Context as _;
 use axum::Router;
 use cassmail_admin::{AdminServices, Client, Monitoring, Succession, Successor, administration};
 use cassmail_config::{Settings, StoreKind};
@@ -15,6 +14,7 @@ use cassmail_net::Clock;
 use cassmail_service::Services;
 use cassmail_store_embedded::OpenError;
 use cassmail_telemetry::Metrics;
+use serde::{Deserialize, Serialize};
 use tokio::net::UnixStream;
 use tokio::runtime::Runtime;
 use tokio::sync::OnceCell;
@@ -23,7 +23,10 @@ use tokio::time::sleep;
 use crate::cli::Target;
 use crate::cluster::MissingSchema;
 use crate::exit::{Failure, Outcome};
+use crate::helper::{self, Helper, HelperError};
 use crate::outbound::Passwords;
+use crate::settings::Source;
+use crate::store_owner::{self, StoreOwner};
 use crate::wiring::OpenStore;
 use crate::{outbound, print, settings, wiring};
 
@@ -47,8 +50,8 @@ pub(crate) fn with_client_of_new(
 }
 
 /// What to do about a missing data folder.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum MissingFolder {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum MissingFolder {
     Refuse,
     Create,
 }
@@ -59,11 +62,12 @@ fn with_client_of(
     target: &Target,
     work: impl AsyncFnOnce(&Client) -> Outcome,
 ) -> Outcome {
-    let settings = settings::load(target)?.settings;
+    let source = Source::read(target)?;
     let connection = Arc::new(StoreConnection {
-        settings,
+        settings: source.load()?.settings,
+        source,
         missing_folder,
-        local: OnceCell::new(),
+        opened: OnceCell::new(),
     });
     runtime.block_on(async {
         let client = match connection.client().await? {
@@ -94,15 +98,25 @@ const SILENT_TRIES: usize = 20;
 struct StoreConnection {
     settings: Settings,
     missing_folder: MissingFolder,
-    /// Set once the store is open in this process.
-    local: OnceCell<LocalStore>,
+    source: Source,
+    /// Set once the store is open for this command.
+    opened: OnceCell<Opened>,
+}
+
+/// Where the store is open.
+enum Opened {
+    Here(Box<LocalStore>),
+    /// With the socket of the helper, which is taken when the store is closed.
+    InHelper(PathBuf, Mutex<Option<Helper>>),
 }
 
 /// The store, open in this process.
-struct LocalStore {
+pub(crate) struct LocalStore {
     opened: OpenStore,
     services: Services,
-    router: Router,
+    pub(crate) router: Router,
+    /// Says that the store is new, if it is.
+    pub(crate) remark: Option<String>,
 }
 
 /// Finds the store again if the service ended between two calls.
@@ -115,38 +129,72 @@ impl Successor for StoreSuccessor {
 }
 
 impl StoreConnection {
-    /// A client of the running service; if there is none, of the store in this process.
+    /// A client of the running service; if there is none, of the store itself.
     async fn client(&self) -> Outcome<Client> {
         let socket = settings::socket(&self.settings);
         for tries in 0..TRIES {
             if UnixStream::connect(&socket).await.is_ok() {
                 return Ok(Client::Socket(socket));
             }
-            match self.local.get_or_try_init(|| self.open()).await {
-                Err(failure) if is_in_use(&failure) || self.may_be_starting(tries) => {
-                    if tries == SILENT_TRIES {
-                        print::remark(format!("waiting: {}", failure.reason()));
-                    }
-                    sleep(PAUSE).await;
+            let reason = if self.may_be_starting(tries) {
+                format!("no server answers on {}", socket.display())
+            } else {
+                match self.client_of_store().await {
+                    Err(failure) if is_in_use(&failure) => failure.reason(),
+                    client => return client,
                 }
-                local => return Ok(Client::InProcess(local?.router.clone())),
+            };
+            if tries == SILENT_TRIES {
+                print::remark(format!("waiting: {reason}"));
             }
+            sleep(PAUSE).await;
         }
-        let local = self.local.get_or_try_init(|| self.open()).await?;
-        Ok(Client::InProcess(local.router.clone()))
+        self.client_of_store().await
     }
 
-    /// Whether the service of another user may answer soon. Only root could connect to it, for
-    /// example right after the installation of a package.
+    /// Whether the service of another user may answer soon, for example right after the
+    /// installation of a package. Its start would fail if root opened the store first.
     fn may_be_starting(&self, tries: usize) -> bool {
         let folder = &self.settings.identity.data_dir;
-        rustix::process::geteuid().is_root()
-            && check_owner(folder).is_err()
+        !self.opened.initialized()
+            && StoreOwner::to_become(folder).is_some()
             && (tries < SILENT_TRIES || cassmail_store_embedded::is_open(folder))
     }
 
-    async fn open(&self) -> Outcome<LocalStore> {
-        let settings = &self.settings;
+    async fn client_of_store(&self) -> Outcome<Client> {
+        Ok(match self.opened.get_or_try_init(|| self.open()).await? {
+            Opened::Here(local) => Client::InProcess(local.router.clone()),
+            Opened::InHelper(socket, _) => Client::Socket(socket.clone()),
+        })
+    }
+
+    async fn open(&self) -> Outcome<Opened> {
+        if let Some(owner) = StoreOwner::to_become(&self.settings.identity.data_dir) {
+            // It blocks, but the command has nothing else to do.
+            let helper = helper::open_store(&owner, &self.source, self.missing_folder)?;
+            return Ok(Opened::InHelper(helper.socket(), Mutex::new(Some(helper))));
+        }
+        let local = LocalStore::open(&self.settings, self.missing_folder).await?;
+        local.remark.iter().for_each(print::remark);
+        Ok(Opened::Here(Box::new(local)))
+    }
+
+    /// Closes the store, if it was opened for this command.
+    async fn close(&self) -> Outcome {
+        match self.opened.get() {
+            None => Ok(()),
+            Some(Opened::Here(local)) => local.close().await,
+            Some(Opened::InHelper(_, helper)) => {
+                let helper = helper.lock().unwrap_or_else(PoisonError::into_inner).take();
+                helper.map_or(Ok(()), Helper::close)
+            }
+        }
+    }
+}
+
+impl LocalStore {
+    /// Opens the store, which has to belong to the user of this process.
+    pub(crate) async fn open(settings: &Settings, missing_folder: MissingFolder) -> Outcome<Self> {
         let folder = &settings.identity.data_dir;
         // The socket of another user refuses connections, whether the service runs or not.
         check_owner(folder)?;
@@ -165,7 +213,7 @@ impl StoreConnection {
                 folder.display()
             )));
         }
-        if is_in_folder && self.missing_folder == MissingFolder::Refuse && !folder.exists() {
+        if is_in_folder && missing_folder == MissingFolder::Refuse && !folder.exists() {
             return Err(Failure::unavailable(anyhow::anyhow!(
                 "no store found in {}; name the right one with --config or --data, or create a new \
                  one: cassmail domain add NAME",
@@ -180,15 +228,16 @@ impl StoreConnection {
             prepare(folder)?;
         }
         let opened = wiring::open_store(settings, MissingSchema::Refuse).await?;
-        if is_new {
+        let remark = is_new.then(|| {
             let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.clone());
-            print::remark(format!("created a new store in {}", folder.display()));
-        }
+            format!("created a new store in {}", folder.display())
+        });
         match local_api(settings, &opened) {
-            Ok((services, router)) => Ok(LocalStore {
+            Ok((services, router)) => Ok(Self {
                 opened,
                 services,
                 router,
+                remark,
             }),
             Err(failure) => {
                 // Report the first failure.
@@ -198,28 +247,28 @@ impl StoreConnection {
         }
     }
 
-    /// Closes the store, if it was opened here.
-    async fn close(&self) -> Outcome {
-        let Some(local) = self.local.get() else {
-            return Ok(());
-        };
+    /// Saves what is pending, and closes the store.
+    pub(crate) async fn close(&self) -> Outcome {
         // Saves the usage counts for the service.
-        local.services.quotas.flush().await;
-        if let Some(recorder) = &local.services.recorder {
+        self.services.quotas.flush().await;
+        if let Some(recorder) = &self.services.recorder {
             recorder.finish().await;
         }
-        local
-            .opened
-            .store
-            .close()
-            .await
-            .map_err(Failure::unavailable)
+        let closed = self.opened.store.close().await;
+        closed.map_err(Failure::unavailable)
     }
 }
 
 /// Whether another process has the store open.
-fn is_in_use(failure: &Failure) -> bool {
+pub(crate) fn is_in_use(failure: &Failure) -> bool {
     matches!(failure.cause(), Some(OpenError::InUse { .. }))
+        || matches!(
+            failure.cause(),
+            Some(HelperError {
+                is_in_use: true,
+                ..
+            })
+        )
 }
 
 /// Builds the services and the router that answer commands in this process.
@@ -273,7 +322,7 @@ fn cannot(what: &str, folder: &Path, error: io::Error) -> Failure {
              unit, or choose another folder"
         )),
         io::ErrorKind::PermissionDenied => {
-            let user = name_of(rustix::process::geteuid().as_raw());
+            let user = store_owner::own_name();
             Failure::no_permission(format!(
                 "{failed}: {error}; create it for this user: install -d -m 700 -o {user} {path}, \
                  or choose another folder"
@@ -293,22 +342,10 @@ pub(crate) fn check_owner(folder: &Path) -> Outcome {
     if found.uid() == ours {
         return Ok(());
     }
-    let owner = name_of(found.uid());
+    let owner = StoreOwner::of(&found).name();
     Err(Failure::no_permission(format!(
         "{} belongs to user {owner}; run the command as that user: sudo -u {owner} cassmail ...; \
          or change the owner with chown -R",
         folder.display()
     )))
-}
-
-/// The user's name in /etc/passwd, else the number as sudo takes it.
-fn name_of(uid: u32) -> String {
-    let users = std::fs::read_to_string("/etc/passwd").context("failed to read /etc/passwd");
-    let users = users.unwrap_or_default();
-    let named = users.lines().find_map(|line| {
-        let mut fields = line.split(':');
-        let name = fields.next()?;
-        (fields.nth(1)?.parse() == Ok(uid)).then(|| name.to_owned())
-    });
-    named.unwrap_or_else(|| format!("'#{uid}'"))
 }

@@ -85,6 +85,14 @@ impl Failure {
         }
     }
 
+    /// A failure of another process of this program, with its exit code.
+    pub(crate) fn with_code(code: u8, error: impl Into<anyhow::Error>) -> Self {
+        Self {
+            code,
+            error: error.into(),
+        }
+    }
+
     /// The same failure, prefixed with its subject (which ends with a colon).
     pub(crate) fn about(self, what: &str) -> Self {
         Self {
@@ -109,6 +117,11 @@ impl Failure {
     /// The same for a log, where a line is one line.
     pub(crate) fn reason(&self) -> String {
         format!("{:#}", self.error).replace('\n', "; ")
+    }
+
+    /// The exit code as a number.
+    pub(crate) fn number(&self) -> u8 {
+        self.code
     }
 
     /// The code to end with.

@@ -13,6 +13,7 @@ mod connect;
 mod dev;
 mod domain_advice;
 mod exit;
+mod helper;
 mod http;
 mod listeners;
 mod old_servers;
@@ -27,6 +28,7 @@ mod serve;
 mod settings;
 mod signals;
 mod store_maintenance;
+mod store_owner;
 mod wiring;
 
 use std::process::ExitCode;
@@ -167,6 +169,7 @@ fn run(cli: Cli) -> Outcome {
         Command::Store(command) => commands::store::run(&runtime()?, &target, command),
         Command::Copy(what) => commands::copy::run(&runtime()?, &what),
         Command::Scrub(how) => commands::scrub::run(&runtime()?, &target, &how),
+        Command::Helper => helper::run(&runtime()?, target),
         Command::Version => {
             print::data(concat!("cassmail ", env!("CARGO_PKG_VERSION")));
             Ok(())

@@ -16,13 +16,16 @@ const NAME: &str = "salt-secret";
 
 /// The secret of the file that is configured, else the one in the data folder.
 pub(crate) fn secret(settings: &Settings) -> Outcome<SaltSecret> {
-    match &settings.login.salt_secret_file {
-        Some(file) => {
-            let secret = random_secret(file, "login.salt_secret_file")?;
-            Ok(SaltSecret::of(secret.expose().as_bytes()))
-        }
-        None => kept_in(&settings.identity.data_dir),
-    }
+    configured(settings)?.map_or_else(|| kept_in(&settings.identity.data_dir), Ok)
+}
+
+/// The secret of the file that is configured, if there is one.
+pub(crate) fn configured(settings: &Settings) -> Outcome<Option<SaltSecret>> {
+    let Some(file) = &settings.login.salt_secret_file else {
+        return Ok(None);
+    };
+    let secret = random_secret(file, "login.salt_secret_file")?;
+    Ok(Some(SaltSecret::of(secret.expose().as_bytes())))
 }
 
 /// Reads the random secret of a setting. One that can be guessed is refused.

@@ -24,17 +24,47 @@ pub(crate) fn load_to_serve(target: &Target) -> Outcome<Loaded> {
 
 /// Loads what `--config` names, else the defaults; `--data` replaces the data folder.
 pub(crate) fn load(target: &Target) -> Outcome<Loaded> {
-    let mut loaded = as_written(target)?;
-    if let Some(file) = &target.config {
-        for warning in paths::make_absolute(&mut loaded, file)? {
-            print::remark(format!("warning: {warning}"));
+    Source::read(target)?.load()
+}
+
+/// The options of the command line with the text of the configuration, which is read only once.
+#[derive(Clone)]
+pub(crate) struct Source {
+    pub(crate) target: Target,
+    /// None without a file.
+    pub(crate) text: Option<String>,
+}
+
+impl Source {
+    /// Reads the file that `--config` names.
+    pub(crate) fn read(target: &Target) -> Outcome<Self> {
+        Ok(Self {
+            target: target.clone(),
+            text: target.config.as_deref().map(read).transpose()?,
+        })
+    }
+
+    /// The settings in effect.
+    pub(crate) fn load(&self) -> Outcome<Loaded> {
+        let mut loaded = self.as_written()?;
+        if let Some(file) = &self.target.config {
+            for warning in paths::make_absolute(&mut loaded, file)? {
+                print::remark(format!("warning: {warning}"));
+            }
         }
+        if let Some(folder) = &self.target.data {
+            loaded.settings.identity.data_dir.clone_from(folder);
+            loaded.settings.identity.run_dir = None;
+        }
+        Ok(loaded)
     }
-    if let Some(folder) = &target.data {
-        loaded.settings.identity.data_dir.clone_from(folder);
-        loaded.settings.identity.run_dir = None;
+
+    fn as_written(&self) -> Outcome<Loaded> {
+        let path = self.target.config.as_deref();
+        let name = path.map(|path| path.display().to_string());
+        let file = name.as_deref().zip(self.text.as_deref());
+        cassmail_config::load(file, environment()).map_err(Failure::configuration)
     }
-    Ok(loaded)
 }
 
 /// Says that a command uses the installed configuration, if the current folder has another store:
@@ -68,13 +98,7 @@ pub(crate) fn mention_store_here(target: &Target) {
 
 /// Loads the settings with their paths as written in the file.
 fn as_written(target: &Target) -> Outcome<Loaded> {
-    let text = target.config.as_deref().map(read).transpose()?;
-    let name = target
-        .config
-        .as_deref()
-        .map(|path| path.display().to_string());
-    let file = name.as_deref().zip(text.as_deref());
-    cassmail_config::load(file, environment()).map_err(Failure::configuration)
+    Source::read(target)?.as_written()
 }
 
 /// A setting that an option of the command line replaced.

@@ -37,7 +37,7 @@ fn commands_page() -> String {
 
 /// Clap adds a command `help` to each group.
 fn is_own(command: &Command) -> bool {
-    command.get_name() != "help"
+    command.get_name() != "help" && !command.is_hide_set()
 }
 
 /// Writes what a command does and what it accepts, then the same of its subcommands.

@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use crate::cli::{CopyArgs, Target};
 use crate::cluster::MissingSchema;
 use crate::exit::{Failure, Outcome};
-use crate::{connect, print, settings, wiring};
+use crate::{connect, print, settings, store_owner, wiring};
 
 /// Messages copied at the same time: enough for group commits, and for a cluster.
 const AT_ONCE: usize = 16;
@@ -62,6 +62,12 @@ enum CopySide {
 pub(crate) fn run(runtime: &Runtime, what: &CopyArgs) -> Outcome {
     if what.from == what.to {
         return Err(Failure::usage("--from and --to name the same store"));
+    }
+    // One process opens both stores, so it can have only one user.
+    if let (StoreName::Embedded(folder), _) | (_, StoreName::Embedded(folder)) =
+        (&what.from, &what.to)
+    {
+        store_owner::become_owner(folder)?;
     }
     runtime.block_on(async {
         let source = open(&what.from, CopySide::Source).await?;

@@ -17,7 +17,7 @@ use crate::cluster;
 use crate::commands::api::call;
 use crate::commands::cluster::{self as cluster_commands, Consent, ReportFormat};
 use crate::exit::{Failure, Outcome};
-use crate::{connect, print, settings};
+use crate::{connect, print, settings, store_owner};
 
 /// Runs a `store` command.
 pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> Outcome {
@@ -63,6 +63,7 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
         StoreCommand::Salvage { force } => {
             let loaded = settings::load(target)?;
             let folder = &loaded.settings.identity.data_dir;
+            store_owner::become_owner(folder)?;
             connect::check_owner(folder)?;
             super::salvage::run(folder, force)
         }

@@ -3,6 +3,7 @@
 mod administration;
 mod clocks;
 mod config;
+mod config_files;
 mod copy;
 mod directory;
 mod end;

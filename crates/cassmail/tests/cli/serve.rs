@@ -96,7 +96,9 @@ fn a_data_folder_of_another_user_is_refused() {
         fs::metadata("/").unwrap().uid()
     };
     assert_eq!(fs::metadata(&folder).unwrap().uid(), owner);
-    for words in [&["serve"][..], &["account", "list"]] {
+    // Other commands of root become the owner.
+    let commands = [&["serve"][..], &["account", "list"]];
+    for words in &commands[..if is_root() { 1 } else { 2 }] {
         let result = server.run(words);
         let error = result.error(77);
         assert!(
