@@ -817,8 +817,11 @@ pub(crate) enum StoreCommand {
     },
     /// Copy the store to a new folder, also while the server runs
     Backup {
-        /// New or empty folder
+        /// New or empty folder; with --keep, the folder of all backups
         folder: PathBuf,
+        /// Name the backup after its time, and remove all but the newest N in the folder
+        #[arg(long, value_name = "N")]
+        keep: Option<std::num::NonZeroUsize>,
     },
     /// Build a new index from the message files if the index is lost and there is no backup;
     /// removed mail may come back, passwords are lost

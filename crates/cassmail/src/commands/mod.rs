@@ -3,6 +3,7 @@
 mod account_export;
 pub(crate) mod administrators;
 mod api;
+mod backup_rotation;
 pub(crate) mod cluster;
 pub(crate) mod config;
 mod confirm;

@@ -53,9 +53,12 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
         StoreCommand::Recount { json } => {
             connect::with_client(runtime, target, async |client| recount(client, json).await)
         }
-        StoreCommand::Backup { folder } => {
+        StoreCommand::Backup { folder, keep } => {
             // The service may have another working directory.
             let folder = std::path::absolute(&folder).map_err(Failure::failed)?;
+            if let Some(keep) = keep {
+                return super::backup_rotation::run(runtime, target, &folder, keep);
+            }
             connect::with_client(runtime, target, async |client| {
                 backup(client, &folder).await
             })
@@ -72,7 +75,7 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
 
 /// Lets the service copy the store, and checks that the copy is visible here: the service may see
 /// other folders than this command.
-async fn backup(client: &Client, folder: &Path) -> Outcome {
+pub(super) async fn backup(client: &Client, folder: &Path) -> Outcome {
     /// Written last, so a copy with this file is complete.
     const LAST: &str = "FORMAT";
     let last = folder.join(LAST);

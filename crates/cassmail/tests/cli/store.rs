@@ -29,6 +29,36 @@ fn a_backup_can_be_opened_as_a_store() {
 }
 
 #[test]
+fn a_backup_in_a_series_replaces_the_oldest() {
+    for target in [SERVED, ALONE] {
+        let server = target.furnished();
+        let series = server.path("nightly");
+        let old = ["2020-01-01T030000Z", "2020-01-02T030000Z"].map(|name| series.join(name));
+        for backup in &old {
+            let backup = backup.to_str().unwrap();
+            server.run(&["store", "backup", backup]).done();
+        }
+        let words = ["store", "backup", series.to_str().unwrap(), "--keep", "2"];
+        server.run(&words).done();
+        let left = std::fs::read_dir(&series).unwrap();
+        let mut left: Vec<_> = left.map(|entry| entry.unwrap().path()).collect();
+        left.sort();
+        assert_eq!((left.len(), &left[0]), (2, &old[1]));
+        let listed = run(&["account", "list", "--data", left[1].to_str().unwrap()]);
+        assert_eq!(listed.done(), "bob@here.example\n");
+    }
+}
+
+#[test]
+fn a_series_of_backups_is_refused_for_cassandra_before_anything_is_done() {
+    let server = crate::run::ServerFolder::configured("[store]\nkind = 'cassandra'\n");
+    let series = server.path("nightly");
+    let refused = server.run(&["store", "backup", series.to_str().unwrap(), "--keep", "7"]);
+    assert!(refused.error(1).starts_with("no backup was made"));
+    assert!(!series.exists());
+}
+
+#[test]
 fn a_memory_store_refuses_maintenance_with_a_reason() {
     let server = IN_MEMORY.empty();
     let checked = server.run(&["store", "check"]);
