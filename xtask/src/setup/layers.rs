@@ -16,7 +16,7 @@ use crate::command::{command, root, say};
 
 /// The programs with which the tests send, fetch and compare: the name of the layers, and their
 /// packages. Thunderbird has 88 MB to download and 306 MB on the disk; the others are small.
-const LAYERS: [(&str, &[&str]); 11] = [
+const LAYERS: [(&str, &[&str]); 12] = [
     // With an authority that it can ask without a network.
     ("certbot", &["certbot", "pebble"]),
     // Both want a program that sends mail, and would choose Exim.
@@ -24,6 +24,8 @@ const LAYERS: [(&str, &[&str]); 11] = [
     ("cyrus-pop3d", &["cyrus-pop3d", "msmtp-mta", "sasl2-bin"]),
     ("dovecot", &["dovecot-lmtpd", "dovecot-pop3d"]),
     ("exim4-daemon-light", &["exim4-daemon-light"]),
+    // With the module that reads the journal.
+    ("fail2ban", &["fail2ban", "python3-systemd", "systemd"]),
     // It excludes nothing, but has 125 packages.
     ("lintian", &["lintian"]),
     ("opendkim", &["opendkim"]),
