@@ -21,6 +21,29 @@ const COMPLETIONS: [(&str, &str); 3] = [
 /// certbot calls it with each new certificate.
 const HOOK: &str = "etc/letsencrypt/renewal-hooks/deploy/cassmail";
 
+const UNITS: &str = "usr/lib/systemd/system";
+
+/// It has no effect without a jail that names it.
+const FAIL2BAN_FILTER: &str = "etc/fail2ban/filter.d/cassmail.conf";
+
+/// Files of `deploy` that are installed as they are, each with its place.
+const COPIES: [(&str, &str); 5] = [
+    (
+        "cassmail-backup.timer",
+        "usr/lib/systemd/system/cassmail-backup.timer",
+    ),
+    ("fail2ban/filter.conf", FAIL2BAN_FILTER),
+    (
+        "fail2ban/jail.conf",
+        "usr/share/cassmail/fail2ban-jail.conf",
+    ),
+    ("grafana.json", "usr/share/cassmail/grafana.json"),
+    (
+        "prometheus-rules.yaml",
+        "usr/share/cassmail/prometheus-rules.yaml",
+    ),
+];
+
 const DOCUMENTS: &str = "usr/share/doc/cassmail";
 
 /// The parts of `docs` to which messages of the program refer.
@@ -36,9 +59,15 @@ pub(super) fn add(tree: &mut Tree, program: &Path, release: &Release) -> Result<
         script.args(["completions", shell]);
         tree.add(path, 0o644, &output(script)?)?;
     }
-    tree.add("usr/lib/systemd/system/cassmail.service", 0o644, &unit()?)?;
+    for name in ["cassmail.service", "cassmail-backup.service"] {
+        tree.add(&format!("{UNITS}/{name}"), 0o644, &unit(name)?)?;
+    }
+    for (name, place) in COPIES {
+        tree.add(place, 0o644, &read(&format!("deploy/{name}"))?)?;
+    }
     tree.add(HOOK, 0o755, &read("deploy/certbot-hook")?)?;
-    tree.add("DEBIAN/conffiles", 0o644, &format!("/{HOOK}\n"))?;
+    let conffiles = format!("/{FAIL2BAN_FILTER}\n/{HOOK}\n");
+    tree.add("DEBIAN/conffiles", 0o644, &conffiles)?;
     for script in ["postinst", "prerm", "postrm"] {
         let text = read(&format!("deploy/debian/{script}"))?;
         tree.add(&format!("DEBIAN/{script}"), 0o755, &text)?;
@@ -52,9 +81,9 @@ pub(super) fn copyright() -> Result<String> {
     read("deploy/debian/copyright")
 }
 
-/// The unit of `deploy`, which is for a program that was installed by hand.
-fn unit() -> Result<String> {
-    let unit = read("deploy/cassmail.service")?;
+/// A unit of `deploy`, which is for a program that was installed by hand.
+fn unit(name: &str) -> Result<String> {
+    let unit = read(&format!("deploy/{name}"))?;
     let by_hand = "ExecStart=/usr/local/bin/";
     ensure!(unit.contains(by_hand), "the unit starts another program");
     Ok(unit.replace(by_hand, "ExecStart=/usr/bin/"))

@@ -14,7 +14,7 @@ use crate::command::{command, output, say};
 /// The clients for the tests: a command that succeeds if the client is complete, and its Debian
 /// package. swaks and Perl's POP3 client need an extra module for TLS, and mutt one for logins,
 /// which are separate packages.
-const CLIENTS: [(&str, &str); 27] = [
+const CLIENTS: [(&str, &str); 28] = [
     ("command -v curl", "curl"),
     ("command -v swaks", "swaks"),
     ("perl -MNet::SSLeay -e 1", "libnet-ssleay-perl"),
@@ -25,6 +25,7 @@ const CLIENTS: [(&str, &str); 27] = [
     ("command -v getmail", "getmail6"),
     ("command -v mutt", "mutt"),
     ("ls /usr/lib/*/sasl2/libplain.so*", "libsasl2-modules"),
+    ("command -v sudo", "sudo"),
     ("command -v python3", "python3"),
     ("python3 -m pip --version", "python3-pip"),
     ("/usr/bin/python3 -c 'import dkim'", "python3-dkim"),

@@ -14,11 +14,6 @@ fn accounts_are_managed_as_the_manual_describes() {
     assert_eq!(manual_run("manual/accounts.md"), 12);
 }
 
-#[test]
-fn a_store_is_maintained_as_the_manual_describes() {
-    assert_eq!(manual_run("manual/storage-and-backup.md"), 6);
-}
-
 /// The text of a file from a page of the manual.
 pub(crate) fn file(page: &str, name: &str) -> String {
     let texts = manual_steps(page)

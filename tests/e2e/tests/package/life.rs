@@ -44,6 +44,26 @@ fn an_upgrade_restarts_the_service_only_if_it_accepts_the_configuration() {
     assert_eq!(process(&machine), second);
 }
 
+#[test]
+fn only_the_administrator_switches_the_backup_timer_on() {
+    let Some(machine) = DebianMachine::new() else {
+        return;
+    };
+    let is_on = || {
+        let link = "/etc/systemd/system/timers.target.wants/cassmail-backup.timer";
+        machine.run(&format!("test -L {link}")).status.success()
+    };
+    machine.install();
+    machine.run(SETUP).well();
+    machine.install();
+    assert!(!is_on());
+    machine.typed("systemctl enable --now cassmail-backup.timer");
+    machine.install();
+    assert!(is_on());
+    machine.typed("dpkg --purge cassmail");
+    assert!(!is_on());
+}
+
 /// Another version is the same program with another number.
 #[test]
 fn an_upgrade_and_the_way_back_keep_accounts_and_restart_the_service() {

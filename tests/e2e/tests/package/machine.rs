@@ -9,7 +9,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use cassmail_e2e::{Enclosure, Machine, layers, run, settings};
+use cassmail_e2e::{Enclosure, Machine, installed, layers, run, settings};
 use tempfile::TempDir;
 
 use crate::skip;
@@ -20,8 +20,9 @@ const PATIENCE: Duration = Duration::from_mins(3);
 /// Does what systemctl does, where systemd does not run.
 const SYSTEMCTL: &str = include_str!("systemctl.sh");
 
-/// sudo may be missing, and this user is root.
-const SUDO: &str = "#!/bin/sh\nexec \"$@\"\n";
+/// The user who types the manual needs no password, and sudo does not look up the name of the
+/// machine.
+const SUDOERS: &str = "Defaults !fqdn\nann ALL=(ALL:ALL) NOPASSWD: ALL\n";
 
 /// The clock is synchronized, as on most machines.
 const TIMEDATECTL: &str = "#!/bin/sh\necho yes\n";
@@ -65,23 +66,28 @@ impl DebianMachine {
             skip("only root can install packages");
             return None;
         }
+        if !installed("sudo") {
+            assert!(
+                !settings::all_clients_wanted(),
+                "no sudo: cargo xtask setup"
+            );
+            skip("sudo is not installed");
+            return None;
+        }
         let folder = tempfile::tempdir().expect("a temporary folder");
         let nothing = folder.path().join("nothing");
         for name in ["usr", "etc", "var"] {
             fs::create_dir_all(nothing.join(name)).expect("a temporary folder");
         }
         let enclosure = Enclosure::new(layers.unwrap_or(nothing), folder.path().join("own"));
-        for (name, text) in [
-            ("systemctl", SYSTEMCTL),
-            ("sudo", SUDO),
-            ("timedatectl", TIMEDATECTL),
-        ] {
+        for (name, text) in [("systemctl", SYSTEMCTL), ("timedatectl", TIMEDATECTL)] {
             // Not in /usr/local, where apt does not look.
             let path = format!("/usr/bin/{name}");
             enclosure.write(&path, text);
             let executable = fs::Permissions::from_mode(0o755);
             fs::set_permissions(enclosure.file(&path), executable).expect("a writable file");
         }
+        enclosure.write("/etc/sudoers.d/manual", SUDOERS);
         // Its presence means that systemd runs.
         fs::create_dir_all(enclosure.file("/run/systemd/system")).expect("a temporary folder");
         // Look-ups fail at once.

@@ -2,12 +2,15 @@
 //! mail, through upgrades, and away again.
 
 mod certificates;
+mod fail2ban;
 mod life;
 mod machine;
 mod manual;
+mod owner;
 mod quality;
 mod released;
 mod setup;
+mod user;
 
 use std::io::Write as _;
 

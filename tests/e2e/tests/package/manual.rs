@@ -1,13 +1,13 @@
-//! The pages of the manual about installation, typed on a machine of their own.
+//! The pages of the manual about an installed server, typed by an ordinary user with sudo.
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
-use cassmail_e2e::{Deadline, ManualStep, is_alike, manual_steps, settings};
+use cassmail_e2e::{ManualStep, is_alike, manual_steps, settings};
 
 use crate::machine::{DebianMachine, package, until_listening};
 use crate::setup::SETUP;
+use crate::user::{HOME, User};
 
 /// The server of the provider in the page about smarthosts.
 const SMARTHOST: &str = include_str!("smarthost.sh");
@@ -21,38 +21,56 @@ const ANSWERS: [&str; 5] = [
     "three blue trams",
 ];
 
-/// The folder of the user.
-const HOME: &str = "/var/tmp/user";
-
 #[test]
 fn the_first_manual_page_leads_to_a_traced_message() {
     let Some(machine) = DebianMachine::new() else {
         return;
     };
-    machine.typed(&format!("mkdir {HOME}"));
+    let user = User::of(&machine);
     let mut printed = 0;
     for step in manual_steps("manual/getting-started.md") {
         match step {
-            ManualStep::Write { file, text } => {
-                let path = machine.file(HOME).join(file);
-                fs::write(path, text).expect("free disk space");
-            }
             ManualStep::Run { command, .. } if command.starts_with("sudo apt install") => {
-                let package = package().display();
-                machine.typed(&format!(
-                    "cp {package} {HOME}; cd {HOME}; apt install ./*.deb"
-                ));
+                machine.typed(&format!("cp {} {HOME}", package().display()));
+                user.typed("sudo apt install ./*.deb");
             }
             ManualStep::Run { command, output } if command == "sudo cassmail setup" => {
-                set_up(&machine, &command, &output);
+                set_up(&machine, &User::line(&command), &output);
             }
-            ManualStep::Run { command, output } => {
-                printed += usize::from(!output.is_empty());
-                run_typed(&machine, &command, &output);
-            }
+            step => printed += usize::from(user.follow(&step)),
         }
     }
     assert_eq!(printed, 6);
+}
+
+#[test]
+fn a_store_is_maintained_as_the_manual_describes() {
+    let Some(machine) = DebianMachine::new() else {
+        return;
+    };
+    machine.install();
+    machine.run(SETUP).well();
+    let printed = User::of(&machine).follow_page("manual/storage-and-backup.md");
+    assert_eq!(printed, 7);
+}
+
+/// The page begins without a store, and says to type `sudo cassmail` on an installed server.
+#[test]
+fn accounts_are_managed_as_the_manual_describes_while_the_server_is_stopped() {
+    let Some(machine) = DebianMachine::new() else {
+        return;
+    };
+    machine.install();
+    machine.run(&format!("{SETUP} --no-start")).well();
+    machine.typed("rm -r /var/lib/cassmail/cassmail-data");
+    let user = User::of(&machine);
+    for mut step in manual_steps("manual/accounts.md") {
+        if let ManualStep::Run { command, .. } = &mut step {
+            *command = command.replace("cassmail ", "sudo cassmail ");
+        }
+        user.follow(&step);
+    }
+    assert_eq!(machine.typed("find /var/lib/cassmail ! -user cassmail"), "");
 }
 
 /// The smarthost has room for Carl's mail before an administrator lets cassmail try again.
@@ -64,29 +82,15 @@ fn mail_goes_out_through_a_smarthost_as_the_manual_describes() {
     machine.install();
     machine.run(SETUP).well();
     machine.typed(&[SMARTHOST, &until_listening(2525)].concat());
-    machine.typed(&format!("mkdir {HOME}"));
+    let user = User::of(&machine);
     let mut printed = 0;
     for step in manual_steps("manual/smarthost.md") {
-        match step {
-            // A line at the end of the configuration, or a new file.
-            ManualStep::Write { file, text } => {
-                machine.typed(&format!(
-                    "cd {HOME}\ncat >> {file} << 'THE END'\n{text}THE END"
-                ));
-            }
-            ManualStep::Run { command, output } => {
-                if command.contains(" retry ") {
-                    machine.typed("touch /run/room");
-                }
-                printed += usize::from(!output.is_empty());
-                run_typed(&machine, &command, &output);
-                if command.contains(" restart ") {
-                    machine.typed(&until_listening(465));
-                }
-            }
+        if matches!(&step, ManualStep::Run { command, .. } if command.contains(" retry ")) {
+            machine.typed("touch /run/room");
         }
+        printed += usize::from(user.follow(&step));
     }
-    assert_eq!(printed, 4);
+    assert_eq!(printed, 5);
     let arrived = machine.typed("cat /run/mail/new/*");
     assert!(arrived.contains("You are on duty on Sunday."), "{arrived}");
 }
@@ -101,26 +105,6 @@ fn set_up(machine: &DebianMachine, command: &str, output: &str) {
         is_alike(output, shown),
         "printed:\n{shown}\ninstead of:\n{output}"
     );
-}
-
-fn run_typed(machine: &DebianMachine, command: &str, output: &str) {
-    let deadline = Deadline::after(Duration::from_mins(1));
-    // The trace of a message is written after the replies, at most a second later. The queue waits
-    // for other servers.
-    let is_late = command.contains(" message trace ") || command.ends_with(" queue");
-    loop {
-        let ended = machine
-            .run(&format!("cd {HOME}\nexec 2>&1\n{command}"))
-            .well();
-        let printed = String::from_utf8_lossy(&ended.stdout);
-        if is_alike(output, &printed) {
-            return;
-        }
-        assert!(
-            is_late && !deadline.passed(),
-            "{command}\nprinted:\n{printed}\ninstead of:\n{output}"
-        );
-    }
 }
 
 /// From the sources, on a system without dpkg.

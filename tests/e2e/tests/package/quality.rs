@@ -20,7 +20,7 @@ fn lintian_has_no_complaints() {
 }
 
 #[test]
-fn systemd_accepts_the_installed_unit() {
+fn systemd_accepts_the_installed_units() {
     if !installed("systemd-analyze") || !installed("man") {
         return skip("systemd-analyze or man is not installed");
     }
@@ -28,12 +28,31 @@ fn systemd_accepts_the_installed_unit() {
         return;
     };
     machine.install();
-    let unit = "/usr/lib/systemd/system/cassmail.service";
+    let unit = "/usr/lib/systemd/system/cassmail*";
     // It also looks for the program and the manual page that the unit names.
     let verified = machine
         .run(&format!("systemd-analyze verify {unit}"))
         .well();
     assert_eq!(verified.stderr, "");
+}
+
+#[test]
+fn the_files_that_the_manual_names_are_installed() {
+    let Some(machine) = DebianMachine::new() else {
+        return;
+    };
+    machine.install();
+    let named = machine.typed(
+        "cd /usr/share/doc/cassmail/manual
+        ls $(grep -ohE '/usr/share/cassmail/[a-z0-9-]+[.][a-z]+' *)",
+    );
+    for file in [
+        "prometheus-rules.yaml",
+        "grafana.json",
+        "fail2ban-jail.conf",
+    ] {
+        assert!(named.contains(file), "{named}");
+    }
 }
 
 #[test]

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Takes the place of systemctl where systemd does not run: starts and stops the service as its unit
-# says, as far as the package, certbot's hook and `cassmail setup` need it.
+# says, as far as the package, certbot's hook, `cassmail setup` and the manual need it.
 set -eu
 
 unit=/etc/systemd/system/cassmail.service
@@ -30,15 +30,33 @@ stop() {
 }
 
 verb=
+name=
 now=
 for word in "$@"; do
     case $word in
         --now) now=yes ;;
         -*) ;;
-        *) verb=${verb:-$word} ;;
+        *) if [ -z "$verb" ]; then verb=$word; else name=$word; fi ;;
     esac
 done
 echo "$verb" >> /run/systemctl.log
+case $name in
+    cassmail-backup.timer)
+        # It never elapses here.
+        link=/etc/systemd/system/timers.target.wants/$name
+        case $verb in
+            enable) mkdir -p "${link%/*}"; ln -sf "/usr/lib/systemd/system/$name" "$link" ;;
+            is-enabled) [ -L "$link" ] && echo enabled || { echo disabled; exit 1; } ;;
+            is-active) [ -L "$link" ] || exit 3 ;;
+        esac
+        exit ;;
+    cassmail-backup | cassmail-backup.service)
+        [ "$verb" = start ] && is_active || exit 1
+        unit=/usr/lib/systemd/system/cassmail-backup.service
+        cd "$(value WorkingDirectory)"
+        exec setpriv --reuid "$(value User)" --regid "$(value Group)" --init-groups -- \
+            $(value ExecStart) >> /run/cassmail-backup.log 2>&1 ;;
+esac
 case $verb in
     daemon-reload) ;;
     enable) mkdir -p "${link%/*}"; ln -sf "$unit" "$link"; [ -z "$now" ] || start ;;
@@ -47,6 +65,6 @@ case $verb in
     start) start ;;
     stop) stop ;;
     restart) stop; start ;;
-    try-reload-or-restart) is_active && kill -HUP "$(cat "$number")" ;;
+    reload | try-reload-or-restart) is_active && kill -HUP "$(cat "$number")" ;;
     *) echo "systemctl $*: not known here" >&2; exit 1 ;;
 esac
