@@ -30,6 +30,7 @@ mod lists;
 mod path;
 mod request;
 mod schemas;
+mod size;
 mod unreadable;
 mod upload;
 
@@ -44,6 +45,7 @@ pub use endpoint::Endpoint;
 pub use lists::{DomainPage, ListRange};
 pub use path::{PathValues, PathVariable, PathVariables};
 pub use request::ClientRequest;
+pub use size::{Size, SizeError};
 pub use upload::Upload;
 
 pub(crate) use content::is_json;

@@ -108,7 +108,7 @@ pub struct RequestedQuota {
     #[schema(schema_with = schemas::bound)]
     pub messages: Option<RequestedBound>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(schema_with = schemas::bound)]
+    #[schema(schema_with = schemas::size_bound)]
     pub octets: Option<RequestedBound>,
 }
 

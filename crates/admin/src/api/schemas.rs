@@ -99,8 +99,19 @@ pub(crate) fn remover() -> Object {
 
 /// A bound of a rule, as it is asked for.
 pub(crate) fn bound() -> Object {
+    number_or_text("A number; 0 or none: no limit; default: inherit.")
+}
+
+/// A bound in bytes, as it is asked for.
+pub(crate) fn size_bound() -> Object {
+    number_or_text(
+        "Bytes, or a text with a unit: 2G and 2GiB are 2^31 bytes, 2GB are 2 * 10^9; 0 or none: no \
+         limit; default: inherit.",
+    )
+}
+
+fn number_or_text(meaning: &str) -> Object {
     let types = SchemaType::from_iter([Type::Integer, Type::String, Type::Null]);
-    let meaning = "A number; 0 or none: no limit; default: inherit.";
     ObjectBuilder::new()
         .schema_type(types)
         .description(Some(meaning))

@@ -5,9 +5,9 @@ use maud::{Markup, html};
 
 use super::parts::{Field, Need, form};
 use super::user::{Form, PageUser};
-use crate::api::RequestedBound;
 use crate::api::quota::{QuotaInfo, RequestedQuota};
 use crate::api::retention::{Mode, RequestedRetention, RetentionInfo};
+use crate::api::{RequestedBound, Size};
 
 /// The form for the rules of retention, with what the server makes of them.
 pub(super) fn retention_form(
@@ -37,7 +37,7 @@ pub(super) fn retention_form(
             @if let Some(note) = note { p.warn { (note) } }
             (bound("days", "Keep for (days)", of(|rule| rule.days)))
             (bound("messages", "Keep at most (messages)", of(|rule| rule.messages)))
-            (bound("octets", "Keep at most (bytes)", of(|rule| rule.octets)))
+            (size_bound("octets", "Keep at most (size)", of(|rule| rule.octets)))
             button { "Save retention" }
         }
     };
@@ -58,7 +58,7 @@ pub(super) fn quota_fields(rule: Option<&QuotaInfo>) -> Markup {
     let of = |bound: fn(&QuotaInfo) -> Option<u64>| rule.and_then(bound);
     html! {
         (bound("messages", "Message limit", of(|rule| rule.messages)))
-        (bound("octets", "Size limit (bytes)", of(|rule| rule.octets)))
+        (size_bound("octets", "Size limit", of(|rule| rule.octets)))
     }
 }
 
@@ -72,17 +72,36 @@ pub(super) fn quota_sent(form: &Form) -> Json<RequestedQuota> {
 
 /// A field for a bound that is a number, no limit, or what is above.
 fn bound(name: &str, label: &str, bound: Option<u64>) -> Markup {
-    let value = match bound {
+    let hint = "a number, none for no limit, or default for the inherited value";
+    field(name, label, &shown(bound, |count| count.to_string()), hint)
+}
+
+/// A field for a bound that is a size with its unit, no limit, or what is above.
+fn size_bound(name: &str, label: &str, bound: Option<u64>) -> Markup {
+    let hint = "a size such as 2 GiB, none for no limit, or default for the inherited value";
+    field(
+        name,
+        label,
+        &shown(bound, |bytes| Size(bytes).to_string()),
+        hint,
+    )
+}
+
+fn shown(bound: Option<u64>, limit: fn(u64) -> String) -> String {
+    match bound {
         None => "default".to_owned(),
         Some(0) => "none".to_owned(),
-        Some(most) => most.to_string(),
-    };
+        Some(most) => limit(most),
+    }
+}
+
+fn field(name: &str, label: &str, value: &str, hint: &str) -> Markup {
     Field {
         name,
         label,
         kind: "text",
-        value: &value,
-        hint: "a number, none for no limit, or default for the inherited value",
+        value,
+        hint,
         need: Need::Required,
     }
     .shown()

@@ -111,6 +111,6 @@ async fn recount(api: Api, _: Call<(), ()>) -> ApiResult<Json<RecountResult>> {
 pub(super) fn read(change: &RequestedQuota) -> ApiResult<QuotaChange> {
     Ok(QuotaChange {
         messages: bound::read("messages", change.messages.as_ref())?,
-        octets: bound::read("octets", change.octets.as_ref())?,
+        octets: bound::read_size("octets", change.octets.as_ref())?,
     })
 }

@@ -109,7 +109,7 @@ fn read(api: &Api, change: &RequestedRetention) -> ApiResult<RetentionChange> {
     let change = RetentionChange {
         days: bound::read("days", change.days.as_ref())?,
         messages: bound::read("messages", change.messages.as_ref())?,
-        octets: bound::read("octets", change.octets.as_ref())?,
+        octets: bound::read_size("octets", change.octets.as_ref())?,
     };
     let shortest = api.retention_worker.shortest_days();
     match change.days {

@@ -477,6 +477,25 @@ async fn a_quota_is_changed_and_shown_as_bar_and_text() {
 }
 
 #[tokio::test]
+async fn sizes_are_entered_and_shown_with_their_unit() {
+    let api = with_accounts().await;
+    let mut browser = alice(&api).await;
+    let page = "/accounts/bob%40here.example";
+    for (rule, typed, bytes, shown) in [
+        ("quota", "2G", 2_147_483_648_u64, "2 GiB"),
+        ("retention", "1.5 GB", 1_500_000_000, "1500 MB"),
+    ] {
+        let (action, size) = (format!("{page}/{rule}"), [("octets", typed)]);
+        let answer = browser.fill(page, &action, &size).await;
+        done(&mut browser, answer).await;
+        let account = api.get(&format!("/v1{page}")).await.json();
+        assert_eq!(account[rule]["octets"], bytes);
+        let form = browser.get(page).await.text;
+        assert!(form.contains(&format!("value=\"{shown}\"")), "{form}");
+    }
+}
+
+#[tokio::test]
 async fn a_message_is_shown_and_removed() {
     let api = with_accounts().await;
     let mut browser = alice(&api).await;

@@ -68,7 +68,7 @@ async fn invalid_quotas_are_refused_with_a_reason() {
         ),
         (
             json!({ "octets": "-1" }),
-            "octets: expected a number above 0, none or default, got \"-1\"",
+            "octets: expected a size above 0 such as 2GiB, none or default, got \"-1\"",
         ),
     ] {
         for path in [BOB, DOMAIN] {

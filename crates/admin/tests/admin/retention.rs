@@ -78,7 +78,7 @@ async fn invalid_retention_rules_are_refused_with_a_reason() {
         ),
         (
             json!({ "octets": "many" }),
-            "octets: expected a number above 0, none or default, got \"many\"",
+            "octets: expected a size above 0 such as 2GiB, none or default, got \"many\"",
         ),
     ] {
         assert_eq!(api.put(path, &change).await.problem(422), reason);

@@ -3,7 +3,7 @@
 use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::retention::{CONFIRM_CLOCK, LIST_DUE, RequestedRetention, SHOW_CLOCK};
-use cassmail_admin::api::{Endpoint, PathVariable, RequestedBound};
+use cassmail_admin::api::{Endpoint, PathVariable, RequestedBound, Size};
 use serde_json::Value;
 
 use super::api::{call, text};
@@ -26,32 +26,13 @@ fn change(retention: &RetentionArgs) -> Outcome<Json<RequestedRetention>> {
 
 /// Converts a size with a unit to octets. Other words are left for the service to check.
 pub(super) fn octets(option: &str, text: &str) -> Outcome<String> {
-    const UNITS: [(&str, u64); 4] = [
-        ("KiB", 1 << 10),
-        ("MiB", 1 << 20),
-        ("GiB", 1 << 30),
-        ("TiB", 1 << 40),
-    ];
-    let split = UNITS
-        .iter()
-        .find_map(|(unit, octets)| Some((text.strip_suffix(unit)?, octets)));
-    let wrong = || {
-        Failure::usage(format!(
-            "{option}: expected a size in KiB, MiB, GiB or TiB, such as 500MiB, got {text}"
-        ))
-    };
-    let Some((number, unit)) = split else {
-        let has_another_unit = text.starts_with(|c: char| c.is_ascii_digit())
-            && text.ends_with(|c: char| c.is_ascii_alphabetic());
-        return if has_another_unit {
-            Err(wrong())
-        } else {
-            Ok(text.to_owned())
-        };
-    };
-    let octets = number.trim().parse::<u64>().ok();
-    let octets = octets.and_then(|number| number.checked_mul(*unit));
-    Ok(octets.ok_or_else(wrong)?.to_string())
+    let is_word = !text.contains(|c: char| c.is_ascii_digit()) && !text.ends_with("iB");
+    let has_unit = !is_word && text.ends_with(|c: char| c.is_ascii_alphabetic());
+    match text.parse() {
+        Ok(Size(bytes)) => Ok(bytes.to_string()),
+        Err(error) if has_unit => Err(Failure::usage(format!("{option}: {error}, got {text}"))),
+        Err(_) => Ok(text.to_owned()),
+    }
 }
 
 /// The rule of a domain or an account, as a listing shows it.
@@ -182,6 +163,8 @@ mod tests {
         for (text, sent) in [
             ("2GiB", "2147483648"),
             ("2 GiB", "2147483648"),
+            ("1G", "1073741824"),
+            ("1GB", "1000000000"),
             ("1000", "1000"),
             ("none", "none"),
             ("default", "default"),

@@ -78,13 +78,9 @@ fn a_quota_that_is_none_is_refused(target: CommandTarget) {
     );
     assert_eq!(
         with(&["--size", "big MiB"]).error(2),
-        "--size: expected a size in KiB, MiB, GiB or TiB, such as 500MiB, got big MiB"
+        "--size: expected a size such as 500MiB, 2G or 1.5GB, got big MiB"
     );
-    assert!(
-        with(&["--size", "500MB"])
-            .error(2)
-            .ends_with("such as 500MiB, got 500MB")
-    );
+    assert!(with(&["--size", "1,5GB"]).error(2).ends_with("got 1,5GB"));
     assert_eq!(with(&[]).code, Some(2));
 }
 
