@@ -63,7 +63,7 @@ pub use import::{
 pub use login::oauth::{JwksError, OAuthOptions, OAuthTokens};
 pub use login::password::{
     HashError, PasswordError, PasswordOptions, Passwords, ScramOptions, imported_scheme,
-    marked_password,
+    marked_password, usual_spelling,
 };
 pub use login::salt::SaltSecret;
 pub use login::throttle::ThrottleOptions;

@@ -34,7 +34,7 @@ pub(super) async fn export(client: &Client, file: &Path, domain: Option<String>)
                 if !is_known_to_dovecot(text(&account["password_hash"])) {
                     print::remark(format!(
                         "{address}: Dovecot cannot read the password hash, which is from \
-                         hMailServer; cassmail can"
+                         hMailServer or Mailu; cassmail can"
                     ));
                 }
             } else {
@@ -75,7 +75,8 @@ fn passwd_line(account: &Value) -> Option<String> {
     Some(format!("{address}:{lock}{hash}::::::\n"))
 }
 
-/// Whether Dovecot has a scheme for this hash. Only the salted ones of hMailServer have none.
+/// Whether Dovecot has a scheme for this hash. Those of Mailu, and the salted ones of hMailServer,
+/// have none.
 fn is_known_to_dovecot(hash: &str) -> bool {
     hash.is_empty() || hash.starts_with('{')
 }

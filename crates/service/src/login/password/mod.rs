@@ -28,8 +28,8 @@ use crate::cpu_work::CpuWork;
 use crate::login::hash_pool::Memory;
 use crate::login::salt::{SaltSecret, Salts, ScramParameters};
 use argon2id::{decoy, hash};
-pub use schemes::HashError;
-use schemes::{DigestSalt, Hash};
+use schemes::{BCRYPT_SHA256, DigestSalt, Hash};
+pub use schemes::{HashError, usual_spelling};
 use turns::DomainTurns;
 use workers::HashWorkers;
 
@@ -194,6 +194,7 @@ impl Passwords {
         hash: &str,
         app_passwords: Vec<AppPassword>,
     ) -> Result<Credentials, HashError> {
+        let hash = &*usual_spelling(hash);
         let read = Hash::imported(hash)?;
         let keys = match &read {
             Hash::Scram(keys) if self.makes_scram_keys => Some(keys.to_string()),
@@ -305,7 +306,7 @@ fn keys(password: &Secret, begin: &ScramParameters) -> String {
 
 /// The scheme of a password hash from another server; an error if it cannot be verified here.
 pub fn imported_scheme(hash: &str) -> Result<&'static str, HashError> {
-    Hash::imported(hash).map(|hash| hash.scheme())
+    Hash::imported(&usual_spelling(hash)).map(|hash| hash.scheme())
 }
 
 /// The password in clear text that follows `{PLAIN}` or `{CLEARTEXT}`.
@@ -317,7 +318,8 @@ pub fn marked_password(text: &str) -> Option<&str> {
 }
 
 /// A stored hash with its scheme in braces, as Dovecot and others read it. For the digests of
-/// hMailServer with a salt, others have no scheme: these stay as they are.
+/// hMailServer with a salt, and for `$bcrypt-sha256$`, others have no scheme: these stay as they
+/// are.
 pub(crate) fn with_scheme(stored: &str) -> String {
     if stored.starts_with('{') {
         return stored.to_owned();
@@ -328,7 +330,7 @@ pub(crate) fn with_scheme(stored: &str) -> String {
             salt: DigestSalt::None,
             ..
         }) => "PLAIN-MD5",
-        Ok(hash) if stored.starts_with('$') => hash.scheme(),
+        Ok(hash) if stored.starts_with('$') && hash.scheme() != BCRYPT_SHA256 => hash.scheme(),
         _ => return stored.to_owned(),
     };
     format!("{{{scheme}}}{stored}")

@@ -4,6 +4,8 @@
 //! digits of hMailServer. Reading computes nothing, so thousands of hashes take no time.
 //! `verify.rs` beside this file compares them with a password.
 
+use std::borrow::Cow;
+
 use argon2::password_hash::phc::{Output, PasswordHash, Salt};
 use argon2::{Algorithm, Params, Version};
 use base64::alphabet;
@@ -31,6 +33,7 @@ pub(super) enum Hash<'a> {
         cost: u32,
         salt: [u8; 16],
         digest: [u8; 23],
+        key: BcryptKey<'a>,
     },
     Yescrypt {
         params: yescrypt::Params,
@@ -54,6 +57,17 @@ pub(super) enum Hash<'a> {
         digest: Vec<u8>,
     },
     Scram(ScramKeys),
+}
+
+/// What bcrypt gets instead of the password. `$bcrypt-sha256$` of Passlib, the default of Mailu,
+/// gives it a digest in base64, so that long passwords count whole.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum BcryptKey<'a> {
+    Password,
+    /// Version 1 of `$bcrypt-sha256$`.
+    Sha256,
+    /// Version 2 of `$bcrypt-sha256$`, with the text of the salt as the key of the HMAC.
+    HmacSha256(&'a str),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -132,6 +146,20 @@ struct Argon2Limits {
 /// The smallest block count of yescrypt that crypt(3) creates.
 const LEAST_YESCRYPT_BLOCKS: u64 = 1024;
 
+/// The scheme of Passlib, which Dovecot does not know.
+pub(super) const BCRYPT_SHA256: &str = "bcrypt-sha256";
+
+/// The schemes that have only the format `$id$...`.
+const CRYPT_SCHEMES: [&str; 7] = [
+    "ARGON2",
+    "ARGON2I",
+    "ARGON2ID",
+    "BLF-CRYPT",
+    "MD5-CRYPT",
+    "SHA256-CRYPT",
+    "SHA512-CRYPT",
+];
+
 /// The schemes of one digest, and whether a salt follows the digest.
 const DIGESTS: [(&str, DigestFunction, bool); 11] = [
     ("MD5", DigestFunction::Md5, false),
@@ -184,7 +212,10 @@ impl<'a> Hash<'a> {
                 _ => "ARGON2I",
             },
             Self::ShaCrypt { function, .. } => function.scheme(),
-            Self::Bcrypt { .. } => "BLF-CRYPT",
+            Self::Bcrypt { key, .. } => match key {
+                BcryptKey::Password => "BLF-CRYPT",
+                _ => BCRYPT_SHA256,
+            },
             Self::Yescrypt { .. } => "yescrypt",
             Self::Md5Crypt { .. } => "MD5-CRYPT",
             Self::Digest { function, salt, .. } => match (function, salt) {
@@ -226,20 +257,17 @@ impl<'a> Hash<'a> {
 
     /// Reads what follows `{SCHEME}`.
     fn of_scheme(scheme: &str, text: &'a str) -> Result<Self, HashError> {
-        let (name, encoding) = match scheme.rsplit_once('.') {
-            Some((name, "HEX")) => (name, DigestEncoding::Hexadecimal),
-            Some((name, "B64" | "BASE64")) => (name, DigestEncoding::Base64),
-            _ => (scheme, DigestEncoding::ByLength),
-        };
-        match name {
-            "PBKDF2" => return pbkdf2(text).ok_or(HashError::Malformed("PBKDF2")),
-            "SCRAM-SHA-256" => return scram(text).ok_or(HashError::Malformed("SCRAM-SHA-256")),
-            "ARGON2" | "ARGON2I" | "ARGON2ID" | "BLF-CRYPT" | "CRYPT" | "MD5" | "MD5-CRYPT"
-            | "SHA256-CRYPT" | "SHA512-CRYPT" => {
-                if let Some(id) = crypt_id(text) {
-                    return Self::of_crypt(id, text);
-                }
+        let (name, encoding) = split_encoding(scheme);
+        let crypt_scheme = CRYPT_SCHEMES.into_iter().find(|known| *known == name);
+        match (name, crypt_id(text), crypt_scheme) {
+            ("PBKDF2", ..) => return pbkdf2(text).ok_or(HashError::Malformed("PBKDF2")),
+            ("SCRAM-SHA-256", ..) => {
+                return scram(text).ok_or(HashError::Malformed("SCRAM-SHA-256"));
             }
+            ("CRYPT" | "MD5", Some(id), _) | (_, Some(id), Some(_)) => {
+                return Self::of_crypt(id, text);
+            }
+            (_, None, Some(scheme)) => return Err(HashError::Malformed(scheme)),
             _ => {}
         }
         if let Some((name, function, is_salted)) = DIGESTS.iter().find(|(known, ..)| *known == name)
@@ -258,6 +286,7 @@ impl<'a> Hash<'a> {
             "6" => ("SHA512-CRYPT", sha_crypt(ShaCryptFunction::Sha512, text)),
             "5" => ("SHA256-CRYPT", sha_crypt(ShaCryptFunction::Sha256, text)),
             "2a" | "2b" | "2y" => ("BLF-CRYPT", bcrypt(text)),
+            BCRYPT_SHA256 => (BCRYPT_SHA256, bcrypt_sha256(text)),
             "y" => ("yescrypt", yescrypt(text)),
             "1" => ("MD5-CRYPT", md5_crypt(text)),
             _ => return Err(HashError::Unsupported(format!("${id}$"))),
@@ -328,6 +357,35 @@ pub(super) fn split_scheme(text: &str) -> Option<(String, &str)> {
     is_scheme.then(|| (scheme.to_ascii_uppercase(), rest))
 }
 
+/// Splits a scheme such as `SSHA.HEX` into its name and the encoding of the hash.
+fn split_encoding(scheme: &str) -> (&str, DigestEncoding) {
+    match scheme.rsplit_once('.') {
+        Some((name, "HEX")) => (name, DigestEncoding::Hexadecimal),
+        Some((name, "B64" | "BASE64")) => (name, DigestEncoding::Base64),
+        _ => (scheme, DigestEncoding::ByLength),
+    }
+}
+
+/// A hash or a marked password in its usual spelling: `{SHA512-CRYPT}$6$...` for the same in base64
+/// after `{SHA512-CRYPT.B64}`, and `{PLAIN-MD5}` for Courier's `{MD5RAW}`. Hashes are stored in
+/// this spelling, which Dovecot and all versions of cassmail read. Other texts stay as they are.
+pub fn usual_spelling(text: &str) -> Cow<'_, str> {
+    let respelled = || {
+        let (scheme, rest) = split_scheme(text)?;
+        let (name, decoded) = match split_encoding(&scheme) {
+            ("MD5RAW", _) => return Some(format!("{{PLAIN-MD5}}{rest}")),
+            (_, DigestEncoding::ByLength) => return None,
+            (name, DigestEncoding::Base64) => (name, octets_of_base64(rest)?),
+            (name, DigestEncoding::Hexadecimal) => (name, octets_of_hex(rest)?),
+        };
+        let decoded = String::from_utf8(decoded).ok()?;
+        let is_md5_crypt = name == "MD5" && md5_crypt(&decoded).is_some();
+        let is_digest = !is_md5_crypt && DIGESTS.iter().any(|(known, ..)| *known == name);
+        (!is_digest).then(|| format!("{{{name}}}{decoded}"))
+    };
+    respelled().map_or(Cow::Borrowed(text), Cow::Owned)
+}
+
 /// The id of `$id$...`. A short text with an unknown id is none: it may be a password.
 fn crypt_id(text: &str) -> Option<&str> {
     const KNOWN: [&str; 9] = ["1", "2a", "2b", "2y", "5", "6", "y", "argon2i", "argon2id"];
@@ -376,18 +434,35 @@ fn sha_crypt(function: ShaCryptFunction, text: &str) -> Option<Hash<'_>> {
 }
 
 fn bcrypt(text: &str) -> Option<Hash<'_>> {
+    let [cost, rest] = fields(text)?;
+    let (salt, digest) = rest.split_at_checked(22)?;
+    bcrypt_of(cost, salt, digest, BcryptKey::Password)
+}
+
+/// Reads `$bcrypt-sha256$v=2,t=2b,r=12$salt$digest`, and `$bcrypt-sha256$2b,12$salt$digest`.
+fn bcrypt_sha256(text: &str) -> Option<Hash<'_>> {
+    let [params, salt, digest] = fields(text)?;
+    match params.strip_prefix("v=2,t=2b,r=") {
+        Some(cost) => bcrypt_of(cost, salt, digest, BcryptKey::HmacSha256(salt)),
+        None => {
+            let cost = params.strip_prefix("2a,").or(params.strip_prefix("2b,"))?;
+            bcrypt_of(cost, salt, digest, BcryptKey::Sha256)
+        }
+    }
+}
+
+fn bcrypt_of<'a>(cost: &str, salt: &str, digest: &str, key: BcryptKey<'a>) -> Option<Hash<'a>> {
     /// Some programs leave random bits at the end of the salt.
     const ENGINE: GeneralPurpose = GeneralPurpose::new(
         &alphabet::BCRYPT,
         NO_PAD.with_decode_allow_trailing_bits(true),
     );
-    let [cost, rest] = fields(text)?;
-    let (salt, digest) = rest.split_at_checked(22)?;
     let cost = number(cost).filter(|cost| (4..=31).contains(cost))?;
     Some(Hash::Bcrypt {
         cost,
         salt: ENGINE.decode(salt).ok()?.try_into().ok()?,
         digest: ENGINE.decode(digest).ok()?.try_into().ok()?,
+        key,
     })
 }
 
@@ -535,6 +610,7 @@ mod tests {
             (format!("$6$salt${}", &sha512[1..]), "SHA512-CRYPT"),
             (format!("$6$rounds=+5000$salt${sha512}"), "SHA512-CRYPT"),
             (format!("$6$rounds=999$salt${sha512}"), "SHA512-CRYPT"),
+            ("{SHA512-CRYPT.B64}c2FsdA==".to_owned(), "SHA512-CRYPT"),
             ("$2y$10$abc".to_owned(), "BLF-CRYPT"),
             ("$y$j9T$salt$hash".to_owned(), "yescrypt"),
             ("$argon2id$v=19$m=8$x".to_owned(), "ARGON2"),

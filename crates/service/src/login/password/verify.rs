@@ -1,13 +1,16 @@
 //! Compares passwords with hashes of all schemes.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use cassmail_wire::sasl::{saslprep, windows_1252};
 use md5::{Digest, Md5};
+use pbkdf2::hmac::{Hmac, KeyInit as _, Mac as _};
 use sha1::Sha1;
 use sha2::{Sha256, Sha512};
 use subtle::ConstantTimeEq as _;
 
 use super::md5_crypt::md5_crypt;
-use super::schemes::{DigestFunction, DigestSalt, Hash, ShaCryptFunction};
+use super::schemes::{BcryptKey, DigestFunction, DigestSalt, Hash, ShaCryptFunction};
 use super::{Memory, PasswordError, argon2id, crypt64};
 
 /// Maximum length in bytes of a password for crypt(3), which refuses longer ones. The time of
@@ -68,8 +71,13 @@ impl Hash<'_> {
                 let computed = function.compute(password, salt.as_bytes(), params);
                 computed.as_bytes().ct_eq(digest.as_bytes())
             }
-            Self::Bcrypt { cost, salt, digest } => {
-                let computed = bcrypt::bcrypt(*cost, *salt, &bcrypt_key(password));
+            Self::Bcrypt {
+                cost,
+                salt,
+                digest,
+                key,
+            } => {
+                let computed = bcrypt::bcrypt(*cost, *salt, &key.of(password)?);
                 computed[..digest.len()].ct_eq(digest)
             }
             Self::Yescrypt {
@@ -133,9 +141,20 @@ impl ShaCryptFunction {
     }
 }
 
-/// The key of bcrypt: the password with a NUL at its end, at most 72 bytes of both.
-fn bcrypt_key(password: &[u8]) -> Vec<u8> {
-    password.iter().copied().chain([0]).take(72).collect()
+impl BcryptKey<'_> {
+    /// The key of bcrypt: the password or its digest with a NUL at its end, at most 72 bytes.
+    fn of(self, password: &[u8]) -> Result<Vec<u8>, PasswordError> {
+        let text = match self {
+            Self::Password => password.to_vec(),
+            Self::Sha256 => BASE64.encode(Sha256::digest(password)).into_bytes(),
+            Self::HmacSha256(salt) => {
+                let mac = Hmac::<Sha256>::new_from_slice(salt.as_bytes()).map_err(not_computed)?;
+                let digest = mac.chain_update(password).finalize().into_bytes();
+                BASE64.encode(digest).into_bytes()
+            }
+        };
+        Ok(text.into_iter().chain([0]).take(72).collect())
+    }
 }
 
 impl DigestFunction {
@@ -164,6 +183,7 @@ fn digest<D: Digest>(parts: [&[u8]; 2]) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::usual_spelling;
     use super::*;
 
     /// Lines of `NAME<tab>HASH`, from other programs.
@@ -186,13 +206,13 @@ mod tests {
         let lines = HASHES.lines();
         for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
             let (name, hash) = line.split_once('\t').expect(line);
-            let password = password(name);
+            let (hash, password) = (&*usual_spelling(hash), password(name));
             schemes.insert(Hash::imported(hash).expect(line).scheme());
             assert!(verify(hash, password, &mut memory).unwrap(), "{line}");
             let other = password.replacen('e', "a", 1);
             assert!(!verify(hash, &other, &mut memory).unwrap(), "{line}");
         }
-        assert_eq!(schemes.len(), 17, "{schemes:?}");
+        assert_eq!(schemes.len(), 18, "{schemes:?}");
     }
 
     /// The old server has hashed what an old client sent.
