@@ -12,6 +12,7 @@ mod server;
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
+use cassmail_admin::api::Size;
 use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum};
 
 use crate::commands::copy::StoreName;
@@ -502,7 +503,10 @@ pub(crate) enum AccountCommand {
         /// Domain of names without one
         #[arg(long)]
         domain: Option<String>,
-        /// Read the file and say what it contains, without creating accounts
+        /// Unit of quotas without one, such as MiB for iRedMail [default: bytes]
+        #[arg(long, value_name = "UNIT", value_parser = unit_of_sizes)]
+        quota_unit: Option<Size>,
+        /// Say what the import would do with each line, and change nothing
         #[arg(long)]
         check: bool,
         /// Accept mail for these accounts, but do not let their owners fetch it before their
@@ -521,6 +525,10 @@ pub(crate) enum AccountCommand {
         #[arg(long)]
         domain: Option<String>,
     },
+}
+
+fn unit_of_sizes(unit: &str) -> Result<Size, &'static str> {
+    Size::of_unit(unit).ok_or("expected a unit such as B, KiB, MiB or MB")
 }
 
 #[derive(Debug, Subcommand)]
@@ -708,7 +716,7 @@ pub(crate) enum AliasCommand {
         /// Domain of names without one
         #[arg(long)]
         domain: Option<String>,
-        /// Read the file and say what it contains, without creating aliases
+        /// Say what the import would do with each line, and change nothing
         #[arg(long)]
         check: bool,
     },

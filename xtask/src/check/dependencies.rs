@@ -16,6 +16,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
     ("cassmail-surrogate", &[], RUNTIMES),
     ("cassmail-dkim", &["mail"], RUNTIMES),
     ("cassmail-formats", &["mail"], RUNTIMES),
+    ("cassmail-tables", &["mail"], RUNTIMES),
     (
         "cassmail-dns",
         &["mail"],
@@ -95,6 +96,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
             "telemetry",
             "admin",
             "formats",
+            "tables",
         ],
         &[],
     ),
@@ -133,6 +135,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
             "surrogate",
             "dkim",
             "formats",
+            "tables",
             "net",
             "config",
             "telemetry",

@@ -250,11 +250,13 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
         AccountCommand::Import {
             file,
             domain,
+            quota_unit,
             check: is_check,
             await_import: awaits_import,
         } => {
             let options = import::ImportOptions {
                 domain,
+                quota_unit,
                 is_check,
                 awaits_import,
             };

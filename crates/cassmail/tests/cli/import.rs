@@ -37,7 +37,7 @@ fn every_import_line_succeeds_or_is_reported(target: CommandTarget) {
         b"bob@here.example,taken\n",
         b"CAROL@here.example,twice\n",
         b"x@far.example,far\n",
-        b" dave@here.example ,a,b c\n",
+        b" dave@here.example ,red,green and blue\n",
         b"erin@here.example,short\n",
         b"bad address@here.example,bad\n",
         b"latin@here.example,\xe9\n",
@@ -50,7 +50,9 @@ fn every_import_line_succeeds_or_is_reported(target: CommandTarget) {
     let path = file.display();
     assert_eq!(
         result.error(1),
-        format!("{path}: no accounts created from the lines above; fix them and import them again")
+        format!(
+            "{path}: no accounts created from the rejected lines; fix them and import them again"
+        )
     );
     let said: Vec<_> = result.stderr.lines().collect();
     for (number, reason) in [
@@ -58,7 +60,7 @@ fn every_import_line_succeeds_or_is_reported(target: CommandTarget) {
         (5, "an account or alias bob@here.example exists already"),
         (6, "duplicate address in this import"),
         (7, "domain far.example does not exist"),
-        (8, "expected an address and a password, got more columns"),
+        (8, "the password is all text after the first comma"),
         (9, "expected a password of at least 8 characters"),
         (10, "address: \"bad address@here.example\": "),
         (11, "unreadable characters"),
@@ -69,7 +71,7 @@ fn every_import_line_succeeds_or_is_reported(target: CommandTarget) {
         assert_eq!(found, 1, "{start}: {result:?}");
     }
     assert!(
-        said.contains(&"3 accounts created, 9 lines rejected"),
+        said.contains(&"4 accounts created, 8 lines rejected"),
         "{result:?}"
     );
     assert!(said.contains(&"passwords kept: 1 ARGON2ID"), "{result:?}");
@@ -80,7 +82,8 @@ fn every_import_line_succeeds_or_is_reported(target: CommandTarget) {
     );
     assert_eq!(
         server.run(&["account", "list"]).done(),
-        "bob@here.example\ncarol@here.example\nfrank@here.example\nheidi@here.example\n"
+        "bob@here.example\ncarol@here.example\ndave@here.example\nfrank@here.example\n\
+         heidi@here.example\n"
     );
 }
 
@@ -194,8 +197,8 @@ fn accounts_of_dovecot_and_unix_keep_their_passwords(target: CommandTarget) {
     assert_eq!(result.done(), "");
     assert_eq!(
         result.stderr,
-        "-: ignored 1 system user, such as daemon\n2 accounts created, 0 lines rejected\n\
-         passwords kept: 1 MD5-CRYPT, 1 SHA\n"
+        "-:4: left out: a user of the system\n2 accounts created, 1 line left out, 0 lines \
+         rejected\npasswords kept: 1 MD5-CRYPT, 1 SHA\n"
     );
     let listed = server.run(&["account", "list", "--old-hashes"]);
     assert_eq!(
@@ -273,8 +276,8 @@ fn aliases_of_postfix_and_postfixadmin_are_imported(target: CommandTarget) {
     for words in [["alias", "import", "-"], ["account", "import", "-"]] {
         let result = server.run_with(&words, of_postfixadmin);
         assert_eq!(result.done(), "");
-        let expected = "-: ignored 1 line that needs no alias here\n\
-                        1 alias created, 0 lines rejected\n";
+        let expected = "-:2: left out: an account gets its own mail without an alias\n\
+                        1 alias created, 1 line left out, 0 lines rejected\n";
         assert_eq!(result.stderr, expected);
     }
     let listed = server.run(&["alias", "list"]);

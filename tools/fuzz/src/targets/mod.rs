@@ -24,6 +24,7 @@ mod smtp_command;
 mod smtp_world;
 mod sts_policies;
 mod surrogates;
+mod tables;
 mod test_session;
 mod tls_report_records;
 mod tokens;
@@ -45,7 +46,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 28] = [
+pub const TARGETS: [Target; 29] = [
     smtp_command::TARGET,
     smtp::SESSION,
     smtp::LOGIN,
@@ -58,6 +59,7 @@ pub const TARGETS: [Target; 28] = [
     sts_policies::TARGET,
     tls_report_records::TARGET,
     password_hashes::TARGET,
+    tables::TARGET,
     proxy_header::TARGET,
     dots::TARGET,
     lines::TARGET,

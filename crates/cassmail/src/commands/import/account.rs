@@ -1,16 +1,22 @@
-//! Reads an account from a row of another server's user table.
+//! Decides which account a row of another server's user table describes.
 
-use cassmail_admin::api::RequestedBound;
 use cassmail_admin::api::accounts::NewAccount;
 use cassmail_admin::api::quota::RequestedQuota;
+use cassmail_admin::api::{RequestedBound, Size};
+use cassmail_service::usual_spelling;
 use cassmail_store::AccountState;
+use cassmail_tables::{
+    AccountRow, AccountTable, ExtraColumns, LoginBlock, NoEntry, PasswdFields, with_domain,
+};
 
-use super::columns::Columns;
+use super::ImportOptions;
 use super::secret::{self, PasswordValue};
-use super::table::TableRow;
-use crate::commands::retention::octets;
 
-const WRONG_FORM: &str = "expected a line of the form: address,password";
+/// The smallest quota without a unit that is taken for bytes: 1 MB. Some servers count in MiB, and
+/// a mailbox of 1024 bytes would refuse all mail.
+const MIN_PLAIN_QUOTA: u64 = 1_000_000;
+
+pub(super) const COMMA_NOTE: &str = "the password is all text after the first comma";
 
 /// An account to create.
 #[derive(Debug, PartialEq, Eq)]
@@ -19,8 +25,14 @@ pub(super) struct ImportedAccount {
     pub(super) address: String,
     pub(super) password: ImportedPassword,
     pub(super) is_disabled: bool,
-    /// In octets; none if the domain decides.
-    quota: Option<String>,
+    /// Whether it receives mail, but its logins are refused.
+    logins_disabled: bool,
+    /// None if the domain decides.
+    quota_bytes: Option<u64>,
+    /// None if the domain decides.
+    quota_messages: Option<u64>,
+    /// What the administrator has to know about it.
+    pub(super) notes: Vec<&'static str>,
 }
 
 /// The password of an account to create.
@@ -34,31 +46,57 @@ pub(super) enum ImportedPassword {
 /// How the rows of a file are read.
 #[derive(Debug)]
 pub(super) struct RowRules<'a> {
-    pub(super) columns: &'a Columns,
-    /// The domain of names without one.
-    pub(super) domain: Option<&'a str>,
+    options: &'a ImportOptions,
+    /// Whether the file has hashes, so that what looks like one is one.
+    has_hashes: bool,
+    /// Whether a database may have doubled the backslashes in the file.
+    may_have_escapes: bool,
+    /// In days since 1970.
+    today: u64,
 }
 
 impl ImportedAccount {
     /// The account as the API takes it.
     pub(super) fn request(&self, awaits_import: bool) -> NewAccount {
-        let (password, hash) = match &self.password {
+        let (password, password_hash) = match &self.password {
             ImportedPassword::Clear(password) => (Some(password.clone()), None),
             ImportedPassword::Hash { text, .. } => (None, Some(text.clone())),
             ImportedPassword::Missing => (None, Some("*".to_owned())),
         };
-        let quota = self.quota.clone().map(|octets| RequestedQuota {
-            octets: Some(RequestedBound(octets)),
-            messages: None,
-        });
+        let bound = |limit: u64| RequestedBound(limit.to_string());
+        let quota = self.quota_bytes.or(self.quota_messages);
         NewAccount {
             address: self.address.clone(),
             password,
-            password_hash: hash,
-            state: self.is_disabled.then_some(AccountState::Disabled),
-            quota,
+            password_hash,
+            state: (self.is_disabled || self.logins_disabled).then_some(AccountState::Disabled),
+            quota: quota.map(|_| RequestedQuota {
+                octets: self.quota_bytes.map(bound),
+                messages: self.quota_messages.map(bound),
+            }),
             awaits_import,
         }
+    }
+
+    /// Takes over the quota and the restrictions of a passwd file.
+    fn apply(&mut self, fields: &PasswdFields, today: u64) {
+        self.quota_bytes = fields.quota_bytes.filter(|limit| *limit > 0);
+        self.quota_messages = fields.quota_messages.filter(|limit| *limit > 0);
+        let block = match (fields.login_block, fields.expiry_day) {
+            (Some(LoginBlock::All), _) => "logins are off, as on the old server",
+            (Some(LoginBlock::OtherNetworks), _) => {
+                "logins are off, since cassmail cannot limit them to networks (allow_nets)"
+            }
+            (None, Some(day)) if day <= today => "logins are off, since the user has expired",
+            (None, Some(_)) => {
+                return self
+                    .notes
+                    .push("ignored: the day on which the user expires");
+            }
+            (None, None) => return,
+        };
+        self.logins_disabled = true;
+        self.notes.push(block);
     }
 }
 
@@ -75,146 +113,130 @@ impl From<PasswordValue<'_>> for ImportedPassword {
     }
 }
 
-impl RowRules<'_> {
-    /// Whether a row of `/etc/shadow` is a user of the system, who never had a password.
-    pub(super) fn is_system_user(&self, row: &TableRow) -> bool {
-        let [_, password, days @ ..] = &row.cells[..] else {
-            return false;
-        };
-        let is_number = |cell: &String| cell.chars().all(|c| c.is_ascii_digit());
-        let is_shadow = self.columns.is_passwd && days.len() == 7 && days.iter().all(is_number);
-        let is_locked = !password.is_empty() && password.chars().all(|c| matches!(c, '!' | '*'));
-        is_shadow && is_locked
+impl<'a> RowRules<'a> {
+    pub(super) fn new(table: &AccountTable<'_>, options: &'a ImportOptions, today: u64) -> Self {
+        let rows = table.lines().filter_map(|line| line.entry.ok());
+        Self {
+            options,
+            has_hashes: secret::are_hashes(rows.map(|row| row.password)),
+            may_have_escapes: table.separator() == '\t',
+            today,
+        }
     }
 
-    pub(super) fn account(&self, row: &TableRow) -> Result<ImportedAccount, String> {
-        let columns = self.columns;
-        let cells = with_whole_hash(row.cells.clone(), columns.password);
-        let cell = |column: usize| cells.get(column).map(String::as_str).unwrap_or_default();
-        if cells.len() <= columns.password {
-            return Err(WRONG_FORM.to_owned());
+    pub(super) fn account(
+        &self,
+        line: usize,
+        row: &AccountRow,
+    ) -> Result<ImportedAccount, NoEntry> {
+        let address = with_domain(&row.name, self.options.domain.as_deref())?;
+        let value = usual_spelling(self.password_text(row)?);
+        let found = self.password(row, &value)?;
+        let mut notes = Vec::from_iter(row.extra_columns.as_ref().map(|_| COMMA_NOTE));
+        if found == PasswordValue::Password(&value) {
+            notes.extend(self.doubt_about(&value));
         }
-        let address = self.address(cell(columns.address))?;
-        let value = cell(columns.password);
-        let has_two_columns = !columns.is_passwd && columns.headings.is_none();
-        if has_two_columns && cells.iter().skip(2).any(|cell| !cell.is_empty()) {
-            return Err(
-                "expected an address and a password, got more columns; put a password that \
-                 contains the separator in quotes, or add a line with headings"
-                    .to_owned(),
-            );
+        let mut account = ImportedAccount {
+            line,
+            address,
+            is_disabled: !row.is_active.clone()? || matches!(found, PasswordValue::Locked(_)),
+            logins_disabled: false,
+            quota_bytes: quota(&row.quota, self.options.quota_unit)?,
+            quota_messages: None,
+            password: found.into(),
+            notes,
+        };
+        if let Some(fields) = &row.passwd {
+            account.apply(fields, self.today);
         }
-        if [&address, value]
-            .iter()
-            .any(|text| text.contains('\u{fffd}'))
-        {
-            return Err("unreadable characters; save the file as UTF-8".to_owned());
+        Ok(account)
+    }
+
+    /// The password or hash as it is written. Only a password can continue after a comma.
+    fn password_text<'r>(&self, row: &'r AccountRow) -> Result<&'r str, NoEntry> {
+        let is_password = || {
+            matches!(
+                self.password(row, &row.password),
+                Ok(PasswordValue::Password(_))
+            )
+        };
+        match &row.extra_columns {
+            None => Ok(&row.password),
+            Some(ExtraColumns::InPassword(whole)) if is_password() || row.password == "x" => {
+                Ok(whole)
+            }
+            Some(_) => Err(NoEntry::rejected(
+                "expected an address and a password, got more columns; add a line with headings, \
+                 or put a password that contains the separator in quotes",
+            )),
         }
-        let found = if columns.is_passwd {
+    }
+
+    fn password<'v>(&self, row: &AccountRow, value: &'v str) -> Result<PasswordValue<'v>, NoEntry> {
+        let found = if row.passwd.is_some() {
             secret::of_passwd_file(value)
+        } else if self.has_hashes {
+            secret::among_hashes(value)
         } else {
             secret::of_table(value)
         };
-        let found = found.map_err(|why| why.to_string())?;
-        let is_active = columns
-            .active
-            .map_or(Ok(true), |column| is_active(cell(column)))?;
-        let quota = columns.quota.map(|column| quota(cell(column)));
-        Ok(ImportedAccount {
-            line: row.line,
-            address,
-            is_disabled: !is_active || matches!(found, PasswordValue::Locked(_)),
-            quota: quota.transpose()?.flatten(),
-            password: found.into(),
-        })
+        found.map_err(NoEntry::rejected)
     }
 
-    fn address(&self, name: &str) -> Result<String, String> {
-        match self.domain {
-            _ if name.contains('@') => Ok(name.to_owned()),
-            _ if name.is_empty() || name.contains(char::is_whitespace) => {
-                Err(WRONG_FORM.to_owned())
-            }
-            Some(domain) => Ok(format!("{name}@{domain}")),
-            None => Err("name without a domain; add the option: --domain DOMAIN".to_owned()),
+    /// Why a password without the mark `{PLAIN}` may not be what its owner types.
+    fn doubt_about(&self, password: &str) -> Option<&'static str> {
+        if secret::may_be_hash(password) {
+            return Some(
+                "warning: taken for a password, although it looks like a hash; if it is one, set a \
+                 new password",
+            );
         }
+        (self.may_have_escapes && password.contains("\\\\")).then_some(
+            "warning: the password keeps both backslashes; mysql without --raw writes one as two",
+        )
     }
 }
 
-/// Joins a hash that was split at its commas, since it had no quotes around it.
-fn with_whole_hash(mut cells: Vec<String>, at: usize) -> Vec<String> {
-    let is_split = |used: usize| match cells.get(at..at + used)? {
-        [first, passes, lanes] => {
-            let is_argon2 = first.contains("$argon2") && passes.starts_with("t=");
-            Some(is_argon2 && lanes.starts_with("p="))
-        }
-        [first, ..] => {
-            let (scheme, iterations) = first.split_once('}')?;
-            let is_number = iterations.bytes().all(|octet| octet.is_ascii_digit());
-            Some(scheme.eq_ignore_ascii_case("{SCRAM-SHA-256") && is_number)
-        }
-        [] => None,
-    };
-    if let Some(used) = [3, 4]
-        .into_iter()
-        .find(|used| is_split(*used) == Some(true))
-    {
-        let hash = cells.drain(at..at + used).collect::<Vec<_>>().join(",");
-        cells.insert(at, hash);
-    }
-    cells
-}
-
-/// Reads the column that says whether an account is enabled.
-fn is_active(value: &str) -> Result<bool, String> {
-    match value.to_lowercase().as_str() {
-        "" | "1" | "t" | "true" | "y" | "yes" | "j" | "ja" | "active" | "aktiv" | "enabled" => {
-            Ok(true)
-        }
-        "0" | "f" | "false" | "n" | "no" | "nein" | "inactive" | "inaktiv" | "disabled" => {
-            Ok(false)
-        }
-        _ => Err(format!(
-            "expected 1 or 0 in the column for active accounts, got {value}"
-        )),
-    }
-}
-
-/// Reads a quota; none if there is no limit. A small number without a unit is refused: some servers
-/// count in MiB, and a mailbox of 1024 bytes would refuse all mail.
-fn quota(value: &str) -> Result<Option<String>, String> {
-    const LEAST: u64 = 1 << 20;
-    if matches!(value, "" | "0" | "-1" | "NULL" | "\\N") {
+/// Reads a quota in bytes; none if there is no limit.
+fn quota(value: &str, unit: Option<Size>) -> Result<Option<u64>, NoEntry> {
+    if matches!(value, "" | "-1" | "NULL" | "\\N") {
         return Ok(None);
     }
-    let size = octets("quota", value).ok();
-    let is_clear = |size: &String| size.parse().is_ok_and(|number: u64| number >= LEAST);
-    size.filter(is_clear).map(Some).ok_or_else(|| {
-        format!(
-            "quota: expected at least 1 MiB, in bytes or with a unit, such as 500MiB, got {value}"
-        )
-    })
+    let size = Size::parse_in(value, unit.unwrap_or(Size(1)));
+    let Size(bytes) =
+        size.map_err(|error| NoEntry::Rejected(format!("quota: {error}, got {value}")))?;
+    let has_unit = unit.is_some() || value.ends_with(char::is_alphabetic);
+    match bytes {
+        0 => Ok(None),
+        1..MIN_PLAIN_QUOTA if !has_unit => Err(NoEntry::rejected(
+            "quota: too small for a number of bytes; name its unit, for example: --quota-unit MiB",
+        )),
+        _ => Ok(Some(bytes)),
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use cassmail_tables::Text;
     use serde_json::{Value, json};
 
-    use super::super::table;
     use super::*;
 
     const HASH: &str = "$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$aGFzaGhhc2hoYXNoaGFzaA";
+    const DES: &str = "abkT9ZVSEaKp.";
 
-    fn accounts(text: &str) -> Vec<Result<ImportedAccount, String>> {
-        let table = table::read(text.as_bytes()).unwrap();
-        let columns = Columns::of(&table).unwrap();
-        let rules = RowRules {
-            columns: &columns,
-            domain: Some("b.example"),
+    fn accounts(text: &str) -> Vec<Result<ImportedAccount, NoEntry>> {
+        let text = Text::decode(text.as_bytes()).unwrap();
+        let table = AccountTable::of(&text).unwrap();
+        let options = ImportOptions {
+            domain: Some("b.example".to_owned()),
+            ..ImportOptions::default()
         };
-        let rows = columns.data(&table.rows).iter();
-        let rows = rows.filter(|row| !rules.is_system_user(row));
-        rows.map(|row| rules.account(row)).collect()
+        let rules = RowRules::new(&table, &options, 20_000);
+        let lines = table.lines();
+        lines
+            .map(|line| rules.account(line.number, &line.entry?))
+            .collect()
     }
 
     /// The accounts as the API gets them.
@@ -226,45 +248,30 @@ mod tests {
 
     #[test]
     fn a_row_is_an_address_and_a_password_or_a_hash() {
-        let text =
-            format!("a@b.example,x y\r\nc@b.example,{HASH}\nd@b.example,\"{HASH}\"\ne,z z,,\nf,\n");
+        let text = format!(
+            "a@b.example,x,y z\r\nc@b.example,{HASH}\nd@b.example,\"{HASH}\"\ne,z z,,\nf,\ng,NULL\n\
+             h,{{PLAIN.B64}}c2VzYW1l\ni,red,green"
+        );
         assert_eq!(
             sent(&text),
             [
-                json!({ "address": "a@b.example", "password": "x y" }),
+                json!({ "address": "a@b.example", "password": "x,y z" }),
                 json!({ "address": "c@b.example", "password_hash": HASH }),
                 json!({ "address": "d@b.example", "password_hash": HASH }),
                 json!({ "address": "e@b.example", "password": "z z" }),
                 json!({ "address": "f@b.example", "password_hash": "*" }),
+                json!({ "address": "g@b.example", "password_hash": "*" }),
+                json!({ "address": "h@b.example", "password": "sesame" }),
+                json!({ "address": "i@b.example", "password": "red,green" }),
             ]
         );
-    }
-
-    #[test]
-    fn hashes_with_commas_need_no_quotes() {
-        let keys = "A".repeat(43);
-        let scram = format!("{{SCRAM-SHA-256}}4096,c2FsdHNhbHQ=,{keys}=,{keys}=");
-        for text in [
-            format!("a@b.example,{scram}\n"),
-            format!("login,password,quota\na@b.example,{scram},1GiB\n"),
-            format!("login,password,quota\na@b.example,\"{scram}\",1GiB\n"),
-        ] {
-            assert_eq!(sent(&text)[0]["password_hash"], scram, "{text}");
-        }
-    }
-
-    #[test]
-    fn headings_allow_any_order_and_further_columns() {
-        let text = "Name;Station;Passwort;E-Mail\nAnn;2;blue tram;ann@b.example\n";
-        let expected = json!({ "address": "ann@b.example", "password": "blue tram" });
-        assert_eq!(sent(text), [expected]);
     }
 
     /// `SELECT username, password, quota, active FROM mailbox`, in the format of mysql.
     #[test]
     fn a_table_of_postfixadmin_has_quotas_and_disabled_accounts() {
         let text = "username\tpassword\tquota\tactive\n\
-                    a@b.example\t{SHA}W8r/fyL/UzygmbNAjq2HbA67qac=\t1073741824\t1\n\
+                    a@b.example\t{SHA}W8r/fyL/UzygmbNAjq2HbA67qac=\t1024000\t1\n\
                     c@b.example\t5f4dcc3b5aa765d61d8327deb882cf99\t0\t0\n";
         assert_eq!(
             sent(text),
@@ -272,7 +279,7 @@ mod tests {
                 json!({
                     "address": "a@b.example",
                     "password_hash": "{SHA}W8r/fyL/UzygmbNAjq2HbA67qac=",
-                    "quota": { "octets": "1073741824" },
+                    "quota": { "octets": "1024000" },
                 }),
                 json!({
                     "address": "c@b.example",
@@ -284,56 +291,79 @@ mod tests {
     }
 
     #[test]
-    fn shadow_files_are_imported_without_system_users() {
+    fn passwd_files_are_imported_with_locks_and_quotas() {
         let text = format!(
-            "root:*:19000:0:99999:7:::\nmail:!:19000::::::\nann:{HASH}:19000:0:99999:7:::\n\
-             ben:!{HASH}:19000:0:99999:7:::\ncarl:!!:19000:0:99999:7:::\n"
+            "a:{{PLAIN}}sesame::::::userdb_quota_rule=*:storage=1G\nc:!\nd:!{HASH}:19000:0::7:::\n"
         );
+        let quota = json!({ "octets": "1073741824" });
         assert_eq!(
             sent(&text),
             [
-                json!({ "address": "ann@b.example", "password_hash": HASH }),
-                json!({ "address": "ben@b.example", "password_hash": HASH, "state": "disabled" }),
-            ]
-        );
-    }
-
-    #[test]
-    fn passwd_files_of_dovecot_are_imported_with_locked_accounts() {
-        let text = "a@b.example:{PLAIN}sesame::::::userdb_quota_rule=*:storage=1G\nc:!\n";
-        assert_eq!(
-            sent(text),
-            [
-                json!({ "address": "a@b.example", "password": "sesame" }),
+                json!({ "address": "a@b.example", "password": "sesame", "quota": quota }),
                 json!({ "address": "c@b.example", "password_hash": "*", "state": "disabled" }),
+                json!({ "address": "d@b.example", "password_hash": HASH, "state": "disabled" }),
             ]
         );
     }
 
     #[test]
-    fn unreadable_rows_are_refused_without_showing_the_password() {
+    fn users_who_could_not_log_in_get_no_logins() {
+        for (fields, is_blocked) in [
+            (":::::nologin=y", true),
+            (":::::allow_nets=192.0.2.0/24", true),
+            ("19000:0:99999:7::20000:", true),
+            ("19000:0:99999:7::20001:", false),
+        ] {
+            let account = accounts(&format!("a:{HASH}:{fields}")).remove(0).unwrap();
+            assert_eq!(account.logins_disabled, is_blocked, "{fields}");
+            assert_eq!(account.notes.len(), 1, "{fields}");
+        }
+    }
+
+    #[test]
+    fn thirteen_characters_are_a_des_hash_only_if_the_file_has_hashes() {
         for text in [
-            "a@b.example",
-            "a@b.example,sesame,open",
+            format!("a:{DES}\n"),
+            format!("a,{DES}\nc,{HASH}\n"),
+            format!("a,{DES}\nc,cdVvyVlFLKvX6\nd,\n"),
+        ] {
+            let rejected = format!("{:?}", accounts(&text).remove(0).unwrap_err());
+            assert!(rejected.contains("DES-CRYPT"), "{text}: {rejected}");
+        }
+        for others in ["", "c,three blue trams", &format!("c,{DES}")] {
+            let account = accounts(&format!("a,{DES}\n{others}")).remove(0).unwrap();
+            assert_eq!(account.password, ImportedPassword::Clear(DES.to_owned()));
+            assert!(account.notes[0].contains("looks like a hash"));
+        }
+    }
+
+    #[test]
+    fn unreadable_rows_are_rejected_without_showing_the_password() {
+        for text in [
+            "a@b.example sesame",
+            "a@b.example;sesame;open",
+            "a@b.example,5f4dcc3b5aa765d61d8327deb882cf99,sesame",
+            "a@b.example,\"open\"sesame",
             "a@b.example:{SSHA}sesame:5000:5000::/",
             "a@b.example:sesame:5000:5000::/",
             "a@b.example:x:5000:5000::/",
             "a@b.example,$6$salt$sesame",
         ] {
-            let why = accounts(text).remove(0).expect_err(text);
-            assert!(!why.contains("sesame"), "{why}");
+            let reason = format!("{:?}", accounts(text).remove(0).expect_err(text));
+            assert!(!reason.contains("sesame"), "{reason}");
         }
     }
 
     #[test]
-    fn quotas_with_an_uncertain_unit_are_refused() {
-        for none in ["", "0", "-1", "NULL"] {
-            assert_eq!(quota(none), Ok(None), "{none}");
+    fn quotas_with_an_uncertain_unit_are_rejected() {
+        for none in ["", "0", "0 MB", "-1", "NULL"] {
+            assert_eq!(quota(none, None), Ok(None), "{none}");
         }
-        assert_eq!(quota("1048576"), Ok(Some("1048576".to_owned())));
-        assert_eq!(quota("2GiB"), Ok(Some("2147483648".to_owned())));
-        for uncertain in ["1024", "1048575", "2GB", "much", "default"] {
-            assert!(quota(uncertain).is_err(), "{uncertain}");
+        assert_eq!(quota("2 GB", None), Ok(Some(2_000_000_000)));
+        assert_eq!(quota("1024", Size::of_unit("MiB")), Ok(Some(1 << 30)));
+        assert_eq!(quota("500K", Size::of_unit("MiB")), Ok(Some(512_000)));
+        for uncertain in ["1024", "999999", "1,5 GB", "much", "default"] {
+            assert!(quota(uncertain, None).is_err(), "{uncertain}");
         }
     }
 }

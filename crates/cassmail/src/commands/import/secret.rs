@@ -3,7 +3,7 @@
 //! A hash must not be set as a password: everyone with a copy of the old table could log in with
 //! it, and the owner of the account could not.
 
-use cassmail_service::{HashError, imported_scheme, marked_password};
+use cassmail_service::{HashError, imported_scheme, marked_password, usual_spelling};
 
 /// What a value means.
 #[derive(Debug, PartialEq, Eq)]
@@ -20,8 +20,13 @@ pub(crate) enum PasswordValue<'a> {
 /// Why a value can be used neither as a password nor as a hash.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum UnusableHash {
-    #[error("{0}; if it is a password, write {{PLAIN}} before it")]
+    #[error(
+        "{0}; this account needs a new password, or {{PLAIN}} before the value if it is no hash"
+    )]
     Hash(HashError),
+    /// Another program has written its name for the scheme before a hash.
+    #[error("text before a password hash; remove it, so that the value begins with $ or {{")]
+    Prefixed,
     /// The hash is in another file.
     #[error("the hash is in /etc/shadow, not in this file; if the password is x, write {{PLAIN}}x")]
     Shadowed,
@@ -32,43 +37,171 @@ pub(crate) enum UnusableHash {
     NoScheme,
 }
 
+/// Marks with which systems lock an account, alone or before its hash.
+const LOCK_WORDS: [&str; 3] = ["*LOCKED*", "*LK*", "*NP*"];
+const LOCK_SIGNS: [char; 2] = ['!', '*'];
+
+/// The first words of hashes such as `sha256:...` and `pbkdf2_sha256$...`.
+const ALGORITHMS: [&str; 15] = [
+    "argon2", "bcrypt", "crypt", "md5", "pbkdf2", "scram", "scrypt", "sha", "sha1", "sha256",
+    "sha384", "sha512", "ssha", "ssha256", "ssha512",
+];
+
+/// The length of a hash of DES-CRYPT, the shortest of all.
+const DES_LENGTH: usize = 13;
+
 /// Reads a value from the table of another server.
 pub(super) fn of_table(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     match value {
-        "" => return Ok(PasswordValue::Missing),
+        // What databases write for no value.
+        "" | "NULL" | "\\N" => return Ok(PasswordValue::Missing),
         "x" => return Err(UnusableHash::Shadowed),
-        "*LK*" => return Ok(PasswordValue::Locked(None)),
-        _ if value.chars().all(|c| matches!(c, '!' | '*')) => {
-            return Ok(PasswordValue::Locked(None));
-        }
         _ => {}
-    }
-    if value.starts_with('!') {
-        let hash = value.trim_start_matches('!');
-        match imported_scheme(hash) {
-            Ok(scheme) => return Ok(PasswordValue::Locked(Some((hash, scheme)))),
-            Err(HashError::NotAHash) => {}
-            Err(_) => return Ok(PasswordValue::Locked(None)),
-        }
     }
     if let Some(password) = marked_password(value) {
         return Ok(PasswordValue::Password(password));
     }
-    match imported_scheme(value) {
-        Ok(scheme) => Ok(PasswordValue::Hash(value, scheme)),
-        Err(HashError::NotAHash) => Ok(PasswordValue::Password(value)),
-        Err(why) => Err(UnusableHash::Hash(why)),
+    if let Some(locked) = locked(value) {
+        return Ok(locked);
+    }
+    Ok(match hash_scheme(value)? {
+        Some(scheme) => PasswordValue::Hash(value, scheme),
+        None => PasswordValue::Password(value),
+    })
+}
+
+/// Reads a value from a table that has hashes. There, what looks like DES-CRYPT is no password.
+pub(super) fn among_hashes(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
+    let found = of_table(value)?;
+    let unlocked = value.trim_start_matches(LOCK_SIGNS);
+    match found {
+        PasswordValue::Password(_) if is_des(value) => Err(unsupported("DES-CRYPT")),
+        PasswordValue::Password(_) if is_des(unlocked) => Ok(PasswordValue::Locked(None)),
+        found => Ok(found),
     }
 }
 
 /// Reads a value from a passwd file, where everything without a mark is a hash.
 pub(super) fn of_passwd_file(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
-    match of_table(value)? {
+    match among_hashes(value)? {
         PasswordValue::Password(_) if marked_password(value).is_none() => {
             Err(UnusableHash::NoScheme)
         }
         found => Ok(found),
     }
+}
+
+/// Whether a column has hashes: one that is certain, or several different values that all look like
+/// DES-CRYPT. A single such value proves nothing, since many passwords have 13 characters.
+pub(super) fn are_hashes(values: impl Iterator<Item = String>) -> bool {
+    let (mut first, mut are_different, mut are_des) = (None, false, true);
+    for value in values {
+        match of_table(&usual_spelling(&value)) {
+            Ok(PasswordValue::Password(_)) => {
+                are_des &= is_des(value.trim_start_matches(LOCK_SIGNS));
+                are_different |= *first.get_or_insert_with(|| value.clone()) != value;
+            }
+            Ok(PasswordValue::Missing | PasswordValue::Locked(None))
+            | Err(UnusableHash::Shadowed) => {}
+            Ok(_) | Err(_) => return true,
+        }
+    }
+    are_des && are_different
+}
+
+/// Whether a password may also be a hash: of DES-CRYPT, or a digest with its salt in base64.
+pub(super) fn may_be_hash(password: &str) -> bool {
+    /// The length of a salted SHA-1 digest in base64.
+    const MIN_DIGEST_LENGTH: usize = 32;
+    let digest = password.trim_end_matches('=');
+    let is_base64 = digest
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || matches!(c, '+' | '/'));
+    let is_mixed = digest.contains(char::is_uppercase) && digest.contains(char::is_numeric);
+    let is_digest = password.len() >= MIN_DIGEST_LENGTH && is_base64 && is_mixed;
+    is_digest || is_des(password.trim_start_matches(LOCK_SIGNS))
+}
+
+/// Reads the value of a locked account; none if it is no such value.
+fn locked(value: &str) -> Option<PasswordValue<'_>> {
+    let after_word = LOCK_WORDS.iter().find_map(|word| value.strip_prefix(word));
+    let hash = after_word.unwrap_or_else(|| value.trim_start_matches(LOCK_SIGNS));
+    if hash == value || unmarked_scheme(value) == Some(MYSQL) {
+        return None;
+    }
+    match hash_scheme(hash) {
+        Ok(Some(scheme)) => Some(PasswordValue::Locked(Some((hash, scheme)))),
+        // A password may begin with a sign.
+        Ok(None) if after_word.is_none() && !hash.is_empty() => None,
+        Ok(None) | Err(_) => Some(PasswordValue::Locked(None)),
+    }
+}
+
+/// The scheme of a hash that can be verified; none if the value is no hash.
+fn hash_scheme(value: &str) -> Result<Option<&'static str>, UnusableHash> {
+    match imported_scheme(value) {
+        Ok(scheme) => return Ok(Some(scheme)),
+        Err(HashError::NotAHash) => {}
+        Err(reason) => return Err(UnusableHash::Hash(reason)),
+    }
+    if let Some(scheme) = unmarked_scheme(value) {
+        return Err(unsupported(scheme));
+    }
+    let start = value.find(['$', '{']);
+    if start.is_some_and(|start| imported_scheme(&value[start..]).is_ok()) {
+        return Err(UnusableHash::Prefixed);
+    }
+    algorithm(value).map_or(Ok(None), |name| Err(unsupported(name)))
+}
+
+const MYSQL: &str = "of MySQL";
+
+/// Recognizes digests in hexadecimal that no `$id$` or `{SCHEME}` marks.
+fn unmarked_scheme(value: &str) -> Option<&'static str> {
+    let digits = |text: &str| {
+        text.bytes()
+            .all(|c| c.is_ascii_hexdigit())
+            .then_some(text.len())
+    };
+    let after = |prefix: &str| value.strip_prefix(prefix).and_then(digits);
+    let before_salt = value.split_once(':').and_then(|(digest, _)| digits(digest));
+    let schemes = [
+        (after("*") == Some(40), MYSQL),
+        (after("md5") == Some(32), "of PostgreSQL"),
+        (after("\\x").or(after("0x")) >= Some(32), "in hexadecimal"),
+        (matches!(digits(value), Some(56 | 96)), "SHA-224 or SHA-384"),
+        (
+            matches!(before_salt, Some(32 | 40 | 64 | 128)),
+            "of the form digest:salt",
+        ),
+    ];
+    schemes
+        .into_iter()
+        .find_map(|(fits, scheme)| fits.then_some(scheme))
+}
+
+/// The algorithm with whose name a hash such as `sha256:...` begins.
+fn algorithm(value: &str) -> Option<&'static str> {
+    let (name, hash) = value.trim_start_matches('$').split_once([':', '$'])?;
+    let word = name.split(|c: char| !c.is_ascii_alphanumeric()).next()?;
+    let is_hash = hash.len() >= DES_LENGTH && value.chars().all(|c| c.is_ascii_graphic());
+    let mut known = ALGORITHMS.into_iter();
+    known.find(|known| is_hash && known.eq_ignore_ascii_case(word))
+}
+
+/// Whether a value has the format of DES-CRYPT, or of its extended form with `_`. The last
+/// character has only four bits.
+fn is_des(value: &str) -> bool {
+    const EXTENDED_LENGTH: usize = 19;
+    let extended = value.strip_prefix('_');
+    let (text, length) = extended.map_or((value, DES_LENGTH), |rest| (rest, EXTENDED_LENGTH));
+    let is_letter = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '/');
+    let is_last = |c: char| ".26AEIMQUYcgkosw".contains(c);
+    text.len() == length && text.chars().all(is_letter) && text.ends_with(is_last)
+}
+
+fn unsupported(scheme: &str) -> UnusableHash {
+    UnusableHash::Hash(HashError::Unsupported(scheme.to_owned()))
 }
 
 /// Reads a value that was typed or generated. Here 32 hexadecimal digits are a good password.
@@ -111,11 +244,27 @@ mod tests {
             "{SSHA}aGFzaA==",
             "{DES-CRYPT}ab01FAX.bQRSU",
             "W8r/fyL/UzygmbNAjq2HbA67qac=",
+            "*2470C0C06DEE42FD1618BB99005ADCA2EC9D1E19",
+            "md55f4dcc3b5aa765d61d8327deb882cf99",
+            "\\x5f4dcc3b5aa765d61d8327deb882cf99",
+            "5f4dcc3b5aa765d61d8327deb882cf99:salt",
+            "sha256:1000:c2FsdHNhbHQ=:aGFzaGhhc2g=",
+            "pbkdf2_sha256$600000$salt$aGFzaGhhc2g=",
+            "$md5,rounds=5000$GUBv0xjJ$$mSwgIswdjlTY0YxV7HBVm0",
         ] {
             let found = of_table(value);
             assert!(
                 matches!(found, Err(UnusableHash::Hash(_))),
                 "{value}: {found:?}"
+            );
+        }
+        let prefixed = format!("sha512-crypt:{SHA512_CRYPT}");
+        assert_eq!(of_table(&prefixed), Err(UnusableHash::Prefixed));
+        for des in ["abkT9ZVSEaKp.", "_J9..CCCCXBrJUJV154M"] {
+            assert_eq!(among_hashes(des), Err(unsupported("DES-CRYPT")));
+            assert_eq!(
+                among_hashes(&format!("!{des}")),
+                Ok(PasswordValue::Locked(None))
             );
         }
         assert_eq!(of_table("x"), Err(UnusableHash::Shadowed));
@@ -129,6 +278,7 @@ mod tests {
             "!!",
             "!*",
             "*LK*",
+            "*LOCKED*abkT9ZVSEaKp.",
             "!$6$salt$hash",
             "!{DES-CRYPT}ab01FAX.bQRSU",
         ] {
@@ -138,7 +288,7 @@ mod tests {
                 "{locked}"
             );
         }
-        for mark in ["!", "!!"] {
+        for mark in ["!", "!!", "*", "*LK*", "*LOCKED*"] {
             let locked = [mark, SHA512_CRYPT].concat();
             let expected = Ok(PasswordValue::Locked(Some((SHA512_CRYPT, "SHA512-CRYPT"))));
             assert_eq!(of_table(&locked), expected);
@@ -151,6 +301,9 @@ mod tests {
         for password in [
             "three blue trams",
             "!bang",
+            "*star*",
+            "shadow:of-the-old-oak-tree",
+            "thirteenchar5",
             "$5 a day",
             "$100$",
             "{a}b",

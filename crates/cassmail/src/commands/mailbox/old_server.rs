@@ -1,11 +1,9 @@
 //! Logs in to a running POP3 server, and reads its mailboxes without removing anything.
 
-use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver, Resolver as _};
 use cassmail_mail::Secret;
 use cassmail_net::{
@@ -19,6 +17,7 @@ use cassmail_wire::Handler;
 use super::fingerprint::Fingerprint;
 use super::selection::filled;
 use crate::cli::OldServerArgs;
+use crate::commands::import::PasswordTable;
 use crate::commands::password::PasswordSource;
 use crate::exit::{Failure, Outcome};
 use crate::pop3_client::run_session;
@@ -52,8 +51,7 @@ enum Logins {
     },
     /// The only account.
     Own(Secret),
-    /// By address, in lower case.
-    Table(HashMap<String, Secret>),
+    Table(PasswordTable),
 }
 
 /// Why a mailbox could not be read.
@@ -130,7 +128,7 @@ impl OldServer {
         let (master, password) = match &self.logins {
             Logins::Master { name, password } => (Some(name.clone()), Some(password)),
             Logins::Own(password) => (None, Some(password)),
-            Logins::Table(passwords) => (None, passwords.get(&address.to_lowercase())),
+            Logins::Table(passwords) => (None, passwords.get(address)),
         };
         let password = password.ok_or_else(|| MailboxFailure {
             text: "no password in the table of --passwords".to_owned(),
@@ -216,7 +214,7 @@ async fn look_up(host: &str) -> Outcome<Vec<IpAddr>> {
 
 fn logins(args: &OldServerArgs, is_one: bool) -> Outcome<Logins> {
     if let Some(file) = &args.passwords {
-        return passwords(file).map_err(Failure::failed).map(Logins::Table);
+        return PasswordTable::read(file).map(Logins::Table);
     }
     let source = PasswordSource::of(args.password_stdin);
     match &args.master {
@@ -231,21 +229,6 @@ fn logins(args: &OldServerArgs, is_one: bool) -> Outcome<Logins> {
             "with --domain, use --master USER, or --passwords FILE with the passwords of the users",
         )),
     }
-}
-
-/// Reads a table with an address and a password in each row.
-fn passwords(file: &Path) -> anyhow::Result<HashMap<String, Secret>> {
-    let name = file.display();
-    let octets = std::fs::read(file).with_context(|| format!("failed to read {name}"))?;
-    let rows = crate::commands::import::rows(&octets).with_context(|| name.to_string())?;
-    let mut passwords = HashMap::new();
-    for (line, cells) in rows {
-        let [address, password, ..] = &cells[..] else {
-            return Err(anyhow!("{name}:{line}: expected an address and a password"));
-        };
-        passwords.insert(address.to_lowercase(), Secret::new(password.clone()));
-    }
-    Ok(passwords)
 }
 
 #[cfg(test)]

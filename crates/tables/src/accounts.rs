@@ -1,0 +1,251 @@
+//! Reads the accounts in a table or a passwd file.
+
+use crate::headings::{self, ACTIVE, ADDRESS, Headings, PASSWORD, QUOTA};
+use crate::line::{Line, NoEntry};
+use crate::passwd::{self, PasswdFields};
+use crate::table::{Row, Table};
+use crate::text::Text;
+
+const WRONG_FORM: &str = "expected a line of the form: address,password";
+
+/// A file with accounts.
+#[derive(Debug)]
+pub struct AccountTable<'a> {
+    table: Table<'a>,
+    headings: Option<Headings<'a>>,
+    columns: Columns,
+    /// Without headings: the line of a title.
+    title: Option<usize>,
+    /// Without headings: whether all of several rows have more than two columns.
+    is_wide: bool,
+}
+
+/// The columns that an import uses.
+#[derive(Debug, Default)]
+struct Columns {
+    address: usize,
+    /// None in a list of addresses.
+    password: Option<usize>,
+    quota: Option<usize>,
+    active: Option<usize>,
+}
+
+/// Why the columns cannot be identified.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ColumnError {
+    /// There are several columns, and none has a heading for passwords.
+    #[error(
+        "no column for passwords found; give it the heading password, or add an empty column with \
+         that heading"
+    )]
+    NoPassword,
+    /// Two columns have a heading for addresses.
+    #[error("both columns {0:?} and {1:?} look like addresses; remove one of them")]
+    TwoAddresses(String, String),
+}
+
+/// An account as a row describes it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AccountRow {
+    /// An address, or a name without a domain.
+    pub name: String,
+    /// A password or a hash; empty if there is none.
+    pub password: String,
+    /// The values after the password, in a table without headings.
+    pub extra_columns: Option<ExtraColumns>,
+    /// The value in the column `quota`; empty if there is none.
+    pub quota: String,
+    /// The value in the column `active`; an error if it is not understood.
+    pub is_active: Result<bool, NoEntry>,
+    /// The other fields, in a passwd file.
+    pub passwd: Option<PasswdFields>,
+}
+
+/// What the values after the password can mean in a table without headings.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ExtraColumns {
+    /// The password may contain commas; then it is this text, the rest of the line.
+    InPassword(String),
+    /// They are columns whose meaning is not known.
+    Unknown,
+}
+
+impl<'a> AccountTable<'a> {
+    /// Finds the columns by their headings; without headings they are the first two.
+    pub fn of(text: &'a Text) -> Result<Self, ColumnError> {
+        let table = Table::of(text);
+        let headings = Headings::find(&table, &[ADDRESS, PASSWORD]);
+        let Some(headings) = headings.or_else(|| Headings::find(&table, &[ADDRESS])) else {
+            return Ok(Self::without_headings(text));
+        };
+        let addresses: Vec<_> = headings.columns(ADDRESS).collect();
+        if let [one, other, ..] = addresses[..] {
+            let [one, other] = [one, other].map(|column| headings.name(column));
+            return Err(ColumnError::TwoAddresses(one, other));
+        }
+        let columns = Columns {
+            address: addresses.first().copied().unwrap_or_default(),
+            password: headings.columns(PASSWORD).next(),
+            quota: headings.columns(QUOTA).next(),
+            active: headings.columns(ACTIVE).next(),
+        };
+        let found = Self {
+            table,
+            headings: Some(headings),
+            columns,
+            title: None,
+            is_wide: false,
+        };
+        if found.columns.password.is_none() && !found.ignored_columns().is_empty() {
+            return Err(ColumnError::NoPassword);
+        }
+        Ok(found)
+    }
+
+    /// Takes the first two columns for address and password, whatever is written above them.
+    pub fn without_headings(text: &'a Text) -> Self {
+        let table = Table::of(text);
+        let rows = || table.rows().filter(|row| !row.is_comment());
+        let title = rows().zip(rows().skip(1)).next();
+        let title = title.filter(|(first, second)| !table.is_passwd() && is_title(first, second));
+        let title = title.map(|(first, _)| first.line);
+        let data = || rows().filter(|row| Some(row.line) != title);
+        let has_passwords = data().any(|row| row.cells.len() > 1);
+        Self {
+            table,
+            headings: None,
+            columns: Columns {
+                password: has_passwords.then_some(1),
+                ..Columns::default()
+            },
+            title,
+            is_wide: headings::common_width(data().map(|row| with_whole_hash(row, 1))) > 2,
+        }
+    }
+
+    /// The separator of its cells.
+    pub fn separator(&self) -> char {
+        self.table.separator()
+    }
+
+    /// The headings of the columns that have no meaning here.
+    pub fn ignored_columns(&self) -> Vec<String> {
+        let Columns {
+            address,
+            password,
+            quota,
+            active,
+        } = self.columns;
+        let used = [Some(address), password, quota, active];
+        let others = |headings: &Headings<'_>| headings.others(&self.table, &used);
+        self.headings.as_ref().map(others).unwrap_or_default()
+    }
+
+    /// All lines with data.
+    pub fn lines(&self) -> impl Iterator<Item = Line<AccountRow>> {
+        let is_headings = |row: &Row<'_>| self.headings.as_ref().is_some_and(|at| at.is_at(row));
+        let rows = self.table.rows().filter(headings::may_be_data);
+        rows.filter(move |row| !is_headings(row)).map(|row| Line {
+            number: row.line,
+            entry: self.account(row),
+        })
+    }
+
+    fn account(&self, row: Row<'_>) -> Result<AccountRow, NoEntry> {
+        self.check_is_data(&row)?;
+        let columns = &self.columns;
+        let row = match columns.password {
+            Some(column) => with_whole_hash(row, column),
+            None => row,
+        };
+        let extra_columns = self.extra_columns(&row);
+        if !matches!(extra_columns, Some(ExtraColumns::InPassword(_))) {
+            headings::check_quotes(&row)?;
+        }
+        if let Some(headings) = &self.headings {
+            headings.check_width(&row)?;
+        }
+        let cell = |column: Option<usize>| column.map_or("", |column| row.cell(column));
+        let (name, password) = (row.cell(columns.address), cell(columns.password));
+        // A name with a space may be an address and a password with an unknown separator.
+        let is_alone = row.cells.len() == 1 || !name.contains('@');
+        let has_space = is_alone && name.contains(char::is_whitespace);
+        if name.is_empty() || has_space || columns.password >= Some(row.cells.len()) {
+            return Err(NoEntry::rejected(WRONG_FORM));
+        }
+        let whole_password = match &extra_columns {
+            Some(ExtraColumns::InPassword(rest)) => rest,
+            _ => password,
+        };
+        headings::check_decoded([name, whole_password])?;
+        Ok(AccountRow {
+            name: name.to_owned(),
+            password: password.to_owned(),
+            quota: cell(columns.quota).to_owned(),
+            is_active: headings::is_active(cell(columns.active)),
+            passwd: self.table.is_passwd().then(|| PasswdFields::of(&row)),
+            extra_columns,
+        })
+    }
+
+    fn check_is_data(&self, row: &Row<'_>) -> Result<(), NoEntry> {
+        headings::check_no_comment(row)?;
+        if let Some(headings) = &self.headings {
+            return headings.check_is_data(row);
+        }
+        if self.title == Some(row.line) {
+            return Err(NoEntry::left_out("a title"));
+        }
+        if self.table.is_passwd() && passwd::is_system_user(row) {
+            return Err(NoEntry::left_out("a user of the system"));
+        }
+        Ok(())
+    }
+
+    fn extra_columns(&self, row: &Row<'_>) -> Option<ExtraColumns> {
+        if self.headings.is_some() || self.table.is_passwd() || !row.has_values_from(2) {
+            return None;
+        }
+        let is_plain = self.separator() == ',' && !self.is_wide && !row.text.contains('\n');
+        let parts = row.text.split_once(',').filter(|_| is_plain);
+        let rest = parts.filter(|(name, _)| !name.contains('"'));
+        let rest = rest.map(|(_, rest)| rest.trim_matches(self.table.spaces()));
+        Some(match rest {
+            Some(rest) if !rest.starts_with('"') => ExtraColumns::InPassword(rest.to_owned()),
+            _ => ExtraColumns::Unknown,
+        })
+    }
+}
+
+/// Whether the first row of a table without headings is a title: a single value that is no address,
+/// above a row with more.
+fn is_title(first: &Row<'_>, second: &Row<'_>) -> bool {
+    let text = first.cell(0);
+    // A spreadsheet adds empty cells to a title. A name without a password has one, too.
+    let is_alone = first.cells.len() == 1 || !first.has_values_from(1) && text.contains(' ');
+    let has_more = second.cells.len() > 1 || second.cell(0).contains('@');
+    is_alone && has_more && !text.contains('@')
+}
+
+/// Joins a hash that was split at its commas, since it had no quotes around it.
+fn with_whole_hash(mut row: Row<'_>, column: usize) -> Row<'_> {
+    let first = row.cell(column);
+    let is_next = |start: &str| row.cell(column + 1).starts_with(start);
+    let is_scram = first.split_once('}').is_some_and(|(scheme, iterations)| {
+        scheme.eq_ignore_ascii_case("{SCRAM-SHA-256") && iterations.parse::<u32>().is_ok()
+    });
+    let parts = if is_scram {
+        4
+    } else if (first.contains("$argon2") || first.contains("$bcrypt-sha256$")) && is_next("t=") {
+        3
+    } else if first.ends_with("$bcrypt-sha256$2a") || first.ends_with("$bcrypt-sha256$2b") {
+        2
+    } else {
+        return row;
+    };
+    if let Some(hash) = row.cells.get(column..column + parts) {
+        let hash = hash.join(",");
+        row.cells.splice(column..column + parts, [hash.into()]);
+    }
+    row
+}

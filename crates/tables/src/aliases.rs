@@ -1,0 +1,266 @@
+//! Reads aliases: those in a table with headings, and those in virtual(5) and aliases(5).
+
+use std::collections::{HashMap, HashSet};
+
+use crate::alias_file::{self, FileEntry};
+use crate::headings::{self, ACTIVE, ADDRESS, ALIAS, Headings, TARGETS, Words};
+use crate::line::{Line, NoEntry, with_domain};
+use crate::table::{Row, Table};
+use crate::text::Text;
+
+const NEEDS_HEADINGS: &str = "begin the table with the headings: address,goto,active";
+
+/// A file with aliases.
+#[derive(Debug, PartialEq, Eq)]
+pub struct AliasTable {
+    /// All lines with data.
+    pub lines: Vec<Line<Alias>>,
+    /// The headings of the columns that have no meaning here.
+    pub ignored_columns: Vec<String>,
+}
+
+/// An address with the addresses that get its mail.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Alias {
+    /// An address; `@DOMAIN` for all addresses of a domain.
+    pub address: String,
+    /// At least one address; `@DOMAIN` for the same address in that domain.
+    pub targets: Vec<String>,
+    /// Whether a target for the vacation replies of PostfixAdmin was removed.
+    pub had_vacation: bool,
+}
+
+/// The columns that an import uses.
+struct Columns {
+    address: usize,
+    targets: usize,
+    active: Option<usize>,
+    /// Whether the values are domains, as in the table `alias_domain` of PostfixAdmin.
+    has_domains: bool,
+}
+
+impl AliasTable {
+    /// Reads a file in whichever form it is. `domain` completes names without one.
+    pub fn read(text: &Text, domain: Option<&str>) -> Self {
+        let table = Table::of(text);
+        let found = [ALIAS, ADDRESS].into_iter().find_map(|words| {
+            let headings = Headings::find(&table, &[words, TARGETS])?;
+            Some((Columns::of(&headings, words)?, headings))
+        });
+        match found {
+            Some((columns, headings)) => of_table(&table, &headings, &columns, domain),
+            None => of_file(text.as_str(), domain),
+        }
+    }
+
+    /// Whether a file is the table `alias` of PostfixAdmin, with its headings.
+    pub fn is_of_postfixadmin(text: &Text) -> bool {
+        Headings::find(&Table::of(text), &[ADDRESS, &["goto"]]).is_some()
+    }
+}
+
+impl Columns {
+    fn of(headings: &Headings<'_>, address: Words) -> Option<Self> {
+        Some(Self {
+            address: headings.columns(address).next()?,
+            targets: headings.columns(TARGETS).next()?,
+            active: headings.columns(ACTIVE).next(),
+            has_domains: headings.columns(&["aliasdomain"]).next().is_some(),
+        })
+    }
+}
+
+fn of_table(
+    table: &Table<'_>,
+    headings: &Headings<'_>,
+    columns: &Columns,
+    domain: Option<&str>,
+) -> AliasTable {
+    let entry = |row: &Row<'_>| {
+        headings::check_no_comment(row)?;
+        headings.check_is_data(row)?;
+        headings::check_quotes(row)?;
+        headings.check_width(row)?;
+        let active = columns.active.map_or("", |column| row.cell(column));
+        if !headings::is_active(active)? {
+            return Err(NoEntry::left_out("not active"));
+        }
+        let (name, targets) = (row.cell(columns.address), row.cell(columns.targets));
+        if columns.has_domains {
+            return alias(&format!("@{name}"), &format!("@{targets}"), domain);
+        }
+        alias(name, targets, domain)
+    };
+    let rows = table.rows().filter(headings::may_be_data);
+    let lines = rows.filter(|row| !headings.is_at(row)).map(|row| Line {
+        number: row.line,
+        entry: entry(&row),
+    });
+    let used = [Some(columns.address), Some(columns.targets), columns.active];
+    AliasTable {
+        lines: joined(lines).into_iter().map(needed).collect(),
+        ignored_columns: headings.others(table, &used),
+    }
+}
+
+/// Joins the rows of one alias: iRedMail and others have a row for each target.
+fn joined(lines: impl Iterator<Item = Line<Alias>>) -> Vec<Line<Alias>> {
+    let mut joined: Vec<Line<Alias>> = Vec::new();
+    let mut places = HashMap::new();
+    for mut line in lines {
+        if let Ok(alias) = &mut line.entry {
+            let place = *places.entry(alias.address.clone()).or_insert(joined.len());
+            if let Some(Ok(first)) = joined.get_mut(place).map(|first| &mut first.entry) {
+                first.targets.append(&mut alias.targets);
+                first.had_vacation |= alias.had_vacation;
+                let reason = "its targets are added to the first line of this alias";
+                line.entry = Err(NoEntry::left_out(reason));
+            }
+        }
+        joined.push(line);
+    }
+    joined
+}
+
+fn of_file(text: &str, domain: Option<&str>) -> AliasTable {
+    let entries = alias_file::entries(text);
+    let domains = entries.iter().filter_map(|one| one.name.rsplit_once('@'));
+    let domains = domains.map(|(_, domain)| domain).chain(domain);
+    let domains: HashSet<String> = domains.map(str::to_lowercase).collect();
+    let unknown_headings = unknown_headings(&entries);
+    let alias = |entry: &FileEntry<'_>| {
+        if unknown_headings == Some(entry.line) {
+            return Err(NoEntry::Rejected(format!(
+                "unknown headings; {NEEDS_HEADINGS}"
+            )));
+        }
+        check_no_domain(entry, &domains, domain.is_some())?;
+        check_no_active_column(entry)?;
+        alias(entry.name, &entry.targets, domain)
+    };
+    let lines = entries.iter().map(|entry| Line {
+        number: entry.line,
+        entry: alias(entry),
+    });
+    AliasTable {
+        lines: lines.map(needed).collect(),
+        ignored_columns: Vec::new(),
+    }
+}
+
+/// The first line of a table, if it is the only one without addresses.
+fn unknown_headings(entries: &[FileEntry<'_>]) -> Option<usize> {
+    let (first, others) = entries.split_first()?;
+    let is_table = matches!(first.separator, Some(',' | ';')) && !others.is_empty();
+    let has_address = first.name.contains('@') || first.targets.contains('@');
+    let is_only = others.iter().all(|other| other.name.contains('@'));
+    (is_table && !has_address && is_only).then_some(first.line)
+}
+
+/// Leaves out a line such as `example.org anything`, with which virtual(5) declares a domain. It
+/// has the same form as the alias `first.last ann`.
+fn check_no_domain(
+    entry: &FileEntry<'_>,
+    domains: &HashSet<String>,
+    completes_names: bool,
+) -> Result<(), NoEntry> {
+    const PLACEHOLDERS: [&str; 7] = ["", "-", "anything", "domain", "ok", "virtual", "x"];
+    let has_address = entry.name.contains('@') || entry.targets.contains('@');
+    if entry.separator == Some(':') || !entry.name.contains('.') || has_address {
+        return Ok(());
+    }
+    let is_placeholder = PLACEHOLDERS.contains(&entry.targets.to_lowercase().as_str());
+    if is_placeholder || domains.contains(&entry.name.to_lowercase()) {
+        return Err(NoEntry::left_out("it only declares a domain"));
+    }
+    if completes_names {
+        return Ok(());
+    }
+    Err(NoEntry::left_out(
+        "it declares a domain; if it is an alias, add the option: --domain DOMAIN",
+    ))
+}
+
+/// Rejects a row of a table without headings in which a value such as `0` follows the targets.
+fn check_no_active_column(entry: &FileEntry<'_>) -> Result<(), NoEntry> {
+    let is_table = matches!(entry.separator, Some(',' | ';' | '\t'));
+    let is_flag = |word| headings::is_active(word).is_ok();
+    if is_table && words(&entry.targets).skip(1).any(is_flag) {
+        return Err(NoEntry::Rejected(format!(
+            "expected an alias and its targets, got more columns; {NEEDS_HEADINGS}"
+        )));
+    }
+    Ok(())
+}
+
+fn words(targets: &str) -> impl Iterator<Item = &str> {
+    let words = targets.split(|c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"'));
+    words.filter(|word| !word.is_empty())
+}
+
+fn alias(name: &str, targets: &str, domain: Option<&str>) -> Result<Alias, NoEntry> {
+    headings::check_decoded([name, targets])?;
+    if name.starts_with('/') {
+        return Err(NoEntry::rejected("a regular expression cannot be an alias"));
+    }
+    // The catch-all of Exim and cPanel is `*`.
+    let catch_all = name.strip_prefix('*');
+    let catch_all = catch_all.filter(|rest| rest.is_empty() || rest.starts_with('@'));
+    if catch_all.is_some() && targets.trim_start().starts_with(":fail:") {
+        return Err(NoEntry::left_out("unknown addresses are refused anyway"));
+    }
+    if let Some(kind) = words(targets).find_map(unsupported) {
+        return Err(NoEntry::Rejected(format!("{kind} cannot be a target")));
+    }
+    // A backslash keeps Postfix from looking for another alias.
+    let targets = words(targets).map(|target| target.trim_start_matches('\\'));
+    let (vacation, targets): (Vec<_>, Vec<_>) = targets.partition(|target| is_vacation(target));
+    if name.is_empty() || targets.is_empty() {
+        return Err(NoEntry::rejected("expected an alias and its targets"));
+    }
+    if domain.is_none() && targets == [name] && !name.contains('@') {
+        return Err(NoEntry::left_out(OWN_MAIL));
+    }
+    let targets = targets.iter().map(|target| with_domain(target, domain));
+    Ok(Alias {
+        address: with_domain(catch_all.unwrap_or(name), domain)?,
+        targets: targets.collect::<Result<_, _>>()?,
+        had_vacation: !vacation.is_empty(),
+    })
+}
+
+const OWN_MAIL: &str = "an account gets its own mail without an alias";
+
+/// Leaves out an alias whose only target is its own address.
+fn needed(line: Line<Alias>) -> Line<Alias> {
+    let entry = line.entry.and_then(|alias| {
+        if alias.targets.iter().any(|target| *target != alias.address) {
+            return Ok(alias);
+        }
+        Err(NoEntry::left_out(if alias.had_vacation {
+            "cassmail sends no vacation replies"
+        } else {
+            OWN_MAIL
+        }))
+    });
+    Line { entry, ..line }
+}
+
+/// Whether a target has the form `ann#example.org@autoreply.example.org`. Only the old server knows
+/// that domain.
+fn is_vacation(target: &str) -> bool {
+    let parts = target.split_once('@');
+    parts.is_some_and(|(local, domain)| local.contains('#') && domain.starts_with("autoreply."))
+}
+
+/// What aliases(5) and Exim allow besides addresses.
+fn unsupported(target: &str) -> Option<&'static str> {
+    match target.chars().next()? {
+        '|' => Some("a command"),
+        '/' => Some("a file"),
+        ':' if target.starts_with(":include:") => Some("a list in another file"),
+        ':' => Some("an action such as :fail: or :blackhole:"),
+        _ if matches!(target, "NULL" | "\\N") => Some("NULL"),
+        _ => None,
+    }
+}

@@ -1,0 +1,217 @@
+//! Finds the columns of a table by their headings.
+
+use crate::line::NoEntry;
+use crate::table::{Row, Table};
+
+/// Headings are searched in this number of rows from the top, since a title may come first.
+const MAX_HEADING_ROW: usize = 5;
+
+/// The headings of a column, in lower case and without punctuation.
+pub(crate) type Words = &'static [&'static str];
+
+pub(crate) const ADDRESS: Words = &[
+    "address",
+    "adresse",
+    "benutzer",
+    "benutzername",
+    "email",
+    "emailaddress",
+    "emailadresse",
+    "emailaddresses",
+    "login",
+    "logonname",
+    "mail",
+    "mailadresse",
+    "mailbox",
+    "postfach",
+    "primaryemail",
+    "user",
+    "userid",
+    "username",
+    "userprincipalname",
+];
+pub(crate) const PASSWORD: Words = &[
+    "kennwort",
+    "pass",
+    "passwd",
+    "password",
+    "passwordhash",
+    "passwort",
+    "pw",
+    "pwd",
+    "secret",
+];
+pub(crate) const QUOTA: Words = &["kontingent", "quota"];
+pub(crate) const ACTIVE: Words = &["active", "aktiv", "enabled", "isactive"];
+
+/// The address of an alias, besides [`ADDRESS`].
+pub(crate) const ALIAS: Words = &["alias", "aliasdomain", "source"];
+pub(crate) const TARGETS: Words = &[
+    "destination",
+    "destinations",
+    "forwarding",
+    "goto",
+    "target",
+    "targetdomain",
+    "targets",
+    "ziel",
+];
+
+/// The row with the headings of a table.
+#[derive(Debug)]
+pub(crate) struct Headings<'a> {
+    row: Row<'a>,
+    /// The number of columns: those with a heading, and those that all of several rows have.
+    width: usize,
+}
+
+impl<'a> Headings<'a> {
+    /// Finds the row that has one of the words of each list.
+    pub(crate) fn find(table: &Table<'a>, wanted: &[Words]) -> Option<Self> {
+        let row = top(table).find(|row| wanted.iter().all(|words| has(row, words)))?;
+        let below = table.rows().filter(|other| other.line > row.line);
+        let width = common_width(below).max(row.cells.len());
+        Some(Self { row, width })
+    }
+
+    /// Whether the table has the headings of accounts or of aliases.
+    pub(crate) fn are_in(table: &Table<'_>) -> bool {
+        top(table).any(|row| {
+            let has = |words| has(&row, words);
+            (has(ADDRESS) || has(ALIAS)) && (has(PASSWORD) || has(TARGETS))
+        })
+    }
+
+    /// The columns that have one of these headings.
+    pub(crate) fn columns(&self, words: Words) -> impl Iterator<Item = usize> {
+        columns(&self.row, words)
+    }
+
+    /// The heading of a column, or its number if it has none.
+    pub(crate) fn name(&self, column: usize) -> String {
+        match self.row.cell(column) {
+            "" => format!("column {}", column + 1),
+            heading => heading.to_owned(),
+        }
+    }
+
+    /// The names of all other columns than these, without those that are completely empty.
+    pub(crate) fn others(&self, table: &Table<'_>, used: &[Option<usize>]) -> Vec<String> {
+        let mut is_filled = vec![false; self.width];
+        for row in table.rows().filter(|row| row.line >= self.row.line) {
+            for (is_filled, cell) in is_filled.iter_mut().zip(&row.cells) {
+                *is_filled |= !cell.is_empty() && !row.is_comment();
+            }
+        }
+        let columns = is_filled.into_iter().enumerate();
+        let others =
+            columns.filter(|(column, is_filled)| *is_filled && !used.contains(&Some(*column)));
+        others.map(|(column, _)| self.name(column)).collect()
+    }
+
+    /// Whether a row is the one with the headings.
+    pub(crate) fn is_at(&self, row: &Row<'_>) -> bool {
+        row.line == self.row.line
+    }
+
+    /// Leaves out a row that is not below the headings, or repeats them.
+    pub(crate) fn check_is_data(&self, row: &Row<'_>) -> Result<(), NoEntry> {
+        if row.line < self.row.line {
+            return Err(NoEntry::left_out("above the headings"));
+        }
+        if row.cells == self.row.cells {
+            return Err(NoEntry::left_out("the headings again"));
+        }
+        Ok(())
+    }
+
+    /// Rejects a row with more values than columns: a separator in a value has shifted the others.
+    pub(crate) fn check_width(&self, row: &Row<'_>) -> Result<(), NoEntry> {
+        if row.has_values_from(self.width) {
+            return Err(NoEntry::rejected(
+                "more values than headings; put a value that contains the separator in quotes",
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// The rows that may have the headings.
+fn top<'a>(table: &Table<'a>) -> impl Iterator<Item = Row<'a>> {
+    let rows = table.rows().filter(|row| !row.is_comment());
+    let rows = rows.take(if table.is_passwd() {
+        0
+    } else {
+        MAX_HEADING_ROW
+    });
+    rows.filter(|row| !row.text.contains('@'))
+}
+
+/// The number of cells that all rows have; 0 unless there are several rows.
+pub(crate) fn common_width<'a>(rows: impl Iterator<Item = Row<'a>>) -> usize {
+    let widths = rows.filter(|row| !row.is_comment());
+    let mut widths = widths.map(|row| row.cells.len());
+    let (first, others) = (widths.next(), widths.min());
+    first.min(others).unwrap_or_default()
+}
+
+fn has(row: &Row<'_>, words: Words) -> bool {
+    columns(row, words).next().is_some()
+}
+
+/// The columns that have one of these headings. Case, hyphens and spaces do not matter.
+fn columns(row: &Row<'_>, words: Words) -> impl Iterator<Item = usize> {
+    let cells = row.cells.iter().enumerate();
+    cells.filter_map(move |(column, cell)| {
+        let letters = cell.chars().filter(|c| c.is_alphanumeric());
+        let word: String = letters.flat_map(char::to_lowercase).collect();
+        words.contains(&word.as_str()).then_some(column)
+    })
+}
+
+/// Reads a value of the column `active`.
+pub(crate) fn is_active(value: &str) -> Result<bool, NoEntry> {
+    match value.to_lowercase().as_str() {
+        "" | "1" | "t" | "true" | "y" | "yes" | "j" | "ja" | "wahr" | "active" | "aktiv"
+        | "enabled" => Ok(true),
+        "0" | "f" | "false" | "n" | "no" | "nein" | "falsch" | "inactive" | "inaktiv"
+        | "disabled" => Ok(false),
+        // The value may be a part of a password that has shifted the columns.
+        _ => Err(NoEntry::rejected("expected 1 or 0 in the column active")),
+    }
+}
+
+/// Whether a row is more than a comment for people. A comment with an address may be data whose
+/// first value begins with `#`.
+pub(crate) fn may_be_data(row: &Row<'_>) -> bool {
+    !row.is_comment() || row.cells.len() > 1 && row.text.contains('@')
+}
+
+/// Leaves out a comment.
+pub(crate) fn check_no_comment(row: &Row<'_>) -> Result<(), NoEntry> {
+    if row.is_comment() {
+        return Err(NoEntry::left_out("a comment, since it begins with #"));
+    }
+    Ok(())
+}
+
+/// Rejects a row with a quote that is not closed.
+pub(crate) fn check_quotes(row: &Row<'_>) -> Result<(), NoEntry> {
+    if row.has_broken_quotes {
+        return Err(NoEntry::rejected(
+            "a value that begins with a quote has to end with one; write each quote in it twice",
+        ));
+    }
+    Ok(())
+}
+
+/// Rejects values with bytes that could not be decoded.
+pub(crate) fn check_decoded(values: [&str; 2]) -> Result<(), NoEntry> {
+    let is_damaged = |value: &&str| value.contains(char::REPLACEMENT_CHARACTER);
+    if values.iter().any(is_damaged) {
+        return Err(NoEntry::rejected(
+            "unreadable characters; save the file as UTF-8",
+        ));
+    }
+    Ok(())
+}

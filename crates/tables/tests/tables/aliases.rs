@@ -1,0 +1,129 @@
+//! Tables of aliases, virtual(5) and aliases(5).
+
+use cassmail_tables::{Alias, AliasTable};
+
+use crate::{assert_lines, shown, text};
+
+fn lines(content: &str, domain: Option<&str>) -> Vec<String> {
+    let show = |alias: Alias| format!("{} {}", alias.address, alias.targets.join(" "));
+    let lines = AliasTable::read(&text(content), domain).lines.into_iter();
+    lines.map(|line| shown(line, show)).collect()
+}
+
+#[test]
+fn virtual_tables_of_postfix_are_read_with_any_line_end() {
+    let content = "# the practice\nx.org     here\noffice@x.org\tann@x.org,\n   ben@x.org # new\n\n\
+                   @x.org    ann@x.org\nann@x.org ann@x.org\n@old.org @x.org\n";
+    let expected = [
+        "2 left out: it only declares a domain",
+        "3 office@x.org ann@x.org ben@x.org",
+        "6 @x.org ann@x.org",
+        "7 left out: an account gets its own mail...",
+        "8 @old.org @x.org",
+    ];
+    for line_end in ["\n", "\r\n", "\r"] {
+        assert_lines(&lines(&content.replace('\n', line_end), None), &expected);
+    }
+}
+
+#[test]
+fn lines_that_are_all_indented_do_not_continue_each_other() {
+    let found = lines("  a@x b@x\n  c@x d@x,\n    e@x\n", None);
+    assert_lines(&found, &["1 a@x b@x", "2 c@x d@x e@x"]);
+}
+
+#[test]
+fn alias_files_of_unix_and_exim_are_read() {
+    let content = "postmaster:    root\nben: \\ben, ben@far\nanna.berg:ann\n*: ann@x\n\
+                   *@y: ann\n*: :fail: No such user\n";
+    let expected = [
+        "1 postmaster@x root@x",
+        "2 ben@x ben@x ben@far",
+        "3 anna.berg@x ann@x",
+        "4 @x ann@x",
+        "5 @y ann@x",
+        "6 left out: unknown addresses are refused anyway",
+    ];
+    assert_lines(&lines(content, Some("x")), &expected);
+}
+
+#[test]
+fn a_name_with_a_dot_is_not_taken_for_a_domain() {
+    let content = "first.last ann\nx.org here\nother.org anything\n";
+    let declaration = "left out: it only declares a domain";
+    let expected = [
+        "1 first.last@x.org ann@x.org",
+        &format!("2 {declaration}"),
+        &format!("3 {declaration}"),
+    ];
+    assert_lines(&lines(content, Some("x.org")), &expected);
+    assert!(lines(content, None)[0].ends_with("add the option: --domain DOMAIN"));
+}
+
+#[test]
+fn inactive_aliases_are_left_out_however_the_database_writes_it() {
+    for (yes, no) in [("1", "0"), ("t", "f"), ("TRUE", "FALSE"), ("yes", "no")] {
+        for headings in ["address,goto", "source,destination"] {
+            let content =
+                format!("{headings},active\na@x,\"b@x,c@x\",{yes}\nd@x,b@x,{no}\ne@x,b@x,2\n");
+            let expected = [
+                "2 a@x b@x c@x",
+                "3 left out: not active",
+                "4 rejected: expected 1 or 0 in the column active",
+            ];
+            assert_lines(&lines(&content, Some("x")), &expected);
+        }
+    }
+}
+
+#[test]
+fn rows_of_one_alias_are_joined() {
+    let content = "address\tforwarding\tdomain\na@x\ta@x\tx\nb@x\tb@x\tx\na@x\tc@x\tx\n";
+    let expected = [
+        "2 a@x a@x c@x",
+        "3 left out: an account gets its own mail...",
+        "4 left out: its targets are added...",
+    ];
+    assert_lines(&lines(content, None), &expected);
+    let ignored = AliasTable::read(&text(content), None).ignored_columns;
+    assert_eq!(ignored, ["domain"]);
+}
+
+#[test]
+fn domain_aliases_and_vacations_of_postfixadmin_are_read() {
+    let found = lines("alias_domain\ttarget_domain\nold.org\tx.org\n", None);
+    assert_lines(&found, &["2 @old.org @x.org"]);
+    let content = "address\tgoto\na@x\ta@x,a#x@autoreply.x\nb@x\tb@x,a@x,b#x@autoreply.x\n";
+    let expected = ["2 left out: cassmail sends no vacation...", "3 b@x b@x a@x"];
+    assert_lines(&lines(content, None), &expected);
+}
+
+#[test]
+fn unknown_headings_and_columns_become_neither_aliases_nor_targets() {
+    let expected = [
+        "1 rejected: unknown headings...",
+        "2 a@x b@x",
+        "3 rejected: expected an alias and its targets, got more columns...",
+    ];
+    assert_lines(
+        &lines("von,nach\na@x,b@x\nc@x,b@x,0\n", Some("x")),
+        &expected,
+    );
+    let found = lines("address,goto\na@x,b@x,c@x\n", None);
+    assert_lines(&found, &["2 rejected: more values than headings..."]);
+}
+
+#[test]
+fn lines_that_are_impossible_here_are_rejected_with_a_reason() {
+    for (line, reason) in [
+        ("office: ann", "name without a domain"),
+        ("a@x \"|/usr/bin/vacation ann\"", "a command cannot"),
+        ("a@x: /var/mail/archive", "a file cannot"),
+        ("a@x: :include:/etc/staff", "a list in another file cannot"),
+        ("a@x: :blackhole:", "an action such as"),
+        ("/^a.*@x$/ b@x", "a regular expression cannot"),
+        ("a@x", "expected an alias and its targets"),
+    ] {
+        assert_lines(&lines(line, None), &[&format!("1 rejected: {reason}...")]);
+    }
+}
