@@ -30,8 +30,8 @@ use crate::settings::Source;
 use crate::store_owner::StoreOwner;
 use crate::{commands, print};
 
-/// The hidden command of the helper.
-pub(crate) const COMMAND: &str = "store-helper";
+/// The hidden command of the helper. Completion scripts have it, so it begins like no other one.
+pub(crate) const COMMAND: &str = "internal-helper";
 
 /// What the helper does.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
