@@ -33,7 +33,7 @@ reasons! {
     UnknownRecipient = 2, "unknown-recipient";
     /// The domain is not hosted here, and this client may not relay.
     NotLocal = 3, "not-local";
-    /// The account is disabled.
+    /// The account or its domain is disabled.
     Disabled = 4, "disabled";
     /// The sender's address does not belong to the account that logged in.
     NotYours = 5, "not-yours";
@@ -53,6 +53,8 @@ reasons! {
     MailboxFull = 12, "mailbox-full";
     /// Another session uses the maildrop, or the account has to wait.
     InUse = 13, "in-use";
+    /// The alias is only for users who have logged in.
+    Restricted = 14, "restricted";
 }
 
 #[cfg(test)]

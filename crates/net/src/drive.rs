@@ -130,6 +130,7 @@ enum Event {
     Received,
     PeerClosed,
     DeadlineOver,
+    Revoked,
     StateChange(StateChange),
 }
 
@@ -196,6 +197,10 @@ where
         match self.wait(until).await {
             Event::Received => {}
             Event::DeadlineOver => self.tick(),
+            Event::Revoked => {
+                self.tick();
+                self.session.revoke();
+            }
             Event::StateChange(StateChange::Stage(ShutdownStage::Leaving)) => {
                 return Err(CloseReason::Stopped);
             }
@@ -243,6 +248,11 @@ where
                             .await;
                         self.tick();
                         self.session.answer(answer);
+                        // Commands that were sent ahead are carried out without another wait.
+                        let revoked = poll_fn(|cx| Poll::Ready(self.handler.poll_revoked(cx)));
+                        if revoked.await.is_ready() {
+                            self.session.revoke();
+                        }
                     }
                     None => return self.flush().await.map(|()| until),
                 },
@@ -388,6 +398,9 @@ where
         if let Some(change) = self.state_receiver.next_change() {
             return Poll::Ready(Event::StateChange(change));
         }
+        if self.handler.poll_revoked(cx).is_ready() {
+            return Poll::Ready(Event::Revoked);
+        }
         let (clock, session) = (&self.context.clock, &mut self.session);
         let received = self.link.poll_receive(cx, |bytes| {
             session.tick(clock.now());
@@ -451,7 +464,7 @@ where
     async fn close(&mut self, reason: CloseReason) {
         let lingers = matches!(
             reason,
-            CloseReason::Abuse | CloseReason::Stopped | CloseReason::Fault
+            CloseReason::Abuse | CloseReason::Stopped | CloseReason::Revoked | CloseReason::Fault
         );
         if !lingers && !self.link.is_under_tls() {
             return;

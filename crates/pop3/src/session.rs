@@ -75,8 +75,8 @@ enum Flushing {
 /// Why the session ends at its next safe point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Leaving {
-    /// The server is shutting down: no further command is read.
-    Stop,
+    /// The server ends the session: no other command is read.
+    Stop(CloseReason),
     /// The client has gone: commands that it sent before are still carried out.
     PeerGone,
 }
@@ -182,7 +182,11 @@ impl ProtocolSession for Session {
     }
 
     fn stop(&mut self) {
-        self.leaving = Some(Leaving::Stop);
+        self.leaving = Some(Leaving::Stop(CloseReason::Stopped));
+    }
+
+    fn revoke(&mut self) {
+        self.leaving = Some(Leaving::Stop(CloseReason::Revoked));
     }
 
     fn load_changed(&mut self, load: Load) {
@@ -343,8 +347,8 @@ impl Session {
 
     /// Reads the next line, if there is one, and carries it out.
     fn read(&mut self, output: &mut Vec<u8>) -> Option<PopStep> {
-        if self.leaving == Some(Leaving::Stop) {
-            return Some(self.close(CloseReason::Stopped));
+        if let Some(Leaving::Stop(reason)) = self.leaving {
+            return Some(self.close(reason));
         }
         if let Some(foreign) = self.foreign_protocol() {
             return self.take(foreign, output);
@@ -371,7 +375,7 @@ impl Session {
                 until: Some(self.deadline()),
             },
             Some(Leaving::PeerGone) => self.close(CloseReason::Dropped),
-            Some(Leaving::Stop) => self.close(CloseReason::Stopped),
+            Some(Leaving::Stop(reason)) => self.close(reason),
         }
     }
 

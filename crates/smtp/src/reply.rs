@@ -334,6 +334,10 @@ impl Reply {
         Self::try_later(21, (3, 2), "Service shutting down, closing connection")
     }
 
+    pub(crate) fn login_revoked() -> Self {
+        Self::try_later(21, (7, 0), "Login no longer valid, closing connection")
+    }
+
     pub(crate) fn too_many_errors() -> Self {
         Self::try_later(21, (7, 0), "Too many errors, closing connection")
     }
@@ -620,6 +624,16 @@ impl Reply {
         Self::never(50, (7, 1), "Relay access denied").because(RejectReason::NotLocal)
     }
 
+    /// RFC 3463 3.8: the sender may not write to this list.
+    pub(crate) fn login_required_for_recipient() -> Self {
+        Self::never(
+            50,
+            (7, 2),
+            "Recipient address rejected: Only for users who have logged in",
+        )
+        .because(RejectReason::Restricted)
+    }
+
     /// Refuses relaying, in words for users who chose the wrong server.
     pub(crate) fn cannot_send_there() -> Self {
         Self::never(
@@ -798,6 +812,7 @@ mod tests {
             Reply::text_has_no_end,
             Reply::stopping,
             Reply::too_many_errors,
+            Reply::login_revoked,
             Reply::another_protocol,
             Reply::internal_error,
             Reply::fault,
@@ -847,6 +862,7 @@ mod tests {
             Reply::address_literal,
             Reply::tls_not_guaranteed,
             Reply::disabled_recipient,
+            Reply::login_required_for_recipient,
             Reply::mailbox_full_for_long,
             Reply::larger_than_the_mailbox,
             Reply::no_valid_recipients,

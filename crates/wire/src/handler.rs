@@ -1,6 +1,7 @@
 //! Answers the questions of a protocol session.
 
 use std::future::Future;
+use std::task::{Context, Poll};
 
 use bytes::Bytes;
 
@@ -27,6 +28,11 @@ pub trait Handler: Send {
     /// The octets that it keeps in memory for the session between two inputs.
     fn held(&self) -> usize {
         0
+    }
+
+    /// Ready, once, when the login of the session has been revoked.
+    fn poll_revoked(&mut self, _cx: &mut Context<'_>) -> Poll<()> {
+        Poll::Pending
     }
 
     /// Records an event for the log.

@@ -56,6 +56,11 @@ pub trait ProtocolSession {
     /// protocol has one.
     fn stop(&mut self);
 
+    /// The login of the session is no longer valid: carry out no other command, and close.
+    fn revoke(&mut self) {
+        self.stop();
+    }
+
     /// The load of the process has changed: wait less long for the peer, or as long as usual again.
     /// Called between other inputs.
     fn load_changed(&mut self, _load: Load) {}
@@ -131,6 +136,8 @@ pub enum CloseReason {
     TlsFailed,
     /// The server is shutting down.
     Stopped,
+    /// The login is no longer valid.
+    Revoked,
     /// An error in the server.
     Fault,
 }
@@ -146,6 +153,7 @@ impl CloseReason {
             Self::Abuse => "abuse",
             Self::TlsFailed => "tls-failed",
             Self::Stopped => "stopped",
+            Self::Revoked => "revoked",
             Self::Fault => "fault",
         }
     }

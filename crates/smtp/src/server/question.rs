@@ -175,8 +175,10 @@ pub enum RecipientRefusal {
     Unknown,
     /// The domain is not hosted here, and this client may not relay: 550 5.7.1.
     NotLocal,
-    /// The account is disabled: 550 5.2.1.
+    /// The account or its domain is disabled: 550 5.2.1.
     Disabled,
+    /// The alias is only for users who have logged in: 550 5.7.2.
+    Restricted,
     /// Too many recipients from this source or account: 450 4.7.1.
     TooMany,
     /// This mailbox already gets the maximum number of copies of this message: 452 4.5.3.

@@ -62,7 +62,8 @@ struct Clock {
 struct Signals {
     greeted: bool,
     peer_closed: bool,
-    stopping: bool,
+    /// Why the server ends the session.
+    ending: Option<CloseReason>,
 }
 
 impl Session {
@@ -172,7 +173,11 @@ impl ProtocolSession for Session {
     }
 
     fn stop(&mut self) {
-        self.signals.stopping = true;
+        self.signals.ending.get_or_insert(CloseReason::Stopped);
+    }
+
+    fn revoke(&mut self) {
+        self.signals.ending = Some(CloseReason::Revoked);
     }
 
     fn load_changed(&mut self, load: Load) {
@@ -240,7 +245,11 @@ impl Session {
             self.end(reply, CloseReason::TimedOut, output);
             return true;
         }
-        if self.signals.stopping && self.state.may_stop() {
+        if self.signals.ending == Some(CloseReason::Revoked) {
+            self.end(Reply::login_revoked(), CloseReason::Revoked, output);
+            return true;
+        }
+        if self.signals.ending.is_some() && self.state.may_stop() {
             self.end(Reply::stopping(), CloseReason::Stopped, output);
             return true;
         }

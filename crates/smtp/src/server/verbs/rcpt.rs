@@ -78,6 +78,7 @@ pub(super) fn reply_to(refusal: RecipientRefusal) -> Reply {
         RecipientRefusal::Unknown => Reply::unknown_recipient(),
         RecipientRefusal::NotLocal => Reply::not_local(),
         RecipientRefusal::Disabled => Reply::disabled_recipient(),
+        RecipientRefusal::Restricted => Reply::login_required_for_recipient(),
         RecipientRefusal::TooMany => Reply::too_many_recipients_from_you(),
         RecipientRefusal::AnotherMessage => {
             Reply::too_many_recipients().because(RejectReason::TooMany)
