@@ -157,12 +157,15 @@ impl From<AdministrationError> for Problem {
             E::AboveDomainQuota(_) => (StatusCode::FORBIDDEN, Kind::NoPermission, None),
             E::LiteralDomain(_) | E::BadAppPasswordName => invalid(Some("name")),
             E::UnfitAddress(_) => invalid(Some("address")),
-            E::NoTarget | E::AliasToItself(_) | E::CannotForward(_) => invalid(Some("targets")),
+            E::RestrictedRole(_) => invalid(Some("senders")),
+            E::NoTarget | E::TooManyTargets(_) | E::AliasToItself(_) | E::CannotForward(_) => {
+                invalid(Some("targets"))
+            }
             E::ForeignTarget(_) | E::LocalSender(..) | E::DomainIsAlias(..) => invalid(None),
             E::BadPassword(_) => invalid(Some("password")),
             E::BadHash(_) => invalid(Some("password_hash")),
             E::NoService => invalid(Some("services")),
-            E::NotEverywhere(_) | E::Password(_) | E::Randomness(_) => {
+            E::NotEverywhere(_) | E::ConcurrentChange(_) | E::Password(_) | E::Randomness(_) => {
                 (StatusCode::SERVICE_UNAVAILABLE, Kind::Status, None)
             }
             E::Store(error) => of_store(error),

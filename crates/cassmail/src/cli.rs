@@ -1,6 +1,7 @@
 //! The arguments of the command line; the commands themselves are in `commands`.
 
 mod administration;
+mod directory;
 mod moving;
 #[cfg(test)]
 mod old_names;
@@ -21,6 +22,7 @@ use crate::paths;
 use crate::settings::Override;
 
 pub(crate) use administration::{AdminCommand, AuditArgs, RightsArgs, TokenCommand};
+pub(crate) use directory::{AliasSenders, ForwardArgs, SendingLimitsArgs};
 pub(crate) use moving::{
     CompareArgs, ExportArgs, ImportArgs, MailboxSelection, OldServer, OldServerArgs,
 };
@@ -87,7 +89,7 @@ pub(crate) enum Command {
     /// Show and check the configuration
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// Add, list and remove domains; set their quota and retention
+    /// Add, list, disable and remove domains; set their limits
     #[command(subcommand)]
     Domain(DomainCommand),
     /// Create and manage accounts, their passwords and quotas
@@ -116,7 +118,7 @@ pub(crate) enum Command {
     /// Clients blocked or delayed after failed logins, on this node
     #[command(subcommand)]
     Ban(BanCommand),
-    /// Open sessions on this node
+    /// List open sessions, and end those of an account
     #[command(subcommand)]
     Session(SessionCommand),
     /// List certificates, and reload them with the configuration
@@ -308,6 +310,9 @@ pub(crate) enum DomainCommand {
     },
     /// List domains
     List {
+        /// Also count the accounts, aliases and messages of each domain
+        #[arg(long)]
+        usage: bool,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -340,10 +345,33 @@ pub(crate) enum DomainCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Remove a domain without accounts and aliases
+    /// Show and change how much each account of a domain may send
+    SendingLimits {
+        /// Name of the domain
+        name: String,
+        #[command(flatten)]
+        limits: SendingLimitsArgs,
+    },
+    /// Suspend a domain: rejects its mail and the logins of its accounts, keeps stored mail
+    Disable {
+        /// Name of the domain
+        name: String,
+    },
+    /// Enable a disabled domain
+    Enable {
+        /// Name of the domain
+        name: String,
+    },
+    /// Remove a domain
     Remove {
         /// Name of the domain
         name: String,
+        /// Also remove its accounts with their mail, and its aliases
+        #[arg(long)]
+        with_accounts: bool,
+        /// Do not ask for confirmation; scripts are never asked
+        #[arg(long, requires = "with_accounts")]
+        yes: bool,
     },
 }
 
@@ -402,11 +430,14 @@ pub(crate) enum AccountCommand {
         /// password hash
         #[arg(long)]
         old_hashes: bool,
+        /// Also count the messages of accounts without a quota
+        #[arg(long)]
+        usage: bool,
         /// Print JSON
         #[arg(long)]
         json: bool,
     },
-    /// Change the password of an account
+    /// Change the password of an account, and end its sessions
     #[command(alias = "passwd")]
     Password {
         /// Address of the account
@@ -434,14 +465,28 @@ pub(crate) enum AccountCommand {
         /// Address of the account
         address: String,
     },
-    /// Change the retention of an account
+    /// Change the retention of an account, and switch its logins off or on
     #[command(group = ArgGroup::new("change").required(true).multiple(true)
-        .args(["days", "messages", "size"]))]
+        .args(["days", "messages", "size", "logins"]))]
     Set {
         /// Address of the account
         address: String,
         #[command(flatten)]
         retention: RetentionArgs,
+        /// off: refuse logins, but keep receiving mail; on: allow them again
+        #[arg(long, value_name = "SWITCH")]
+        logins: Option<Switch>,
+    },
+    /// Show and change where an account forwards its new mail
+    ///
+    /// If no target would get a message, the account keeps it.
+    Forward(ForwardArgs),
+    /// Show and change how much an account may send
+    SendingLimits {
+        /// Address of the account
+        address: String,
+        #[command(flatten)]
+        limits: SendingLimitsArgs,
     },
     /// Show and change the quota of an account
     #[command(subcommand)]
@@ -694,17 +739,23 @@ pub(crate) enum AliasCommand {
         /// Addresses that get its mail
         #[arg(required = true)]
         targets: Vec<String>,
+        /// Who may write to it [default: anyone]
+        #[arg(long, value_name = "WHO")]
+        senders: Option<AliasSenders>,
     },
-    /// Add and remove targets of an alias
+    /// Add and remove targets of an alias, and change who may write to it
     Change {
         /// Address of the alias
         address: String,
         /// Target to add
-        #[arg(long, value_name = "ADDRESS", required_unless_present = "remove")]
+        #[arg(long, value_name = "ADDRESS", required_unless_present_any = ["remove", "senders"])]
         add: Vec<String>,
         /// Target to remove
         #[arg(long, value_name = "ADDRESS")]
         remove: Vec<String>,
+        /// Who may write to it
+        #[arg(long, value_name = "WHO")]
+        senders: Option<AliasSenders>,
     },
     /// Create the aliases of another server
     ///

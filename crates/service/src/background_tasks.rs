@@ -12,7 +12,7 @@ use cassmail_telemetry::event;
 use tokio::task::JoinHandle;
 
 use crate::clock::Clock;
-use crate::login::Logins;
+use crate::login::{Logins, open_logins};
 use crate::old_server::OldMailboxes;
 use crate::outbound::Outbound;
 use crate::policy::quota::Quotas;
@@ -51,7 +51,16 @@ impl Services {
     pub fn start_tasks(&self) -> BackgroundTasks {
         let old_mailboxes = Arc::clone(&self.old_mailboxes);
         let retention_worker = Arc::clone(&self.retention_worker);
+        let logins = Arc::clone(&self.live_status.logins);
+        let clock = Arc::clone(&self.live_status.clock);
+        let check_logins = async move {
+            loop {
+                clock.sleep(open_logins::CHECK_INTERVAL).await;
+                logins.check_open_logins().await;
+            }
+        };
         let mut periodic = vec![
+            tokio::spawn(check_logins),
             tokio::spawn(async move { old_mailboxes.run().await }),
             tokio::spawn(async move { retention_worker.run().await }),
             tokio::spawn(Arc::clone(&self.quotas).run()),

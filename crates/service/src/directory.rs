@@ -1,14 +1,16 @@
 //! Resolves an address to the accounts that get its mail (aliases: RFC 5321 3.9.1), and to
 //! addresses at other servers.
 
+mod expansion;
+mod rules;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::{
-    AccountState, AddressEntry, Deputy, DomainEntry, Profile, Quota, Records as _, Store,
-    StoreError,
+    AddressEntry, AliasSenders, DomainEntry, Records as _, SendingLimits, Store, StoreError,
 };
 use futures_util::future::try_join;
 use tokio::sync::Mutex;
@@ -16,6 +18,8 @@ use tokio::sync::Mutex;
 use crate::clock::Clock;
 use crate::lookup_cache::{CacheTtl, LookupCache};
 use crate::policy::quota::Receiver;
+use expansion::{AccountForwards, Expansion};
+use rules::DomainRules;
 
 /// How addresses are looked up.
 #[derive(Debug, Clone)]
@@ -48,7 +52,7 @@ pub enum Resolution {
     Unknown,
     /// The domain is not served here.
     NotLocal,
-    /// Only accounts that are disabled.
+    /// Only accounts or domains that are disabled.
     Disabled,
 }
 
@@ -59,6 +63,10 @@ pub struct Destinations {
     pub accounts: Vec<Receiver>,
     /// These addresses at other servers, to which an alias forwards. Others only a user may name.
     pub remote: Vec<Address>,
+    /// Who may write to the recipient.
+    pub(crate) senders: AliasSenders,
+    /// If an account forwards the mail: the accounts that the address leads to before that.
+    pub(crate) forwarded_by: Option<Vec<AccountId>>,
 }
 
 /// Everything to which an address leads.
@@ -68,11 +76,25 @@ struct Reached {
     accounts: Vec<AccountId>,
     /// These addresses at other servers.
     remote: Vec<Address>,
+    /// Whether a target is in a disabled domain.
+    has_disabled_domain: bool,
 }
 
 impl Destinations {
-    /// Whether the mail belongs to this account. Who only gets a copy may not write as the owner.
+    /// One address at another server.
+    pub(crate) fn remote(address: Address) -> Self {
+        Self {
+            remote: vec![address],
+            ..Self::default()
+        }
+    }
+
+    /// Whether the mail belongs to this account. Who only gets a copy or a forward may not write as
+    /// the owner.
     pub(crate) fn include(&self, account: AccountId) -> bool {
+        if let Some(owners) = &self.forwarded_by {
+            return owners.contains(&account);
+        }
         let mut owners = self.accounts.iter().filter(|to| !to.is_deputy);
         owners.any(|to| to.account == account)
     }
@@ -80,6 +102,12 @@ impl Destinations {
 
 /// Names that every domain has (RFC 5321 4.5.1, RFC 6409 6.4, RFC 2142).
 const ROLES: [&str; 2] = ["postmaster", "abuse"];
+
+/// Whether an address is one of the [`ROLES`].
+pub(crate) fn is_role(address: &Address) -> bool {
+    let name = address.local().as_str();
+    ROLES.iter().any(|role| name.eq_ignore_ascii_case(role))
+}
 
 /// Aliases may lead to other aliases, at most this many levels deep: more is a mistake.
 const MAX_ALIAS_DEPTH: usize = 10;
@@ -98,6 +126,8 @@ pub struct Directory {
     owners: Arc<LookupCache<Option<AccountId>>>,
     /// Domains that are not served here. Users write to many addresses in few domains.
     foreign: Arc<LookupCache<(), Domain>>,
+    domain_rules: Arc<LookupCache<DomainRules, Domain>>,
+    sending_limits: Arc<LookupCache<SendingLimits, AccountId>>,
     /// The postmaster of the first domain that has one.
     first_postmaster: Arc<LookupCache<Option<Address>, ()>>,
     /// Held during the search for that postmaster, so that clients share one search.
@@ -117,6 +147,8 @@ impl Directory {
                 unknown: options.cache_ttl.foreign,
                 ..options.cache_ttl
             })),
+            domain_rules: Arc::new(LookupCache::new(options.cache_ttl)),
+            sending_limits: Arc::new(LookupCache::new(options.cache_ttl)),
             first_postmaster: Arc::new(LookupCache::new(options.cache_ttl.all(POSTMASTER_TTL))),
             postmaster_search: Arc::default(),
             can_forward: false,
@@ -145,6 +177,8 @@ impl Directory {
         self.recipients.clear();
         self.owners.clear();
         self.foreign.clear();
+        self.domain_rules.clear();
+        self.sending_limits.clear();
         self.first_postmaster.clear();
     }
 
@@ -204,7 +238,8 @@ impl Directory {
         let Err(foreign_age) = self.foreign.get(domain, now) else {
             return Ok(Resolution::NotLocal);
         };
-        let answer = self.look_up(address).await?;
+        // Boxed, so that an answer from the cache needs no memory for it.
+        let answer = Box::pin(self.look_up(address, AccountForwards::Follow)).await?;
         if answer == Resolution::NotLocal {
             self.foreign.put(foreign_age, domain, &(), false, now);
             return Ok(answer);
@@ -215,14 +250,39 @@ impl Directory {
         Ok(answer)
     }
 
-    async fn look_up(&self, address: &Address) -> Result<Resolution, StoreError> {
-        let Some((address, domain)) = self.in_its_domain(address).await? else {
-            return Ok(Resolution::NotLocal);
-        };
-        let Some(found) = self.find(&address, &domain).await? else {
-            return Ok(Resolution::Unknown);
-        };
-        self.expand(found, &domain).await
+    /// [`Directory::resolve`] for mail that the queue releases: accounts have forwarded it when it
+    /// was accepted.
+    pub(crate) async fn resolve_without_forwards(
+        &self,
+        address: &Address,
+    ) -> Result<Resolution, StoreError> {
+        self.look_up(address, AccountForwards::Ignore).await
+    }
+
+    async fn look_up(
+        &self,
+        address: &Address,
+        forwards: AccountForwards,
+    ) -> Result<Resolution, StoreError> {
+        match self.in_its_domain(address).await? {
+            Some((address, domain)) => self.look_up_in(&address, &domain, forwards).await,
+            None => Ok(Resolution::NotLocal),
+        }
+    }
+
+    async fn look_up_in(
+        &self,
+        address: &Address,
+        domain: &DomainEntry,
+        forwards: AccountForwards,
+    ) -> Result<Resolution, StoreError> {
+        if domain.is_disabled {
+            return Ok(Resolution::Disabled);
+        }
+        match self.find(address, domain).await? {
+            Some(entry) => Expansion::new(self, domain, forwards).of(entry).await,
+            None => Ok(Resolution::Unknown),
+        }
     }
 
     /// The domain that serves an address, and the address there: an alias of a domain means the
@@ -277,7 +337,7 @@ impl Directory {
         let cache_age = self.first_postmaster.age();
         let mut found = None;
         for domain in self.store.list_records::<DomainEntry>().await? {
-            if let Resolution::Found(to) = self.resolve_postmaster_of(&domain).await? {
+            if let Resolution::Found(to) = Box::pin(self.resolve_postmaster_of(&domain)).await? {
                 found = postmaster_of(&domain).zip(Some(to));
                 break;
             }
@@ -298,12 +358,10 @@ impl Directory {
             return Ok(Resolution::Unknown);
         };
         if domain.alias_of.is_some() {
-            return self.look_up(&postmaster).await;
+            return self.look_up(&postmaster, AccountForwards::Follow).await;
         }
-        match self.find(&postmaster, domain).await? {
-            Some(entry) => self.expand(entry, domain).await,
-            None => Ok(Resolution::Unknown),
-        }
+        self.look_up_in(&postmaster, domain, AccountForwards::Follow)
+            .await
     }
 
     /// The ID of the account that a user's name at login means: the account at this address, or the
@@ -377,12 +435,23 @@ impl Directory {
         address: &Address,
         domain: &DomainEntry,
     ) -> Result<Option<AddressEntry>, StoreError> {
-        let candidates = [
-            Some(address.clone()),
-            self.without_tag(address),
-            self.role_keeper(address, domain),
-            domain.catch_all.clone(),
-        ];
+        let own = [Some(address.clone()), self.without_tag(address)];
+        if let Some(entry) = self.first_in_use(own).await? {
+            return Ok(Some(entry));
+        }
+        let fallbacks = [self.role_keeper(address, domain), domain.catch_all.clone()];
+        let mut fallback = self.first_in_use(fallbacks).await?;
+        // An alias restricts only mail that names it.
+        if let Some(AddressEntry::Alias { senders, .. }) = &mut fallback {
+            *senders = AliasSenders::Anyone;
+        }
+        Ok(fallback)
+    }
+
+    async fn first_in_use(
+        &self,
+        candidates: [Option<Address>; 2],
+    ) -> Result<Option<AddressEntry>, StoreError> {
         for candidate in candidates.into_iter().flatten() {
             let found = self.entry(&candidate).await?;
             if let Some((_, entry)) = found.filter(|(_, entry)| entry.is_in_use()) {
@@ -392,89 +461,25 @@ impl Directory {
         Ok(None)
     }
 
-    fn without_tag(&self, address: &Address) -> Option<Address> {
+    /// `bob@` for `bob+lists@`; none if the address has no tag.
+    pub(crate) fn without_tag(&self, address: &Address) -> Option<Address> {
         let separator = self.options.tag_separator?;
         let (mailbox, _tag) = address.local().as_str().split_once(separator)?;
         Some(address.with_local(LocalPart::from_name(mailbox).ok()?))
     }
 
     fn role_keeper(&self, address: &Address, domain: &DomainEntry) -> Option<Address> {
-        let is_role = ROLES
-            .iter()
-            .any(|role| address.local().as_str().eq_ignore_ascii_case(role));
-        let keeper = || {
-            domain
-                .postmaster
-                .as_ref()
-                .or(self.options.postmaster.as_ref())
-        };
-        is_role.then(keeper).flatten().cloned()
+        self.postmaster_target(domain)
+            .filter(|_| is_role(address))
+            .cloned()
     }
 
-    /// The accounts and other servers that get the mail for an entry. `domain` is that of the
-    /// requested address; those of other accounts are looked up.
-    async fn expand(
-        &self,
-        entry: AddressEntry,
-        domain: &DomainEntry,
-    ) -> Result<Resolution, StoreError> {
-        let reached = self.follow_all(entry).await?;
-        let mut to = Destinations {
-            accounts: Vec::with_capacity(reached.accounts.len()),
-            remote: reached.remote,
-        };
-        let mut disabled = false;
-        let mut deputies = Vec::new();
-        for id in reached.accounts {
-            match self.enabled(id).await? {
-                Some(profile) => {
-                    let quota = self.quota(&profile, domain).await?;
-                    to.accounts.push(Receiver::new(id, quota));
-                    deputies.extend(profile.deputies);
-                }
-                None => disabled = true,
-            }
-        }
-        if !deputies.is_empty() {
-            // Boxed, so that other mail needs no memory for it.
-            Box::pin(self.add_deputies(&mut to, deputies, domain)).await?;
-        }
-        let is_nowhere = to.accounts.is_empty() && to.remote.is_empty();
-        Ok(match (is_nowhere, disabled) {
-            (false, _) => Resolution::Found(to),
-            (true, true) => Resolution::Disabled,
-            (true, false) => Resolution::Unknown,
-        })
-    }
-
-    /// Adds those who get copies now. Their own deputies get none.
-    async fn add_deputies(
-        &self,
-        to: &mut Destinations,
-        deputies: Vec<Deputy>,
-        domain: &DomainEntry,
-    ) -> Result<(), StoreError> {
-        let now = self.clock.wall();
-        for deputy in deputies {
-            if deputy.until.is_some_and(|until| until <= now) {
-                continue;
-            }
-            let (mut seen, mut remote) = (BTreeSet::new(), Vec::new());
-            let found = self.follow(deputy.address, &mut seen, &mut remote);
-            let Some(entry) = found.await? else { continue };
-            for id in self.follow_all(entry).await?.accounts {
-                if to.accounts.iter().any(|known| known.account == id) {
-                    continue;
-                }
-                if let Some(profile) = self.enabled(id).await? {
-                    to.accounts.push(Receiver {
-                        is_deputy: true,
-                        ..Receiver::new(id, self.quota(&profile, domain).await?)
-                    });
-                }
-            }
-        }
-        Ok(())
+    /// The address that gets a domain's mail for postmaster and abuse, if these do not exist.
+    pub(crate) fn postmaster_target<'a>(&'a self, domain: &'a DomainEntry) -> Option<&'a Address> {
+        domain
+            .postmaster
+            .as_ref()
+            .or(self.options.postmaster.as_ref())
     }
 
     /// Follows aliases to accounts. An address that was seen is not followed again, so loops end.
@@ -490,7 +495,7 @@ impl Directory {
                     AddressEntry::Account { id, .. } => reached.accounts.push(id),
                     AddressEntry::Alias { targets, .. } => {
                         for target in targets {
-                            let entry = self.follow(target, &mut seen, &mut reached.remote);
+                            let entry = self.follow(target, &mut seen, &mut reached);
                             next.extend(entry.await?);
                         }
                     }
@@ -503,45 +508,32 @@ impl Directory {
     }
 
     /// The entry of an alias's target. One in a domain that is not served here is at another
-    /// server, and is added to `remote`.
+    /// server, and is added to `reached`.
     async fn follow(
         &self,
         target: Address,
         seen: &mut BTreeSet<Address>,
-        remote: &mut Vec<Address>,
+        reached: &mut Reached,
     ) -> Result<Option<AddressEntry>, StoreError> {
         if !seen.insert(self.canonical(&target)) {
             return Ok(None);
         }
         match self.in_its_domain(&target).await? {
+            Some((_, domain)) if domain.is_disabled => {
+                reached.has_disabled_domain = true;
+                Ok(None)
+            }
             Some((target, domain)) => self.find(&target, &domain).await,
             None => {
-                remote.extend(self.can_forward.then_some(target));
+                reached.remote.extend(self.can_forward.then_some(target));
                 Ok(None)
             }
         }
     }
-
-    async fn enabled(&self, id: AccountId) -> Result<Option<Profile>, StoreError> {
-        let account = self.store.account(id).await?;
-        let profile = account.map(|(profile, _)| profile);
-        Ok(profile.filter(|profile| profile.state == AccountState::Enabled))
-    }
-
-    /// The account's own rule, completed by that of its domain, which is mostly `at_hand`.
-    async fn quota(&self, profile: &Profile, at_hand: &DomainEntry) -> Result<Quota, StoreError> {
-        let name = profile.address.domain();
-        let of_domain = if *name == at_hand.name {
-            at_hand.quota
-        } else {
-            let entry = self.store.get_record::<DomainEntry>(name).await?;
-            entry.map(|entry| entry.quota).unwrap_or_default()
-        };
-        Ok(profile.quota.over(of_domain))
-    }
 }
 
-fn postmaster_of(domain: &DomainEntry) -> Option<Address> {
+/// The address `postmaster@` of a domain.
+pub(crate) fn postmaster_of(domain: &DomainEntry) -> Option<Address> {
     let role = ROLES[0].parse::<LocalPart>().ok()?;
     Some(Address::new(role, domain.name.clone()))
 }

@@ -45,11 +45,14 @@ pub use administration::{
     AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins,
     AdminState, Administration, AdministrationError, AliasLine, AppPasswordLine, AuditFilter,
     AuditLog, AuditedChange, LiveStatus, LoginKind, MailQueue, MailboxReport, MessageHeader,
-    MessageLine, MessageLocation, MessageTrace, MovedAddresses, NewPassword, NewToken,
-    PasswordVersion, Principal, QueueChange, QueueFilter, QueueLine, QueuePage, QueueRange,
-    QuotaChange, QuotaReport, RetentionChange, SendersChange, SessionLine, SourceRange,
-    SourceRangeError, StoredPassword, ThrottleTarget, ThrottledLine, TraceCriteria, TracePage,
-    TraceSearch, draw_secret,
+    MessageLine, MessageLocation, MessageTrace, NewPassword, NewToken, PasswordVersion, Principal,
+    QueueChange, QueueFilter, QueueLine, QueuePage, QueueRange, QuotaChange, QuotaReport,
+    RetentionChange, SendersChange, SessionLine, SourceRange, SourceRangeError, StoredPassword,
+    ThrottleTarget, ThrottledLine, TraceCriteria, TracePage, TraceSearch, draw_secret,
+};
+pub use administration::{
+    AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RenamedDomain,
+    SendingLimitsChange, SendingLimitsReport,
 };
 pub use background_tasks::BackgroundTasks;
 pub use clock::Clock;

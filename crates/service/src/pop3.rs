@@ -8,6 +8,7 @@
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -28,6 +29,7 @@ use crate::clock::Clock;
 use crate::events::{Event, Events};
 use crate::import::{ListedImports, list_mailbox};
 use crate::login::login_delay::LoginDelay;
+use crate::login::open_logins::OpenLogin;
 use crate::login::{LoggedIn, LoginFailure, Logins};
 use crate::old_server::OldMailboxes;
 use crate::policy::account_policy::AccountPolicies;
@@ -93,6 +95,7 @@ impl Pop3Service {
             login_begun_at: peer.accepted_at,
             peer,
             user: None,
+            open_login: None,
             password: None,
             session_guard: None,
             body: None,
@@ -109,6 +112,7 @@ pub struct Pop3Handler {
     /// The time of the last login attempt.
     login_begun_at: Moment,
     user: Option<LoggedIn>,
+    open_login: Option<OpenLogin>,
     /// The account's own password between the login and the listing, which may need it to fetch
     /// mail from an old server.
     password: Option<Secret>,
@@ -147,6 +151,12 @@ impl Handler for Pop3Handler {
 
     /// POP3 clients send no messages.
     async fn body(&mut self, _piece: Bytes) {}
+
+    fn poll_revoked(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.open_login
+            .as_ref()
+            .map_or(Poll::Pending, |login| login.poll_revoked(cx))
+    }
 
     fn note(&mut self, note: Note) {
         let user = self.address();
@@ -190,6 +200,7 @@ impl Pop3Handler {
         let (logged_in, success) = checked.map_err(|failure| self.refuse_login(&user, &failure))?;
         self.emit(Event::LoggedIn);
         self.password = password.filter(|_| logged_in.app_password.is_none());
+        self.open_login = Some(self.service.logins.open(&logged_in));
         self.user = Some(logged_in);
         Ok(success)
     }

@@ -20,6 +20,7 @@ use crate::directory::{Directory, DirectoryOptions, LocalPartCase};
 use crate::events::Events;
 use crate::import::Importer;
 use crate::login::login_delay::LoginDelay;
+use crate::login::open_logins::OpenLogins;
 use crate::login::password::{PasswordError, PasswordOptions, Passwords, ScramOptions};
 use crate::login::salt::SaltSecret;
 use crate::login::throttle::ThrottleOptions;
@@ -172,6 +173,8 @@ impl Services {
             clock: clock.clone(),
             recorder: recorder.clone(),
             old_servers: Arc::default(),
+            rates: options.smtp.rates,
+            open_logins: Arc::new(OpenLogins::new(store.clone(), directory.clone())),
             import_targets,
             activity: Arc::default(),
         };
@@ -188,6 +191,7 @@ impl Services {
             directory.clone(),
             passwords.clone(),
             old_mailboxes.clone(),
+            administration.open_logins.clone(),
             clock.clone(),
             options.logins,
         );

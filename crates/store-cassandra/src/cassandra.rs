@@ -375,6 +375,16 @@ impl Store for Cassandra {
         })
     }
 
+    fn is_upgrade_pending(&self) -> Work<'_, bool> {
+        Box::pin(async {
+            let _guard = self.core.session.enter("look for older nodes")?;
+            if !self.core.is_upgrade_finished() {
+                self.core.refresh_upgrade().await?;
+            }
+            Ok(!self.core.is_upgrade_finished())
+        })
+    }
+
     /// The last beats of other processes, dead ones too.
     fn known_times(&self) -> Work<'_, Vec<UnixTime>> {
         Box::pin(async {

@@ -4,8 +4,8 @@ use std::ops::ControlFlow;
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::{
-    Accounts, AddressEntry, AddressFilter, Adoption, Credentials, NewAccount, Profile, RecordError,
-    Renaming, StoreResult, Work,
+    Accounts, AddressEntry, AddressFilter, Adoption, Credentials, NewAccount, NewAlias, Profile,
+    RecordError, Renaming, StoreResult, Work,
 };
 
 use crate::Embedded;
@@ -163,16 +163,13 @@ impl Accounts for Embedded {
         })
     }
 
-    fn put_alias(&self, address: Address, targets: Vec<Address>) -> Work<'_, ()> {
+    fn put_alias(&self, address: Address, alias: NewAlias) -> Work<'_, ()> {
         self.change_row("save the alias", move |group| {
             let generation = match entry(group, &address)? {
                 Some(AddressEntry::Account { .. }) => return Err(StepError::CONFLICT),
                 found => found.map_or(0, |entry| entry.generation()),
             };
-            let alias = AddressEntry::Alias {
-                targets,
-                generation,
-            };
+            let alias = alias.into_entry(generation);
             group.batch.put(address_key(&address), alias.encode());
             Ok(())
         })

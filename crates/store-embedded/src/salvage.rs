@@ -18,8 +18,8 @@ use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, LocalPart, MessageId, Owner, UnixTime};
 use cassmail_store::{
-    AccountState, AddressEntry, Credentials, DomainEntry, ListedKind, Profile, QueueEntry, Quota,
-    Record as _, Retention, delivered_size, delivered_surrogate_size,
+    AddressEntry, Credentials, DomainEntry, ListedKind, Profile, QueueEntry, Record as _,
+    delivered_size, delivered_surrogate_size,
 };
 
 use crate::OpenError;
@@ -419,16 +419,7 @@ impl<'a> Salvage<'a> {
         let credentials = Credentials::without_password();
         self.put(account_key(Space::Credentials, id), credentials.encode());
         self.report.accounts.insert(address.clone());
-        let profile = Profile {
-            address,
-            state: AccountState::Enabled,
-            created_at: UnixTime::from_micros(0),
-            retention: Retention::default(),
-            quota: Quota::default(),
-            awaits_import: false,
-            deputies: Vec::new(),
-            has_old_mailbox: false,
-        };
+        let profile = Profile::new(address, UnixTime::from_micros(0));
         self.put(account_key(Space::Profile, id), profile.encode());
     }
 }

@@ -6,8 +6,9 @@ use cassmail_mail::{AccountId, Address, Domain, LocalPart, UnixTime};
 use crate::Work;
 use crate::adoption::Adoption;
 use crate::quota::Quota;
-use crate::record::{AccountState, AddressEntry, AddressFilter, Credentials, Profile};
-use crate::retention::Retention;
+use crate::record::{
+    AccountState, AddressEntry, AddressFilter, AliasSenders, Credentials, Profile,
+};
 
 /// An account to be created.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,14 +43,39 @@ impl NewAccount {
     /// The profile of the account once it exists.
     pub fn profile(&self) -> Profile {
         Profile {
-            address: self.address.clone(),
             state: self.state,
-            created_at: self.created_at,
-            retention: Retention::default(),
             quota: self.quota,
             awaits_import: self.awaits_import,
-            deputies: Vec::new(),
-            has_old_mailbox: false,
+            ..Profile::new(self.address.clone(), self.created_at)
+        }
+    }
+}
+
+/// An alias to be created or replaced.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewAlias {
+    /// The addresses that it delivers to, at least one.
+    pub targets: Vec<Address>,
+    /// Who may write to it.
+    pub senders: AliasSenders,
+}
+
+impl NewAlias {
+    /// The record of the alias, at an address whose last account had this generation.
+    pub fn into_entry(self, generation: u64) -> AddressEntry {
+        AddressEntry::Alias {
+            targets: self.targets,
+            senders: self.senders,
+            generation,
+        }
+    }
+}
+
+impl From<Vec<Address>> for NewAlias {
+    fn from(targets: Vec<Address>) -> Self {
+        Self {
+            targets,
+            senders: AliasSenders::Anyone,
         }
     }
 }
@@ -132,11 +158,11 @@ pub trait Accounts: Send + Sync {
     /// part.
     fn rename_account(&self, from: Address, to: Address) -> Work<'_, ()>;
 
-    /// Creates an alias, or changes its targets.
+    /// Creates an alias, or replaces it.
     ///
     /// *Promise*: durable with the answer. *Retry*: harmless. *Errors*: `Conflict` when the address
     /// is an account. *Cancel*: it may have happened.
-    fn put_alias(&self, address: Address, targets: Vec<Address>) -> Work<'_, ()>;
+    fn put_alias(&self, address: Address, alias: NewAlias) -> Work<'_, ()>;
 
     /// Removes an alias.
     ///

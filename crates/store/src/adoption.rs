@@ -2,7 +2,7 @@
 
 use cassmail_mail::{AccountId, Address};
 
-use crate::{AddressEntry, Credentials, ErrorKind, Profile};
+use crate::{AddressEntry, AliasSenders, Credentials, ErrorKind, Profile};
 
 /// The state of an address in the other store.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +26,8 @@ pub enum Adoption {
     Alias {
         /// The addresses that it delivers to, at least one.
         targets: Vec<Address>,
+        /// Who may write to it.
+        senders: AliasSenders,
         /// The generation of the last account at this address, zero if there was none.
         generation: u64,
     },
@@ -46,9 +48,11 @@ impl Adoption {
             },
             Self::Alias {
                 targets,
+                senders,
                 generation,
             } => AddressEntry::Alias {
                 targets: targets.clone(),
+                senders: *senders,
                 generation: *generation,
             },
             Self::Removed { generation } => AddressEntry::Removed {
@@ -80,7 +84,7 @@ impl Adoption {
                     targets: targets_here,
                     ..
                 },
-            ) => targets == targets_here,
+            ) => targets == targets_here && entry.senders() == here.senders(),
             (AddressEntry::Removed { .. }, AddressEntry::Account { .. }) => own > other,
             (_, AddressEntry::Removed { .. })
             | (AddressEntry::Removed { .. }, AddressEntry::Alias { .. }) => true,
@@ -99,7 +103,6 @@ impl Adoption {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AccountState, Quota, Retention};
     use cassmail_mail::UnixTime;
 
     fn address() -> Address {
@@ -110,22 +113,14 @@ mod tests {
         Adoption::Account {
             id: AccountId::of(&address(), generation),
             generation,
-            profile: Profile {
-                address: address(),
-                state: AccountState::Enabled,
-                created_at: UnixTime::from_micros(0),
-                retention: Retention::default(),
-                quota: Quota::default(),
-                awaits_import: false,
-                deputies: Vec::new(),
-                has_old_mailbox: false,
-            },
+            profile: Profile::new(address(), UnixTime::from_micros(0)),
             credentials: Credentials::of_hash("$argon2id$"),
         }
     }
 
     fn alias(target: &str, generation: u64) -> Adoption {
         Adoption::Alias {
+            senders: AliasSenders::Anyone,
             targets: vec![target.parse().unwrap()],
             generation,
         }

@@ -18,9 +18,9 @@ use tokio::sync::{Semaphore, watch};
 use crate::{
     Accounts, AddressEntry, AddressFilter, Adoption, Audit, AuditRecord, AuditSpan, BodyReader,
     CountingNode, Credentials, ErrorKind, Health, ItemSet, ItemSets, Items, ListedKind,
-    MailboxCount, Maildrops, MessageWriter, NewAccount, Profile, Queue, ReadScope, Reason,
-    RecordKind, RecordRows, Store, StoreError, Timeout, TraceEvent, TraceQuery, Traces, Usage,
-    UsageNotes, Usages, Work,
+    MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue, ReadScope,
+    Reason, RecordKind, RecordRows, Store, StoreError, Timeout, TraceEvent, TraceQuery, Traces,
+    Usage, UsageNotes, Usages, Work,
 };
 
 /// Wraps another store and follows a [`Script`].
@@ -547,8 +547,8 @@ impl Accounts for FaultyStore {
         self.run(Verb::RenameAccount, self.inner.rename_account(from, to))
     }
 
-    fn put_alias(&self, address: Address, targets: Vec<Address>) -> Work<'_, ()> {
-        self.run(Verb::PutAlias, self.inner.put_alias(address, targets))
+    fn put_alias(&self, address: Address, alias: NewAlias) -> Work<'_, ()> {
+        self.run(Verb::PutAlias, self.inner.put_alias(address, alias))
     }
 
     fn remove_alias(&self, address: Address) -> Work<'_, ()> {
@@ -658,6 +658,13 @@ impl Store for FaultyStore {
 
     fn queue(&self) -> Option<&dyn Queue> {
         self.inner.queue().map(|_| self as &dyn Queue)
+    }
+
+    fn is_upgrade_pending(&self) -> Work<'_, bool> {
+        if self.script.state().has_older_process {
+            return Box::pin(std::future::ready(Ok(true)));
+        }
+        self.inner.is_upgrade_pending()
     }
 
     fn upgrade_restriction(&self) -> Work<'_, Option<String>> {

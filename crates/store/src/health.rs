@@ -46,6 +46,14 @@ pub trait Store:
         Box::pin(std::future::ready(Ok(None)))
     }
 
+    /// Whether a process of an earlier version may still use the store. Only a store that several
+    /// processes share has such a time, until an administrator finishes the upgrade.
+    ///
+    /// *Cancel*: harmless.
+    fn is_upgrade_pending(&self) -> Work<'_, bool> {
+        Box::pin(std::future::ready(Ok(false)))
+    }
+
     /// The latest times that the store knows of, to compare a clock with: that of the newest
     /// message, or those at which other processes last reported that they run.
     ///

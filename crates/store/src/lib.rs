@@ -36,6 +36,7 @@ mod record;
 mod renaming;
 mod retention;
 mod senders;
+mod sending_limits;
 mod sending_stops;
 mod signing_keys;
 mod small_records;
@@ -44,7 +45,7 @@ mod tls_sessions;
 mod traces;
 mod usages;
 
-pub use accounts::{Accounts, NewAccount};
+pub use accounts::{Accounts, NewAccount, NewAlias};
 pub use administrators::{
     AdminName, AdminNameError, Administrator, DomainAccess, Rights, Scope, ScopeError, Token,
     TokenId, TokenIdError,
@@ -69,12 +70,13 @@ pub use queue::{
 };
 pub use quota::Quota;
 pub use record::{
-    AccountState, AddressEntry, AddressFilter, AppPassword, Credentials, Deputy, DomainEntry,
-    FormerPassword, LoginService, Profile, RecordError,
+    AccountState, AddressEntry, AddressFilter, AliasSenders, AppPassword, Credentials, Deputy,
+    DomainEntry, FormerPassword, Forwarding, LoginService, Profile, RecordError,
 };
 pub use renaming::Renaming;
 pub use retention::{Bound, Retention};
 pub use senders::{further_senders, put_further_senders};
+pub use sending_limits::SendingLimits;
 pub use sending_stops::{
     HeldSender, SendingStops, SuppressedRecipient, change_sending_stops, put_sending_stops,
     sending_stops,

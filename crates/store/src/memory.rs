@@ -24,9 +24,9 @@ use cassmail_mail::{
 use crate::{
     Accounts, AddressEntry, AddressFilter, Adoption, Audit, AuditRecord, AuditSpan, BodyReader,
     Credentials, DeliveredBody, ErrorKind, EventId, Health, ItemSet, ItemSets, Items, ListedKind,
-    MailboxCount, Maildrops, MessageWriter, NewAccount, Profile, Queue, QueueEntry, ReadScope,
-    Reason, RecordKind, RecordRows, Renaming, Search, Store, StoreError, StoreResult, Timeout,
-    TraceEvent, TraceQuery, Traces, Usage, UsageNotes, Usages, Work, apply_item_changes,
+    MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue, QueueEntry,
+    ReadScope, Reason, RecordKind, RecordRows, Renaming, Search, Store, StoreError, StoreResult,
+    Timeout, TraceEvent, TraceQuery, Traces, Usage, UsageNotes, Usages, Work, apply_item_changes,
     delivered_size, delivered_surrogate_size,
 };
 
@@ -270,16 +270,13 @@ impl Accounts for MemoryStore {
         })
     }
 
-    fn put_alias(&self, address: Address, targets: Vec<Address>) -> Work<'_, ()> {
+    fn put_alias(&self, address: Address, alias: NewAlias) -> Work<'_, ()> {
         self.verb("save the alias", move |data| {
             if let Some(AddressEntry::Account { .. }) = data.addresses.get(&address) {
                 return Err(ErrorKind::Conflict);
             }
             let generation = data.generation(&address);
-            let alias = AddressEntry::Alias {
-                targets,
-                generation,
-            };
+            let alias = alias.into_entry(generation);
             data.addresses.insert(address, alias);
             Ok(())
         })

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::quota::Quota;
 use crate::retention::Retention;
+use crate::sending_limits::SendingLimits;
 use crate::small_records::{ListedKind, Record};
 
 /// A hosted domain.
@@ -30,6 +31,10 @@ pub struct DomainEntry {
     /// The URL of the POP3 server from which its accounts move here. Their first login is checked
     /// there, and imports their mailbox.
     pub old_server: Option<String>,
+    /// Whether it is suspended: its mail and the logins of its accounts are refused.
+    pub is_disabled: bool,
+    /// The sending limits of its accounts, where they differ from the configuration.
+    pub sending_limits: SendingLimits,
 }
 
 /// The record of an address.
@@ -47,6 +52,8 @@ pub enum AddressEntry {
     Alias {
         /// The addresses that it delivers to, at least one.
         targets: Vec<Address>,
+        /// Who may write to it.
+        senders: AliasSenders,
         /// The generation of the last account at this address, zero if there was none.
         generation: u64,
     },
@@ -55,6 +62,17 @@ pub enum AddressEntry {
         /// The generation of the last account at this address, zero if there was none.
         generation: u64,
     },
+}
+
+/// Who may write to an alias.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum AliasSenders {
+    /// Everyone.
+    #[default]
+    Anyone,
+    /// Users of this server who have logged in.
+    LoggedIn,
 }
 
 /// Selects the addresses that are listed.
@@ -99,6 +117,23 @@ pub struct Profile {
     /// The old server of its domain has accepted its password, so each login looks for new mail
     /// there.
     pub has_old_mailbox: bool,
+    /// Its name on the old server, if it was renamed during its move.
+    pub old_login: Option<Address>,
+    /// Whether logins are refused, although it receives mail.
+    pub logins_disabled: bool,
+    /// Where its new mail is forwarded.
+    pub forwarding: Option<Forwarding>,
+    /// Its sending limits, where they differ from its domain's.
+    pub sending_limits: SendingLimits,
+}
+
+/// Where an account forwards its new mail.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Forwarding {
+    /// The addresses that get the mail, here or at other servers; at least one.
+    pub targets: Vec<Address>,
+    /// Whether the mailbox of the account gets the mail, too.
+    pub keeps_copy: bool,
 }
 
 /// An account that gets a copy of all new mail of another one, mostly for some time.
@@ -126,6 +161,14 @@ pub struct Credentials {
     /// login: they tell a device with an old password from an attacker who guesses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former: Vec<FormerPassword>,
+    /// Raised to end all sessions: a session lasts only while this is what it was at its login. The
+    /// hash cannot show a new password, since a login may replace it with a better one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub session_epoch: u64,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// The hash of an account without a password, as in crypt(5).
@@ -201,6 +244,14 @@ impl AddressEntry {
         matches!(self, Self::Alias { targets, .. } if targets == std::slice::from_ref(target))
     }
 
+    /// Who may write to the address.
+    pub fn senders(&self) -> AliasSenders {
+        match self {
+            Self::Alias { senders, .. } => *senders,
+            Self::Account { .. } | Self::Removed { .. } => AliasSenders::Anyone,
+        }
+    }
+
     /// Whether it is an account or an alias.
     pub fn is_in_use(&self) -> bool {
         !matches!(self, Self::Removed { .. })
@@ -226,6 +277,7 @@ impl Credentials {
             scram_sha_256: None,
             app_passwords: Vec::new(),
             former: Vec::new(),
+            session_epoch: 0,
         }
     }
 
@@ -272,7 +324,10 @@ impl std::fmt::Debug for Credentials {
 
 /// The JSON format on disk, separate from the public types, so that either can change alone.
 mod json {
-    use super::{AccountState, Deserialize, Quota, Retention, Serialize};
+    use super::{
+        AccountState, AliasSenders, Deserialize, Quota, Retention, SendingLimits, Serialize,
+        is_default,
+    };
 
     #[derive(Serialize, Deserialize)]
     pub(super) struct Domain {
@@ -289,6 +344,10 @@ mod json {
         pub(super) alias_of: Option<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) old_server: Option<String>,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub(super) disabled: bool,
+        #[serde(default, skip_serializing_if = "SendingLimits::is_inherited")]
+        pub(super) sending_limits: SendingLimits,
     }
 
     /// The kind of an address.
@@ -311,6 +370,8 @@ mod json {
         /// Only for an alias.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) targets: Option<Vec<String>>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub(super) senders: AliasSenders,
         pub(super) generation: u64,
     }
 
@@ -329,6 +390,20 @@ mod json {
         pub(super) deputies: Vec<Deputy>,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub(super) has_old_mailbox: bool,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub(super) old_login: Option<String>,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub(super) logins_disabled: bool,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub(super) forwarding: Option<Forwarding>,
+        #[serde(default, skip_serializing_if = "SendingLimits::is_inherited")]
+        pub(super) sending_limits: SendingLimits,
+    }
+
+    #[derive(Serialize, Deserialize)]
+    pub(super) struct Forwarding {
+        pub(super) targets: Vec<String>,
+        pub(super) keeps_copy: bool,
     }
 
     #[derive(Serialize, Deserialize)]
@@ -350,6 +425,8 @@ impl DomainEntry {
             quota: Quota::default(),
             alias_of: None,
             old_server: None,
+            is_disabled: false,
+            sending_limits: SendingLimits::default(),
         }
     }
 
@@ -380,6 +457,8 @@ impl Record for DomainEntry {
             quota: self.quota,
             alias_of: self.alias_of.as_ref().map(ToString::to_string),
             old_server: self.old_server.clone(),
+            disabled: self.is_disabled,
+            sending_limits: self.sending_limits,
         })
     }
 
@@ -395,6 +474,8 @@ impl Record for DomainEntry {
             quota: json.quota,
             alias_of: alias_of.transpose()?,
             old_server: json.old_server,
+            is_disabled: json.disabled,
+            sending_limits: json.sending_limits,
         })
     }
 }
@@ -415,6 +496,7 @@ impl AddressEntry {
             kind,
             id,
             targets,
+            senders: self.senders(),
             generation: self.generation(),
         })
     }
@@ -438,6 +520,7 @@ impl AddressEntry {
                 let targets = targets.iter().map(|target| parse(RECORD, target));
                 Self::Alias {
                     targets: targets.collect::<Result<_, _>>()?,
+                    senders: json.senders,
                     generation,
                 }
             }
@@ -447,6 +530,29 @@ impl AddressEntry {
 }
 
 impl Profile {
+    /// An enabled account without settings of its own.
+    pub fn new(address: Address, created_at: UnixTime) -> Self {
+        Self {
+            address,
+            state: AccountState::Enabled,
+            created_at,
+            retention: Retention::default(),
+            quota: Quota::default(),
+            awaits_import: false,
+            deputies: Vec::new(),
+            has_old_mailbox: false,
+            old_login: None,
+            logins_disabled: false,
+            forwarding: None,
+            sending_limits: SendingLimits::default(),
+        }
+    }
+
+    /// Whether the account's own settings allow logins. Its domain may still be disabled.
+    pub fn allows_logins(&self) -> bool {
+        self.state == AccountState::Enabled && !self.logins_disabled
+    }
+
     /// Encodes the record.
     pub fn encode(&self) -> Vec<u8> {
         encode(&json::Profile {
@@ -458,6 +564,10 @@ impl Profile {
             awaits_import: self.awaits_import,
             deputies: self.deputies.iter().map(Deputy::to_json).collect(),
             has_old_mailbox: self.has_old_mailbox,
+            old_login: self.old_login.as_ref().map(ToString::to_string),
+            logins_disabled: self.logins_disabled,
+            forwarding: self.forwarding.as_ref().map(Forwarding::to_json),
+            sending_limits: self.sending_limits,
         })
     }
 
@@ -465,6 +575,8 @@ impl Profile {
     pub fn decode(record: &[u8]) -> Result<Self, RecordError> {
         let json: json::Profile = decode("an account", record)?;
         let deputies = json.deputies.iter().map(Deputy::of_json);
+        let old_login = json.old_login.map(|text| parse("an account", &text));
+        let forwarding = json.forwarding.as_ref().map(Forwarding::of_json);
         Ok(Self {
             address: parse("an account", &json.address)?,
             state: json.state,
@@ -474,6 +586,30 @@ impl Profile {
             awaits_import: json.awaits_import,
             deputies: deputies.collect::<Result<_, _>>()?,
             has_old_mailbox: json.has_old_mailbox,
+            old_login: old_login.transpose()?,
+            logins_disabled: json.logins_disabled,
+            forwarding: forwarding.transpose()?,
+            sending_limits: json.sending_limits,
+        })
+    }
+}
+
+impl Forwarding {
+    fn to_json(&self) -> json::Forwarding {
+        json::Forwarding {
+            targets: self.targets.iter().map(ToString::to_string).collect(),
+            keeps_copy: self.keeps_copy,
+        }
+    }
+
+    fn of_json(json: &json::Forwarding) -> Result<Self, RecordError> {
+        let targets = json
+            .targets
+            .iter()
+            .map(|target| parse("an account", target));
+        Ok(Self {
+            targets: targets.collect::<Result<_, _>>()?,
+            keeps_copy: json.keeps_copy,
         })
     }
 }
@@ -552,7 +688,14 @@ mod tests {
             messages: Some(Bound::from(1000)),
             octets: Some(Bound::None),
         };
+        let sending_limits = SendingLimits {
+            messages: Some(Bound::None),
+            recipients: None,
+            remote_recipients: Some(Bound::from(3000)),
+        };
         let domain = DomainEntry {
+            is_disabled: true,
+            sending_limits,
             retention,
             quota,
             postmaster: Some(address("alice@example.org")),
@@ -567,6 +710,7 @@ mod tests {
             AddressEntry::Account { id, generation: 3 },
             AddressEntry::Alias {
                 targets: vec![address("\"a b\"@x.example")],
+                senders: AliasSenders::LoggedIn,
                 generation: 0,
             },
             AddressEntry::Removed { generation: 7 },
@@ -587,6 +731,13 @@ mod tests {
                 })
                 .to_vec(),
             has_old_mailbox: true,
+            old_login: Some(address("al@example.org")),
+            logins_disabled: true,
+            forwarding: Some(Forwarding {
+                targets: vec![address("alice@far.example")],
+                keeps_copy: true,
+            }),
+            sending_limits,
         };
         assert_eq!(Profile::decode(&profile.encode()).unwrap(), profile);
     }
@@ -603,6 +754,7 @@ mod tests {
             (
                 AddressEntry::Alias {
                     targets,
+                    senders: AliasSenders::Anyone,
                     generation: 0,
                 },
                 r#"{"kind":"alias","targets":["a@example.org"],"generation":0}"#,

@@ -2,7 +2,7 @@
 
 use cassmail_mail::{AccountId, Address};
 
-use crate::{AddressEntry, ErrorKind};
+use crate::{AddressEntry, AliasSenders, ErrorKind};
 
 /// What two addresses become when an account moves from one to the other.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,6 +45,7 @@ impl Renaming {
             account,
             old: AddressEntry::Alias {
                 targets: vec![to.clone()],
+                senders: AliasSenders::Anyone,
                 generation: last(old),
             },
             new: AddressEntry::Account {
@@ -73,6 +74,7 @@ mod tests {
     fn alias(targets: &[&str], generation: u64) -> AddressEntry {
         AddressEntry::Alias {
             targets: targets.iter().map(|target| address(target)).collect(),
+            senders: AliasSenders::Anyone,
             generation,
         }
     }

@@ -35,6 +35,16 @@ impl Retention {
     pub fn is_inherited(&self) -> bool {
         *self == Self::default()
     }
+
+    /// These limits; unset ones are taken from the level above.
+    #[must_use]
+    pub fn over(self, above: Self) -> Self {
+        Self {
+            days: self.days.or(above.days),
+            messages: self.messages.or(above.messages),
+            octets: self.octets.or(above.octets),
+        }
+    }
 }
 
 impl From<u64> for Bound {

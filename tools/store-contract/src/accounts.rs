@@ -5,7 +5,7 @@ use std::num::NonZeroU64;
 use cassmail_mail::AccountId;
 use cassmail_store::{
     AccountState, AddressEntry, AppPassword, Bound, Credentials, ErrorKind, LoginService,
-    NewAccount, Profile, Quota, Retention,
+    NewAccount, Profile, Quota,
 };
 
 use crate::Bench;
@@ -18,16 +18,7 @@ pub async fn a_new_account_is_enabled_and_empty(bench: Bench) {
     let new = new_account("alice@example.org", "first");
     let alice = bench.store().create_account(new.clone()).await.unwrap();
     let (profile, found) = bench.store().account(alice).await.unwrap().unwrap();
-    let expected = Profile {
-        address: new.address,
-        state: AccountState::Enabled,
-        created_at: new.created_at,
-        retention: Retention::default(),
-        quota: Quota::default(),
-        awaits_import: false,
-        deputies: Vec::new(),
-        has_old_mailbox: false,
-    };
+    let expected = Profile::new(new.address, new.created_at);
     assert_eq!(profile, expected);
     assert_eq!(found, new.credentials);
     assert!(bench.list(alice).await.is_empty());

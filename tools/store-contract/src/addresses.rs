@@ -1,7 +1,9 @@
 //! Tests of addresses and aliases.
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
-use cassmail_store::{AddressEntry, AddressFilter, DomainEntry, ErrorKind, Records as _};
+use cassmail_store::{
+    AddressEntry, AddressFilter, AliasSenders, DomainEntry, ErrorKind, NewAlias, Records as _,
+};
 
 use crate::Bench;
 use crate::bench::{kind, new_account, together};
@@ -144,6 +146,7 @@ pub async fn aliases_are_listed_among_the_addresses(bench: Bench) {
         .unwrap();
     let alias = AddressEntry::Alias {
         targets: vec![address("alice@example.org")],
+        senders: AliasSenders::Anyone,
         generation: 0,
     };
     let id = AccountId::of(&address("alice@example.org"), 1);
@@ -209,6 +212,19 @@ pub async fn an_alias_can_be_put_again_and_changed(bench: Bench) {
     assert_eq!(targets_of(&bench, "sales").await, ["alice@example.org"]);
     put_alias(&bench, "sales", &["bob@example.org"]).await;
     assert_eq!(targets_of(&bench, "sales").await, ["bob@example.org"]);
+    let restricted = NewAlias {
+        targets: vec![address("bob@example.org")],
+        senders: AliasSenders::LoggedIn,
+    };
+    let (store, sales) = (bench.store(), address("sales@example.org"));
+    store
+        .put_alias(sales.clone(), restricted.clone())
+        .await
+        .unwrap();
+    assert_eq!(
+        store.resolve(sales).await.unwrap(),
+        Some(restricted.into_entry(0))
+    );
 }
 
 /// Accounts::put_alias, Errors.
@@ -218,7 +234,7 @@ pub async fn an_alias_at_an_account_is_a_conflict(bench: Bench) {
     let targets = vec![address("bob@example.org")];
     let put = bench
         .store()
-        .put_alias(address("alice@example.org"), targets)
+        .put_alias(address("alice@example.org"), targets.into())
         .await;
     assert_eq!(kind(put), ErrorKind::Conflict);
     assert_eq!(resolve(&bench, "alice@example.org").await, before);
@@ -259,7 +275,11 @@ pub async fn many_aliases_put_at_once_all_exist(bench: Bench) {
     let puts = (0..100).map(|n| {
         let store = bench.store();
         let alias = address(&format!("alias{n:03}@example.org"));
-        async move { store.put_alias(alias, vec![address("x@y.example")]).await }
+        async move {
+            store
+                .put_alias(alias, vec![address("x@y.example")].into())
+                .await
+        }
     });
     for put in together(puts).await {
         put.unwrap();
@@ -269,9 +289,13 @@ pub async fn many_aliases_put_at_once_all_exist(bench: Bench) {
 }
 
 pub(crate) async fn put_alias(bench: &Bench, name: &str, targets: &[&str]) {
-    let targets = targets.iter().map(|target| address(target)).collect();
+    let targets: Vec<_> = targets.iter().map(|target| address(target)).collect();
     let alias = address(&format!("{name}@example.org"));
-    bench.store().put_alias(alias, targets).await.unwrap();
+    bench
+        .store()
+        .put_alias(alias, NewAlias::from(targets))
+        .await
+        .unwrap();
 }
 
 pub(crate) async fn resolve(bench: &Bench, text: &str) -> Option<AddressEntry> {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use cassmail_mail::{AccountId, Address};
 use cassmail_store::{
-    AccountState, AddressEntry, AddressFilter, Adoption, DomainEntry, ErrorKind, Profile, Quota,
-    Records as _, Retention,
+    AccountState, AddressEntry, AddressFilter, Adoption, AliasSenders, DomainEntry, ErrorKind,
+    Profile, Records as _,
 };
 
 use crate::Bench;
@@ -281,14 +281,8 @@ fn alice() -> Address {
 fn alices_profile(state: AccountState) -> Profile {
     let new = new_account("alice@example.org", "first");
     Profile {
-        address: new.address,
         state,
-        created_at: new.created_at,
-        retention: Retention::default(),
-        quota: Quota::default(),
-        awaits_import: false,
-        deputies: Vec::new(),
-        has_old_mailbox: false,
+        ..Profile::new(new.address, new.created_at)
     }
 }
 
@@ -303,6 +297,7 @@ fn account(generation: u64, state: AccountState, password: &str) -> Adoption {
 
 fn alias(target: &str, generation: u64) -> Adoption {
     Adoption::Alias {
+        senders: AliasSenders::Anyone,
         targets: vec![address(target)],
         generation,
     }

@@ -79,7 +79,7 @@ pub async fn a_closed_store_refuses_the_verbs_of_accounts(bench: Bench) {
     refused(store.rename_account(from, to).await);
     refused(
         store
-            .put_alias(address("b@example.org"), vec![address(text)])
+            .put_alias(address("b@example.org"), vec![address(text)].into())
             .await,
     );
     refused(store.remove_alias(address("b@example.org")).await);
@@ -301,7 +301,7 @@ async fn fill(bench: &Bench) -> StoredData {
         .unwrap();
     let targets = vec![address("alice@example.org")];
     store
-        .put_alias(address("sales@example.org"), targets)
+        .put_alias(address("sales@example.org"), targets.into())
         .await
         .unwrap();
     bench.account("bob").await;

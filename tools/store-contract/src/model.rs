@@ -14,8 +14,8 @@ use cassmail_mail::{
 };
 use cassmail_store::{
     AccountState, Accounts, AddressEntry, AddressFilter, Attempt, Credentials, DomainEntry,
-    EntryState, ErrorKind, Maildrops, MemoryStore, NewAccount, Profile, Queue, QueueEntry, Quota,
-    Records, Retention, Store,
+    EntryState, ErrorKind, Maildrops, MemoryStore, NewAccount, Profile, Queue, QueueEntry, Records,
+    Store,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -342,14 +342,8 @@ impl History {
             HistoryStep::PutProfile { who, state } => {
                 let id = self.last_account(who).await?;
                 let profile = Profile {
-                    address: address(&name(who)),
                     state,
-                    created_at: new_account(&name(who), "").created_at,
-                    retention: Retention::default(),
-                    quota: Quota::default(),
-                    awaits_import: false,
-                    deputies: Vec::new(),
-                    has_old_mailbox: false,
+                    ..Profile::new(address(&name(who)), new_account(&name(who), "").created_at)
                 };
                 Verb::PutProfile(id, profile)
             }
@@ -529,7 +523,7 @@ async fn ask(store: &dyn Store, verb: Verb) -> Result<(), ErrorKind> {
         Verb::PutCredentials(id, credentials) => store.put_credentials(id, credentials).await,
         Verb::PutProfile(id, profile) => store.put_profile(id, profile).await,
         Verb::RenameAccount(from, to) => store.rename_account(from, to).await,
-        Verb::PutAlias(address, target) => store.put_alias(address, vec![target]).await,
+        Verb::PutAlias(address, target) => store.put_alias(address, vec![target].into()).await,
         Verb::RemoveAlias(address) => store.remove_alias(address).await,
         Verb::PutDomain(entry) => store.put_record(&entry).await,
         Verb::RemoveDomain(name) => store.remove_record::<DomainEntry>(&name).await,

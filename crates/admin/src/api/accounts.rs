@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 
 use super::quota::{LimitsInfo, QuotaInfo, RequestedQuota, UsageInfo};
 use super::retention::{Mode, RetentionInfo};
+use super::sending_limits::SendingLimitsInfo;
 use super::{DomainPage, Endpoint, List, ListRange, domains_of, schemas};
 
 pub const LIST: Endpoint<(), Query<DomainPage>, List<AccountInfo>> =
@@ -62,6 +63,24 @@ pub const SET_STATE: Endpoint<Address, Json<NewState>, ()> =
         .domain_in_path()
         .changes(&SHOW);
 
+pub const SET_LOGINS: Endpoint<Address, Json<LoginsChange>, ()> =
+    Endpoint::put("/v1/accounts/{address}/logins", Scope::AccountsWrite)
+        .summary("Refuses or allows the logins of an account; it receives mail in both cases.")
+        .domain_in_path()
+        .changes(&SHOW);
+
+pub const SET_FORWARD: Endpoint<Address, Json<ForwardChange>, ()> =
+    Endpoint::put("/v1/accounts/{address}/forward", Scope::AccountsWrite)
+        .summary("Changes where an account forwards its new mail.")
+        .domain_in_path()
+        .changes(&SHOW)
+        .delivers_to("targets", "forward_to");
+
+pub const END_SESSIONS: Endpoint<Address, (), ()> =
+    Endpoint::delete("/v1/accounts/{address}/sessions", Scope::AccountsWrite)
+        .summary("Ends the open sessions of an account, on all nodes.")
+        .domain_in_path();
+
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Account)]
 pub struct AccountInfo {
@@ -89,6 +108,37 @@ pub struct AccountInfo {
     /// The scheme of a password hash from another server, until the next login replaces it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub old_hash: Option<String>,
+    /// Whether its logins are refused, although it receives mail.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub logins_disabled: bool,
+    /// The addresses to which it forwards its new mail.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub forward_to: Vec<String>,
+    /// Whether its own mailbox gets the mail that it forwards.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_copy: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sending_limits: Option<SendingLimitsInfo>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = LoginsChange)]
+pub struct LoginsChange {
+    pub enabled: bool,
+}
+
+/// Omitted fields are not changed.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = ForwardChange)]
+pub struct ForwardChange {
+    /// Addresses here or at other servers. An empty list ends the forward.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub targets: Option<Vec<String>>,
+    /// Whether its own mailbox gets the mail, too. For a new forward it does not by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_copy: Option<bool>,
 }
 
 /// An account with its password hash.

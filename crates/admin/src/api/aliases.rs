@@ -3,11 +3,11 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::Address;
-use cassmail_store::Scope;
+use cassmail_store::{AliasSenders, Scope};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{DomainPage, Endpoint, List, domains_of};
+use super::{DomainPage, Endpoint, List, domains_of, schemas};
 
 pub const LIST: Endpoint<(), Query<DomainPage>, List<AliasInfo>> =
     Endpoint::get("/v1/aliases", Scope::AccountsRead)
@@ -46,6 +46,13 @@ pub struct AliasInfo {
     /// Targets that do not exist.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
+    /// Targets that are disabled.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disabled: Vec<String>,
+    /// Who may write to it; omitted if anyone may.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schemas::alias_senders)]
+    pub senders: Option<AliasSenders>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -54,6 +61,10 @@ pub struct AliasInfo {
 pub struct NewAlias {
     pub address: String,
     pub targets: Vec<String>,
+    /// Who may write to it. Omitted: anyone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schemas::alias_senders)]
+    pub senders: Option<AliasSenders>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -61,4 +72,8 @@ pub struct NewAlias {
 #[schema(as = Targets)]
 pub struct AliasTargets {
     pub targets: Vec<String>,
+    /// Who may write to it. Omitted: no change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schemas::alias_senders)]
+    pub senders: Option<AliasSenders>,
 }

@@ -7,8 +7,10 @@ use cassmail_store::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::quota::QuotaInfo;
+use super::accounts::NewState;
+use super::quota::{QuotaInfo, UsageInfo};
 use super::retention::{Mode, RetentionInfo};
+use super::sending_limits::SendingLimitsInfo;
 use super::{Endpoint, List, ListRange};
 
 pub const LIST: Endpoint<(), Query<ListRange>, List<DomainInfo>> =
@@ -53,6 +55,21 @@ pub const REMOVE: Endpoint<Domain, (), ()> =
         .summary("Removes a domain without accounts.")
         .changes(&SHOW);
 
+pub const PURGE: Endpoint<Domain, (), Json<AddressCountsInfo>> =
+    Endpoint::post("/v1/domains/{name}/purge", Scope::DomainsWrite)
+        .summary("Removes a domain with all its addresses and mail; also needs accounts:write.")
+        .changes(&SHOW);
+
+pub const SET_STATE: Endpoint<Domain, Json<NewState>, ()> =
+    Endpoint::put("/v1/domains/{name}/state", Scope::DomainsWrite)
+        .summary("Disables or enables a domain: its mail, and the logins of its accounts.")
+        .changes(&SHOW);
+
+pub const SHOW_USAGE: Endpoint<Domain, (), Json<DomainUsageInfo>> =
+    Endpoint::get("/v1/domains/{name}/usage", Scope::DomainsRead)
+        .summary("Counts the accounts, aliases and messages of a domain.")
+        .domain_in_path();
+
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Domain)]
 pub struct DomainInfo {
@@ -73,6 +90,30 @@ pub struct DomainInfo {
     /// Postmaster and catch-all, if these addresses do not exist.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
+    /// Postmaster and catch-all, if these addresses are disabled.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disabled: Vec<String>,
+    /// Whether its mail and the logins of its accounts are refused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_disabled: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sending_limits: Option<SendingLimitsInfo>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = AddressCounts)]
+pub struct AddressCountsInfo {
+    pub accounts: u64,
+    pub aliases: u64,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = DomainUsage)]
+pub struct DomainUsageInfo {
+    pub accounts: u64,
+    pub aliases: u64,
+    /// The messages in all its mailboxes.
+    pub used: UsageInfo,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -100,6 +141,9 @@ pub struct Renaming {
 pub struct RenamedDomain {
     pub accounts: u64,
     pub aliases: u64,
+    /// The settings in which the new domain differs from the old one, since it existed before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conflicts: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

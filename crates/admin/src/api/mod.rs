@@ -2,6 +2,7 @@
 //! line share them.
 
 pub mod accounts;
+pub mod addresses;
 pub mod administrators;
 pub mod aliases;
 pub mod app_passwords;
@@ -20,6 +21,7 @@ pub mod queue;
 pub mod quota;
 pub mod retention;
 pub mod senders;
+pub mod sending_limits;
 pub mod store;
 pub mod tokens;
 

@@ -1,7 +1,7 @@
 //! What the description says of values whose types say less: words from a short list.
 
 use cassmail_service::Fullness;
-use cassmail_store::{AccountState, LoginService, RejectReason, Scope};
+use cassmail_store::{AccountState, AliasSenders, LoginService, RejectReason, Scope};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::openapi::schema::{Array, ArrayBuilder, Object, ObjectBuilder, SchemaType, Type};
@@ -20,6 +20,14 @@ fn word(value: impl Serialize) -> Value {
 
 pub(crate) fn account_state() -> Object {
     one_of([AccountState::Enabled, AccountState::Disabled].map(word))
+}
+
+pub(crate) fn alias_senders() -> Object {
+    one_of([AliasSenders::Anyone, AliasSenders::LoggedIn].map(word))
+}
+
+pub(crate) fn reference_kind() -> Object {
+    one_of(["alias", "catch-all", "postmaster", "forward", "copy"])
 }
 
 pub(crate) fn service() -> Object {

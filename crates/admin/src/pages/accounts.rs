@@ -65,7 +65,7 @@ async fn list_shown(user: &PageUser, page_query: &PageQuery) -> Result<Markup, P
         let fullness = account.fullness.as_deref();
         vec![
             html! { a href=(at(address)) { (readable_name(address)) } },
-            state(account.state),
+            state(account),
             html! { a href=(path(&["mailboxes", address])) { "mailbox" } },
             usage(account.used.as_ref(), account.limits.as_ref(), fullness),
         ]
@@ -100,10 +100,14 @@ fn password_field() -> Markup {
     .shown()
 }
 
-fn state(state: AccountState) -> Markup {
-    match state {
-        AccountState::Enabled => html! { "enabled" },
-        AccountState::Disabled => html! { span.warn { "disabled" } },
+fn state(account: &accounts::AccountInfo) -> Markup {
+    html! {
+        @match account.state {
+            AccountState::Enabled => "enabled",
+            AccountState::Disabled => span.warn { "disabled" },
+        }
+        @if account.logins_disabled { ", " span.warn { "logins off" } }
+        @if !account.forward_to.is_empty() { ", forwards to " (account.forward_to.join(", ")) }
     }
 }
 
@@ -177,7 +181,7 @@ async fn one_shown(user: &PageUser, address: &str) -> Result<Markup, Problem> {
     };
     let rule = account.retention.as_ref();
     Ok(html! {
-        p { "State: " (state(account.state)) ". "
+        p { "State: " (state(&account)) ". "
             a href=(path(&["mailboxes", address])) { "Mailbox" } }
         (form(user, &action("state"), tag, &html! {
             input type="hidden" name="state" value=(other);

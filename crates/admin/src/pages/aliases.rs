@@ -51,7 +51,12 @@ async fn list_shown(user: &PageUser, page_query: &PageQuery) -> Result<Markup, P
         let address = &alias.address;
         vec![
             html! { a href=(at(address)) { (readable_name(address)) } },
-            html! { @for one in &alias.targets { div { (target(one, &alias.missing)) } } },
+            html! {
+                @for one in &alias.targets {
+                    div { (target(one, &alias.missing, &alias.disabled)) }
+                }
+                @if alias.senders.is_some() { span.hint { "only for users who have logged in" } }
+            },
         ]
     });
     let rows: Vec<_> = rows.collect();
@@ -89,9 +94,11 @@ async fn add(submitted: SubmittedForm) -> Response {
     let new = NewAlias {
         address: address.to_owned(),
         targets: submitted.form.words("targets"),
+        senders: None,
     };
     let done = submitted.change(&aliases::ADD, [], &Json(new)).await;
-    submitted.redirect(done, &home(address), format!("Alias {address} created."))
+    let notice = submitted.with_warnings(format!("Alias {address} created."), address, address);
+    submitted.redirect(done, &home(address), notice.await)
 }
 
 async fn one(user: PageUser, Path(address): Path<String>) -> Response {
@@ -127,9 +134,13 @@ async fn one_shown(user: &PageUser, address: &str) -> Result<Markup, Problem> {
 
 async fn change(Path(address): Path<String>, submitted: SubmittedForm) -> Response {
     let targets = submitted.form.words("targets");
-    let new = Json(AliasTargets { targets });
+    let new = Json(AliasTargets {
+        targets,
+        senders: None,
+    });
     let done = submitted.change(&aliases::PUT, [&address], &new).await;
-    submitted.redirect(done, &at(&address), "Alias changed.".to_owned())
+    let notice = submitted.with_warnings("Alias changed.".to_owned(), &address, &address);
+    submitted.redirect(done, &at(&address), notice.await)
 }
 
 async fn remove(Path(address): Path<String>, submitted: SubmittedForm) -> Response {

@@ -48,7 +48,11 @@ async fn list_shown(user: &PageUser, page_query: &PageQuery) -> Result<Markup, P
     let rows = domains.iter().map(|domain| {
         let name = domain.name.as_str();
         let shown = |address: &Option<String>| {
-            target(address.as_deref().unwrap_or("none"), &domain.missing)
+            target(
+                address.as_deref().unwrap_or("none"),
+                &domain.missing,
+                &domain.disabled,
+            )
         };
         if let Some(original) = &domain.alias_of {
             return vec![
@@ -60,7 +64,10 @@ async fn list_shown(user: &PageUser, page_query: &PageQuery) -> Result<Markup, P
             ];
         }
         vec![
-            html! { a href=(at(name)) { (readable_name(name)) } },
+            html! {
+                a href=(at(name)) { (readable_name(name)) }
+                @if domain.is_disabled { " " span.warn { "disabled" } }
+            },
             html! { a href=(query("/accounts", &[("domain", name)])) { "accounts" } },
             html! { a href=(query("/aliases", &[("domain", name)])) { "aliases" } },
             shown(&domain.postmaster),
@@ -300,15 +307,30 @@ async fn rename(Path(name): Path<String>, submitted: SubmittedForm) -> Response 
 async fn set_postmaster(Path(name): Path<String>, submitted: SubmittedForm) -> Response {
     let postmaster = submitted.form.optional("postmaster").map(str::to_owned);
     let new = Json(Postmaster { postmaster });
-    let done = submitted.change(&domains::SET_POSTMASTER, [&name], &new);
-    submitted.redirect(done.await, &at(&name), "Postmaster changed.".to_owned())
+    let done = submitted
+        .change(&domains::SET_POSTMASTER, [&name], &new)
+        .await;
+    let (notice, role) = (
+        "Postmaster changed.".to_owned(),
+        format!("postmaster@{name}"),
+    );
+    let notice = submitted.with_warnings(notice, &role, &role).await;
+    submitted.redirect(done, &at(&name), notice)
 }
 
 async fn set_catch_all(Path(name): Path<String>, submitted: SubmittedForm) -> Response {
     let target = submitted.form.optional("target").map(str::to_owned);
     let new = Json(CatchAll { target });
-    let done = submitted.change(&domains::SET_CATCH_ALL, [&name], &new);
-    submitted.redirect(done.await, &at(&name), "Catch-all changed.".to_owned())
+    let done = submitted
+        .change(&domains::SET_CATCH_ALL, [&name], &new)
+        .await;
+    let mut notice = "Catch-all changed.".to_owned();
+    if let Some(target) = &new.target {
+        notice = submitted
+            .with_warnings(notice, target, "The catch-all")
+            .await;
+    }
+    submitted.redirect(done, &at(&name), notice)
 }
 
 async fn set_retention(Path(name): Path<String>, submitted: SubmittedForm) -> Response {

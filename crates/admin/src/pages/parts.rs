@@ -279,12 +279,14 @@ pub(super) fn word(value: impl Serialize) -> String {
     json!(value).as_str().unwrap_or_default().to_owned()
 }
 
-/// An address that gets mail, with a mark if it is one of those that do not exist.
-pub(super) fn target(address: &str, missing: &[String]) -> Markup {
+/// An address that gets mail, with a mark if it does not exist or is disabled.
+pub(super) fn target(address: &str, missing: &[String], disabled: &[String]) -> Markup {
     html! {
         (readable_name(address))
         @if missing.iter().any(|one| one == address) {
             " " span.warn { "(no such account: mail is rejected)" }
+        } @else if disabled.iter().any(|one| one == address) {
+            " " span.warn { "(disabled: mail is rejected)" }
         }
     }
 }

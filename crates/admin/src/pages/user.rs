@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use axum::Json;
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, header};
@@ -17,7 +18,7 @@ use super::api_client::{ApiCaller, Tagged, query};
 use super::layout::{self, Tab};
 use super::sessions::ResumedSession;
 use crate::access::{LoginPeer, LoginRefusal, Origin, is_cross_site};
-use crate::api::{Answer, Definition, Endpoint, Input, PathVariables};
+use crate::api::{Answer, Definition, Endpoint, Input, PathVariables, addresses};
 use crate::listen::Transport;
 use crate::problem::Problem;
 
@@ -252,6 +253,17 @@ impl SubmittedForm {
         let request = endpoint.request(at, input);
         let (api, tag) = (&self.user.state.api_client, self.form.optional(TAG));
         Ok(api.call(&self.user.caller, request, tag).await?.shown)
+    }
+
+    /// A notice, followed by warnings if mail for `address` does not arrive. `name` is what these
+    /// call the entry.
+    pub(super) async fn with_warnings(&self, notice: String, address: &str, name: &str) -> String {
+        // The change is made, also if its effect cannot be read.
+        let Ok(Json(delivery)) = self.user.get(&addresses::SHOW, [address], &()).await else {
+            return notice;
+        };
+        let warnings = delivery.warnings(name).into_iter();
+        warnings.fold(notice, |notice, warning| format!("{notice} {warning}."))
     }
 
     /// Checks that the box for actions that cannot be undone is ticked.

@@ -5,17 +5,22 @@ use std::collections::HashSet;
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain, Secret};
-use cassmail_service::{AccountLine, AccountRequest, NewPassword, StoredPassword};
+use cassmail_service::{
+    AccountLine, AccountRequest, ForwardingChange, NewPassword, StoredPassword,
+};
 use cassmail_store::{AccountState, DomainAccess, Quota};
 use futures_util::StreamExt as _;
 
+use super::aliases::read_targets;
 use super::{Api, ApiResult, Call, Routes, quota};
 use crate::api::accounts::{
-    ADD, AccountInfo, IMPORT, ImportResult, LIST, LIST_PASSWORDS, NewAccount, NewState,
-    PasswordChange, REMOVE, RENAME, Renaming, SET_PASSWORD, SET_STATE, SHOW, StoredPasswordInfo,
+    ADD, AccountInfo, END_SESSIONS, ForwardChange, IMPORT, ImportResult, LIST, LIST_PASSWORDS,
+    LoginsChange, NewAccount, NewState, PasswordChange, REMOVE, RENAME, Renaming, SET_FORWARD,
+    SET_LOGINS, SET_PASSWORD, SET_STATE, SHOW, StoredPasswordInfo,
 };
 use crate::api::quota::{QuotaInfo, QuotaUsageInfo};
 use crate::api::retention::{Mode, RetentionInfo};
+use crate::api::sending_limits::SendingLimitsInfo;
 use crate::api::{DomainPage, List, ListRange, field, optional, page_size};
 use crate::problem::Problem;
 
@@ -30,6 +35,9 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(RENAME, rename)
         .serve(SET_PASSWORD, set_password)
         .serve(SET_STATE, set_state)
+        .serve(SET_LOGINS, set_logins)
+        .serve(SET_FORWARD, set_forward)
+        .serve(END_SESSIONS, end_sessions)
 }
 
 impl AccountInfo {
@@ -38,6 +46,8 @@ impl AccountInfo {
             Some(usage) => (Some(usage.limits), usage.used, Some(usage.fullness)),
             None => (None, None, None),
         };
+        let forwarding = line.forwarding.as_ref();
+        let forward_to = forwarding.into_iter().flat_map(|one| &one.targets);
         Self {
             address: line.address.to_string(),
             state: line.state,
@@ -49,6 +59,10 @@ impl AccountInfo {
             fullness,
             awaits_import: line.awaits_import,
             old_hash: line.old_hash.map(str::to_owned),
+            logins_disabled: line.logins_disabled,
+            forward_to: forward_to.map(ToString::to_string).collect(),
+            keep_copy: forwarding.is_some_and(|one| one.keeps_copy),
+            sending_limits: SendingLimitsInfo::of(line.sending_limits),
         }
     }
 }
@@ -171,6 +185,28 @@ async fn set_password(api: Api, call: Call<Address, Json<PasswordChange>>) -> Ap
 async fn set_state(api: Api, call: Call<Address, Json<NewState>>) -> ApiResult<()> {
     let state = call.input.state;
     Ok(api.administration.set_state(&call.at, state).await?)
+}
+
+async fn set_logins(api: Api, call: Call<Address, Json<LoginsChange>>) -> ApiResult<()> {
+    let are_allowed = call.input.enabled;
+    Ok(api.administration.set_logins(&call.at, are_allowed).await?)
+}
+
+async fn set_forward(api: Api, call: Call<Address, Json<ForwardChange>>) -> ApiResult<()> {
+    let change = ForwardingChange {
+        targets: call
+            .input
+            .targets
+            .as_deref()
+            .map(read_targets)
+            .transpose()?,
+        keeps_copy: call.input.keep_copy,
+    };
+    Ok(api.administration.set_forwarding(&call.at, change).await?)
+}
+
+async fn end_sessions(api: Api, call: Call<Address, ()>) -> ApiResult<()> {
+    Ok(api.administration.end_sessions(&call.at).await?)
 }
 
 fn new_password(clear: Option<String>, hash: Option<String>) -> ApiResult<NewPassword> {

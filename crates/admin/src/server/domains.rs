@@ -3,15 +3,20 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
-use cassmail_store::DomainEntry;
+use cassmail_service::DeadEnd;
+use cassmail_store::{DomainEntry, Scope};
 
+use super::addresses::dead_ends;
 use super::{Api, ApiResult, Call, Routes};
+use crate::api::accounts::NewState;
 use crate::api::domains::{
-    ADD, CatchAll, DomainInfo, LIST, NewDomain, OldServer, Postmaster, REMOVE, RENAME,
-    RenamedDomain, Renaming, SET_CATCH_ALL, SET_OLD_SERVER, SET_POSTMASTER, SHOW,
+    ADD, AddressCountsInfo, CatchAll, DomainInfo, DomainUsageInfo, LIST, NewDomain, OldServer,
+    PURGE, Postmaster, REMOVE, RENAME, RenamedDomain, Renaming, SET_CATCH_ALL, SET_OLD_SERVER,
+    SET_POSTMASTER, SET_STATE, SHOW, SHOW_USAGE,
 };
 use crate::api::quota::QuotaInfo;
 use crate::api::retention::{Mode, RetentionInfo};
+use crate::api::sending_limits::SendingLimitsInfo;
 use crate::api::{List, ListRange, field, optional, page_size};
 use crate::problem::Problem;
 
@@ -25,6 +30,9 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(RENAME, rename)
         .serve(SET_OLD_SERVER, set_old_server)
         .serve(REMOVE, remove)
+        .serve(PURGE, purge)
+        .serve(SET_STATE, set_state)
+        .serve(SHOW_USAGE, show_usage)
 }
 
 impl DomainInfo {
@@ -39,6 +47,9 @@ impl DomainInfo {
             quota: QuotaInfo::of(entry.quota),
             old_server: entry.old_server,
             missing: Vec::new(),
+            disabled: Vec::new(),
+            is_disabled: entry.is_disabled,
+            sending_limits: SendingLimitsInfo::of(entry.sending_limits),
         }
     }
 }
@@ -59,14 +70,11 @@ async fn list(api: Api, call: Call<(), Query<ListRange>>) -> ApiResult<List<Doma
     let page = domains.into_iter().filter(is_asked);
     let page: Vec<_> = page.take(page_size(call.input.limit)).collect();
     let named = page.iter().flat_map(fallback_recipients).cloned().collect();
-    let without_mailbox = api.administration.without_mailbox(named).await?;
-    let shown = page.into_iter().map(|entry| {
-        let missing = fallback_recipients(&entry).filter(|one| without_mailbox.contains(one));
-        let missing = missing.map(ToString::to_string).collect();
-        DomainInfo {
-            missing,
-            ..DomainInfo::of(entry, api.retention_mode())
-        }
+    let dead = api.administration.local_dead_ends(named).await?;
+    let shown = page.into_iter().map(|entry| DomainInfo {
+        missing: dead_ends(fallback_recipients(&entry), &dead, DeadEnd::Missing),
+        disabled: dead_ends(fallback_recipients(&entry), &dead, DeadEnd::Disabled),
+        ..DomainInfo::of(entry, api.retention_mode())
     });
     Ok(List(shown.collect()))
 }
@@ -104,10 +112,11 @@ async fn set_catch_all(api: Api, call: Call<Domain, Json<CatchAll>>) -> ApiResul
 
 async fn rename(api: Api, call: Call<Domain, Json<Renaming>>) -> ApiResult<Json<RenamedDomain>> {
     let to = field("to", &call.input.to)?;
-    let moved = api.administration.rename_domain(&call.at, to).await?;
+    let renamed = api.administration.rename_domain(&call.at, to).await?;
     Ok(Json(RenamedDomain {
-        accounts: moved.accounts,
-        aliases: moved.aliases,
+        accounts: renamed.moved.accounts,
+        aliases: renamed.moved.aliases,
+        conflicts: renamed.conflicts.into_iter().map(str::to_owned).collect(),
     }))
 }
 
@@ -118,4 +127,32 @@ async fn set_old_server(api: Api, call: Call<Domain, Json<OldServer>>) -> ApiRes
 
 async fn remove(api: Api, call: Call<Domain, ()>) -> ApiResult<()> {
     Ok(api.administration.remove_domain(call.at).await?)
+}
+
+async fn purge(api: Api, call: Call<Domain, ()>) -> ApiResult<Json<AddressCountsInfo>> {
+    let scope = Scope::AccountsWrite;
+    if !call.by.rights.scopes.contains(&scope) {
+        return Err(Problem::forbidden(format!(
+            "permission denied: removing accounts needs {scope}"
+        )));
+    }
+    let removed = api.administration.purge_domain(&call.at).await?;
+    Ok(Json(AddressCountsInfo {
+        accounts: removed.accounts,
+        aliases: removed.aliases,
+    }))
+}
+
+async fn set_state(api: Api, call: Call<Domain, Json<NewState>>) -> ApiResult<()> {
+    let state = call.input.state;
+    Ok(api.administration.set_state_of(&call.at, state).await?)
+}
+
+async fn show_usage(api: Api, call: Call<Domain, ()>) -> ApiResult<Json<DomainUsageInfo>> {
+    let (counts, used) = api.administration.usage_of(&call.at).await?;
+    Ok(Json(DomainUsageInfo {
+        accounts: counts.accounts,
+        aliases: counts.aliases,
+        used: used.into(),
+    }))
 }

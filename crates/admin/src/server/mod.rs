@@ -1,6 +1,7 @@
 //! Answers the calls of the API: the handlers, and the router in which all of them pass the gate.
 
 mod accounts;
+mod addresses;
 mod administrators;
 mod aliases;
 mod app_passwords;
@@ -20,6 +21,7 @@ mod quota;
 mod retention;
 mod routes;
 mod senders;
+mod sending_limits;
 mod store;
 mod tokens;
 
@@ -54,6 +56,8 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         app_passwords::serve,
         senders::serve,
         copies::serve,
+        addresses::serve,
+        sending_limits::serve,
         quota::serve,
         retention::serve,
         mailboxes::serve,

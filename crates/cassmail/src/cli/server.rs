@@ -35,8 +35,13 @@ pub(crate) enum BanCommand {
     },
 }
 
-#[derive(Debug, Clone, Copy, Subcommand)]
+#[derive(Debug, Subcommand)]
 pub(crate) enum SessionCommand {
+    /// End the open sessions of an account, on all nodes; it can log in again
+    End {
+        /// Address of the account
+        address: String,
+    },
     /// List accounts with open sessions on this node: address, service, number of sessions
     List {
         /// Print JSON

@@ -1,15 +1,22 @@
 //! `domain`, `account`, `alias`: requests to the admin API.
 
+mod forward;
+mod sending_limits;
+mod warnings;
+
 use axum::Json;
 use axum::extract::Query;
-use cassmail_admin::api::accounts::{self, NewAccount, NewState, PasswordChange, Renaming};
+use cassmail_admin::api::accounts::{
+    self, LoginsChange, NewAccount, NewState, PasswordChange, Renaming,
+};
 use cassmail_admin::api::aliases::{self, AliasTargets, NewAlias};
 use cassmail_admin::api::app_passwords::{self, NewAppPassword};
 use cassmail_admin::api::copies::{self, NewCopy};
 use cassmail_admin::api::domains::{self, CatchAll, NewDomain, Postmaster};
+use cassmail_admin::api::quota::SHOW_OF_ACCOUNT;
 use cassmail_admin::api::retention::{SET_OF_ACCOUNT, SET_OF_DOMAIN};
 use cassmail_admin::api::senders::{self, SendersChange};
-use cassmail_admin::api::{DomainPage, Endpoint, mailboxes};
+use cassmail_admin::api::{DomainPage, Endpoint, mailboxes, sending_limits as limits_api};
 use cassmail_admin::{Client, ClientError};
 use cassmail_mail::{Address, Domain, Secret};
 use cassmail_store::{AccountState, LoginService};
@@ -37,17 +44,12 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
                 postmaster,
                 alias_of,
             };
+            let name = new.name.clone();
             add_domain(client, new).await?;
+            warnings::of_postmaster(client, &name).await;
         }
         cli::DomainCommand::Rename { old, new } => rename_domain(client, &old, new).await?,
-        cli::DomainCommand::List { json } => {
-            let list = all_domains(client).await?;
-            if json {
-                api::print_json(list);
-            } else {
-                list.iter().for_each(show_domain);
-            }
-        }
+        cli::DomainCommand::List { usage, json } => list_domains(client, usage, json).await?,
         cli::DomainCommand::Set {
             name,
             retention,
@@ -55,6 +57,7 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
         } => {
             if let Some(server) = old_server {
                 set_old_server(client, &name, server).await?;
+                print_changed_domain(client, &name).await;
             }
             if !retention.is_empty() {
                 let (set, show) = (&SET_OF_DOMAIN, &domains::SHOW);
@@ -63,11 +66,109 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
         }
         cli::DomainCommand::Quota(command) => quota::of_domain(client, command).await?,
         cli::DomainCommand::Records { name, json } => dns::records(client, &name, json).await?,
-        cli::DomainCommand::Remove { name } => {
-            call(client, &domains::REMOVE, [&name], &()).await?;
+        cli::DomainCommand::SendingLimits { name, limits } => {
+            let (set, show) = (&limits_api::SET_OF_DOMAIN, &limits_api::SHOW_OF_DOMAIN);
+            sending_limits::run(client, set, show, &name, limits).await?;
+        }
+        cli::DomainCommand::Disable { name } => {
+            set_domain_state(client, &name, AccountState::Disabled).await?;
+        }
+        cli::DomainCommand::Enable { name } => {
+            set_domain_state(client, &name, AccountState::Enabled).await?;
+        }
+        cli::DomainCommand::Remove {
+            name,
+            with_accounts,
+            yes,
+        } => {
+            if with_accounts {
+                purge_domain(client, &name, yes).await?;
+            } else {
+                call(client, &domains::REMOVE, [&name], &()).await?;
+            }
+            warnings::of_removed_domain(client, &name).await;
         }
     }
     Ok(())
+}
+
+async fn list_domains(client: &Client, with_usage: bool, json: bool) -> Outcome {
+    let mut list = all_domains(client).await?;
+    for domain in list.iter_mut().filter(|_| with_usage) {
+        domain["usage"] = call(client, &domains::SHOW_USAGE, [text(&domain["name"])], &()).await?;
+    }
+    if json {
+        api::print_json(list);
+    } else {
+        list.iter().map(domain_line).for_each(print::data);
+    }
+    Ok(())
+}
+
+async fn set_domain_state(client: &Client, name: &str, state: AccountState) -> Outcome {
+    call(
+        client,
+        &domains::SET_STATE,
+        [name],
+        &Json(NewState { state }),
+    )
+    .await?;
+    print_changed_domain(client, name).await;
+    Ok(())
+}
+
+/// Removes a domain with all its addresses. On a terminal it asks first.
+async fn purge_domain(client: &Client, name: &str, yes: bool) -> Outcome {
+    if !yes && can_ask() {
+        let usage = call(client, &domains::SHOW_USAGE, [name], &()).await?;
+        let (addresses, mail) = (address_counts(&usage), quota::used(&usage["used"]));
+        if !is_confirmed(&format!(
+            "remove {name} with {addresses} ({mail}) permanently?"
+        )) {
+            return Err(Failure::failed(anyhow::anyhow!("nothing was removed")));
+        }
+    }
+    let removed = call(client, &domains::PURGE, [name], &()).await?;
+    print::remark(format!("{name} removed with {}", address_counts(&removed)));
+    Ok(())
+}
+
+/// Such as "2 accounts and 1 alias".
+fn address_counts(counts: &Value) -> String {
+    let count = |one, many| print::count(counts[many].as_u64().unwrap_or_default(), one, many);
+    format!(
+        "{} and {}",
+        count("account", "accounts"),
+        count("alias", "aliases")
+    )
+}
+
+/// Prints a domain after a change, which is made also if the domain cannot be read now.
+async fn print_changed_domain(client: &Client, name: &str) {
+    if let Ok(domain) = call(client, &domains::SHOW, [name], &()).await {
+        let state = if domain["is_disabled"] == true {
+            ""
+        } else {
+            "\tenabled"
+        };
+        print::remark(domain_line(&domain) + state);
+    }
+}
+
+/// Prints an account after a change, which is made also if the account cannot be read now.
+async fn print_changed_account(client: &Client, address: &str) {
+    if let Ok(account) = call(client, &accounts::SHOW, [address], &()).await {
+        let state = if account["state"] == "enabled" {
+            "\tenabled"
+        } else {
+            ""
+        };
+        print::remark(format!(
+            "{}{state}{}",
+            text(&account["address"]),
+            account_notes(&account, false)
+        ));
+    }
 }
 
 /// Adds a domain; of one that is served already, the postmaster is changed.
@@ -90,13 +191,17 @@ async fn rename_domain(client: &Client, old: &str, new: String) -> Outcome {
     let to = Json(domains::Renaming { to: new });
     let moved = call(client, &domains::RENAME, [old], &to).await?;
     let domains::Renaming { to: new } = to.0;
-    let count =
-        |of: &str, one, many| print::count(moved[of].as_u64().unwrap_or_default(), one, many);
+    let counts = address_counts(&moved);
     print::remark(format!(
-        "{} and {} renamed; {old} stays as an alias of {new}",
-        count("accounts", "account", "accounts"),
-        count("aliases", "alias", "aliases"),
+        "{counts} renamed; {old} stays as an alias of {new}"
     ));
+    if let Some(conflicts) = moved["conflicts"].as_array() {
+        let conflicts: Vec<_> = conflicts.iter().map(text).collect();
+        print::remark(format!(
+            "warning: {new} existed, and its own settings apply instead of those of {old}: {}",
+            conflicts.join(", ")
+        ));
+    }
     print::remark(format!(
         "{new} needs DNS records of its own: cassmail domain records {new}"
     ));
@@ -113,10 +218,10 @@ async fn set_old_server(client: &Client, name: &str, server: cli::OldServer) -> 
     changed.map(drop)
 }
 
-fn show_domain(domain: &Value) {
+/// A domain as a listing shows it.
+fn domain_line(domain: &Value) -> String {
     if let Some(original) = domain["alias_of"].as_str() {
-        print::data(format!("{}\talias of {original}", text(&domain["name"])));
-        return;
+        return format!("{}\talias of {original}", text(&domain["name"]));
     }
     let notes = [("postmaster", "postmaster"), ("catch-all", "catch_all")];
     let notes = notes.iter().filter_map(|(name, key)| {
@@ -125,26 +230,47 @@ fn show_domain(domain: &Value) {
     });
     let old_server = domain["old_server"].as_str();
     let old_server = old_server.map(|url| format!("\told-server {url}"));
-    print::data(format!(
-        "{}{}{}{}{}",
-        text(&domain["name"]),
-        notes.collect::<String>(),
+    let usage = domain.get("usage");
+    let usage = usage.map(|usage| {
+        format!(
+            "\t{}\t{}",
+            address_counts(usage),
+            quota::used(&usage["used"])
+        )
+    });
+    [
+        text(&domain["name"]).to_owned(),
+        notes.collect(),
         old_server.unwrap_or_default(),
         retention::note(domain),
-        quota::note(domain)
-    ));
+        quota::note(domain),
+        sending_limits::note(domain),
+        if domain["is_disabled"] == true {
+            "\tdisabled"
+        } else {
+            ""
+        }
+        .to_owned(),
+        usage.unwrap_or_default(),
+    ]
+    .concat()
 }
 
-/// A recipient, with a remark if that address does not exist.
+/// A target, with a remark if it gets no mail.
 fn with_doubt(address: &str, listed: &Value) -> String {
-    let is_missing = is_missing(address, listed);
-    let remark = if is_missing { " (no such account)" } else { "" };
-    format!("{address}{remark}")
+    let mut remarks = DEAD_ENDS.iter();
+    match remarks.find(|(field, _)| is_among(address, &listed[field])) {
+        Some((_, remark)) => format!("{address} ({remark})"),
+        None => address.to_owned(),
+    }
 }
 
-fn is_missing(address: &str, listed: &Value) -> bool {
-    let missing = listed["missing"].as_array().map(Vec::as_slice);
-    missing.unwrap_or_default().iter().any(|one| one == address)
+/// The fields that list targets without mail, each with its remark.
+const DEAD_ENDS: [(&str, &str); 2] = [("missing", "no such account"), ("disabled", "disabled")];
+
+fn is_among(address: &str, list: &Value) -> bool {
+    list.as_array()
+        .is_some_and(|list| list.iter().any(|one| one == address))
 }
 
 /// The form in which all spellings of an address are equal.
@@ -186,8 +312,16 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
         AccountCommand::List {
             domain,
             old_hashes,
+            usage,
             json,
-        } => list_accounts(client, domain, old_hashes, json).await?,
+        } => {
+            let listing = AccountListing {
+                old_hashes,
+                usage,
+                json,
+            };
+            list_accounts(client, domain, listing).await?;
+        }
         AccountCommand::Password {
             address,
             password_stdin,
@@ -198,6 +332,7 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
                 password_hash: None,
             });
             call(client, &accounts::SET_PASSWORD, [&address], &new).await?;
+            print_changed_password(client, &address).await;
             super::password::warn_if_short(client, &password).await;
         }
         AccountCommand::Rename { old, new } => {
@@ -209,13 +344,20 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
         }
         AccountCommand::Disable { address } => {
             set_state(client, &address, AccountState::Disabled).await?;
+            warnings::of_disabled(client, &address).await;
         }
         AccountCommand::Enable { address } => {
             set_state(client, &address, AccountState::Enabled).await?;
         }
-        AccountCommand::Set { address, retention } => {
-            let (set, show) = (&SET_OF_ACCOUNT, &accounts::SHOW);
-            retention::set(client, set, show, &address, &retention).await?;
+        AccountCommand::Set {
+            address,
+            retention,
+            logins,
+        } => set_account(client, &address, &retention, logins).await?,
+        AccountCommand::Forward(args) => forward::run(client, args).await?,
+        AccountCommand::SendingLimits { address, limits } => {
+            let (set, show) = (&limits_api::SET_OF_ACCOUNT, &limits_api::SHOW_OF_ACCOUNT);
+            sending_limits::run(client, set, show, &address, limits).await?;
         }
         AccountCommand::Quota(command) => quota::of_account(client, command).await?,
         AccountCommand::Remove { address, yes } => {
@@ -223,6 +365,7 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
                 confirm_removal(client, &address).await?;
             }
             call(client, &accounts::REMOVE, [&address], &()).await?;
+            warnings::of_removed(client, &address).await;
         }
         AccountCommand::AppPassword(command) => app_password(client, command).await?,
         AccountCommand::Senders {
@@ -267,6 +410,44 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
         }
     }
     Ok(())
+}
+
+async fn set_account(
+    client: &Client,
+    address: &str,
+    retention: &cli::RetentionArgs,
+    logins: Option<cli::Switch>,
+) -> Outcome {
+    if !retention.is_empty() {
+        retention::set(client, &SET_OF_ACCOUNT, &accounts::SHOW, address, retention).await?;
+    }
+    if let Some(logins) = logins {
+        let enabled = logins == cli::Switch::On;
+        call(
+            client,
+            &accounts::SET_LOGINS,
+            [address],
+            &Json(LoginsChange { enabled }),
+        )
+        .await?;
+        print_changed_account(client, address).await;
+    }
+    Ok(())
+}
+
+/// Names the app passwords too: a thief who has one can still log in.
+async fn print_changed_password(client: &Client, address: &str) {
+    print::remark(format!("password of {address} changed, its sessions ended"));
+    let listed = call(client, &app_passwords::LIST, [address], &()).await;
+    let listed = listed.map(api::items).unwrap_or_default();
+    let names: Vec<_> = listed.iter().map(|one| text(&one["name"])).collect();
+    if !names.is_empty() {
+        print::remark(format!(
+            "app passwords that stay valid: {}; to remove one: cassmail account app-password \
+             remove {address} NAME",
+            names.join(", ")
+        ));
+    }
 }
 
 /// Asks for confirmation on a terminal, since the mail is removed at once.
@@ -384,23 +565,28 @@ fn day(seconds: i64) -> String {
 /// Runs an `alias` command.
 pub(crate) async fn alias(client: &Client, command: AliasCommand) -> Outcome {
     match command {
-        AliasCommand::Add { address, targets } => match address.strip_prefix('@') {
-            Some(domain) => {
-                let [target] = targets.as_slice() else {
-                    return Err(Failure::usage("a catch-all has exactly one target"));
-                };
-                set_catch_all(client, domain, Some(target.clone())).await?;
-            }
-            None => {
-                let new = Json(NewAlias { address, targets });
-                call(client, &aliases::ADD, [], &new).await?;
-            }
-        },
+        AliasCommand::Add {
+            address,
+            targets,
+            senders,
+        } => {
+            let senders = senders.map(Into::into);
+            add_alias(
+                client,
+                NewAlias {
+                    address,
+                    targets,
+                    senders,
+                },
+            )
+            .await?;
+        }
         AliasCommand::Change {
             address,
             add,
             remove,
-        } => change_alias(client, &address, add, &remove).await?,
+            senders,
+        } => change_alias(client, &address, add, &remove, senders).await?,
         AliasCommand::Import {
             file,
             domain,
@@ -411,9 +597,28 @@ pub(crate) async fn alias(client: &Client, command: AliasCommand) -> Outcome {
             Some(domain) => set_catch_all(client, domain, None).await?,
             None => {
                 call(client, &aliases::REMOVE, [&address], &()).await?;
+                warnings::of_removed(client, &address).await;
             }
         },
     }
+    Ok(())
+}
+
+async fn add_alias(client: &Client, new: NewAlias) -> Outcome {
+    let address = new.address.clone();
+    let Some(domain) = address.strip_prefix('@') else {
+        call(client, &aliases::ADD, [], &Json(new)).await?;
+        warnings::of_delivery(client, &address, &address).await;
+        return Ok(());
+    };
+    let [target] = new.targets.as_slice() else {
+        return Err(Failure::usage("a catch-all has exactly one target"));
+    };
+    if new.senders.is_some() {
+        return Err(Failure::usage("--senders is not possible for a catch-all"));
+    }
+    set_catch_all(client, domain, Some(target.clone())).await?;
+    warnings::of_delivery(client, target, &address).await;
     Ok(())
 }
 
@@ -422,6 +627,7 @@ async fn change_alias(
     address: &str,
     add: Vec<String>,
     remove: &[String],
+    senders: Option<cli::AliasSenders>,
 ) -> Outcome {
     let alias = call(client, &aliases::SHOW, [address], &()).await?;
     let mut targets: Vec<String> = alias["targets"]
@@ -446,15 +652,26 @@ async fn change_alias(
             targets.push(new);
         }
     }
-    let new = Json(AliasTargets { targets });
-    let changed = call(client, &aliases::PUT, [address], &new).await;
-    changed.map(drop)
+    let senders = senders.map(Into::into);
+    call(
+        client,
+        &aliases::PUT,
+        [address],
+        &Json(AliasTargets { targets, senders }),
+    )
+    .await?;
+    if let Ok(alias) = call(client, &aliases::SHOW, [address], &()).await {
+        print::remark(alias_line(&alias));
+    }
+    warnings::of_delivery(client, address, address).await;
+    Ok(())
 }
 
 async fn set_state(client: &Client, address: &str, state: AccountState) -> Outcome {
     let new = Json(NewState { state });
-    let changed = call(client, &accounts::SET_STATE, [address], &new).await;
-    changed.map(drop)
+    call(client, &accounts::SET_STATE, [address], &new).await?;
+    print_changed_account(client, address).await;
+    Ok(())
 }
 
 async fn set_catch_all(client: &Client, domain: &str, target: Option<String>) -> Outcome {
@@ -463,42 +680,74 @@ async fn set_catch_all(client: &Client, domain: &str, target: Option<String>) ->
     changed.map(drop)
 }
 
+/// The options of `account list`.
+#[derive(Clone, Copy)]
+struct AccountListing {
+    old_hashes: bool,
+    usage: bool,
+    json: bool,
+}
+
 async fn list_accounts(
     client: &Client,
     domain: Option<String>,
-    old_hashes: bool,
-    json: bool,
+    listing: AccountListing,
 ) -> Outcome {
-    let is_listed = |account: &Value| !old_hashes || account["old_hash"].is_string();
-    if json {
-        let mut all = Vec::new();
-        each(client, &accounts::LIST, domain, |account| {
-            all.extend(is_listed(account).then(|| account.clone()));
-        })
-        .await?;
-        api::print_json(all);
-        return Ok(());
-    }
+    let AccountListing {
+        old_hashes,
+        usage,
+        json,
+    } = listing;
+    let print_line = |account: &Value| {
+        print::data(text(&account["address"]).to_owned() + &account_notes(account, old_hashes));
+    };
+    let mut gathered = Vec::new();
     each(client, &accounts::LIST, domain, |account| {
-        if !is_listed(account) {
-            return;
+        match !old_hashes || account["old_hash"].is_string() {
+            true if json || usage => gathered.push(account.clone()),
+            true => print_line(account),
+            false => {}
         }
-        let state = text(&account["state"]);
-        let mut note = if state == "enabled" {
-            String::new()
-        } else {
-            format!("\t{state}")
-        };
-        if account["awaits_import"] == json!(true) {
-            note += "\tawaits its import";
-        }
-        let hash = account["old_hash"].as_str().filter(|_| old_hashes);
-        let hash = hash.map_or_else(String::new, |scheme| format!("\t{scheme}"));
-        let (rule, fill) = (retention::note(account), quota::fill(account));
-        let address = text(&account["address"]);
-        print::data(format!("{address}{note}{hash}{rule}{fill}"));
     })
-    .await
+    .await?;
+    for account in &mut gathered {
+        if usage && account["used"].is_null() {
+            let mut counted =
+                call(client, &SHOW_OF_ACCOUNT, [text(&account["address"])], &()).await?;
+            account["used"] = counted["used"].take();
+        }
+    }
+    if json {
+        api::print_json(gathered);
+    } else {
+        gathered.iter().for_each(print_line);
+    }
+    Ok(())
+}
+
+/// What a listing shows after the address of an account, each part after a tab.
+fn account_notes(account: &Value, with_old_hash: bool) -> String {
+    let state = Some(text(&account["state"])).filter(|state| *state != "enabled");
+    let forward = forward::described(account);
+    let notes = [
+        state,
+        (account["awaits_import"] == true).then_some("awaits its import"),
+        (account["logins_disabled"] == true).then_some("logins off"),
+        forward.as_deref(),
+        account["old_hash"].as_str().filter(|_| with_old_hash),
+    ];
+    let notes: String = notes
+        .into_iter()
+        .flatten()
+        .flat_map(|note| ["\t", note])
+        .collect();
+    [
+        notes,
+        retention::note(account),
+        sending_limits::note(account),
+        quota::fill(account),
+    ]
+    .concat()
 }
 
 /// Lists the aliases of one domain or of all, the catch-alls first.
@@ -513,8 +762,10 @@ async fn list_aliases(client: &Client, domain: Option<String>, json: bool) -> Ou
             .is_none_or(|wanted| *wanted == canonical(name));
         if let (true, Some(target)) = (is_wanted, found["catch_all"].as_str()) {
             let mut catch_all = json!({ "address": format!("@{name}"), "targets": [target] });
-            if is_missing(target, &found) {
-                catch_all["missing"] = json!([target]);
+            for (field, _) in DEAD_ENDS {
+                if is_among(target, &found[field]) {
+                    catch_all[field] = json!([target]);
+                }
             }
             all.push(catch_all);
         }
@@ -527,17 +778,23 @@ async fn list_aliases(client: &Client, domain: Option<String>, json: bool) -> Ou
         api::print_json(all);
         return Ok(());
     }
-    for alias in &all {
-        let targets = alias["targets"].as_array().map(Vec::as_slice);
-        let targets = targets.unwrap_or_default().iter().map(text);
-        let targets: Vec<_> = targets.map(|target| with_doubt(target, alias)).collect();
-        print::data(format!(
-            "{}\t{}",
-            text(&alias["address"]),
-            targets.join(" ")
-        ));
-    }
+    all.iter().map(alias_line).for_each(print::data);
     Ok(())
+}
+
+/// An alias as a listing shows it.
+fn alias_line(alias: &Value) -> String {
+    let targets = alias["targets"].as_array().into_iter().flatten().map(text);
+    let targets: Vec<_> = targets.map(|target| with_doubt(target, alias)).collect();
+    let senders = alias["senders"]
+        .as_str()
+        .map(|who| format!("\tsenders {who}"));
+    format!(
+        "{}\t{}{}",
+        text(&alias["address"]),
+        targets.join(" "),
+        senders.unwrap_or_default()
+    )
 }
 
 /// Shows every item of a list, page by page, of one domain or of all.

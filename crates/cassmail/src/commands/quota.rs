@@ -172,9 +172,19 @@ pub(super) fn note(of: &Value) -> String {
     messages + &shown("octets", "quota-size", size)
 }
 
+/// Number and size of messages.
+pub(super) fn used(usage: &Value) -> String {
+    let number = |key: &str| usage[key].as_u64().unwrap_or_default();
+    let messages = print::count(number("messages"), "message", "messages");
+    format!("{messages}, {}", size(number("octets")))
+}
+
 /// How full an account's mailbox is, as a listing shows it.
 pub(super) fn fill(account: &Value) -> String {
     let limits = &account["limits"];
+    if limits.is_null() && account["used"].is_object() {
+        return format!("\t{}", used(&account["used"]));
+    }
     let one = |key: &str, text: fn(u64) -> String, unit: &str| {
         let most = text(limits[key].as_u64()?);
         let used = account["used"][key].as_u64().map(text);

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::nodes::{self, DrainRequest};
-use cassmail_admin::api::{limits, store};
+use cassmail_admin::api::{accounts, limits, store};
 use serde_json::{Value, json};
 
 use super::api::{self, call, text};
@@ -89,7 +89,17 @@ pub(crate) async fn ban(client: &Client, command: BanCommand) -> Outcome {
 
 /// Runs a `session` command.
 pub(crate) async fn session(client: &Client, command: SessionCommand) -> Outcome {
-    let SessionCommand::List { json } = command;
+    match command {
+        SessionCommand::List { json } => list_sessions(client, json).await,
+        SessionCommand::End { address } => {
+            call(client, &accounts::END_SESSIONS, [&address], &()).await?;
+            print::remark(format!("sessions of {address} ended"));
+            Ok(())
+        }
+    }
+}
+
+async fn list_sessions(client: &Client, json: bool) -> Outcome {
     let list = api::all(client, &limits::LIST_SESSIONS, "address").await?;
     show(list, json, |line| {
         let (address, service) = (text(&line["address"]), text(&line["service"]));

@@ -7,9 +7,17 @@ use crate::run::{ServerFolder, talk};
 use crate::serve::MEMORY;
 
 /// A service whose POP3 port accepts logins in clear.
-const WITH_POP3: &str = "[[listener]]\nname = \"pop3\"\nrole = \"pop3\"\n\
+pub(crate) const WITH_POP3: &str = "[[listener]]\nname = \"pop3\"\nrole = \"pop3\"\n\
                          addresses = [\"127.0.0.1:0\"]\n\
                          [pop3]\nclear_text_login = true\n";
+
+/// The address of the listener of [`WITH_POP3`].
+pub(crate) fn pop3_address(server: &mut ServerFolder) -> SocketAddr {
+    let log = server.log_with("service.started");
+    let ready = log.lines().find(|line| line.contains("listener=\"pop3\""));
+    let (_, address) = ready.unwrap().split_once("server.address=").unwrap();
+    address.split_whitespace().next().unwrap().parse().unwrap()
+}
 
 /// A service for accounts that move from an old server.
 struct MovingServer {
@@ -21,10 +29,7 @@ impl MovingServer {
     /// A service with ann and ben, whose passwords only the old server knows.
     fn with(old: &OldServer) -> Self {
         let mut server = ServerFolder::running(&format!("{MEMORY}{WITH_POP3}"));
-        let log = server.log_with("service.started");
-        let ready = log.lines().find(|line| line.contains("listener=\"pop3\""));
-        let (_, address) = ready.unwrap().split_once("server.address=").unwrap();
-        let pop3 = address.split_whitespace().next().unwrap().parse().unwrap();
+        let pop3 = pop3_address(&mut server);
         server.run(&["domain", "add", "here.example"]).done();
         let set = ["domain", "set", "here.example", "--old-server", &old.url()];
         assert_eq!(server.run(&set).done(), "");
@@ -129,4 +134,17 @@ fn an_old_server_needs_a_url() {
         refused.stderr.contains("expected pop3s://HOST"),
         "{refused:?}"
     );
+}
+
+#[test]
+fn a_renamed_user_is_checked_under_the_name_that_the_old_server_knows() {
+    let old = OldServer::start(&["b", "a"]);
+    let moving = MovingServer::with(&old);
+    for (from, to) in [("ann", "anna"), ("anna", "annabel")] {
+        let [from, to] = [from, to].map(|name| format!("{name}@here.example"));
+        moving.server.run(&["account", "rename", &from, &to]).done();
+    }
+    let answers = moving.log_in("annabel", OLD_PASSWORD);
+    assert!(answers.contains("\r\n1 b\r\n2 a\r\n.\r\n"), "{answers}");
+    assert_eq!(old.users(), ["ann@here.example"]);
 }

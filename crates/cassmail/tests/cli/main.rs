@@ -5,6 +5,7 @@ mod clocks;
 mod config;
 mod config_files;
 mod copy;
+mod daily_jobs;
 mod directory;
 mod end;
 mod first_login;

@@ -108,7 +108,21 @@ impl OldServer {
     /// How often it got this command.
     pub(crate) fn count(&self, command: &str) -> usize {
         let state = self.shared.state.lock().unwrap();
-        state.commands.iter().filter(|one| *one == command).count()
+        state
+            .commands
+            .iter()
+            .filter(|one| one.split(' ').next() == Some(command))
+            .count()
+    }
+
+    /// The names with which clients have logged in.
+    pub(crate) fn users(&self) -> Vec<String> {
+        let state = self.shared.state.lock().unwrap();
+        let users = state
+            .commands
+            .iter()
+            .filter_map(|one| one.strip_prefix("USER "));
+        users.map(str::to_owned).collect()
     }
 }
 
@@ -120,7 +134,9 @@ fn serve(client: &TcpStream, shared: &Shared) {
     for line in BufReader::new(client).lines().map_while(Result::ok) {
         let (command, argument) = line.split_once(' ').unwrap_or((&line, ""));
         let mut state = shared.state.lock().unwrap();
-        state.commands.push(command.to_owned());
+        state
+            .commands
+            .push(if command == "USER" { &line } else { command }.to_owned());
         shared.has_changed.notify_all();
         while matches!(state.faults.get(command), Some(Fault::Hang)) {
             state = shared.has_changed.wait(state).unwrap();

@@ -145,7 +145,7 @@ async fn an_address_of_another_account_in_the_target_is_reported_and_kept() {
     let targets = vec![address("x@far.example")];
     let alice = address("alice@here.example");
     target
-        .put_alias(alice.clone(), targets)
+        .put_alias(alice.clone(), targets.into())
         .await
         .expect("an alias");
     let bob = account(&*target, "bob@here.example").await;

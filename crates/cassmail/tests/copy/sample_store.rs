@@ -128,7 +128,7 @@ async fn settle_domains(store: &dyn Store) {
 async fn settle_aliases(store: &dyn Store) {
     let targets = vec![address("alice@here.example"), address("x@far.example")];
     for name in ["sales@here.example", "old@here.example"] {
-        let put = store.put_alias(address(name), targets.clone()).await;
+        let put = store.put_alias(address(name), targets.clone().into()).await;
         put.expect("an alias");
     }
     let old = address("old@here.example");
@@ -137,7 +137,10 @@ async fn settle_aliases(store: &dyn Store) {
     account(store, "was@here.example").await;
     let was = address("was@here.example");
     store.remove_account(was.clone()).await.expect("a removal");
-    store.put_alias(was, targets).await.expect("an alias");
+    store
+        .put_alias(was, targets.into())
+        .await
+        .expect("an alias");
 }
 
 pub(crate) async fn account(store: &dyn Store, name: &str) -> AccountId {

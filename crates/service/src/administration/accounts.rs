@@ -1,7 +1,6 @@
-//! Manages accounts and aliases. The admin API and the command line both use this module,
+//! Manages accounts. The admin API and the command line both use this module,
 //! so they refuse the same, with the same texts.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cassmail_mail::{
@@ -9,20 +8,23 @@ use cassmail_mail::{
 };
 use cassmail_store::{
     AccountState, AddressEntry, AddressFilter, AppPassword, Bound, Credentials, ErrorKind,
-    LoginService, NewAccount, Profile, Quota, Retention, Store, StoreError,
+    Forwarding, LoginService, NewAccount, Profile, Quota, Retention, SendingLimits, Store,
+    StoreError,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::older_nodes::NewerSetting;
 use crate::activity::Activity;
 use crate::clock::Clock;
-use crate::directory::{Directory, Resolution};
+use crate::directory::Directory;
 use crate::import::{ImportTarget, forget_imported};
 use crate::login::app_password;
+use crate::login::open_logins::OpenLogins;
 use crate::login::password::{HashError, PasswordError, Passwords, marked_password, old_scheme};
 use crate::lookup_cache::LookupCache;
 use crate::old_server::OldServerTable;
 use crate::policy::quota::{QuotaUsage, Quotas, Receiver};
+use crate::policy::rate_limits::RateOptions;
 use crate::trace_recorder::TraceRecorder;
 
 /// At most this many accounts of a page are read at once: in a cluster each read is a request.
@@ -38,6 +40,9 @@ pub struct Administration {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) recorder: Option<Arc<TraceRecorder>>,
     pub(crate) old_servers: Arc<OldServerTable>,
+    pub(crate) open_logins: Arc<OpenLogins>,
+    /// The configured sending limits.
+    pub(crate) rates: RateOptions,
     /// Mailboxes that get messages of other servers now.
     pub(crate) import_targets: Arc<LookupCache<ImportTarget>>,
     /// When clients were last served.
@@ -85,6 +90,29 @@ pub struct AccountLine {
     pub awaits_import: bool,
     /// The scheme of its password hash, if that is from another server: the next login replaces it.
     pub old_hash: Option<&'static str>,
+    /// Whether its logins are refused, although it receives mail.
+    pub logins_disabled: bool,
+    /// Where its new mail is forwarded.
+    pub forwarding: Option<Forwarding>,
+    /// Its own sending limits, where they differ from those of its domain.
+    pub sending_limits: SendingLimits,
+}
+
+impl AccountLine {
+    fn of(profile: Profile, credentials: &Credentials) -> Self {
+        Self {
+            address: profile.address,
+            state: profile.state,
+            retention: profile.retention,
+            quota: profile.quota,
+            quota_usage: None,
+            awaits_import: profile.awaits_import,
+            old_hash: old_scheme(credentials),
+            logins_disabled: profile.logins_disabled,
+            forwarding: profile.forwarding,
+            sending_limits: profile.sending_limits,
+        }
+    }
 }
 
 /// A change of a retention rule. Outer `None`: no change. Inner `None`: as the rule above says.
@@ -115,15 +143,6 @@ pub struct AppPasswordLine {
     pub services: Vec<LoginService>,
     /// When it was created.
     pub created_at: UnixTime,
-}
-
-/// An alias as an administrator sees it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AliasLine {
-    /// The address of the alias.
-    pub address: Address,
-    /// The addresses that get its mail.
-    pub targets: Vec<Address>,
 }
 
 /// Why a change was refused. Each text says what was expected and how to fix it.
@@ -213,6 +232,15 @@ pub enum AdministrationError {
     /// An alias to itself.
     #[error("{0} cannot be its own target")]
     AliasToItself(Address),
+    /// An alias that every server must be able to reach.
+    #[error("{0} has to accept mail from everyone (RFC 5321 4.5.1, RFC 2142); nothing was changed")]
+    RestrictedRole(Address),
+    /// An account that would forward to too many addresses.
+    #[error("expected at most {0} targets; for more, forward to an alias")]
+    TooManyTargets(usize),
+    /// The credentials of an account were changed while its sessions were to be ended.
+    #[error("the passwords of {0} were changed at the same time; repeat the command")]
+    ConcurrentChange(Address),
     /// A password that no client could send.
     #[error(
         "expected a password of at least {length} {unit} (login.min_password_length) and at most \
@@ -360,6 +388,7 @@ impl Administration {
             missing,
         )?;
         if let Some(AddressEntry::Account { id, .. }) = entry {
+            self.open_logins.check(id).await;
             self.forget_further_senders(id).await;
             forget_imported(&*self.store, id).await;
         }
@@ -380,14 +409,15 @@ impl Administration {
         Some((*id, entries.iter().map(|entry| entry.id).collect()))
     }
 
-    /// Changes an account's password.
+    /// Changes an account's password, and ends its sessions.
     pub async fn set_password(&self, address: &Address, password: NewPassword) -> AdminResult<()> {
         let (id, profile, existing) = self.account(address).await?;
         let apps = existing.app_passwords;
         let mut credentials = self.credentials(&profile.address, password, apps).await?;
         credentials.former = existing.former;
         credentials.note_former(existing.scram_sha_256, self.clock.wall());
-        Ok(self.store.put_credentials(id, credentials).await?)
+        credentials.session_epoch = existing.session_epoch.wrapping_add(1);
+        self.put_credentials(id, credentials).await
     }
 
     /// Creates an app password for one device or program and returns it: it cannot be shown again.
@@ -446,7 +476,7 @@ impl Administration {
         Ok(apps.map(line).collect())
     }
 
-    /// Removes an app password, so that it can no longer be used to log in.
+    /// Removes an app password, and ends the sessions that have logged in with it.
     pub async fn remove_app_password(&self, address: &Address, name: &str) -> AdminResult<()> {
         let (id, profile, mut credentials) = self.account(address).await?;
         let apps = &mut credentials.app_passwords;
@@ -459,14 +489,7 @@ impl Administration {
         };
         let removed = apps.remove(place);
         credentials.note_former(removed.scram_sha_256, self.clock.wall());
-        Ok(self.store.put_credentials(id, credentials).await?)
-    }
-
-    /// Enables or disables an account.
-    pub async fn set_state(&self, address: &Address, state: AccountState) -> AdminResult<()> {
-        let (id, profile, _) = self.account(address).await?;
-        let put = self.store.put_profile(id, Profile { state, ..profile });
-        Ok(self.changed(put.await)?)
+        self.put_credentials(id, credentials).await
     }
 
     /// Changes the retention rule of an account.
@@ -526,157 +549,16 @@ impl Administration {
         let quota_usage = self.quotas.quota_usage(Receiver::new(id, quota)).await;
         Ok(Some(AccountLine {
             address,
-            state: profile.state,
-            retention: profile.retention,
-            quota: profile.quota,
             // A missing figure must not make the list fail.
             quota_usage: quota_usage.ok(),
-            awaits_import: profile.awaits_import,
-            old_hash: old_scheme(&credentials),
+            ..AccountLine::of(profile, &credentials)
         }))
     }
 
     /// One account without its usage, which changes even if the account is not changed.
     pub async fn account_line(&self, address: &Address) -> AdminResult<AccountLine> {
         let (_, profile, credentials) = self.account(address).await?;
-        Ok(AccountLine {
-            address: profile.address,
-            state: profile.state,
-            retention: profile.retention,
-            quota: profile.quota,
-            quota_usage: None,
-            awaits_import: profile.awaits_import,
-            old_hash: old_scheme(&credentials),
-        })
-    }
-
-    /// One alias.
-    pub async fn alias(&self, address: &Address) -> AdminResult<AliasLine> {
-        match self.kept(address).await? {
-            (address, Some(AddressEntry::Alias { targets, .. })) => {
-                Ok(AliasLine { address, targets })
-            }
-            (address, _) => Err(AdministrationError::NoSuchAlias(address)),
-        }
-    }
-
-    /// Which of these addresses do not exist: mail for them is refused.
-    pub async fn without_mailbox(&self, addresses: Vec<Address>) -> AdminResult<BTreeSet<Address>> {
-        let read = async |address: Address| {
-            let found = self.directory.resolve(&address).await?;
-            let is_missing = matches!(found, Resolution::Unknown | Resolution::NotLocal);
-            Ok::<_, StoreError>(is_missing.then_some(address))
-        };
-        let reads = stream::iter(addresses.into_iter().map(read));
-        let found: Vec<_> = reads.buffered(READS_AT_ONCE).try_collect().await?;
-        Ok(found.into_iter().flatten().collect())
-    }
-
-    /// Which of these targets of aliases get no mail. Those at other servers get some.
-    pub async fn dead_targets(&self, targets: Vec<Address>) -> AdminResult<BTreeSet<Address>> {
-        let without_mailbox = self.without_mailbox(targets).await?;
-        if !self.directory.can_forward() {
-            return Ok(without_mailbox);
-        }
-        let mut dead = BTreeSet::new();
-        for target in without_mailbox {
-            if self.serves(target.domain()).await? {
-                dead.insert(target);
-            }
-        }
-        Ok(dead)
-    }
-
-    /// Creates an alias. If it exists with other targets, it is not changed: a caller who wants to
-    /// add a target would remove all others. If it exists with the same targets, that is no error.
-    pub async fn add_alias(&self, address: &Address, targets: Vec<Address>) -> AdminResult<()> {
-        let names = |targets: &[Address]| -> BTreeSet<Address> {
-            let names = targets
-                .iter()
-                .map(|target| self.directory.canonical(target));
-            names.collect()
-        };
-        match self.kept(address).await? {
-            (address, Some(AddressEntry::Alias { targets: there, .. }))
-                if names(&there) != names(&targets) =>
-            {
-                Err(AdministrationError::AliasExists(address))
-            }
-            _ => self.put_alias(address, targets).await,
-        }
-    }
-
-    /// Creates an alias or replaces its targets. Mail for targets in other domains is forwarded to
-    /// their servers.
-    pub async fn put_alias(&self, address: &Address, mut targets: Vec<Address>) -> AdminResult<()> {
-        let mut seen = BTreeSet::new();
-        targets.retain(|target| seen.insert(self.directory.canonical(target)));
-        let (address, _) = self.kept_in_served_domain(address).await?;
-        check_account_name(&address)?;
-        if targets.is_empty() {
-            return Err(AdministrationError::NoTarget);
-        }
-        for target in &targets {
-            self.check_target(target).await?;
-            if self.is_same(target, &address) {
-                return Err(AdministrationError::AliasToItself(address));
-            }
-        }
-        match self.changed(self.store.put_alias(address.clone(), targets).await) {
-            Err(error) if error.kind() == ErrorKind::Conflict => {
-                Err(AdministrationError::AddressInUse(address))
-            }
-            other => Ok(other?),
-        }
-    }
-
-    async fn check_target(&self, target: &Address) -> AdminResult<()> {
-        match self.served_target(target).await {
-            Err(AdministrationError::ForeignTarget(_)) if self.directory.can_forward() => {
-                if target.domain().is_literal() {
-                    return Err(AdministrationError::LiteralDomain(target.domain().clone()));
-                }
-                self.check_all_nodes_know(NewerSetting::RemoteTarget).await
-            }
-            Err(AdministrationError::ForeignTarget(target)) => {
-                Err(AdministrationError::CannotForward(target))
-            }
-            other => other,
-        }
-    }
-
-    /// A page of a domain's aliases, beginning after `after`.
-    pub async fn aliases(
-        &self,
-        domain: &Domain,
-        after: Option<LocalPart>,
-        limit: usize,
-    ) -> AdminResult<Vec<AliasLine>> {
-        let domain = self.served(domain).await?;
-        if domain.alias_of.is_some() {
-            // Those that are left since the domain was renamed have no effect.
-            return Ok(Vec::new());
-        }
-        let found = self
-            .store
-            .addresses(domain.name, AddressFilter::Aliases, after, limit);
-        let mut lines = Vec::new();
-        for (address, entry) in found.await? {
-            if let AddressEntry::Alias { targets, .. } = entry {
-                lines.push(AliasLine { address, targets });
-            }
-        }
-        Ok(lines)
-    }
-
-    /// Removes an alias.
-    pub async fn remove_alias(&self, address: &Address) -> AdminResult<()> {
-        let (address, _) = self.kept(address).await?;
-        let missing = || AdministrationError::NoSuchAlias(address.clone());
-        missing_is(
-            self.changed(self.store.remove_alias(address.clone()).await),
-            missing,
-        )
+        Ok(AccountLine::of(profile, &credentials))
     }
 
     /// The stored spelling of an address with its entry; without an entry, the spelling that a new
@@ -763,7 +645,7 @@ pub(super) fn check_account_name(address: &Address) -> AdminResult<()> {
     }
 }
 
-fn missing_is(
+pub(super) fn missing_is(
     result: Result<(), StoreError>,
     missing: impl FnOnce() -> AdministrationError,
 ) -> AdminResult<()> {

@@ -28,7 +28,7 @@ impl Administration {
             Resolution::Found(to) if to.include(id) => {
                 return Err(AdministrationError::DeputyOfItself(profile.address));
             }
-            Resolution::Found(to) if !to.accounts.is_empty() => {}
+            Resolution::Found(to) if !to.accounts.is_empty() || to.forwarded_by.is_some() => {}
             Resolution::Disabled => {}
             Resolution::Unknown => {
                 return Err(AdministrationError::NoSuchAccount(deputy.address));
@@ -71,7 +71,7 @@ impl Administration {
         Ok(self.changed(self.store.put_profile(id, profile).await)?)
     }
 
-    fn present_deputies(&self, mut deputies: Vec<Deputy>) -> Vec<Deputy> {
+    pub(super) fn present_deputies(&self, mut deputies: Vec<Deputy>) -> Vec<Deputy> {
         let now = self.clock.wall();
         deputies.retain(|deputy| deputy.until.is_none_or(|until| until > now));
         deputies

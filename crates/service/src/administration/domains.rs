@@ -2,12 +2,40 @@
 
 use cassmail_mail::{Address, Domain};
 use cassmail_pop3::client::ServerUrl;
-use cassmail_store::{AddressFilter, DomainEntry, Records as _};
+use cassmail_store::{AddressEntry, AddressFilter, DomainEntry, Quota, Records as _, Usage};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::accounts::{AdminResult, Administration, AdministrationError, RetentionChange};
+use super::accounts::{
+    AdminResult, Administration, AdministrationError, READS_AT_ONCE, RetentionChange,
+};
 use super::older_nodes::NewerSetting;
 use crate::directory::Resolution;
 use crate::outbound::signing::forget_keys;
+use crate::policy::quota::Receiver;
+
+/// Numbers of accounts and aliases.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct AddressCounts {
+    /// Accounts.
+    pub accounts: u64,
+    /// Aliases.
+    pub aliases: u64,
+}
+
+impl AddressCounts {
+    fn of(entries: &[(Address, AddressEntry)]) -> Self {
+        let count = |filter: AddressFilter| {
+            entries
+                .iter()
+                .filter(|(_, entry)| filter.matches(entry))
+                .count() as u64
+        };
+        Self {
+            accounts: count(AddressFilter::Accounts),
+            aliases: count(AddressFilter::Aliases),
+        }
+    }
+}
 
 impl Administration {
     /// Serves a domain that is not served yet.
@@ -99,10 +127,12 @@ impl Administration {
     /// Removes a domain that has no addresses left, or the alias of a domain.
     pub async fn remove_domain(&self, name: Domain) -> AdminResult<()> {
         let DomainEntry { name, alias_of, .. } = self.served(&name).await?;
-        if alias_of.is_some() {
+        if let Some(original) = alias_of {
+            // Otherwise these entries would forward to the next owner of the domain.
+            self.retarget_domain(&name, &original).await?;
             self.remove_old_aliases(&name).await?;
-        } else if let Some(alias) = self.domain_aliases(&name).await?.into_iter().next() {
-            return Err(AdministrationError::DomainHasAlias(name, alias.name));
+        } else {
+            self.check_has_no_alias(&name).await?;
         }
         let left = self
             .store
@@ -114,6 +144,65 @@ impl Administration {
         self.changed(self.store.remove_record::<DomainEntry>(&name).await)?;
         forget_keys(&*self.store, &name).await;
         Ok(())
+    }
+
+    async fn check_has_no_alias(&self, name: &Domain) -> AdminResult<()> {
+        match self.domain_aliases(name).await?.into_iter().next() {
+            Some(alias) => Err(AdministrationError::DomainHasAlias(
+                name.clone(),
+                alias.name,
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Removes a domain with its accounts, their mail, and its aliases; returns their numbers.
+    /// After an error, a repetition continues.
+    pub async fn purge_domain(&self, name: &Domain) -> AdminResult<AddressCounts> {
+        let name = self.hosted(name).await?.name;
+        self.check_has_no_alias(&name).await?;
+        let entries = self.addresses_of(&name, AddressFilter::InUse).await?;
+        let counts = AddressCounts::of(&entries);
+        let removals = entries
+            .into_iter()
+            .map(|(address, entry)| self.remove_address(address, entry));
+        let removals = stream::iter(removals).buffer_unordered(READS_AT_ONCE);
+        removals.try_collect::<()>().await?;
+        self.remove_domain(name).await?;
+        Ok(counts)
+    }
+
+    async fn remove_address(&self, address: Address, entry: AddressEntry) -> AdminResult<()> {
+        match entry {
+            AddressEntry::Account { .. } => self.remove_account(&address).await,
+            _ => self.remove_alias(&address).await,
+        }
+    }
+
+    /// Counts the addresses of a domain, and the messages in all its mailboxes. On a cluster, each
+    /// mailbox is listed for that.
+    pub async fn usage_of(&self, name: &Domain) -> AdminResult<(AddressCounts, Usage)> {
+        let domain = self.served(name).await?;
+        let mut total = Usage::default();
+        if domain.alias_of.is_some() {
+            return Ok((AddressCounts::default(), total));
+        }
+        let entries = self
+            .addresses_of(&domain.name, AddressFilter::InUse)
+            .await?;
+        let mut reads = Vec::new();
+        for (_, entry) in &entries {
+            if let AddressEntry::Account { id, .. } = entry {
+                reads.push(self.quotas.counted(Receiver::new(*id, Quota::default())));
+            }
+        }
+        let mut reads = stream::iter(reads).buffer_unordered(READS_AT_ONCE);
+        while let Some(counted) = reads.try_next().await? {
+            let used = counted.used.unwrap_or_default();
+            total.messages += used.messages;
+            total.octets += used.octets;
+        }
+        Ok((AddressCounts::of(&entries), total))
     }
 
     /// Sets the catch-all of a domain: mail for unknown addresses goes to `target`; without one it

@@ -3,9 +3,11 @@
 //!
 //! Read first: `accounts`, then `domains`.
 
+mod access;
 mod accounts;
 mod admin_login;
 mod administrators;
+mod aliases;
 mod audit_log;
 mod deputies;
 mod domains;
@@ -15,22 +17,26 @@ mod older_nodes;
 mod password_length;
 mod queue;
 mod quota;
+mod references;
 mod renaming;
 mod senders;
+mod sending_limits;
 mod stored_passwords;
 mod trace_search;
 
 pub(crate) use accounts::AdminResult;
 pub use accounts::{
-    AccountLine, AccountRequest, Administration, AdministrationError, AliasLine, AppPasswordLine,
-    NewPassword, RetentionChange,
+    AccountLine, AccountRequest, Administration, AdministrationError, AppPasswordLine, NewPassword,
+    RetentionChange,
 };
 pub use admin_login::{
     AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins, AdminState, PasswordVersion,
     Principal,
 };
 pub use administrators::{AdminAccounts, AdminAccountsError, NewToken, draw_secret};
+pub use aliases::{AliasChange, AliasLine, ForwardingChange};
 pub use audit_log::{AuditFilter, AuditLog, AuditedChange};
+pub use domains::AddressCounts;
 pub use live_status::{LiveStatus, LoginKind, SessionLine, ThrottleTarget, ThrottledLine};
 pub use mailboxes::{MailboxReport, MessageHeader, MessageLine};
 pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};
@@ -39,8 +45,10 @@ pub use queue::{
     QueueRange,
 };
 pub use quota::{QuotaChange, QuotaReport};
-pub use renaming::MovedAddresses;
+pub use references::{DeadEnd, Reference, ReferenceKind};
+pub use renaming::RenamedDomain;
 pub use senders::SendersChange;
+pub use sending_limits::{SendingLimitsChange, SendingLimitsReport};
 pub use stored_passwords::StoredPassword;
 pub use trace_search::{
     MessageLocation, MessageTrace, SourceRange, SourceRangeError, TraceCriteria, TracePage,

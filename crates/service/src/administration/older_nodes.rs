@@ -5,7 +5,7 @@
 
 use super::accounts::{AdminResult, Administration, AdministrationError};
 
-/// A setting that the first released version does not know.
+/// A setting that a released version does not know.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum NewerSetting {
     RemoteTarget,
@@ -15,6 +15,11 @@ pub(super) enum NewerSetting {
     OldServer,
     AwaitedImport,
     ForeignHash,
+    LoginsOff,
+    AccountForward,
+    RestrictedAlias,
+    DisabledDomain,
+    SendingLimits,
 }
 
 impl NewerSetting {
@@ -27,14 +32,42 @@ impl NewerSetting {
             Self::OldServer => "the old server of a domain",
             Self::AwaitedImport => "an account that awaits its import",
             Self::ForeignHash => "a password hash of another server",
+            Self::LoginsOff => "an account whose logins are off",
+            Self::AccountForward => "an account that forwards",
+            Self::RestrictedAlias => "an alias that is only for users who have logged in",
+            Self::DisabledDomain => "a disabled domain",
+            Self::SendingLimits => "the sending limits of an account or a domain",
         }
+    }
+
+    /// Whether the nodes of schema 11 know it. Those of schema 9 know none of these settings.
+    fn is_in_schema_11(self) -> bool {
+        matches!(
+            self,
+            Self::RemoteTarget
+                | Self::DomainAlias
+                | Self::Renaming
+                | Self::Deputy
+                | Self::OldServer
+                | Self::AwaitedImport
+                | Self::ForeignHash
+        )
     }
 }
 
 impl Administration {
     /// Checks that every node that may use the store knows a setting.
     pub(super) async fn check_all_nodes_know(&self, setting: NewerSetting) -> AdminResult<()> {
-        match self.store.upgrade_restriction().await? {
+        let restriction = if setting.is_in_schema_11() {
+            self.store.upgrade_restriction().await?
+        } else {
+            let remedy = "upgrade all nodes, then: cassmail store migrate --finish";
+            self.store
+                .is_upgrade_pending()
+                .await?
+                .then(|| remedy.to_owned())
+        };
+        match restriction {
             Some(reason) => Err(AdministrationError::OlderNodes(
                 setting.description(),
                 reason,

@@ -6,11 +6,12 @@
 use cassmail_mail::{Address, Domain};
 use cassmail_store::{
     AddressEntry, AddressFilter, Administrator, DomainAccess, DomainEntry, ErrorKind, Health,
-    Records as _, Token,
+    NewAlias, Records as _, Token,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::accounts::{AdminResult, Administration, AdministrationError, check_account_name};
+use super::domains::AddressCounts;
 use super::older_nodes::NewerSetting;
 
 /// Addresses that are read at once.
@@ -19,19 +20,20 @@ const PAGE: usize = 500;
 /// Addresses that are changed at the same time, so that they share syncs of the store.
 const AT_ONCE: usize = 16;
 
-/// The addresses that have moved to another domain.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct MovedAddresses {
-    /// Accounts.
-    pub accounts: u64,
-    /// Aliases.
-    pub aliases: u64,
+/// The result of renaming a domain.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RenamedDomain {
+    /// The addresses that have moved.
+    pub moved: AddressCounts,
+    /// The settings in which the new domain differs from the old one, since it existed before.
+    pub conflicts: Vec<&'static str>,
 }
 
 /// Accounts.
 impl Administration {
     /// Gives an account another address. Everything else of it stays, and its old address becomes
-    /// an alias. It can be repeated after an error.
+    /// an alias. Entries that name the old address get the new one. It can be repeated after an
+    /// error.
     ///
     /// The new address may be an alias of this account alone.
     pub async fn rename_account(&self, from: &Address, to: &Address) -> AdminResult<()> {
@@ -45,12 +47,34 @@ impl Administration {
             && self.is_same(only, &from)
         {
             // For the store, another spelling is another address.
-            self.store.put_alias(to.clone(), vec![from.clone()]).await?;
+            self.store
+                .put_alias(to.clone(), vec![from.clone()].into())
+                .await?;
         }
-        self.move_account(from, to).await
+        let old = self.directory.canonical(&from);
+        self.move_account(from, to.clone()).await?;
+        self.retarget(|reference| (reference.meant == old).then(|| to.clone()))
+            .await
+    }
+
+    /// Remembers the address of an account that is still moving here: the old server knows no
+    /// other.
+    async fn keep_old_login(&self, address: &Address) -> AdminResult<()> {
+        let Some(id) = self.directory.account_at(address).await? else {
+            return Ok(());
+        };
+        let Some((mut profile, _)) = self.store.account(id).await? else {
+            return Ok(());
+        };
+        if profile.old_login.is_none() && (profile.awaits_import || profile.has_old_mailbox) {
+            profile.old_login = Some(address.clone());
+            self.store.put_profile(id, profile).await?;
+        }
+        Ok(())
     }
 
     async fn move_account(&self, from: Address, to: Address) -> AdminResult<()> {
+        self.keep_old_login(&from).await?;
         let moved = self.store.rename_account(from.clone(), to.clone()).await;
         match self.changed(moved) {
             Err(error) if error.kind() == ErrorKind::Missing => {
@@ -69,10 +93,10 @@ impl Administration {
     /// Moves all addresses of a domain to another one, which is added if it does not exist, and
     /// makes the domain an alias of it. After an error, or if an address is in use there, a
     /// repetition continues.
-    pub async fn rename_domain(&self, from: &Domain, to: Domain) -> AdminResult<MovedAddresses> {
+    pub async fn rename_domain(&self, from: &Domain, to: Domain) -> AdminResult<RenamedDomain> {
         let old = self.served(from).await?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
-        let new = self.new_domain(&old, to).await?;
+        let (new, conflicts) = self.new_domain(&old, to).await?;
         // A data center without the new domain would refuse the mail of all accounts that move.
         if let Health::Degraded(why) | Health::Unreachable(why) = self.store.health() {
             return Err(AdministrationError::NotEverywhere(why));
@@ -86,15 +110,30 @@ impl Administration {
         self.changed(self.store.put_record(&alias).await)?;
         // Another node may have created some in the meantime.
         let late = self.move_addresses(&old.name, &new).await?;
-        Ok(MovedAddresses {
+        self.retarget_domain(&old.name, &new).await?;
+        let moved = AddressCounts {
             accounts: moved.accounts + late.accounts,
             aliases: moved.aliases + late.aliases,
-        })
+        };
+        Ok(RenamedDomain { moved, conflicts })
     }
 
-    /// The domain to which the addresses move, as it is served. A new one gets the settings and the
-    /// administrators of the old one.
-    async fn new_domain(&self, old: &DomainEntry, name: Domain) -> AdminResult<Domain> {
+    /// Gives all entries that name an address in the old domain that address in the new one.
+    pub(super) async fn retarget_domain(&self, old: &Domain, new: &Domain) -> AdminResult<()> {
+        self.retarget(|reference| {
+            let target = in_domain(&reference.target, old, new);
+            (target != reference.target).then_some(target)
+        })
+        .await
+    }
+
+    /// The domain to which the addresses move, as it is served, and the settings of the old one
+    /// that it does not get. A new one gets all of them, and the administrators.
+    async fn new_domain(
+        &self,
+        old: &DomainEntry,
+        name: Domain,
+    ) -> AdminResult<(Domain, Vec<&'static str>)> {
         if name.is_literal() {
             return Err(AdministrationError::LiteralDomain(name));
         }
@@ -104,7 +143,7 @@ impl Administration {
         match (&old.alias_of, alias_of) {
             _ if name == old.name => Err(AdministrationError::DomainExists(name)),
             // It was renamed before.
-            (Some(original), _) if *original == name => Ok(name),
+            (Some(original), _) if *original == name => Ok((name, Vec::new())),
             (Some(original), _) => Err(AdministrationError::DomainIsAlias(
                 old.name.clone(),
                 original.clone(),
@@ -112,31 +151,88 @@ impl Administration {
             (None, Some(original)) if *original != old.name => {
                 Err(AdministrationError::DomainIsAlias(name, original.clone()))
             }
-            (None, None) if there.is_some() => Ok(name),
+            (None, None) if there.is_some() => {
+                let conflicts = self.merge_settings(old, &name).await?;
+                Ok((name, conflicts))
+            }
             (None, alias_of) => {
                 if alias_of.is_some() {
                     self.keep_addresses(&old.name, &name).await?;
                 }
                 self.share_administrators(&old.name, &name).await?;
-                let moved = |address: &Address| in_domain(address, &old.name, &name);
-                let entry = DomainEntry {
-                    name: name.clone(),
-                    postmaster: old.postmaster.as_ref().map(moved),
-                    catch_all: old.catch_all.as_ref().map(moved),
-                    ..old.clone()
-                };
-                self.changed(self.store.put_record(&entry).await)?;
-                Ok(name)
+                self.changed(self.store.put_record(&renamed(old, &name)).await)?;
+                Ok((name, Vec::new()))
             }
         }
+    }
+
+    /// Gives an existing domain the settings of the old one that it has not set itself; returns the
+    /// names of those that still differ.
+    ///
+    /// If it has accounts, it gets nothing that would remove, limit or expose their mail.
+    async fn merge_settings(
+        &self,
+        old: &DomainEntry,
+        name: &Domain,
+    ) -> AdminResult<Vec<&'static str>> {
+        let (wanted, mut new) = (renamed(old, name), self.hosted(name).await?);
+        new.postmaster = new.postmaster.or_else(|| wanted.postmaster.clone());
+        new.catch_all = new.catch_all.or_else(|| wanted.catch_all.clone());
+        new.old_server = new.old_server.or_else(|| wanted.old_server.clone());
+        let accounts = self
+            .store
+            .addresses(name.clone(), AddressFilter::Accounts, None, 1);
+        if accounts.await?.is_empty() {
+            new.retention = new.retention.over(wanted.retention);
+            new.quota = new.quota.over(wanted.quota);
+            new.sending_limits = new.sending_limits.over(wanted.sending_limits);
+            new.is_disabled |= wanted.is_disabled;
+            self.share_administrators(&old.name, name).await?;
+        }
+        self.changed(self.store.put_record(&new).await)?;
+        let is_lost = |old: &Option<Address>, new: &Option<Address>| old.is_some() && old != new;
+        let differences = [
+            ("postmaster", is_lost(&wanted.postmaster, &new.postmaster)),
+            ("catch-all", is_lost(&wanted.catch_all, &new.catch_all)),
+            (
+                "old server",
+                wanted.old_server.is_some() && wanted.old_server != new.old_server,
+            ),
+            ("retention", wanted.retention != new.retention),
+            ("quota", wanted.quota != new.quota),
+            (
+                "sending limits",
+                wanted.sending_limits != new.sending_limits,
+            ),
+            ("state", wanted.is_disabled != new.is_disabled),
+            (
+                "administrators",
+                self.have_other_administrators(&old.name, name).await?,
+            ),
+        ];
+        let differences = differences.into_iter().filter(|&(_, differs)| differs);
+        Ok(differences.map(|(setting, _)| setting).collect())
+    }
+
+    /// Whether an administrator or a token has only one of two domains.
+    async fn have_other_administrators(&self, one: &Domain, other: &Domain) -> AdminResult<bool> {
+        let administrators = self.store.list_records::<Administrator>().await?;
+        let tokens = self.store.list_records::<Token>().await?;
+        let of_administrators = administrators
+            .iter()
+            .map(|login| &login.rights.domain_access);
+        let mut all =
+            of_administrators.chain(tokens.iter().map(|login| &login.rights.domain_access));
+        Ok(all.any(|access| access.has(one) != access.has(other)))
     }
 
     /// Gives an alias of a domain an alias for each address, before it becomes a domain of its own.
     async fn keep_addresses(&self, original: &Domain, alias: &Domain) -> AdminResult<()> {
         let all = self.addresses_of(original, AddressFilter::InUse).await?;
-        let puts = all.into_iter().map(|(address, _)| {
+        let puts = all.into_iter().map(|(address, entry)| {
             let own = address.with_domain(alias.clone());
-            self.store.put_alias(own, vec![address])
+            let (targets, senders) = (vec![address], entry.senders());
+            self.store.put_alias(own, NewAlias { targets, senders })
         });
         let mut puts = stream::iter(puts).buffer_unordered(AT_ONCE);
         while let Some(put) = puts.next().await {
@@ -149,7 +245,7 @@ impl Administration {
         Ok(())
     }
 
-    async fn move_addresses(&self, from: &Domain, to: &Domain) -> AdminResult<MovedAddresses> {
+    async fn move_addresses(&self, from: &Domain, to: &Domain) -> AdminResult<AddressCounts> {
         let accounts = self.addresses_of(from, AddressFilter::Accounts).await?;
         let moves = accounts.into_iter().map(|(address, _)| {
             let new = address.with_domain(to.clone());
@@ -163,7 +259,7 @@ impl Administration {
             .map(|(address, entry)| self.move_alias(address, entry, to));
         let moves = stream::iter(moves).buffer_unordered(AT_ONCE);
         let aliases: Vec<bool> = moves.try_collect().await?;
-        Ok(MovedAddresses {
+        Ok(AddressCounts {
             accounts: accounts.len() as u64,
             aliases: aliases.into_iter().map(u64::from).sum(),
         })
@@ -199,8 +295,16 @@ impl Administration {
         if !is_free {
             return Err(AdministrationError::AddressInUse(to));
         }
-        self.store.put_alias(to.clone(), targets).await?;
-        self.changed(self.store.put_alias(from, vec![to]).await)?;
+        let senders = entry.senders();
+        self.store
+            .put_alias(to.clone(), NewAlias { targets, senders })
+            .await?;
+        let targets = vec![to];
+        self.changed(
+            self.store
+                .put_alias(from, NewAlias { targets, senders })
+                .await,
+        )?;
         Ok(true)
     }
 
@@ -221,7 +325,7 @@ impl Administration {
     }
 
     /// All addresses of a domain that pass the filter.
-    async fn addresses_of(
+    pub(super) async fn addresses_of(
         &self,
         domain: &Domain,
         filter: AddressFilter,
@@ -269,6 +373,17 @@ fn share(access: &mut DomainAccess, old: &Domain, new: &Domain) -> bool {
     match access {
         DomainAccess::All => false,
         DomainAccess::Domains(domains) => domains.insert(new.clone()),
+    }
+}
+
+/// The settings of a domain under another name.
+fn renamed(old: &DomainEntry, name: &Domain) -> DomainEntry {
+    let moved = |address: &Address| in_domain(address, &old.name, name);
+    DomainEntry {
+        name: name.clone(),
+        postmaster: old.postmaster.as_ref().map(moved),
+        catch_all: old.catch_all.as_ref().map(moved),
+        ..old.clone()
     }
 }
 

@@ -9,6 +9,7 @@ pub(crate) mod app_password;
 mod hash_pool;
 pub(crate) mod login_delay;
 pub(crate) mod oauth;
+pub(crate) mod open_logins;
 pub(crate) mod password;
 mod password_memory;
 pub(crate) mod salt;
@@ -32,6 +33,7 @@ use crate::clock::Clock;
 use crate::directory::Directory;
 use crate::old_server::{OldMailboxes, OldServerError};
 use oauth::OAuthTokens;
+use open_logins::{LoginBasis, OpenLogin, OpenLogins};
 use password::{PasswordError, Passwords};
 pub(crate) use password_memory::PasswordMemory;
 use throttle::{AttemptOutcome, LoginThrottle, ThrottleOptions, ThrottledName};
@@ -67,6 +69,7 @@ pub struct LoggedIn {
     pub has_old_mailbox: bool,
     /// The name of the app password that was used, if it was one.
     pub app_password: Option<String>,
+    basis: LoginBasis,
 }
 
 /// Why a login is refused.
@@ -97,6 +100,7 @@ pub struct Logins {
     upgrades: CredentialUpgrades,
     throttle: LoginThrottle,
     old_mailboxes: Arc<OldMailboxes>,
+    sessions: Arc<OpenLogins>,
     clock: Arc<dyn Clock>,
     options: LoginOptions,
 }
@@ -131,11 +135,12 @@ impl Logins {
     ///
     /// # Errors
     /// The operating system gave no random key for the remembered passwords.
-    pub fn new(
+    pub(crate) fn new(
         store: Arc<dyn Store>,
         directory: Directory,
         passwords: Arc<Passwords>,
         old_mailboxes: Arc<OldMailboxes>,
+        open_logins: Arc<OpenLogins>,
         clock: Arc<dyn Clock>,
         options: LoginOptions,
     ) -> Result<Self, getrandom::Error> {
@@ -149,6 +154,7 @@ impl Logins {
             verified,
             throttle,
             old_mailboxes,
+            sessions: open_logins,
             clock,
             options,
         })
@@ -215,6 +221,7 @@ impl Logins {
             }
             None => self.verify(&login, found, service).await,
         };
+        let verdict = self.unless_domain_is_disabled(verdict).await;
         let outcome = match &verdict {
             Ok(_) => AttemptOutcome::Correct,
             // A guess that has reached an old server counts, whatever that has answered.
@@ -229,6 +236,28 @@ impl Logins {
             self.sleep_until(begun_at.after(delay)).await;
         }
         verdict
+    }
+
+    async fn unless_domain_is_disabled(
+        &self,
+        verdict: Result<(LoggedIn, LoginSuccess), LoginFailure>,
+    ) -> Result<(LoggedIn, LoginSuccess), LoginFailure> {
+        let (user, success) = verdict?;
+        let is_disabled = self.directory.is_disabled(user.address.domain()).await;
+        if is_disabled.map_err(LoginFailure::fault)? {
+            return Err(LoginFailure::Wrong("domain is disabled"));
+        }
+        Ok((user, success))
+    }
+
+    /// Watches the login of a session, so that the session ends when the login is revoked.
+    pub(crate) fn open(&self, user: &LoggedIn) -> OpenLogin {
+        self.sessions.open(user.id, user.basis)
+    }
+
+    /// Ends the sessions whose login another node has revoked. The server does that periodically.
+    pub async fn check_open_logins(&self) {
+        self.sessions.check_all().await;
     }
 
     async fn sleep_until(&self, moment: Moment) {
@@ -347,7 +376,7 @@ impl Logins {
     /// does not move has none: there, its name may belong to someone else.
     async fn old_server(&self, found: &FoundAccount) -> Result<Option<ServerUrl>, LoginFailure> {
         let profile = &found.profile;
-        let is_asked = profile.state == AccountState::Enabled
+        let is_asked = profile.allows_logins()
             && (profile.awaits_import || profile.has_old_mailbox)
             && !found.credentials.has_password();
         if !is_asked {
@@ -497,7 +526,12 @@ fn verdict(
     matched: Option<MatchedCredential>,
 ) -> Result<(LoggedIn, LoginSuccess), LoginFailure> {
     let wrong = |reason| Err(LoginFailure::Wrong(reason));
-    let Some(FoundAccount { id, profile, .. }) = found else {
+    let Some(FoundAccount {
+        id,
+        profile,
+        credentials,
+    }) = found
+    else {
         return wrong("no such account");
     };
     // The import has begun with the login on the old server.
@@ -514,7 +548,11 @@ fn verdict(
     if profile.state == AccountState::Disabled {
         return wrong("account is disabled");
     }
+    if profile.logins_disabled {
+        return wrong("logins of the account are off");
+    }
     let logged_in = LoggedIn {
+        basis: LoginBasis::new(&credentials, app_password.as_deref()),
         id,
         address: profile.address,
         retention: profile.retention,

@@ -353,7 +353,11 @@ impl OldMailboxes {
         else {
             return FetchEnd::Failed("no connections are possible".to_owned());
         };
-        let user = account.address.to_string();
+        let old_login = match self.store.account(account.id).await {
+            Ok(found) => found.and_then(|(profile, _)| profile.old_login),
+            Err(error) => return FetchEnd::Failed(error.to_string()),
+        };
+        let user = old_login.as_ref().unwrap_or(&account.address).to_string();
         let digest = self.refused.digest(account.id, &password);
         let login = Login {
             user: user.clone(),

@@ -67,7 +67,7 @@ pub(super) async fn deliver(
     let mut handler = OutboundHandler::new(outbound.clone(), id, route, batch);
     handler.go_to(0);
     let mut client = Side::new(client, handler);
-    let mut server = Side::new(server, service.handler(peer));
+    let mut server = Side::new(server, service.loopback_handler(peer));
     connect(&mut client, &mut server, &*outbound.clock).await;
     let Side {
         session,

@@ -8,7 +8,8 @@ use cassmail_mail::{
     ReturnedPart, ReversePath, SenderOptions, TlsNeed, UnixTime,
 };
 use cassmail_store::{
-    BodyReader, DueEntry, DuePosition, ErrorKind, QueueEntry, Store, StoreResult, Timeout,
+    AliasSenders, BodyReader, DueEntry, DuePosition, ErrorKind, QueueEntry, Store, StoreResult,
+    Timeout,
 };
 
 use super::Outbound;
@@ -142,6 +143,8 @@ impl Outbound {
         let original = self.forwarder.original(sender).await?;
         let address = original.unwrap_or_else(|| sender.clone());
         Ok(match self.router.directory.resolve(&address).await? {
+            // Anyone can name a list as the sender of a message that is forwarded.
+            Resolution::Found(to) if to.senders == AliasSenders::LoggedIn => None,
             Resolution::Found(to) => Some(ReportRecipient {
                 address,
                 accounts: to.accounts.iter().map(|to| to.account).collect(),

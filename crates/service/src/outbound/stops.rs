@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, EntryId, MessageId, QueueHint, RecipientResult, TlsNeed};
 use cassmail_store::{
-    AccountState, DuePosition, EntryState, HeldSender, QueueEntry, SendingStops, StoreResult,
+    DuePosition, EntryState, HeldSender, QueueEntry, SendingStops, StoreResult,
     change_sending_stops, sending_stops,
 };
 
@@ -193,7 +193,7 @@ impl Outbound {
         }
     }
 
-    /// Whether an entry has to be held, since its account may not send or is disabled.
+    /// Whether an entry has to be held, since its account may not send or is not in service.
     pub(super) async fn must_hold(&self, entry: &QueueEntry) -> StoreResult<bool> {
         let Some(account) = entry.account else {
             return Ok(false);
@@ -204,8 +204,10 @@ impl Outbound {
         if self.time().since(entry.received_at) < JUST_SENT {
             return Ok(false);
         }
-        let found = self.store.account(account).await?;
-        Ok(found.is_some_and(|(profile, _)| profile.state == AccountState::Disabled))
+        match self.store.account(account).await? {
+            Some((profile, _)) => Ok(!self.router.directory.is_in_service(&profile).await?),
+            None => Ok(false),
+        }
     }
 
     /// Holds an entry that is due.

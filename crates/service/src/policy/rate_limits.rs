@@ -4,6 +4,7 @@
 use std::sync::{Mutex, PoisonError};
 
 use cassmail_mail::Address;
+use cassmail_store::{Bound, SendingLimits};
 use cassmail_telemetry::Limit;
 use cassmail_wire::{Moment, Rate, Source, TokenBucket};
 
@@ -52,17 +53,87 @@ pub(crate) enum MailSource {
     /// A source that has not logged in.
     Source(Source),
     /// An account that has logged in.
-    Account(Address),
+    Account(SendingAccount),
     /// A source to which no limit applies.
     Exempt,
+}
+
+/// An account whose messages are counted.
+#[derive(Debug, Clone)]
+pub(crate) struct SendingAccount {
+    address: Address,
+    /// What is set for the account or its domain.
+    limits: SendingLimits,
+    /// Whether it sends from a network to which the limits of the configuration do not apply.
+    is_exempt: bool,
 }
 
 impl MailSource {
     pub(crate) fn new(source: Source, user: Option<&Address>) -> Self {
         match user {
-            _ if source.is_exempt() => Self::Exempt,
-            Some(user) => Self::Account(user.clone()),
+            Some(user) => Self::Account(SendingAccount {
+                address: user.clone(),
+                limits: SendingLimits::default(),
+                is_exempt: source.is_exempt(),
+            }),
+            None if source.is_exempt() => Self::Exempt,
             None => Self::Source(source),
+        }
+    }
+
+    /// Replaces the configured limits of an account.
+    pub(crate) fn with_limits(mut self, limits: SendingLimits) -> Self {
+        if let Self::Account(account) = &mut self {
+            account.limits = limits;
+        }
+        self
+    }
+}
+
+impl SendingAccount {
+    /// The rate that applies to the account; none if it has no limit.
+    fn rate(&self, counted: Counted, configured: Rate) -> Option<Rate> {
+        let own = match counted {
+            Counted::Messages => self.limits.messages,
+            Counted::Recipients => self.limits.recipients,
+            Counted::RemoteRecipients => self.limits.remote_recipients,
+        };
+        match own {
+            None => (!self.is_exempt).then_some(configured),
+            Some(Bound::None) => None,
+            Some(Bound::At(number)) => Some(Rate {
+                most: u32::try_from(number.get()).unwrap_or(u32::MAX),
+                ..configured
+            }),
+        }
+    }
+}
+
+/// What a rate limit counts.
+#[derive(Debug, Clone, Copy)]
+enum Counted {
+    Messages,
+    Recipients,
+    RemoteRecipients,
+}
+
+impl RateOptions {
+    fn of_source(&self, counted: Counted) -> (Rate, Limit) {
+        match counted {
+            Counted::Messages => (self.messages_per_source, Limit::MessagesPerSource),
+            Counted::Recipients => (self.recipients_per_source, Limit::RecipientsPerSource),
+            Counted::RemoteRecipients => (self.forwards_per_source, Limit::ForwardsPerSource),
+        }
+    }
+
+    fn of_account(&self, counted: Counted) -> (Rate, Limit) {
+        match counted {
+            Counted::Messages => (self.messages_per_account, Limit::MessagesPerAccount),
+            Counted::Recipients => (self.recipients_per_account, Limit::RecipientsPerAccount),
+            Counted::RemoteRecipients => (
+                self.remote_recipients_per_account,
+                Limit::RemoteRecipientsPerAccount,
+            ),
         }
     }
 }
@@ -84,6 +155,9 @@ struct RateTables {
 
 #[derive(Debug, Default)]
 struct RateBuckets {
+    /// The limits with which an account was counted. With other ones, counting begins again, so
+    /// that a raised limit helps at once.
+    limits: SendingLimits,
     messages: TokenBucket,
     recipients: TokenBucket,
     remote_recipients: TokenBucket,
@@ -103,37 +177,16 @@ impl RateLimits {
 
     /// Counts a message, or says which limit forbids it.
     pub(crate) fn message(&self, mail_source: &MailSource, now: Moment) -> Result<(), Limit> {
-        let of_source = (&self.options.messages_per_source, Limit::MessagesPerSource);
-        let of_account = (
-            &self.options.messages_per_account,
-            Limit::MessagesPerAccount,
-        );
-        self.spend(
-            mail_source,
-            now,
-            |buckets| &mut buckets.messages,
-            of_source,
-            of_account,
-        )
+        self.count(mail_source, Counted::Messages, |used, rate| {
+            used.spend(rate, now)
+        })
     }
 
     /// Counts a recipient, or says which limit forbids it.
     pub(crate) fn recipient(&self, mail_source: &MailSource, now: Moment) -> Result<(), Limit> {
-        let of_source = (
-            &self.options.recipients_per_source,
-            Limit::RecipientsPerSource,
-        );
-        let of_account = (
-            &self.options.recipients_per_account,
-            Limit::RecipientsPerAccount,
-        );
-        self.spend(
-            mail_source,
-            now,
-            |buckets| &mut buckets.recipients,
-            of_source,
-            of_account,
-        )
+        self.count(mail_source, Counted::Recipients, |used, rate| {
+            used.spend(rate, now)
+        })
     }
 
     /// Whether a message may be sent to `count` recipients at other servers.
@@ -146,7 +199,7 @@ impl RateLimits {
         count: usize,
         now: Moment,
     ) -> Result<(), Limit> {
-        self.with_remote(mail_source, |used, rate| {
+        self.count(mail_source, Counted::RemoteRecipients, |used, rate| {
             let mut trial = *used;
             trial.spend_all(to_u32(count), rate, now)
         })
@@ -159,14 +212,14 @@ impl RateLimits {
         count: usize,
         now: Moment,
     ) -> Result<(), Limit> {
-        self.with_remote(mail_source, |used, rate| {
+        self.count(mail_source, Counted::RemoteRecipients, |used, rate| {
             used.spend_all(to_u32(count), rate, now)
         })
     }
 
     /// Returns them, since the message was not stored.
     pub(crate) fn give_back_remote(&self, mail_source: &MailSource, count: usize) {
-        let _ = self.with_remote(mail_source, |used, rate| {
+        let _ = self.count(mail_source, Counted::RemoteRecipients, |used, rate| {
             used.give_back_all(to_u32(count), rate);
             true
         });
@@ -186,49 +239,42 @@ impl RateLimits {
             .ok_or(Limit::MessagesPerReturnAddress)
     }
 
-    fn with_remote(
+    /// Applies `is_allowed` to the bucket and the rate of a source or an account, if it has a
+    /// limit.
+    fn count(
         &self,
         mail_source: &MailSource,
+        counted: Counted,
         is_allowed: impl FnOnce(&mut TokenBucket, &Rate) -> bool,
-    ) -> Result<(), Limit> {
-        let mut tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
-        let (buckets, rate, limit) = match mail_source {
-            MailSource::Exempt => return Ok(()),
-            MailSource::Source(source) => (
-                tables.sources.entry(source),
-                &self.options.forwards_per_source,
-                Limit::ForwardsPerSource,
-            ),
-            MailSource::Account(account) => (
-                tables.accounts.entry(account),
-                &self.options.remote_recipients_per_account,
-                Limit::RemoteRecipientsPerAccount,
-            ),
-        };
-        is_allowed(&mut buckets.remote_recipients, rate)
-            .then_some(())
-            .ok_or(limit)
-    }
-
-    fn spend(
-        &self,
-        mail_source: &MailSource,
-        now: Moment,
-        what: impl FnOnce(&mut RateBuckets) -> &mut TokenBucket,
-        of_source: (&Rate, Limit),
-        of_account: (&Rate, Limit),
     ) -> Result<(), Limit> {
         let mut tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
         let (buckets, (rate, limit)) = match mail_source {
             MailSource::Exempt => return Ok(()),
-            MailSource::Source(source) => (tables.sources.entry(source), of_source),
-            MailSource::Account(account) => (tables.accounts.entry(account), of_account),
+            MailSource::Source(source) => (
+                tables.sources.entry(source),
+                self.options.of_source(counted),
+            ),
+            MailSource::Account(account) => {
+                let (configured, limit) = self.options.of_account(counted);
+                let Some(rate) = account.rate(counted, configured) else {
+                    return Ok(());
+                };
+                let buckets = tables.accounts.entry(&account.address);
+                if buckets.limits != account.limits {
+                    *buckets = RateBuckets {
+                        limits: account.limits,
+                        ..RateBuckets::default()
+                    };
+                }
+                (buckets, (rate, limit))
+            }
         };
-        if what(buckets).spend(rate, now) {
-            Ok(())
-        } else {
-            Err(limit)
-        }
+        let used = match counted {
+            Counted::Messages => &mut buckets.messages,
+            Counted::Recipients => &mut buckets.recipients,
+            Counted::RemoteRecipients => &mut buckets.remote_recipients,
+        };
+        is_allowed(used, &rate).then_some(()).ok_or(limit)
     }
 }
 

@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, RcptOptions, ReversePath, Stored};
+use cassmail_mail::{AccountId, Address, RcptOptions, ReversePath, Stored};
 use cassmail_smtp::Verb;
 use cassmail_smtp::server::{
     Answer, BeginRefusal, CommitRefusal, Committed, Hop, LateRefusal, Login, LoginRefusal, Note,
     Question, Recipient, RecipientRefusal, Sender, SenderRefusal, Session,
 };
 use cassmail_store::{
-    ErrorKind, Health, LoginService, Reason, StoreError, Timeout, delivered_size,
+    AliasSenders, ErrorKind, Health, LoginService, Reason, SendingLimits, StoreError, Timeout,
+    delivered_size,
 };
 use cassmail_telemetry::Limit;
 use cassmail_wire::sasl::scram::ScramStart;
@@ -23,6 +25,7 @@ use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction, incomi
 use super::{SmtpService, copies};
 use crate::directory::{Destinations, Resolution};
 use crate::events::Event;
+use crate::login::open_logins::OpenLogin;
 use crate::login::{LoggedIn, LoginFailure};
 use crate::outbound::sender_rules::is_own_sender;
 use crate::policy::quota::Receiver;
@@ -38,9 +41,20 @@ impl SmtpService {
             peer,
             account: None,
             session_guard: None,
+            open_login: None,
+            sending_limits: SendingLimits::default(),
+            is_loopback: false,
             transaction: None,
             message: None,
             refused: None,
+        }
+    }
+
+    /// A handler for mail that the queue delivers to this server.
+    pub(crate) fn loopback_handler(self: &Arc<Self>, peer: Peer) -> SmtpHandler {
+        SmtpHandler {
+            is_loopback: true,
+            ..self.handler(peer)
         }
     }
 }
@@ -53,6 +67,11 @@ pub struct SmtpHandler {
     pub(super) account: Option<AccountId>,
     /// Held while a user is logged in.
     session_guard: Option<SessionGuard>,
+    open_login: Option<OpenLogin>,
+    /// The limits of the account, as they were at MAIL.
+    sending_limits: SendingLimits,
+    /// Whether the client is the queue of this server.
+    is_loopback: bool,
     pub(super) transaction: Option<Transaction>,
     /// The message of the transaction, once its text may come.
     message: Option<IncomingMessage>,
@@ -90,6 +109,12 @@ impl Handler for SmtpHandler {
 
     fn held(&self) -> usize {
         self.message.as_ref().map_or(0, IncomingMessage::held)
+    }
+
+    fn poll_revoked(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.open_login
+            .as_ref()
+            .map_or(Poll::Pending, |login| login.poll_revoked(cx))
     }
 
     fn note(&mut self, note: Note) {
@@ -156,9 +181,26 @@ impl SmtpHandler {
             }
         }
         self.account = Some(user.id);
+        self.open_login = Some(self.service.logins.open(&user));
         Ok(Login {
             address: user.address,
         })
+    }
+
+    /// The source or account for which messages and recipients are counted.
+    pub(super) fn mail_source(&self, user: Option<&Address>) -> MailSource {
+        MailSource::new(self.peer.source, user).with_limits(self.sending_limits)
+    }
+
+    async fn read_sending_limits(&mut self) -> Result<(), SenderRefusal> {
+        if let Some(account) = self.account {
+            let limits = self.service.directory.sending_limits(account).await;
+            self.sending_limits = limits.map_err(|error| {
+                self.store_failed(&error);
+                SenderRefusal::Fault
+            })?;
+        }
+        Ok(())
     }
 
     /// Whether a rate limit refuses this, which is counted.
@@ -179,10 +221,8 @@ impl SmtpHandler {
             return Err(SenderRefusal::NotYours);
         }
         let release_at = self.service.release_at(&sender)?;
-        let mail_source = MailSource::new(
-            self.peer.source,
-            sender.user.as_ref().map(|user| &user.address),
-        );
+        self.read_sending_limits().await?;
+        let mail_source = self.mail_source(sender.user.as_ref().map(|user| &user.address));
         let now = self.service.clock.now();
         if self.is_over_rate(self.service.rates.message(&mail_source, now)) {
             return Err(SenderRefusal::TooMany);
@@ -223,7 +263,7 @@ impl SmtpHandler {
     ) -> Result<(), RecipientRefusal> {
         // Unknown recipients count as well, since clients that guess addresses name many.
         let user = self.transaction.as_ref().and_then(Transaction::user);
-        let mail_source = MailSource::new(self.peer.source, user);
+        let mail_source = self.mail_source(user);
         let now = self.service.clock.now();
         if self.is_over_rate(self.service.rates.recipient(&mail_source, now)) {
             return Err(RecipientRefusal::TooMany);
@@ -293,11 +333,22 @@ impl SmtpHandler {
     ) -> Result<Destinations, RecipientRefusal> {
         let directory = &self.service.directory;
         let resolution = match recipient {
+            Recipient::Mailbox(address) if self.is_loopback => {
+                Box::pin(directory.resolve_without_forwards(address)).await
+            }
             Recipient::Mailbox(address) => directory.resolve(address).await,
             Recipient::Name(_) => return Err(RecipientRefusal::Unknown),
             Recipient::Postmaster => directory.resolve_postmaster().await,
         };
+        let is_user = self
+            .transaction
+            .as_ref()
+            .and_then(Transaction::user)
+            .is_some();
         match resolution {
+            Ok(Resolution::Found(to)) if to.senders == AliasSenders::LoggedIn && !is_user => {
+                Err(RecipientRefusal::Restricted)
+            }
             Ok(Resolution::Found(to)) => Ok(to),
             Ok(Resolution::Unknown) => Err(RecipientRefusal::Unknown),
             Ok(Resolution::NotLocal) => Err(RecipientRefusal::NotLocal),

@@ -7,7 +7,7 @@ use cassmail_mail::{
     AccountId, Address, Forward, QueuePart, RemoteDelivery, ReversePath, SenderOptions,
 };
 use cassmail_smtp::server::{CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal};
-use cassmail_store::{Queue, StoreResult};
+use cassmail_store::{AliasSenders, Queue, StoreResult};
 
 use super::SmtpService;
 use super::connection::SmtpHandler;
@@ -19,7 +19,7 @@ use crate::outbound::return_address::is_return_address;
 use crate::outbound::text_scan::OutgoingText;
 
 impl AcceptedRecipient {
-    /// The address that was named, if it is an alias with targets at other servers.
+    /// The address that was named, if it is an alias or an account that forwards to other servers.
     fn alias(&self) -> Option<&Address> {
         let targets = &self.to.remote;
         let is_alias = |named: &&Address| {
@@ -193,11 +193,10 @@ impl SmtpService {
             return Ok(None);
         };
         Ok(match self.directory.resolve(&original).await? {
-            Resolution::Found(to) => Some(to),
-            Resolution::NotLocal if self.directory.can_forward() => Some(Destinations {
-                accounts: Vec::new(),
-                remote: vec![original],
-            }),
+            Resolution::Found(to) => Some(to).filter(|to| to.senders == AliasSenders::Anyone),
+            Resolution::NotLocal if self.directory.can_forward() => {
+                Some(Destinations::remote(original))
+            }
             Resolution::NotLocal | Resolution::Unknown | Resolution::Disabled => None,
         })
     }

@@ -6,7 +6,7 @@ use cassmail_mail::{Address, LateMail, UnixTime};
 use cassmail_smtp::server::{
     FutureRelease, Hold, Recipient, RecipientRefusal, Sender, SenderRefusal,
 };
-use cassmail_store::StoreResult;
+use cassmail_store::{AliasSenders, StoreResult};
 use jiff::Timestamp;
 
 use super::SmtpService;
@@ -54,18 +54,18 @@ impl SmtpService {
         to: Destinations,
     ) -> StoreResult<Destinations> {
         let mut remote = to.remote;
-        if remote.is_empty() {
+        if remote.is_empty() && to.forwarded_by.is_none() && to.senders == AliasSenders::Anyone {
             remote.extend(self.address_of(recipient));
         } else {
-            // An alias that also forwards: the queue must not forward again.
+            // The queue must not forward again, and its session has no login.
             for receiver in &to.accounts {
                 let found = self.store.account(receiver.account).await?;
                 remote.extend(found.map(|(profile, _)| profile.address));
             }
         }
         Ok(Destinations {
-            accounts: Vec::new(),
             remote,
+            ..Destinations::default()
         })
     }
 

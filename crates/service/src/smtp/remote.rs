@@ -24,7 +24,6 @@ use crate::outbound::recipient_check::{PATIENCE, RecipientCheck};
 use crate::outbound::sender_rules::check_authors;
 use crate::outbound::signing::TextToSign;
 use crate::outbound::text_scan::OutgoingText;
-use crate::policy::rate_limits::MailSource;
 
 impl SmtpService {
     /// The check of recipients at other servers; none if users cannot send there.
@@ -109,10 +108,7 @@ impl SmtpHandler {
         }
         let checked = self.check_domain(check, address.domain()).await;
         checked.map_err(RecipientRefusal::Remote)?;
-        Ok(Destinations {
-            accounts: Vec::new(),
-            remote: vec![address.clone()],
-        })
+        Ok(Destinations::remote(address.clone()))
     }
 
     /// Whether the mail of a user is held, since their password was probably stolen.
@@ -133,7 +129,7 @@ impl SmtpHandler {
         if self.is_held(&open.sender) {
             return Err(RemoteRefusal::Held);
         }
-        let mail_source = MailSource::new(self.peer.source, open.user());
+        let mail_source = self.mail_source(open.user());
         let before = open
             .distinct_recipients()
             .map(|recipient| recipient.to.remote.len());
@@ -197,7 +193,7 @@ impl SmtpHandler {
                 .commit_rounds(transaction, message, None, begun_at)
                 .await;
         }
-        let mail_source = MailSource::new(self.peer.source, transaction.user());
+        let mail_source = self.mail_source(transaction.user());
         let parts = outgoing.remote.parts.iter();
         let count = parts.map(|part| part.recipients.len()).sum();
         let rates = &self.service.rates;

@@ -170,7 +170,7 @@ async fn domains_without_a_working_postmaster_are_listed() {
 async fn aliases_resolve_to_each_account_once_and_loops_end() {
     let node = TestNode::build().await;
     let alias = async |name: &str, targets: &[&str]| {
-        let targets = targets.iter().map(|target| address(target)).collect();
+        let targets: Vec<_> = targets.iter().map(|target| address(target)).collect();
         node.administration.add_alias(&address(name), targets).await
     };
     alias(

@@ -56,7 +56,7 @@ async fn a_name_is_the_same_from_every_keyboard() {
 }
 
 async fn add_alias(node: &TestNode, name: &str, targets: &[&str]) {
-    let targets = targets.iter().map(|target| address(target)).collect();
+    let targets: Vec<_> = targets.iter().map(|target| address(target)).collect();
     let added = node.administration.add_alias(&address(name), targets).await;
     added.unwrap();
 }

@@ -5,7 +5,7 @@ use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::task::{Poll, Waker};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Domain, IdMinter, NodeId, Secret, UnixTime};
@@ -449,10 +449,19 @@ where
     }
 
     async fn go_on(&mut self, output: &mut Vec<u8>) {
+        if self
+            .handler
+            .poll_revoked(&mut Context::from_waker(Waker::noop()))
+            .is_ready()
+        {
+            self.session.revoke();
+        }
         while self.is_open {
             match self.session.next(output) {
                 Step::Flush => {}
-                Step::Ask(question) => self.session.answer(self.handler.answer(question).await),
+                Step::Ask(question) => self
+                    .session
+                    .answer(Box::pin(self.handler.answer(question)).await),
                 Step::Body(piece) => self.handler.body(piece).await,
                 Step::Note(note) => self.handler.note(note),
                 Step::StartTls => panic!("these sessions have TLS from the start, or never"),

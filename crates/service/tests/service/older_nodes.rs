@@ -3,8 +3,13 @@
 use std::sync::Arc;
 
 use cassmail_mail::Domain;
-use cassmail_service::{AccountRequest, AdministrationError, NewPassword};
-use cassmail_store::{AccountState, Deputy, FaultyStore, MemoryStore, Quota, Script};
+use cassmail_service::{
+    AccountRequest, AdministrationError, AliasChange, ForwardingChange, NewPassword,
+    SendingLimitsChange,
+};
+use cassmail_store::{
+    AccountState, AliasSenders, Bound, Deputy, FaultyStore, MemoryStore, Quota, Script,
+};
 
 use crate::node::{TestNode, address};
 use crate::signing::signing;
@@ -42,7 +47,27 @@ async fn newer_settings(node: &TestNode) -> Vec<Result<(), AdministrationError>>
     };
     let hash = NewPassword::Hash(FOREIGN_HASH.to_owned());
     let old_server = "pop3s://old.example".parse().unwrap();
+    let staff = AliasChange {
+        targets: vec![bob.clone()],
+        senders: Some(AliasSenders::LoggedIn),
+    };
+    let forward = ForwardingChange {
+        targets: Some(vec![bob.clone()]),
+        keeps_copy: None,
+    };
+    let limits = SendingLimitsChange {
+        messages: Some(Some(Bound::None)),
+        ..SendingLimitsChange::default()
+    };
     vec![
+        admin.put_alias(&address("staff@here.example"), staff).await,
+        admin.set_forwarding(&carol, forward).await,
+        admin.set_logins(&carol, false).await,
+        admin.set_sending_limits(&carol, limits).await,
+        admin.set_sending_limits_of(&here, limits).await,
+        admin
+            .set_state_of(&domain("also.example"), AccountState::Disabled)
+            .await,
         admin.put_alias(&office, vec![carol, far]).await,
         admin.add_domain_alias(domain("spare.example"), &here).await,
         admin.add_deputy(&bob, deputy).await,

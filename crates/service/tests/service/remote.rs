@@ -49,12 +49,12 @@ fn switch_on(options: &mut ServiceOptions) {
     options.smtp.remote_recipients = Some(RecipientCheck::new(resolver(), |_| true));
 }
 
-async fn outbound_node() -> TestNode {
+pub(crate) async fn outbound_node() -> TestNode {
     TestNode::adjusted(switch_on).await
 }
 
 /// The replies to a message of bob for these recipients.
-async fn submit(node: &TestNode, recipients: &[&str], message: &str) -> String {
+pub(crate) async fn submit(node: &TestNode, recipients: &[&str], message: &str) -> String {
     let recipients = recipients.iter().map(|to| format!("RCPT TO:<{to}>\r\n"));
     let recipients: String = recipients.collect();
     let input =
@@ -62,7 +62,7 @@ async fn submit(node: &TestNode, recipients: &[&str], message: &str) -> String {
     node.submission(input.as_bytes()).await
 }
 
-fn is_stored(answers: &str) -> bool {
+pub(crate) fn is_stored(answers: &str) -> bool {
     answers.contains("\r\n250 2.0.0 OK: stored as ")
 }
 

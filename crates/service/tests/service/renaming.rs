@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use cassmail_service::{AdministrationError, MaildropLock, NewPassword, Resolution, TraceCriteria};
-use cassmail_store::{At, ErrorKind, FaultyStore, InjectedFault, MemoryStore, Reason, Script};
+use cassmail_service::{ForwardingChange, QuotaChange, RetentionChange};
+use cassmail_store::{
+    At, Bound, Deputy, ErrorKind, FaultyStore, InjectedFault, MemoryStore, Reason, Script,
+};
 
 use crate::node::{TestNode, address};
 use crate::scram_client::base64;
@@ -126,12 +129,12 @@ async fn rename_domain(
     to: &str,
 ) -> Result<(u64, u64), AdministrationError> {
     let (from, to) = (from.parse().unwrap(), to.parse().unwrap());
-    let moved = node.administration.rename_domain(&from, to).await?;
-    Ok((moved.accounts, moved.aliases))
+    let renamed = node.administration.rename_domain(&from, to).await?;
+    Ok((renamed.moved.accounts, renamed.moved.aliases))
 }
 
 /// The addresses of the accounts that get the mail for one; or why there are none.
-async fn resolved(node: &TestNode, named: &str) -> Vec<String> {
+pub(crate) async fn resolved(node: &TestNode, named: &str) -> Vec<String> {
     match node.directory.resolve(&address(named)).await.unwrap() {
         Resolution::Found(to) => {
             let mut names = Vec::new();
@@ -145,8 +148,8 @@ async fn resolved(node: &TestNode, named: &str) -> Vec<String> {
     }
 }
 
-async fn add_alias(node: &TestNode, name: &str, targets: &[&str]) {
-    let targets = targets.iter().map(|target| address(target)).collect();
+pub(crate) async fn add_alias(node: &TestNode, name: &str, targets: &[&str]) {
+    let targets: Vec<_> = targets.iter().map(|target| address(target)).collect();
     let added = node.administration.add_alias(&address(name), targets).await;
     added.unwrap();
 }
@@ -300,4 +303,121 @@ async fn an_address_in_use_stops_the_rename_of_a_domain() {
     };
     assert_eq!(address.to_string(), "bob@also.example");
     assert_eq!(resolved(&node, BOB).await, [BOB]);
+}
+
+/// Lets an entry of each kind name bob, in different spellings.
+async fn name_bob_everywhere(node: &TestNode) {
+    let admin = &node.administration;
+    node.add_account("erin@also.example").await;
+    node.add_account("fred@also.example").await;
+    add_alias(node, "office@also.example", &["Bob+office@here.example"]).await;
+    let also = "also.example".parse().unwrap();
+    admin.set_catch_all(also, Some(address(BOB))).await.unwrap();
+    let deputy = Deputy {
+        address: address(BOB),
+        until: None,
+    };
+    admin
+        .add_deputy(&address("erin@also.example"), deputy)
+        .await
+        .unwrap();
+    let forward = ForwardingChange {
+        targets: Some(vec![address(BOB)]),
+        keeps_copy: None,
+    };
+    admin
+        .set_forwarding(&address("fred@also.example"), forward)
+        .await
+        .unwrap();
+}
+
+async fn assert_all_entries_reach(node: &TestNode, account: &str) {
+    for name in ["office", "anything", "postmaster", "fred"] {
+        let named = format!("{name}@also.example");
+        assert_eq!(resolved(node, &named).await, [account], "{named}");
+    }
+    assert_eq!(
+        resolved(node, "erin@also.example").await,
+        ["erin@also.example", account]
+    );
+}
+
+#[tokio::test]
+async fn a_new_colleague_with_the_old_address_gets_no_mail_of_a_renamed_account() {
+    let node = TestNode::build().await;
+    name_bob_everywhere(&node).await;
+    rename(&node, BOB, ROBERT).await.unwrap();
+    node.administration
+        .remove_alias(&address(BOB))
+        .await
+        .unwrap();
+    node.add_account(BOB).await;
+    assert_all_entries_reach(&node, ROBERT).await;
+}
+
+#[tokio::test]
+async fn nothing_is_forwarded_to_the_next_owner_of_a_renamed_domain() {
+    let node = crate::remote::outbound_node().await;
+    name_bob_everywhere(&node).await;
+    rename_domain(&node, "here.example", "new.example")
+        .await
+        .unwrap();
+    add_alias(&node, "later@also.example", &[BOB]).await;
+    let here = "here.example".parse().unwrap();
+    node.administration.remove_domain(here).await.unwrap();
+    assert_all_entries_reach(&node, "bob@new.example").await;
+    assert_eq!(
+        resolved(&node, "later@also.example").await,
+        ["bob@new.example"]
+    );
+}
+
+/// Renames here.example, which has a catch-all, a quota and retention, to also.example. Returns the
+/// conflicts, and whether also.example has got the retention.
+async fn rename_to_existing_domain(node: &TestNode) -> (Vec<&'static str>, bool) {
+    let admin = &node.administration;
+    let [here, also]: [cassmail_mail::Domain; 2] =
+        ["here.example", "also.example"].map(|name| name.parse().unwrap());
+    admin
+        .set_catch_all(here.clone(), Some(address(BOB)))
+        .await
+        .unwrap();
+    let thirty = Some(Some(Bound::from(30)));
+    let quota = QuotaChange {
+        messages: thirty,
+        octets: None,
+    };
+    admin.set_quota_of(here.clone(), quota).await.unwrap();
+    let retention = RetentionChange {
+        days: thirty,
+        ..RetentionChange::default()
+    };
+    admin
+        .set_retention_of(here.clone(), retention)
+        .await
+        .unwrap();
+    admin.set_postmaster(also.clone(), None).await.unwrap();
+    let renamed = admin.rename_domain(&here, also.clone()).await.unwrap();
+    for named in ["any@here.example", "any@also.example", "abuse@also.example"] {
+        assert_eq!(resolved(node, named).await, ["bob@also.example"], "{named}");
+    }
+    let new = admin.domain(&also).await.unwrap();
+    assert_eq!(new.quota.is_inherited(), new.retention.is_inherited());
+    (renamed.conflicts, !new.retention.is_inherited())
+}
+
+#[tokio::test]
+async fn a_domain_that_was_added_before_the_rename_gets_the_settings_of_the_old_one() {
+    let node = TestNode::build().await;
+    assert_eq!(rename_to_existing_domain(&node).await, (vec![], true));
+}
+
+#[tokio::test]
+async fn a_rename_does_not_limit_the_accounts_that_the_new_domain_has_already() {
+    let node = TestNode::build().await;
+    node.add_account("erin@also.example").await;
+    assert_eq!(
+        rename_to_existing_domain(&node).await,
+        (vec!["retention", "quota"], false)
+    );
 }

@@ -19,8 +19,8 @@ use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::{
-    Accounts, AddressEntry, AddressFilter, Adoption, Credentials, ErrorKind, NewAccount, Profile,
-    Renaming, StoreError, StoreResult, Work,
+    Accounts, AddressEntry, AddressFilter, Adoption, Credentials, ErrorKind, NewAccount, NewAlias,
+    Profile, Renaming, StoreError, StoreResult, Work,
 };
 use futures_util::future::try_join;
 
@@ -768,7 +768,7 @@ impl Accounts for Cassandra {
         })
     }
 
-    fn put_alias(&self, address: Address, targets: Vec<Address>) -> Work<'_, ()> {
+    fn put_alias(&self, address: Address, alias: NewAlias) -> Work<'_, ()> {
         const VERB: Verb = "save the alias";
         self.core.carry_out(VERB, move |core| async move {
             let address_row = core.address_row(VERB, &address).await?;
@@ -779,10 +779,7 @@ impl Accounts for Cassandra {
                 .entry
                 .as_ref()
                 .map_or(0, AddressEntry::generation);
-            let entry = AddressEntry::Alias {
-                targets,
-                generation,
-            };
+            let entry = alias.into_entry(generation);
             core.change_address(VERB, &address, &address_row, (entry, Fallback::Allowed))
                 .await
         })

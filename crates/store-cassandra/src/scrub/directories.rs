@@ -356,6 +356,7 @@ mod tests {
         assert!(has_left(&removed(2), renamed));
         let alias = AddressEntry::Alias {
             targets: vec!["bob@example.org".parse().unwrap()],
+            senders: cassmail_store::AliasSenders::Anyone,
             generation: 2,
         };
         assert!(!has_left(&alias, renamed), "it may have been renamed again");

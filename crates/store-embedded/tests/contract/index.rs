@@ -145,11 +145,11 @@ async fn damaged_tables_never_panic_and_can_be_salvaged() {
     let mails = test.deliver_many(alice, 50, 3000).await;
     // Enough rows that fjall writes tables.
     for n in 0..24 {
-        let targets = (0..2000)
+        let targets: Vec<_> = (0..2000)
             .map(|m| address(&format!("target-{n}-{m}")))
             .collect();
         let alias = address(&format!("list-{n}"));
-        test.store.put_alias(alias, targets).await.unwrap();
+        test.store.put_alias(alias, targets.into()).await.unwrap();
     }
     let test = test.reopen().await.reopen().await;
     test.store.close().await.unwrap();

@@ -363,9 +363,11 @@ impl Copier<'_> {
             }
             AddressEntry::Alias {
                 targets,
+                senders,
                 generation,
             } => Adoption::Alias {
                 targets,
+                senders,
                 generation,
             },
             AddressEntry::Removed { generation } => Adoption::Removed { generation },

@@ -211,8 +211,12 @@ impl Flow {
         assert_eq!(id, AccountId::of(&address, 1), "one generation: {fault:?}");
         self.insist(async || store.put_credentials(id, changed()).await)
             .await;
-        self.insist(async || store.put_alias(alias.clone(), vec![address.clone()]).await)
-            .await;
+        self.insist(async || {
+            store
+                .put_alias(alias.clone(), vec![address.clone()].into())
+                .await
+        })
+        .await;
         let found = self.insist(async || store.account(id).await).await;
         assert!(found.expect("the account").1 == changed(), "{fault:?}");
         self.end_fault().await;

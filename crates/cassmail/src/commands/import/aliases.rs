@@ -58,6 +58,10 @@ async fn create(client: &Client, alias: Alias) -> Result<(), ClientError> {
         let new = Json(CatchAll { target });
         return client.call(&SET_CATCH_ALL, [domain], &new).await.map(drop);
     }
-    let new = Json(NewAlias { address, targets });
+    let new = Json(NewAlias {
+        address,
+        targets,
+        senders: None,
+    });
     client.call(&ADD, [], &new).await.map(drop)
 }

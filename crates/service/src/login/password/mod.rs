@@ -247,6 +247,7 @@ impl Passwords {
             let upgraded = self.make(password, name, credentials.app_passwords).await?;
             return Ok(Credentials {
                 former: credentials.former,
+                session_epoch: credentials.session_epoch,
                 ..upgraded
             });
         }

@@ -87,6 +87,7 @@ struct RetainedAccount {
 /// The rules of a domain for its accounts.
 #[derive(Clone, Copy, Default)]
 struct DomainPolicy {
+    is_disabled: bool,
     retention: Retention,
     quota: Quota,
 }
@@ -94,6 +95,7 @@ struct DomainPolicy {
 impl DomainPolicy {
     fn of(entry: DomainEntry) -> (Domain, Self) {
         let of_domain = Self {
+            is_disabled: entry.is_disabled,
             retention: entry.retention,
             quota: entry.quota,
         };
@@ -354,7 +356,7 @@ impl RetentionWorker {
             ..
         } = profile;
         let domain = domains.get(address.domain()).copied().unwrap_or_default();
-        let is_in_service = state == AccountState::Enabled && !awaits_import;
+        let is_in_service = state == AccountState::Enabled && !domain.is_disabled && !awaits_import;
         Ok(is_in_service.then_some(RetainedAccount {
             id,
             address,

@@ -100,7 +100,11 @@ impl Sender {
     async fn submit(&self, case: &Case) -> bool {
         let mut commands = "EHLO client.example\r\n".to_owned();
         let dialogue = if let Some(alias) = case.alias() {
-            let targets = case.recipients().iter().map(|to| address(to)).collect();
+            let targets = case
+                .recipients()
+                .iter()
+                .map(|to| address(to))
+                .collect::<Vec<_>>();
             let (administration, alias) = (&self.node.administration, address(&alias));
             administration.add_alias(&alias, targets).await.unwrap();
             self.node.mx_dialogue()

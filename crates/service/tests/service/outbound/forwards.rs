@@ -20,7 +20,7 @@ const MESSAGE: &str = "From: a@far.example\r\nSubject: hello\r\n\r\nIt works.\r\
 /// A world in which an alias forwards.
 async fn with_alias(targets: &[&str]) -> World {
     let mut world = World::new().await;
-    let targets = targets.iter().map(|target| address(target)).collect();
+    let targets: Vec<_> = targets.iter().map(|target| address(target)).collect();
     let (administration, sales) = (&world.node.administration, address(SALES));
     administration.add_alias(&sales, targets).await.unwrap();
     world.settle();

@@ -1,5 +1,8 @@
 //! Reports that senders ask for about mail to other servers.
 
+use cassmail_service::{AliasChange, ForwardingChange};
+use cassmail_store::AliasSenders;
+
 use super::remote_servers::Behaviour;
 use super::world::World;
 use super::{ANN, HOUR, MINUTE, status_of};
@@ -157,5 +160,27 @@ async fn a_message_that_is_held_back_arrives_at_its_time_here_and_elsewhere() {
     assert_eq!(world.servers.copies(ANN), 1);
     assert_eq!(world.mailbox("carol@here.example").await.len(), 1);
     assert_eq!(world.waiting().await, 0);
+    assert_eq!(world.mailbox(DAVE).await.len(), 0);
+}
+
+#[tokio::test]
+async fn a_message_that_is_held_back_passes_a_restricted_alias_and_is_forwarded_once() {
+    let mut world = with_dave().await;
+    let admin = &world.node.administration;
+    let [carol, staff] = ["carol@here.example", "staff@here.example"].map(address);
+    let forward = ForwardingChange {
+        targets: Some(vec![address(ANN)]),
+        keeps_copy: Some(true),
+    };
+    admin.set_forwarding(&carol, forward).await.unwrap();
+    let alias = AliasChange {
+        targets: vec![carol],
+        senders: Some(AliasSenders::LoggedIn),
+    };
+    admin.add_alias(&staff, alias).await.unwrap();
+    submit(&mut world, "HOLDFOR=600", &["<staff@here.example>"]).await;
+    world.pass(HOUR, 10 * MINUTE);
+    assert_eq!(world.servers.copies(ANN), 1);
+    assert_eq!(world.mailbox("carol@here.example").await.len(), 1);
     assert_eq!(world.mailbox(DAVE).await.len(), 0);
 }

@@ -1,0 +1,57 @@
+//! `/v1/addresses`: whether mail for an address arrives, and which entries depend on it.
+
+use axum::Json;
+use cassmail_mail::{Address, Domain};
+use cassmail_store::Scope;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{Endpoint, List, schemas};
+
+pub const SHOW: Endpoint<Address, (), Json<DeliveryInfo>> =
+    Endpoint::get("/v1/addresses/{address}", Scope::AccountsRead)
+        .summary("Shows whether mail for an address arrives.")
+        .domain_in_path();
+
+pub const LIST_REFERENCES: Endpoint<Address, (), List<ReferenceInfo>> =
+    Endpoint::get("/v1/addresses/{address}/references", Scope::AccountsRead)
+        .summary("Lists the entries that lead to an address, which need not exist.")
+        .domain_in_path();
+
+pub const LIST_DOMAIN_REFERENCES: Endpoint<Domain, (), List<ReferenceInfo>> =
+    Endpoint::get("/v1/domains/{name}/references", Scope::AccountsRead).summary(
+        "Lists the aliases and settings of other domains that name an address in a domain.",
+    );
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Delivery)]
+pub struct DeliveryInfo {
+    /// Whether a mailbox or another server gets its mail.
+    pub delivers: bool,
+    /// The targets of its alias or forward that get no mail.
+    pub dead_targets: Vec<String>,
+}
+
+/// An entry that names an address as a target.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Reference)]
+pub struct ReferenceInfo {
+    #[schema(schema_with = schemas::reference_kind)]
+    pub kind: String,
+    /// The address of the alias, account or postmaster; for a catch-all, `@` and its domain.
+    pub address: String,
+    pub target: String,
+    /// Whether the entry still delivers any mail.
+    pub delivers: bool,
+}
+
+impl DeliveryInfo {
+    /// What an administrator has to know after a change of the entry with this name.
+    pub fn warnings(&self, name: &str) -> Vec<String> {
+        let dead = self.dead_targets.iter();
+        let dead =
+            dead.map(|target| format!("{target} gets no mail: it does not exist, or is disabled"));
+        let no_one = (!self.delivers).then(|| format!("{name} now delivers to no one"));
+        dead.chain(no_one).collect()
+    }
+}

@@ -1,0 +1,86 @@
+//! `/v1/addresses`.
+
+use std::collections::BTreeMap;
+
+use axum::Json;
+use cassmail_mail::{Address, Domain};
+use cassmail_service::{DeadEnd, Reference, ReferenceKind};
+
+use super::{Api, ApiResult, Call, Routes};
+use crate::api::List;
+use crate::api::addresses::{
+    DeliveryInfo, LIST_DOMAIN_REFERENCES, LIST_REFERENCES, ReferenceInfo, SHOW,
+};
+
+pub(super) fn serve(routes: Routes) -> Routes {
+    routes
+        .serve(SHOW, show)
+        .serve(LIST_REFERENCES, list_references)
+        .serve(LIST_DOMAIN_REFERENCES, list_domain_references)
+}
+
+/// Those of the targets that get no mail for this reason.
+pub(super) fn dead_ends<'a>(
+    targets: impl IntoIterator<Item = &'a Address>,
+    all: &BTreeMap<Address, DeadEnd>,
+    reason: DeadEnd,
+) -> Vec<String> {
+    let dead = targets
+        .into_iter()
+        .filter(|target| all.get(target) == Some(&reason));
+    dead.map(ToString::to_string).collect()
+}
+
+async fn show(api: Api, call: Call<Address, ()>) -> ApiResult<Json<DeliveryInfo>> {
+    let mut addresses = api.administration.targets_of(&call.at).await?;
+    addresses.push(call.at.clone());
+    let mut dead = api.administration.dead_ends(addresses).await?;
+    Ok(Json(DeliveryInfo {
+        delivers: dead.remove(&call.at).is_none(),
+        dead_targets: dead.keys().map(ToString::to_string).collect(),
+    }))
+}
+
+/// Those in the domains of the caller.
+async fn list_references(api: Api, call: Call<Address, ()>) -> ApiResult<List<ReferenceInfo>> {
+    let mut references = api.administration.references_to(&call.at).await?;
+    references.retain(|one| call.by.rights.domain_access.has(one.holder.domain()));
+    shown(&api, references).await
+}
+
+async fn list_domain_references(
+    api: Api,
+    call: Call<Domain, ()>,
+) -> ApiResult<List<ReferenceInfo>> {
+    let references = api.administration.references_into(&call.at).await?;
+    shown(&api, references).await
+}
+
+async fn shown(api: &Api, references: Vec<Reference>) -> ApiResult<List<ReferenceInfo>> {
+    let probes = references.iter().map(probe).cloned().collect();
+    let dead = api.administration.local_dead_ends(probes).await?;
+    let shown = references.iter().map(|one| {
+        let (kind, address) = match one.kind {
+            ReferenceKind::Alias => ("alias", one.holder.to_string()),
+            ReferenceKind::CatchAll => ("catch-all", format!("@{}", one.holder.domain())),
+            ReferenceKind::Postmaster => ("postmaster", one.holder.to_string()),
+            ReferenceKind::Forward => ("forward", one.holder.to_string()),
+            ReferenceKind::Copy => ("copy", one.holder.to_string()),
+        };
+        ReferenceInfo {
+            kind: kind.to_owned(),
+            address,
+            target: one.target.to_string(),
+            delivers: !dead.contains_key(probe(one)),
+        }
+    });
+    Ok(List(shown.collect()))
+}
+
+/// The address whose mail shows whether an entry delivers. A catch-all has none of its own.
+fn probe(reference: &Reference) -> &Address {
+    match reference.kind {
+        ReferenceKind::CatchAll => &reference.target,
+        _ => &reference.holder,
+    }
+}

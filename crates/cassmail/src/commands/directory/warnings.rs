@@ -1,0 +1,112 @@
+//! Warns after a change that makes mail bounce.
+//!
+//! The change is made by then, so errors are ignored: a server of an older version does not have
+//! these calls.
+
+use cassmail_admin::Client;
+use cassmail_admin::api::addresses::{self, DeliveryInfo, ReferenceInfo};
+use cassmail_admin::api::{Endpoint, List, PathVariable};
+
+use crate::print;
+
+/// Maximum number of warnings after one change: an account may be a target of hundreds of aliases.
+const MAX_WARNINGS: usize = 10;
+
+/// Warns if mail for an address, or for one of its targets, does not arrive. `name` is what the
+/// warning calls the entry.
+pub(super) async fn of_delivery(client: &Client, address: &str, name: &str) {
+    if let Some(delivery) = delivery(client, address).await {
+        warn(&delivery.warnings(name));
+    }
+}
+
+/// Warns if a domain rejects mail for its postmaster.
+pub(super) async fn of_postmaster(client: &Client, domain: &str) {
+    let address = format!("postmaster@{domain}");
+    if delivery(client, &address)
+        .await
+        .is_some_and(|delivery| !delivery.delivers)
+    {
+        warn(&[format!(
+            "{address} delivers to no one yet; create that account, or name another: cassmail \
+             domain add {domain} --postmaster ACCOUNT"
+        )]);
+    }
+}
+
+/// Warns of the entries that deliver to no one since an account was disabled.
+pub(super) async fn of_disabled(client: &Client, address: &str) {
+    let all = references(client, &addresses::LIST_REFERENCES, address).await;
+    warn(&all.iter().filter_map(to_no_one).collect::<Vec<_>>());
+}
+
+/// Warns of the entries that lead to an address that was removed.
+pub(super) async fn of_removed(client: &Client, address: &str) {
+    let all = references(client, &addresses::LIST_REFERENCES, address).await;
+    let still_named = all
+        .iter()
+        .filter(|one| one.target.eq_ignore_ascii_case(address));
+    let still_named = still_named.map(|one| {
+        format!(
+            "{} still names {address}; a later account with this address gets that mail",
+            described(one)
+        )
+    });
+    warn(
+        &all.iter()
+            .filter_map(to_no_one)
+            .chain(still_named)
+            .collect::<Vec<_>>(),
+    );
+}
+
+/// Warns of the entries that name an address in a domain that was removed.
+pub(super) async fn of_removed_domain(client: &Client, domain: &str) {
+    let all = references(client, &addresses::LIST_DOMAIN_REFERENCES, domain).await;
+    let at_another_server = |one: &ReferenceInfo| {
+        let (address, target) = (&one.address, &one.target);
+        format!("{address} still names {target}, which is now at another server")
+    };
+    let warnings = all
+        .iter()
+        .map(|one| to_no_one(one).unwrap_or_else(|| at_another_server(one)));
+    warn(&warnings.collect::<Vec<_>>());
+}
+
+fn to_no_one(reference: &ReferenceInfo) -> Option<String> {
+    (!reference.delivers).then(|| format!("{} now delivers to no one", reference.address))
+}
+
+fn described(reference: &ReferenceInfo) -> String {
+    let ReferenceInfo { kind, address, .. } = reference;
+    match kind.as_str() {
+        "forward" | "copy" => format!("a {kind} of {address}"),
+        _ => address.clone(),
+    }
+}
+
+async fn delivery(client: &Client, address: &str) -> Option<DeliveryInfo> {
+    let shown = client.call(&addresses::SHOW, [address], &()).await;
+    serde_json::from_value(shown.ok()?).ok()
+}
+
+async fn references<At: PathVariable>(
+    client: &Client,
+    endpoint: &Endpoint<At, (), List<ReferenceInfo>>,
+    name: &str,
+) -> Vec<ReferenceInfo> {
+    let listed = client.call(endpoint, [name], &()).await.unwrap_or_default();
+    serde_json::from_value(listed).unwrap_or_default()
+}
+
+fn warn(warnings: &[String]) {
+    for warning in warnings.iter().take(MAX_WARNINGS) {
+        print::remark(format!("warning: {warning}"));
+    }
+    if warnings.len() > MAX_WARNINGS {
+        print::remark(format!(
+            "warning: and {} more",
+            warnings.len() - MAX_WARNINGS
+        ));
+    }
+}

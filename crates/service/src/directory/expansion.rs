@@ -1,0 +1,175 @@
+//! Expands an address to the mailboxes and other servers that get its mail: through aliases, then
+//! through accounts that forward, then to deputies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cassmail_mail::{AccountId, Address};
+use cassmail_store::{
+    AccountState, AddressEntry, Deputy, DomainEntry, NewAlias, Profile, Quota, Records as _,
+    StoreResult, Work,
+};
+
+use super::{Destinations, Directory, MAX_ALIAS_DEPTH, Reached, Resolution};
+use crate::policy::quota::Receiver;
+
+/// Whether the forwards of accounts apply.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum AccountForwards {
+    Follow,
+    Ignore,
+}
+
+/// The state of one expansion.
+pub(super) struct Expansion<'a> {
+    directory: &'a Directory,
+    /// The domain of the requested address; those of other accounts are looked up.
+    domain: &'a DomainEntry,
+    forwards: AccountForwards,
+    to: Destinations,
+    deputies: Vec<Deputy>,
+    /// The accounts that forward, each with whether its mail is known to arrive. That is false
+    /// while its targets are followed, so the last account of a loop keeps the mail.
+    forwarding: BTreeMap<AccountId, bool>,
+    has_disabled: bool,
+}
+
+impl<'a> Expansion<'a> {
+    pub(super) fn new(
+        directory: &'a Directory,
+        domain: &'a DomainEntry,
+        forwards: AccountForwards,
+    ) -> Self {
+        Self {
+            directory,
+            domain,
+            forwards,
+            to: Destinations::default(),
+            deputies: Vec::new(),
+            forwarding: BTreeMap::new(),
+            has_disabled: false,
+        }
+    }
+
+    /// The accounts and other servers that get the mail for an entry.
+    pub(super) async fn of(mut self, entry: AddressEntry) -> StoreResult<Resolution> {
+        self.to.senders = entry.senders();
+        let reached = self.directory.follow_all(entry).await?;
+        self.to.remote = reached.remote;
+        self.has_disabled = reached.has_disabled_domain;
+        let mut owners = Vec::with_capacity(reached.accounts.len());
+        for id in reached.accounts {
+            if self.add_account(id, 0).await? {
+                owners.push(id);
+            }
+        }
+        self.to.forwarded_by = (!self.forwarding.is_empty()).then_some(owners);
+        if !self.deputies.is_empty() {
+            // Boxed, so that other mail needs no memory for it.
+            Box::pin(self.add_deputies()).await?;
+        }
+        let is_nowhere = self.to.accounts.is_empty() && self.to.remote.is_empty();
+        Ok(match (is_nowhere, self.has_disabled) {
+            (false, _) => Resolution::Found(self.to),
+            (true, true) => Resolution::Disabled,
+            (true, false) => Resolution::Unknown,
+        })
+    }
+
+    /// Adds an account, or those to which it forwards; returns whether its mail arrives anywhere.
+    /// `depth` is the number of forwards that have led here.
+    ///
+    /// An account keeps its mail if none of its targets would get it.
+    async fn add_account(&mut self, id: AccountId, depth: usize) -> StoreResult<bool> {
+        if let Some(&arrives) = self.forwarding.get(&id) {
+            return Ok(arrives);
+        }
+        if self.has_receiver(id) {
+            return Ok(true);
+        }
+        let Some((profile, quota)) = self.in_service(id).await? else {
+            self.has_disabled = true;
+            return Ok(false);
+        };
+        self.deputies.extend(profile.deputies);
+        let may_forward = self.forwards == AccountForwards::Follow && depth < MAX_ALIAS_DEPTH;
+        let mut keeps_mail = true;
+        if let Some(forwarding) = profile.forwarding.filter(|_| may_forward) {
+            self.forwarding.insert(id, false);
+            let arrives = self.add_targets(forwarding.targets, depth + 1).await?;
+            self.forwarding.insert(id, true);
+            keeps_mail = forwarding.keeps_copy || !arrives;
+        }
+        if keeps_mail {
+            self.to.accounts.push(Receiver::new(id, quota));
+        }
+        Ok(true)
+    }
+
+    /// Adds the targets of a forward; returns whether any of them gets the mail.
+    fn add_targets(&mut self, targets: Vec<Address>, depth: usize) -> Work<'_, bool> {
+        Box::pin(async move {
+            let reached = self.follow(targets).await?;
+            let mut arrives = !reached.remote.is_empty();
+            let known = self.to.remote.iter().map(Address::canonical);
+            let mut known: BTreeSet<_> = known.collect();
+            let remote = reached.remote.into_iter();
+            self.to
+                .remote
+                .extend(remote.filter(|target| known.insert(target.canonical())));
+            for id in reached.accounts {
+                arrives |= self.add_account(id, depth).await?;
+            }
+            Ok(arrives)
+        })
+    }
+
+    /// Adds those who get copies now. Their own deputies and forwards get none.
+    async fn add_deputies(&mut self) -> StoreResult<()> {
+        let now = self.directory.clock.wall();
+        let deputies = std::mem::take(&mut self.deputies).into_iter();
+        let present = deputies.filter(|deputy| deputy.until.is_none_or(|until| until > now));
+        let addresses = present.map(|deputy| deputy.address).collect();
+        for id in self.follow(addresses).await?.accounts {
+            if self.has_receiver(id) {
+                continue;
+            }
+            if let Some((_, quota)) = self.in_service(id).await? {
+                self.to.accounts.push(Receiver {
+                    is_deputy: true,
+                    ..Receiver::new(id, quota)
+                });
+            }
+        }
+        Ok(())
+    }
+
+    async fn follow(&self, targets: Vec<Address>) -> StoreResult<Reached> {
+        let alias = NewAlias::from(targets).into_entry(0);
+        self.directory.follow_all(alias).await
+    }
+
+    fn has_receiver(&self, id: AccountId) -> bool {
+        self.to.accounts.iter().any(|known| known.account == id)
+    }
+
+    /// The profile of an account, and its quota completed by that of its domain; none if the
+    /// account or its domain is disabled.
+    async fn in_service(&self, id: AccountId) -> StoreResult<Option<(Profile, Quota)>> {
+        let store = &self.directory.store;
+        let profile = store.account(id).await?.map(|(profile, _)| profile);
+        let Some(profile) = profile.filter(|profile| profile.state == AccountState::Enabled) else {
+            return Ok(None);
+        };
+        let name = profile.address.domain();
+        let (is_disabled, of_domain) = if *name == self.domain.name {
+            (self.domain.is_disabled, self.domain.quota)
+        } else {
+            let entry = store.get_record::<DomainEntry>(name).await?;
+            entry
+                .map(|entry| (entry.is_disabled, entry.quota))
+                .unwrap_or_default()
+        };
+        let quota = profile.quota.over(of_domain);
+        Ok((!is_disabled).then_some((profile, quota)))
+    }
+}

@@ -1,0 +1,167 @@
+//! Ends sessions whose login is no longer valid: after a new password, a removed app password, a
+//! disabled account or domain, or `session end`.
+//!
+//! Nodes do not notify each other. Each one reads the accounts of its open sessions again.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use cassmail_mail::AccountId;
+use cassmail_store::{Credentials, Store, StoreResult};
+use futures_util::task::AtomicWaker;
+use futures_util::{StreamExt as _, stream};
+
+use crate::directory::Directory;
+
+/// Time between two checks. Each costs one read for each account with an open session.
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(3);
+
+/// Maximum number of accounts that a check reads at once.
+const MAX_CONCURRENT_READS: usize = 16;
+
+/// The credentials on which a login rests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct LoginBasis {
+    session_epoch: u64,
+    /// Identifies the app password that was used: a later one may have the same name.
+    app_password_created_at: Option<u64>,
+}
+
+impl LoginBasis {
+    pub(super) fn new(credentials: &Credentials, app_password: Option<&str>) -> Self {
+        let mut apps = credentials.app_passwords.iter();
+        let used = apps.find(|app| Some(app.name.as_str()) == app_password);
+        Self {
+            session_epoch: credentials.session_epoch,
+            app_password_created_at: used.map(|app| app.created_at),
+        }
+    }
+
+    fn is_in(self, credentials: &Credentials) -> bool {
+        let mut apps = credentials.app_passwords.iter();
+        self.session_epoch == credentials.session_epoch
+            && self
+                .app_password_created_at
+                .is_none_or(|used| apps.any(|app| app.created_at == used))
+    }
+}
+
+/// The logins of all open sessions of this process.
+pub(crate) struct OpenLogins {
+    store: Arc<dyn Store>,
+    directory: Directory,
+    logins: Mutex<BTreeMap<LoginKey, Arc<LoginState>>>,
+    next_number: AtomicU64,
+}
+
+/// The account, and a number that tells its sessions apart.
+type LoginKey = (AccountId, u64);
+
+struct LoginState {
+    basis: LoginBasis,
+    /// Set by a check, and cleared when the session has learned of it.
+    is_revoked: AtomicBool,
+    session: AtomicWaker,
+}
+
+/// The login of one session, which is checked until this is dropped.
+pub(crate) struct OpenLogin {
+    all: Arc<OpenLogins>,
+    key: LoginKey,
+    state: Arc<LoginState>,
+}
+
+impl OpenLogins {
+    pub(crate) fn new(store: Arc<dyn Store>, directory: Directory) -> Self {
+        Self {
+            store,
+            directory,
+            logins: Mutex::default(),
+            next_number: AtomicU64::new(0),
+        }
+    }
+
+    pub(super) fn open(self: &Arc<Self>, account: AccountId, basis: LoginBasis) -> OpenLogin {
+        let key = (account, self.next_number.fetch_add(1, Ordering::Relaxed));
+        let state = Arc::new(LoginState {
+            basis,
+            is_revoked: AtomicBool::new(false),
+            session: AtomicWaker::new(),
+        });
+        self.lock().insert(key, Arc::clone(&state));
+        OpenLogin {
+            all: Arc::clone(self),
+            key,
+            state,
+        }
+    }
+
+    /// Revokes all logins that are no longer valid.
+    pub(crate) async fn check_all(&self) {
+        let mut accounts: Vec<_> = self.lock().keys().map(|&(account, _)| account).collect();
+        accounts.dedup();
+        let checks = stream::iter(accounts);
+        checks
+            .for_each_concurrent(MAX_CONCURRENT_READS, |account| self.check(account))
+            .await;
+    }
+
+    /// Revokes the logins of an account that are no longer valid. If the store fails, they stay
+    /// until the next check.
+    pub(crate) async fn check(&self, account: AccountId) {
+        // Before the read: a later login may rest on newer credentials.
+        let logins = self.logins_of(account);
+        if logins.is_empty() {
+            return;
+        }
+        let Ok(valid) = self.valid_credentials(account).await else {
+            return;
+        };
+        for login in logins {
+            if !valid.as_ref().is_some_and(|valid| login.basis.is_in(valid)) {
+                login.is_revoked.store(true, Ordering::Release);
+                login.session.wake();
+            }
+        }
+    }
+
+    fn logins_of(&self, account: AccountId) -> Vec<Arc<LoginState>> {
+        let all = self.lock();
+        let own = all.range((account, 0)..=(account, u64::MAX));
+        own.map(|(_, login)| Arc::clone(login)).collect()
+    }
+
+    /// The credentials of an account; none if it may not log in.
+    async fn valid_credentials(&self, account: AccountId) -> StoreResult<Option<Credentials>> {
+        let Some((profile, credentials)) = self.store.account(account).await? else {
+            return Ok(None);
+        };
+        let may_log_in = profile.allows_logins() && self.directory.is_in_service(&profile).await?;
+        Ok(may_log_in.then_some(credentials))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<LoginKey, Arc<LoginState>>> {
+        self.logins.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl OpenLogin {
+    /// Implements [`Handler::poll_revoked`](cassmail_wire::Handler::poll_revoked).
+    pub(crate) fn poll_revoked(&self, cx: &Context<'_>) -> Poll<()> {
+        self.state.session.register(cx.waker());
+        if self.state.is_revoked.swap(false, Ordering::Acquire) {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
+        }
+    }
+}
+
+impl Drop for OpenLogin {
+    fn drop(&mut self) {
+        self.all.lock().remove(&self.key);
+    }
+}
