@@ -54,6 +54,16 @@ fn a_store_is_maintained_as_the_manual_describes() {
     assert_eq!(printed, 7);
 }
 
+#[test]
+fn the_recipes_work_as_they_are_written() {
+    let Some(machine) = DebianMachine::new() else {
+        return;
+    };
+    machine.install();
+    machine.run(SETUP).well();
+    assert_eq!(User::of(&machine).follow_page("manual/recipes.md"), 8);
+}
+
 /// The page begins without a store, and says to type `sudo cassmail` on an installed server.
 #[test]
 fn accounts_are_managed_as_the_manual_describes_while_the_server_is_stopped() {
