@@ -171,7 +171,8 @@ fn columns(row: &Row<'_>, words: Words) -> impl Iterator<Item = usize> {
 
 /// Reads a value of the column `active`.
 pub(crate) fn is_active(value: &str) -> Result<bool, NoEntry> {
-    match value.to_lowercase().as_str() {
+    // Programs that count in floating point write 1.0.
+    match value.to_lowercase().trim_end_matches(".0") {
         "" | "1" | "t" | "true" | "y" | "yes" | "j" | "ja" | "wahr" | "active" | "aktiv"
         | "enabled" => Ok(true),
         "0" | "f" | "false" | "n" | "no" | "nein" | "falsch" | "inactive" | "inaktiv"

@@ -21,6 +21,7 @@ const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
 #[derive(Debug, Clone, Copy)]
 pub struct Table<'a> {
     text: &'a str,
+    /// An ASCII character.
     separator: char,
     /// The number of the first line of `text`.
     first_line: usize,
@@ -95,7 +96,7 @@ impl<'a> Table<'a> {
                 None => break,
             }
         }
-        let text = start.strip_suffix(self.text).unwrap_or(start);
+        let text = before(start, self.text);
         self.text = self.text.strip_prefix('\n').unwrap_or(self.text);
         let line = self.first_line;
         self.first_line += 1 + text.matches('\n').count();
@@ -113,7 +114,7 @@ impl<'a> Table<'a> {
     }
 
     fn take_unquoted(&mut self) -> &'a str {
-        let end = self.text.find([self.separator, '\n']);
+        let end = memchr::memchr2(self.separator as u8, b'\n', self.text.as_bytes());
         let (value, rest) = self.text.split_at(end.unwrap_or(self.text.len()));
         self.text = rest;
         value.trim_matches(self.spaces())
@@ -125,7 +126,7 @@ impl<'a> Table<'a> {
         while let Some(after_pair) = rest.strip_prefix('"') {
             rest = after_pair.split_once('"')?.1;
         }
-        let value = opened.strip_suffix(rest)?.strip_suffix('"')?;
+        let value = before(opened, rest).strip_suffix('"')?;
         let rest = rest.trim_start_matches(self.spaces());
         if !rest.is_empty() && !rest.starts_with([self.separator, '\n']) {
             return None;
@@ -162,10 +163,17 @@ impl Row<'_> {
     }
 }
 
+/// The part of a text before `rest`, which is its end. `strip_suffix` would compare all of `rest`.
+fn before<'a>(text: &'a str, rest: &str) -> &'a str {
+    text.split_at(text.len() - rest.len()).0
+}
+
 /// The separator from a first line such as `sep=;`, which Excel reads, and the text after it.
 fn declared_separator(text: &str) -> Option<(char, &str)> {
     let mut declared = text.strip_prefix("sep=")?.chars();
-    let separator = declared.next().filter(|c| !matches!(c, '\n' | '"'))?;
+    let separator = declared
+        .next()
+        .filter(|c| c.is_ascii() && !matches!(c, '\n' | '"'))?;
     Some((separator, declared.as_str().strip_prefix('\n')?))
 }
 
@@ -204,7 +212,7 @@ fn is_address(value: &str) -> bool {
 
 /// Whether psql or mysql printed a line around the rows: a rule, or the number of rows.
 fn is_frame(line: &str) -> bool {
-    let is_rule = line.contains("---") && line.chars().all(|c| matches!(c, '-' | '+' | '|' | ' '));
+    let is_rule = line.chars().all(|c| matches!(c, '-' | '+' | '|' | ' ')) && line.contains("---");
     let is_count = || {
         let (number, noun) = line.trim_end().strip_prefix('(')?.split_once(' ')?;
         let is_noun = noun.strip_suffix(')')?.chars().all(char::is_alphabetic);
