@@ -11,9 +11,9 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{ItemSet, ItemSets, Items, ReadScope, StoreResult};
 
-/// The digest of the unique ID of an imported message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ImportDigest(u64);
+/// The digest of the unique ID of an imported message, or of another name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ImportDigest(pub u64);
 
 /// Imported messages of one mailbox.
 pub type ImportedMessages = BTreeSet<ImportDigest>;
@@ -21,7 +21,12 @@ pub type ImportedMessages = BTreeSet<ImportDigest>;
 impl ImportDigest {
     /// The digest of this unique ID.
     pub fn of(unique_id: &Uidl) -> Self {
-        Self(xxh3_64(unique_id.as_str().as_bytes()))
+        Self::of_name(unique_id.as_str())
+    }
+
+    /// The digest of any name, such as that of a source or of a file.
+    pub fn of_name(name: &str) -> Self {
+        Self(xxh3_64(name.as_bytes()))
     }
 
     /// The key says everything; the value only must not be empty.
@@ -47,6 +52,17 @@ pub async fn put_imported_messages(
 ) -> StoreResult<()> {
     let set = ItemSet::ImportedMessages(account);
     set.write(store, items(new)).await
+}
+
+/// Removes from the [`imported_messages`], so that the next import stores these messages again.
+pub async fn forget_imported_messages(
+    store: &(impl ItemSets + ?Sized),
+    account: AccountId,
+    messages: &ImportedMessages,
+) -> StoreResult<()> {
+    let changes = items(messages).into_keys().map(|key| (key, Vec::new()));
+    let set = ItemSet::ImportedMessages(account);
+    set.write(store, changes.collect()).await
 }
 
 /// The imported messages that were removed from the mailbox of an account.

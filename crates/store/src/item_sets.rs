@@ -35,6 +35,8 @@ pub enum ItemSet {
     ImportedMessages(AccountId),
     /// An item for each imported message that was removed from a mailbox.
     RemovedImports(AccountId),
+    /// An item for each imported message of a mailbox and each source that has it.
+    ImportOrigins(AccountId),
 }
 
 /// Which copies of a set are read.
@@ -81,6 +83,7 @@ impl ItemSet {
             Self::SigningKeys(domain) => format!("signing/{domain}"),
             Self::ImportedMessages(account) => format!("imported/{account}"),
             Self::RemovedImports(account) => format!("removed-imports/{account}"),
+            Self::ImportOrigins(account) => format!("import-origins/{account}"),
         }
     }
 
@@ -94,6 +97,7 @@ impl ItemSet {
             Some(("signing", domain)) => domain.parse().ok().map(Self::SigningKeys),
             Some(("imported", id)) => account(id).map(Self::ImportedMessages),
             Some(("removed-imports", id)) => account(id).map(Self::RemovedImports),
+            Some(("import-origins", id)) => account(id).map(Self::ImportOrigins),
             _ => [
                 Self::SendingStops,
                 Self::StsPolicies,
@@ -108,7 +112,7 @@ impl ItemSet {
     /// Whether stores keep the set in its packed form, as programs up to schema 11 expect. A set
     /// that they do not know has a row for each item in every store.
     pub fn has_packed_form(&self) -> bool {
-        !matches!(self, Self::RemovedImports(_))
+        !matches!(self, Self::RemovedImports(_) | Self::ImportOrigins(_))
     }
 
     /// The kind and the name of the small record that has the packed form.
@@ -128,6 +132,7 @@ impl ItemSet {
             Self::ForwardingKeys => forwarding_keys::pack(items),
             Self::SigningKeys(_) => signing_keys::pack(items),
             Self::ImportedMessages(_) | Self::RemovedImports(_) => imports::pack(items),
+            Self::ImportOrigins(_) => None,
         };
         packed.ok_or_else(|| self.corrupt())
     }
@@ -144,6 +149,7 @@ impl ItemSet {
             Self::ForwardingKeys => forwarding_keys::unpack(record),
             Self::SigningKeys(_) => signing_keys::unpack(record),
             Self::ImportedMessages(_) | Self::RemovedImports(_) => imports::unpack(record),
+            Self::ImportOrigins(_) => None,
         };
         items.ok_or_else(|| self.corrupt())
     }
@@ -157,6 +163,7 @@ impl ItemSet {
             Self::ForwardingKeys => "read the keys for forwarded mail",
             Self::SigningKeys(_) => "read the signing keys of the domain",
             Self::ImportedMessages(_) | Self::RemovedImports(_) => "read the imported messages",
+            Self::ImportOrigins(_) => "read the origins of imported messages",
         }
     }
 
@@ -169,6 +176,7 @@ impl ItemSet {
             Self::ForwardingKeys => "save the keys for forwarded mail",
             Self::SigningKeys(_) => "save the signing keys of the domain",
             Self::ImportedMessages(_) | Self::RemovedImports(_) => "note the imported messages",
+            Self::ImportOrigins(_) => "note the origins of imported messages",
         }
     }
 
@@ -265,6 +273,10 @@ mod tests {
             (
                 ItemSet::RemovedImports(account),
                 &format!("removed-imports/{account}"),
+            ),
+            (
+                ItemSet::ImportOrigins(account),
+                &format!("import-origins/{account}"),
             ),
         ] {
             assert_eq!(set.name(), name);

@@ -26,6 +26,7 @@ mod error;
 mod fault;
 mod forwarding_keys;
 mod health;
+mod import_origins;
 mod imports;
 mod item_sets;
 mod maildrops;
@@ -57,9 +58,13 @@ pub use error::{ErrorKind, Reason, StoreError, StoreResult, Work};
 pub use fault::{At, Barrier, FaultyStore, InjectedFault, Script, Side, Verb};
 pub use forwarding_keys::{ForwardingKey, forwarding_keys, put_forwarding_keys};
 pub use health::{Health, Store};
+pub use import_origins::{
+    ImportOrigin, count_import_withdrawal, import_origins, import_withdrawals, put_import_origins,
+    remove_import_origins,
+};
 pub use imports::{
-    ImportDigest, ImportedMessages, imported_messages, put_imported_messages, put_removed_imports,
-    removed_imports, removed_imports_among,
+    ImportDigest, ImportedMessages, forget_imported_messages, imported_messages,
+    put_imported_messages, put_removed_imports, removed_imports, removed_imports_among,
 };
 pub use item_sets::{ItemSet, ItemSets, Items, ReadScope, apply_item_changes, item_changes};
 pub use maildrops::{BodyReader, Maildrops, MessageWriter, Timeout};

@@ -118,7 +118,8 @@ impl Core {
 
     async fn put_items(&self, set: &ItemSet, changes: Items) -> StoreResult<()> {
         let fallback = Fallback::Allowed;
-        // Such a set may be large, and its items never change: their write times do not matter.
+        // Such a set may be large, so the write times of its items are not read. They change only
+        // in later imports, if at all.
         if !set.has_packed_form() {
             let now = self.later_than(None);
             return self.write_rows(set, &changes, now, fallback).await;
@@ -246,7 +247,9 @@ impl Core {
 fn page_size(set: &ItemSet) -> i32 {
     match set {
         ItemSet::TlsSessions => 8,
-        ItemSet::ImportedMessages(_) | ItemSet::RemovedImports(_) => 5000,
+        ItemSet::ImportedMessages(_) | ItemSet::RemovedImports(_) | ItemSet::ImportOrigins(_) => {
+            5000
+        }
         _ => 200,
     }
 }

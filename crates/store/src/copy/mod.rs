@@ -297,6 +297,7 @@ impl Copier<'_> {
                     self.copy_senders(id).await?;
                     self.copy_items(ItemSet::ImportedMessages(id)).await?;
                     self.copy_items(ItemSet::RemovedImports(id)).await?;
+                    self.copy_items(ItemSet::ImportOrigins(id)).await?;
                     self.copied.accounts += 1;
                     self.progress.account_is_known();
                     accounts.push((address, id));
