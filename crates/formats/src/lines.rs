@@ -54,6 +54,14 @@ impl<R: Read> ListLines<R> {
         if is_cut || self.number > MOST_LINES {
             return Err(self.malformed());
         }
+        // A copy through Windows.
+        line.pop_if(|last| *last == b'\r');
+        if self.number == 1 && line.starts_with(b"\xef\xbb\xbf") {
+            line.drain(..3);
+        }
+        if line.contains(&b'\r') {
+            return Err(self.malformed());
+        }
         Ok(Some(line))
     }
 

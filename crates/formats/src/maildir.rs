@@ -38,10 +38,22 @@ pub struct MaildirListing {
     pub changed: Vec<Uidl>,
 }
 
-/// A file name up to the colon: what is behind it changes when a message is read.
+/// What replaces the colon before the flags in a copy through Windows, which does not allow it.
+const FLAG_SEPARATORS: [&str; 5] = ["_", ";", "!", "\u{f022}", "\u{f03a}"];
+
+/// A file name without its flags, which change when a message is read.
 pub fn base_name(file_name: &[u8]) -> &[u8] {
-    let end = memchr::memchr(b':', file_name).unwrap_or(file_name.len());
-    file_name.get(..end).unwrap_or_default()
+    let before = |end| file_name.get(..end);
+    let of_windows = || {
+        let comma = memchr::memrchr(b',', file_name)?;
+        let flags = file_name.get(comma..)?.get(1..)?;
+        let name = before(comma)?.strip_suffix(b"2")?;
+        let mut separators = FLAG_SEPARATORS.iter();
+        let name = separators.find_map(|separator| name.strip_suffix(separator.as_bytes()))?;
+        flags.iter().all(u8::is_ascii_alphabetic).then_some(name)
+    };
+    let base = memchr::memchr(b':', file_name).and_then(before);
+    base.or_else(of_windows).unwrap_or(file_name)
 }
 
 /// Lists the files with these names.
@@ -162,6 +174,22 @@ mod tests {
         ];
         assert_eq!(messages, owned(expected));
         assert!(unseen.is_empty());
+    }
+
+    #[test]
+    fn flags_are_found_in_names_that_were_copied_through_windows() {
+        for name in [
+            "1.a:2,S",
+            "1.a_2,S",
+            "1.a;2,",
+            "1.a!2,RSa",
+            "1.a\u{f022}2,S",
+        ] {
+            assert_eq!(base_name(name.as_bytes()), b"1.a", "{name}");
+        }
+        for name in ["1.host_2,S=512", "1.a2,S", "1.a_2"] {
+            assert_eq!(base_name(name.as_bytes()), name.as_bytes());
+        }
     }
 
     #[test]

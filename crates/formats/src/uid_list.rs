@@ -184,6 +184,14 @@ mod tests {
     }
 
     #[test]
+    fn a_list_that_was_saved_on_windows_is_the_same() {
+        let read = |text: &str| UidList::read(text.as_bytes());
+        let saved = read("\u{feff}3 N2 V1\r\n1 :a\r\n").unwrap();
+        assert_eq!(saved, read("3 N2 V1\n1 :a\n").unwrap());
+        assert!(read("3 V1 N2\r1 :a\r").is_err());
+    }
+
+    #[test]
     fn what_is_written_is_read_again() {
         let ids: Vec<Uidl> = ["x", "0:P"].map(|id| id.parse().unwrap()).into();
         let names = ["1.M1.cassmail", "2.M2.cassmail"];
