@@ -8,14 +8,14 @@ use std::pin::Pin;
 
 use axum::Router;
 use axum::body::Body;
-use axum::http::{Request, Response, StatusCode, header};
+use axum::http::{Method, Request, Response, StatusCode, header, request};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use tokio::net::UnixStream;
 use tower_service::Service as _;
 
-use crate::api::{ClientRequest, Endpoint, Input, PathVariables};
+use crate::api::{Answer, ClientRequest, Endpoint, Input, PathVariables};
 use crate::problem::Problem;
 
 pub use uploads::Uploads;
@@ -86,28 +86,43 @@ impl Client {
         serde_json::from_slice(&answer).map_err(invalid_answer)
     }
 
+    /// Makes a call, and reads its answer as the type that it has in this version. That needs far
+    /// less memory for a long list than [`Client::call`].
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn ask<At: PathVariables, In: Input, Out: Answer>(
+        &self,
+        endpoint: &Endpoint<At, In, Out>,
+        at: At::Texts<'_>,
+        input: In,
+    ) -> Result<Out, ClientError> {
+        let request = endpoint.request(at, &input);
+        drop(input);
+        Out::read(&self.send(request).await?).map_err(invalid_answer)
+    }
+
     /// Makes a call whose answer is no JSON, and passes it on piece by piece.
     ///
     /// # Errors
     /// See [`ClientError`]; the answer may end early, after some pieces.
-    pub async fn fetch<At: PathVariables, Out>(
+    pub async fn fetch<At: PathVariables, In: Input, Out>(
         &self,
-        endpoint: &Endpoint<At, (), Out>,
+        endpoint: &Endpoint<At, In, Out>,
         at: At::Texts<'_>,
+        input: &In,
         take: impl FnMut(&[u8]),
     ) -> Result<(), ClientError> {
-        let request = endpoint.request(at, &());
-        let request = Request::builder()
-            .uri(request.uri)
-            .header(header::HOST, "cassmail");
+        let ClientRequest { method, uri, body } = endpoint.request(at, input);
+        let request = json_request(method, uri);
         match self.target().await? {
             CallTarget::Socket(stream) => {
-                let request = request.body(Full::default()).map_err(invalid_answer)?;
+                let request = request.body(Full::from(body)).map_err(invalid_answer)?;
                 let pass_on = |answer| pass_on(answer, take);
                 over_socket(stream, request, pass_on).await
             }
             CallTarget::InProcess(router) => {
-                let request = request.body(Body::empty()).map_err(invalid_answer)?;
+                let request = request.body(Body::from(body)).map_err(invalid_answer)?;
                 pass_on(in_process(router, request).await, take).await
             }
         }
@@ -129,11 +144,7 @@ impl Client {
 
     async fn send(&self, request: ClientRequest) -> Result<Vec<u8>, ClientError> {
         let ClientRequest { method, uri, body } = request;
-        let request = Request::builder()
-            .method(method)
-            .uri(uri)
-            .header(header::HOST, "cassmail")
-            .header(header::CONTENT_TYPE, "application/json");
+        let request = json_request(method, uri);
         let (status, body) = match self.target().await? {
             CallTarget::Socket(stream) => {
                 let request = request.body(Full::from(body)).map_err(invalid_answer)?;
@@ -149,6 +160,14 @@ impl Client {
         }
         Err(refusal(status, &body))
     }
+}
+
+fn json_request(method: Method, uri: String) -> request::Builder {
+    Request::builder()
+        .method(method)
+        .uri(uri)
+        .header(header::HOST, "cassmail")
+        .header(header::CONTENT_TYPE, "application/json")
 }
 
 async fn connect(path: &Path) -> Result<UnixStream, ClientError> {

@@ -24,7 +24,7 @@ use crate::settings::Override;
 pub(crate) use administration::{AdminCommand, AuditArgs, RightsArgs, TokenCommand};
 pub(crate) use directory::{AliasSenders, ForwardArgs, SendingLimitsArgs};
 pub(crate) use moving::{
-    CompareArgs, ExportArgs, ImportArgs, MailboxSelection, OldServer, OldServerArgs,
+    CompareArgs, ExportArgs, ImportArgs, MailboxSelection, OldServer, OldServerArgs, Vanished,
 };
 pub(crate) use queue::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
 pub(crate) use server::{BanCommand, CertificateCommand, NodeCommand, SessionCommand, Shell};

@@ -8,7 +8,7 @@
 //! that POP3 can send them.
 //!
 //! Messages keep every byte, except for their line ends: [`CrLf`] writes those of POP3, [`Lf`]
-//! those of files.
+//! those of files. A [`MessageDigest`] recognizes a message in any of these forms.
 //!
 //! Not in this crate, on purpose: folders and file names of a machine, clocks, decisions about what
 //! is imported.
@@ -27,6 +27,7 @@
 )]
 
 mod courier;
+mod digest;
 mod header;
 mod line_ends;
 mod lines;
@@ -38,6 +39,7 @@ mod uidl_format;
 mod unique_ids;
 
 pub use courier::CourierList;
+pub use digest::{Digester, MessageDigest};
 pub use header::end_of_header;
 pub use line_ends::{CrLf, Lf};
 pub use lines::ListError;

@@ -38,6 +38,11 @@ impl UniqueIds {
         unique
     }
 
+    /// The ID for the message with this number, from 2 on, among several that have the same one.
+    pub fn numbered(id: &Uidl, number: u64) -> Uidl {
+        fitting(id.as_str(), &format!("-{number}"))
+    }
+
     /// The IDs that replace others.
     pub fn changed(&self) -> &[Uidl] {
         &self.changed

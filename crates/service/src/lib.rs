@@ -44,11 +44,12 @@ pub use administration::{
     AccountLine, AccountRequest, AddressPattern, AddressPatternError, AdminAccounts,
     AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins,
     AdminState, Administration, AdministrationError, AliasLine, AppPasswordLine, AuditFilter,
-    AuditLog, AuditedChange, LiveStatus, LoginKind, MailQueue, MailboxReport, MessageHeader,
-    MessageLine, MessageLocation, MessageTrace, NewPassword, NewToken, PasswordVersion, Principal,
-    QueueChange, QueueFilter, QueueLine, QueuePage, QueueRange, QuotaChange, QuotaReport,
-    RetentionChange, SendersChange, SessionLine, SourceRange, SourceRangeError, StoredPassword,
-    ThrottleTarget, ThrottledLine, TraceCriteria, TracePage, TraceSearch, draw_secret,
+    AuditLog, AuditedChange, LiveStatus, LoginKind, MailQueue, MailboxExport, MailboxReport,
+    MessageHeader, MessageLine, MessageLocation, MessageTrace, NewPassword, NewToken,
+    PasswordVersion, Principal, QueueChange, QueueFilter, QueueLine, QueuePage, QueueRange,
+    QuotaChange, QuotaReport, RetentionChange, SendersChange, SessionLine, SourceRange,
+    SourceRangeError, StoredPassword, ThrottleTarget, ThrottledLine, TraceCriteria, TracePage,
+    TraceSearch, draw_secret,
 };
 pub use administration::{
     AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RenamedDomain,
@@ -61,7 +62,8 @@ pub use directory::{Destinations, Directory, DirectoryOptions, LocalPartCase, Re
 pub use header::{HeaderScan, SeenFields};
 pub use import::{
     ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter, Importer,
-    OldMailbox, Opening, ServerImport, unique_ids,
+    OldMailbox, OldMessage, Opening, ServerImport, Vanished, may_be_counter, server_source,
+    unique_ids,
 };
 pub use login::oauth::{JwksError, OAuthOptions, OAuthTokens};
 pub use login::password::{
@@ -100,6 +102,8 @@ pub use smtp::{HeaderEnd, SmtpHandler, SmtpOptions, SmtpService};
 pub use submission::HeaderCompletion;
 pub use trace_recorder::{TraceRecorder, TraceRecorderOptions};
 
+/// Recognizes an imported message.
+pub use cassmail_formats::MessageDigest;
 /// The address of an old server, and sessions there.
 pub use cassmail_pop3::client::ServerUrl;
 /// A point in time, and the network of a peer.

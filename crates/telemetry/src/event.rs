@@ -93,7 +93,7 @@ events! {
     ADMIN_LOGIN_REFUSED = "admin.login.refused";
     /// One line per change that was requested through the admin API: who, from where, what.
     ADMIN_CHANGED = "admin.changed";
-    /// An administrator has read a message in a mailbox.
+    /// An administrator has read a message in a mailbox, or exported all of them.
     MAILBOX_READ = "mailbox.read";
     /// An administrator has removed messages from a mailbox.
     MAILBOX_REMOVED = "mailbox.removed";

@@ -8,18 +8,31 @@ use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use serde_json::Value;
 use std::time::Duration;
 
+use crate::api::Definition;
 use crate::problem::Problem;
 
 /// The largest body in octets. An import of 1000 accounts with the longest passwords, each octet
 /// escaped, is smaller.
 const LARGEST_BODY: usize = 8 << 20;
 
+/// The largest body that lists a mailbox, in bytes: enough for 500,000 messages of a Maildir.
+const LARGEST_LIST: usize = 64 << 20;
+
 /// The time limit for reading a body.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Reads a whole body. Fails if it is larger than [`LARGEST_BODY`] or slower than [`READ_TIMEOUT`].
-pub(super) async fn read(body: Body, clock: &dyn Clock) -> Result<Bytes, Problem> {
-    let whole = Limited::new(body, LARGEST_BODY).collect();
+/// Reads a whole body. Fails if it is too large for its call, or slower than [`READ_TIMEOUT`].
+pub(super) async fn read(
+    body: Body,
+    call: &Definition,
+    clock: &dyn Clock,
+) -> Result<Bytes, Problem> {
+    let limit = if call.lists_mailbox {
+        LARGEST_LIST
+    } else {
+        LARGEST_BODY
+    };
+    let whole = Limited::new(body, limit).collect();
     // Both branches are cancel safe: a late body is refused.
     let read = tokio::select! {
         biased;
@@ -32,7 +45,7 @@ pub(super) async fn read(body: Body, clock: &dyn Clock) -> Result<Bytes, Problem
     match read {
         Ok(whole) => Ok(whole.to_bytes()),
         Err(error) if error.is::<LengthLimitError>() => {
-            let text = format!("expected a request body of at most {LARGEST_BODY} bytes");
+            let text = format!("expected a request body of at most {limit} bytes");
             Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, text))
         }
         Err(_) => {

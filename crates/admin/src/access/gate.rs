@@ -89,7 +89,7 @@ impl Gate {
             parts.extensions.insert(body);
             Bytes::new()
         } else {
-            body::read(body, &*self.clock).await?
+            body::read(body, &definition, &*self.clock).await?
         };
         let request = ApiRequest {
             by,
@@ -278,7 +278,11 @@ fn audited(
     domains: &[Domain],
     old: Option<&[u8]>,
 ) -> AuditedChange {
-    let body: Result<Value, _> = serde_json::from_slice(&request.body);
+    let body: Result<Value, _> = match definition.recorded {
+        // Parsing a large list would cost more memory than the call itself.
+        Recorded::Nothing => Ok(Value::Null),
+        Recorded::Whole | Recorded::Field(_) => serde_json::from_slice(&request.body),
+    };
     let new = match body {
         Ok(Value::Null) => None,
         Ok(body) => match definition.recorded {

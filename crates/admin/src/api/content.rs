@@ -136,7 +136,7 @@ where
     }
 
     fn body(&self) -> Vec<u8> {
-        json!(self.0).to_string().into_bytes()
+        serde_json::to_vec(&self.0).unwrap_or_default()
     }
 
     fn schema(schemas: &mut Schemas) -> Option<(&'static str, Value)> {

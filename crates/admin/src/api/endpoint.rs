@@ -45,6 +45,8 @@ pub(crate) struct Definition {
     /// Whether its handler reads the body piece by piece. Such a call is a part of another one,
     /// which is in the audit log.
     pub(crate) is_streamed: bool,
+    /// Whether its body has an entry for each message of a mailbox, and may be larger than others.
+    pub(crate) lists_mailbox: bool,
 }
 
 /// What the audit log gets of the body of a request. Secrets are never in it.
@@ -163,6 +165,7 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
                 records_reader: false,
                 recorded: Recorded::Whole,
                 is_streamed: false,
+                lists_mailbox: false,
             },
             domains_in: |_| Vec::new(),
             types: PhantomData,
@@ -218,8 +221,9 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
         self
     }
 
-    /// The audit log gets nothing of the input, which can be large.
-    pub(super) const fn records_no_input(mut self) -> Self {
+    /// The input lists a whole mailbox: it may be large, and the audit log gets nothing of it.
+    pub(super) const fn lists_mailbox(mut self) -> Self {
+        self.definition.lists_mailbox = true;
         self.definition.recorded = Recorded::Nothing;
         self
     }

@@ -3,6 +3,8 @@
 //! Begin with the unique IDs of the old mailbox, send the messages that are missing, then end. An
 //! import that was interrupted is begun again.
 
+use std::collections::BTreeMap;
+
 use axum::Json;
 use cassmail_mail::{Address, Uidl};
 use cassmail_store::Scope;
@@ -16,7 +18,7 @@ pub const BEGIN: Endpoint<Address, Json<OldMailboxInfo>, Json<ImportPlanInfo>> =
     Endpoint::post("/v1/mailboxes/{address}/import/begin", Scope::MailWrite)
         .summary("Compares a mailbox with the list of another server.")
         .domain_in_path()
-        .records_no_input();
+        .lists_mailbox();
 
 pub const ADD: Endpoint<(Address, Uidl), Upload<ImportedMessageInfo>, ()> = Endpoint::put(
     "/v1/mailboxes/{address}/import/messages/{uidl}",
@@ -40,6 +42,42 @@ pub struct OldMailboxInfo {
     /// Whether messages that are not listed are removed, as long as the account awaits its import.
     #[serde(default)]
     pub is_whole: bool,
+    /// The name of the source, the same in each run. A list removes only what came from its source.
+    #[serde(default)]
+    pub source: String,
+    /// Empty, or an entry for each unique ID. Without them, a message is known by its ID alone.
+    #[serde(default)]
+    pub details: Vec<OldMessageInfo>,
+    /// Whether the answer may ask for digests, in `unverified`.
+    #[serde(default)]
+    pub offers_digests: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vanished: Option<VanishedInfo>,
+}
+
+/// What tells a message from others with the same unique ID.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = OldMessage)]
+pub struct OldMessageInfo {
+    /// The name of its file in a Maildir, without flags.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_name: Option<String>,
+    /// The digest of its text that `cassmail mailbox import` computes: 16 hexadecimal digits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest: Option<String>,
+    /// The unique ID that an import by an older version has given to it, if that differs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_uidl: Option<String>,
+}
+
+/// What happens to imported messages that a whole list does not have, also to doubtful ones.
+#[derive(Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = Vanished)]
+pub enum VanishedInfo {
+    Keep,
+    Remove,
 }
 
 /// The messages in the order of the request.
@@ -49,8 +87,19 @@ pub struct ImportPlanInfo {
     pub messages: Vec<ImportStateInfo>,
     /// Messages that were removed, since they are not listed.
     pub removed: usize,
-    /// Messages that are not listed either, but too many to be removed.
+    /// Messages that are not listed either, but stay: they are many, or came from another source.
     pub doubtful: usize,
+    /// Missing messages that were here with another unique ID until now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced: Option<usize>,
+    /// The unique IDs with which to send missing messages whose own belongs to another message, by
+    /// their places in the list, from 0.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub renamed: BTreeMap<usize, String>,
+    /// The places of messages whose unique ID is known from elsewhere. If there are any, nothing
+    /// was changed: begin again with their digests.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unverified: Vec<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

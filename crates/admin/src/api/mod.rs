@@ -11,6 +11,7 @@ pub mod copies;
 pub mod description;
 pub mod dns;
 pub mod domains;
+pub mod exports;
 pub mod imports;
 pub mod limits;
 pub mod mailboxes;

@@ -2,15 +2,19 @@
 
 use axum::Json;
 use cassmail_mail::{Address, Uidl, UnixTime};
-use cassmail_service::{ImportPlan, ImportReport, ImportState, OldMailbox, Opening};
+use cassmail_service::{
+    ImportPlan, ImportReport, ImportState, OldMailbox, OldMessage, Opening, Vanished,
+};
+use cassmail_store::ImportDigest;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::imports::{
     ADD, BEGIN, END, ImportEnd, ImportPlanInfo, ImportReportInfo, ImportStateInfo,
-    ImportedMessageInfo, OldMailboxInfo,
+    ImportedMessageInfo, OldMailboxInfo, OldMessageInfo, VanishedInfo,
 };
 use crate::api::quota::QuotaUsageInfo;
-use crate::api::{Upload, field};
+use crate::api::{Upload, field, optional};
+use crate::problem::Problem;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes.serve(BEGIN, begin).serve(ADD, add).serve(END, end)
@@ -28,6 +32,7 @@ impl From<ImportState> for ImportStateInfo {
 
 impl From<ImportPlan> for ImportPlanInfo {
     fn from(plan: ImportPlan) -> Self {
+        let renamed = plan.renamed.into_iter();
         Self {
             messages: plan
                 .messages
@@ -36,6 +41,9 @@ impl From<ImportPlan> for ImportPlanInfo {
                 .collect(),
             removed: plan.removed,
             doubtful: plan.doubtful,
+            replaced: Some(plan.replaced).filter(|number| *number > 0),
+            renamed: renamed.map(|(place, id)| (place, id.to_string())).collect(),
+            unverified: plan.unverified,
         }
     }
 }
@@ -57,14 +65,38 @@ async fn begin(
     api: Api,
     call: Call<Address, Json<OldMailboxInfo>>,
 ) -> ApiResult<Json<ImportPlanInfo>> {
-    let Json(sent) = call.input;
-    let unique_ids = sent.uidls.iter().map(|text| field("uidls", text));
-    let old = OldMailbox {
-        unique_ids: unique_ids.collect::<ApiResult<_>>()?,
-        is_whole: sent.is_whole,
-    };
+    let old = old_mailbox(call.input.0)?;
     let plan = api.importer.begin(&call.at, &old).await?;
     Ok(Json(plan.into()))
+}
+
+fn old_mailbox(sent: OldMailboxInfo) -> ApiResult<OldMailbox> {
+    if ![0, sent.uidls.len()].contains(&sent.details.len()) {
+        return Err(Problem::invalid(
+            "details",
+            "expected an entry for each unique ID, or none",
+        ));
+    }
+    let details = sent.details.into_iter();
+    let details = details.chain(std::iter::repeat_with(OldMessageInfo::default));
+    let messages = sent.uidls.into_iter().zip(details).map(|(uidl, details)| {
+        Ok(OldMessage {
+            unique_id: field("uidls", &uidl)?,
+            former_id: optional("former_uidl", details.former_uidl.as_deref())?,
+            file_name: details.file_name.as_deref().map(ImportDigest::of_name),
+            digest: optional("digest", details.digest.as_deref())?,
+        })
+    });
+    Ok(OldMailbox {
+        source: sent.source,
+        messages: messages.collect::<ApiResult<_>>()?,
+        is_whole: sent.is_whole,
+        offers_digests: sent.offers_digests,
+        vanished: sent.vanished.map(|vanished| match vanished {
+            VanishedInfo::Keep => Vanished::Keep,
+            VanishedInfo::Remove => Vanished::Remove,
+        }),
+    })
 }
 
 /// Stores a message while it arrives. If it breaks off, nothing is stored.

@@ -10,6 +10,7 @@ mod copies;
 mod description;
 mod dns;
 mod domains;
+mod exports;
 mod imports;
 mod limits;
 mod mailboxes;
@@ -62,6 +63,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         retention::serve,
         mailboxes::serve,
         imports::serve,
+        exports::serve,
         messages::serve,
         queue::serve,
         limits::serve,

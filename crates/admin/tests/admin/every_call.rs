@@ -69,7 +69,9 @@ fn value_of(whole: &Value, name: &str, schema: &Value, domain: &str) -> Value {
             Value::Object(fields.collect::<Map<_, _>>())
         }
         "array" => json!([value_of(whole, name, &schema["items"], domain)]),
-        "string" if ["address", "targets"].contains(&name) => json!(format!("bob@{domain}")),
+        "string" if ["address", "addresses", "targets"].contains(&name) => {
+            json!(format!("bob@{domain}"))
+        }
         "string" => json!("x"),
         "integer" => json!(1),
         "boolean" => json!(false),

@@ -1,10 +1,13 @@
-//! `/v1/mailboxes/{address}/import`.
+//! `/v1/mailboxes/{address}/import`, and `/v1/exports`.
 
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
+use cassmail_admin::api::exports::{ExportEvent, ExportPart, ExportReader};
 use cassmail_admin::api::imports::{ADD, ImportedMessageInfo};
 use cassmail_admin::{Client, ClientError};
+use http_body_util::BodyExt as _;
 use serde_json::json;
+use tower_service::Service as _;
 
 use crate::test_api::TestApi;
 
@@ -72,4 +75,47 @@ async fn the_audit_log_has_the_import_without_its_list() {
             .ends_with("/import/begin")
     );
     assert!(changes[0]["new"].is_null(), "{changes}");
+}
+
+/// The stream holds only a few pieces, so the last message is opened after its removal.
+#[tokio::test]
+async fn a_message_that_is_removed_during_an_export_is_named_and_the_export_continues() {
+    let api = TestApi::with_accounts().await;
+    for number in 0..30 {
+        let path = format!("{IMPORT}/messages/{number}?received_at={}", TIME + number);
+        let request = Request::put(path).body(Body::from(vec![b'x'; 100_000]));
+        assert!(api.call(request.unwrap()).await.status.is_success());
+    }
+    let messages = "/v1/mailboxes/bob%40here.example/messages";
+    let last = api.get(messages).await.json()[29]["id"].clone();
+    let addresses = json!({ "addresses": ["bob@here.example", "none@here.example"] });
+    let request = Request::post("/v1/exports").header("content-type", "application/json");
+    let request = request.body(Body::from(addresses.to_string())).unwrap();
+    let mut stream = api.router.clone().call(request).await.unwrap().into_body();
+    let first = stream.frame().await.unwrap().unwrap().into_data().unwrap();
+    let removal = json!({ "ids": [last] });
+    let removed = api
+        .post("/v1/mailboxes/bob%40here.example/remove", &removal)
+        .await;
+    assert_eq!(removed.json()["removed"], 1);
+    let rest = stream.collect().await.unwrap().to_bytes();
+
+    let mut events = Vec::new();
+    let read = ExportReader::default().feed(&[first, rest].concat(), |part| {
+        if let ExportPart::Event(event) = part {
+            events.push(event);
+        }
+    });
+    read.unwrap();
+    let complete = events.iter().filter(|one| **one == ExportEvent::MessageEnd);
+    assert_eq!(complete.count(), 29);
+    assert!(matches!(
+        events[..],
+        [
+            ..,
+            ExportEvent::MessageRemoved,
+            ExportEvent::MailboxEnd,
+            ExportEvent::MailboxFailed { .. }
+        ]
+    ));
 }

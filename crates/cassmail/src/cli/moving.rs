@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use cassmail_pop3::client::ServerUrl;
-use clap::{ArgGroup, Args};
+use clap::{ArgGroup, Args, ValueEnum};
 
 use crate::commands::mailbox::fingerprint::Fingerprint;
 
@@ -53,8 +53,7 @@ pub(crate) struct ImportArgs {
     pub(crate) maildir: Option<PathBuf>,
     /// Import this folder of the Maildir instead of its inbox, such as .Archive
     ///
-    /// Mail programs have never seen its messages by POP3, and download them as new ones. So the
-    /// mailbox has to be open: import its inbox first, with --final.
+    /// Mail programs have never seen its messages by POP3, and download them as new ones.
     #[arg(
         long,
         value_name = "NAME",
@@ -62,9 +61,13 @@ pub(crate) struct ImportArgs {
         conflicts_with = "is_final"
     )]
     pub(crate) folder: Option<String>,
-    /// A file in the format mbox; its path can have the same variables
+    /// A file in the format mbox, also with gzip, a pipe, or such a folder of Apple Mail; its path
+    /// can have the same variables
     #[arg(long, value_name = "FILE")]
     pub(crate) mbox: Option<PathBuf>,
+    /// Also import messages that the mbox marks as deleted, trash or spam
+    #[arg(long, requires = "mbox")]
+    pub(crate) with_deleted: bool,
     /// For files of Dovecot: what "doveconf -h pop3_uidl_format" prints there [default: %08Xu%08Xv]
     #[arg(long, value_name = "FORMAT", conflicts_with = "from")]
     pub(crate) uidl_format: Option<String>,
@@ -76,8 +79,21 @@ pub(crate) struct ImportArgs {
     /// now on
     #[arg(long = "final")]
     pub(crate) is_final: bool,
+    /// What happens to imported messages that the old inbox does not have, while the mailbox awaits
+    /// its import [default: remove those that came from there, unless they are many]
+    #[arg(long, value_name = "ACTION", conflicts_with_all = ["mbox", "folder"])]
+    pub(crate) vanished: Option<Vanished>,
     #[command(flatten)]
     pub(crate) login: OldServerArgs,
+}
+
+/// What happens to imported messages that the old inbox does not have.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(crate) enum Vanished {
+    /// Keep all of them
+    Keep,
+    /// Remove them, also those of another server or Maildir; those of an mbox or a folder stay
+    Remove,
 }
 
 /// A comparison with the old server.

@@ -3,12 +3,16 @@
 
 mod compare;
 mod export;
+mod export_files;
 mod file_source;
 mod files;
 pub(crate) mod fingerprint;
 mod from_server;
 mod import;
+mod import_report;
 mod listing;
+mod maildir;
+mod mbox;
 mod message_file;
 mod old_server;
 mod run;
@@ -57,7 +61,7 @@ pub(crate) async fn run(client: &Client, command: MailboxCommand) -> Outcome {
             Ok(())
         }
         MailboxCommand::Raw { address, id } => {
-            let shown = client.fetch(&mailboxes::SHOW_RAW, [&address, &id], print::octets);
+            let shown = client.fetch(&mailboxes::SHOW_RAW, [&address, &id], &(), print::octets);
             shown.await.map_err(refused)
         }
         MailboxCommand::Remove { address, ids } => {
@@ -143,6 +147,11 @@ fn show_as_line(message: &Value) {
         format!("\t{uidl}")
     };
     print::data(format!("{id}\t{}\t{came_at}{imported}", size(octets)));
+}
+
+/// A number of messages, such as "1 message".
+fn messages(number: usize) -> String {
+    print::count(number as u64, "message", "messages")
 }
 
 /// Replaces control characters, since mail from strangers could control the terminal.

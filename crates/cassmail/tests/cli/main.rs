@@ -12,6 +12,7 @@ mod first_login;
 mod handover;
 mod import;
 mod mailbox;
+mod moving;
 mod old_names;
 mod old_server;
 mod passwords;

@@ -81,6 +81,11 @@ impl OldServer {
         state.messages.push((unique_id.to_owned(), text));
     }
 
+    /// Replaces all messages, each with its unique ID and its text.
+    pub(crate) fn set(&self, messages: Vec<(String, String)>) {
+        self.shared.state.lock().unwrap().messages = messages;
+    }
+
     /// Lets it fail at this command until [`OldServer::recover`].
     pub(crate) fn fail_at(&self, command: &'static str, fault: Fault) {
         self.shared

@@ -4,11 +4,13 @@
 //! its owner. Reading the messages of an account leaves a line in the log.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
 use cassmail_store::{
-    BodyReader, DomainEntry, ErrorKind, Records as _, RemovedBy, StoreError, Timeout, Usage,
+    BodyReader, DomainEntry, ErrorKind, Records as _, RemovedBy, Store, StoreError, Timeout, Usage,
+    Work,
 };
 use cassmail_telemetry::{Outcome, event};
 
@@ -50,6 +52,42 @@ pub struct MessageLine {
     pub came_at: UnixTime,
 }
 
+impl MessageLine {
+    pub(crate) fn of(entry: &MaildropEntry) -> Self {
+        Self {
+            id: entry.id,
+            uidl: entry.uidl(),
+            size: entry.size,
+            came_at: entry.id.minted_at(),
+        }
+    }
+}
+
+/// A mailbox that is being exported.
+pub struct MailboxExport {
+    /// Its messages at the beginning.
+    pub entries: Vec<MaildropEntry>,
+    store: Arc<dyn Store>,
+    account: AccountId,
+}
+
+impl MailboxExport {
+    /// Opens a message; `Missing` if it was removed meanwhile. The future can be a task of its own.
+    pub fn open(&self, id: MessageId) -> Work<'static, Box<dyn BodyReader>> {
+        let (store, account) = (Arc::clone(&self.store), self.account);
+        Box::pin(async move { store.open(account, id).await })
+    }
+}
+
+/// Whether an import may store a removed message again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Removal {
+    /// It never comes back.
+    Permanent,
+    /// An import takes it back, and may store it again.
+    Withdrawal,
+}
+
 /// A header, as it is kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MessageHeader {
@@ -89,14 +127,20 @@ impl Administration {
         let entries = self.listing(receiver).await?;
         let is_behind = |entry: &&MaildropEntry| after.is_none_or(|after| entry.id > after);
         let lines = entries.iter().filter(is_behind).take(limit);
-        Ok(lines
-            .map(|entry| MessageLine {
-                id: entry.id,
-                uidl: entry.uidl(),
-                size: entry.size,
-                came_at: entry.id.minted_at(),
-            })
-            .collect())
+        Ok(lines.map(MessageLine::of).collect())
+    }
+
+    /// Lists a mailbox for an export. That leaves one line in the log, instead of one for each
+    /// message.
+    pub async fn export_mailbox(&self, address: &Address) -> AdminResult<MailboxExport> {
+        let (address, receiver) = self.receiver(address).await?;
+        let entries = self.listing(receiver).await?;
+        tracing::info!(event = event::MAILBOX_READ, user = %address, messages = entries.len());
+        Ok(MailboxExport {
+            entries,
+            store: Arc::clone(&self.store),
+            account: receiver.account,
+        })
     }
 
     /// A message's header, as its owner retrieves it.
@@ -145,7 +189,17 @@ impl Administration {
     pub async fn remove_messages(
         &self,
         address: &Address,
+        ids: Vec<MessageId>,
+    ) -> AdminResult<usize> {
+        self.remove_listed(address, ids, Removal::Permanent).await
+    }
+
+    /// Removes messages; if one of them does not exist, removes none.
+    pub(crate) async fn remove_listed(
+        &self,
+        address: &Address,
         mut ids: Vec<MessageId>,
+        removal: Removal,
     ) -> AdminResult<usize> {
         ids.sort_unstable();
         ids.dedup();
@@ -159,8 +213,10 @@ impl Administration {
             return Err(AdministrationError::NoSuchMessage(address, *missing));
         }
         let listed_sizes = self.quotas.listed(account, limits, basis, &entries);
-        let imports = ListedImports::of(&entries);
-        imports.note_removal(&*self.store, account, &ids).await?;
+        if removal == Removal::Permanent {
+            let imports = ListedImports::of(&entries);
+            imports.note_removal(&*self.store, account, &ids).await?;
+        }
         let removed = self.store.remove(account, ids.clone(), TIMEOUT).await;
         let outcome = Outcome::of(&removed);
         if let Some(mut listed_sizes) = listed_sizes {

@@ -38,7 +38,8 @@ pub use aliases::{AliasChange, AliasLine, ForwardingChange};
 pub use audit_log::{AuditFilter, AuditLog, AuditedChange};
 pub use domains::AddressCounts;
 pub use live_status::{LiveStatus, LoginKind, SessionLine, ThrottleTarget, ThrottledLine};
-pub use mailboxes::{MailboxReport, MessageHeader, MessageLine};
+pub(crate) use mailboxes::Removal;
+pub use mailboxes::{MailboxExport, MailboxReport, MessageHeader, MessageLine};
 pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};
 pub use queue::{
     AddressPattern, AddressPatternError, MailQueue, QueueChange, QueueFilter, QueueLine, QueuePage,

@@ -1,34 +1,40 @@
 //! Imports mailboxes of other servers, so that no mail program downloads a message again.
 //!
 //! A run begins with the unique IDs of the old mailbox, in its order. [`Importer::begin`] says
-//! which messages are missing, [`Importer::message`] takes one after the other, each at the time
-//! that [`ImportOrder`] gives it, and [`Importer::end`] says what is there now.
+//! which messages are missing (`matching.rs`), [`Importer::message`] takes one after the other,
+//! each at the time that [`ImportOrder`] gives it, and [`Importer::end`] says what is there now.
 //!
 //! Nothing is remembered between these calls. So any node can answer them, and a run that was
 //! interrupted is started again: it finds what is there, and continues.
 
 mod from_server;
+mod inventory;
+mod matching;
 mod order;
 mod removals;
+mod source;
 mod target;
 mod writer;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
 use cassmail_store::{
     Bound, EventKind, ImportDigest, ImportedMessages, ItemSet, Profile, Retention, Store, Usage,
-    imported_messages, put_imported_messages, removed_imports,
+    count_import_withdrawal, forget_imported_messages, import_origins, imported_messages,
+    put_import_origins, put_imported_messages, remove_import_origins, removed_imports,
 };
 
-use crate::administration::{AdminResult, Administration};
+use crate::administration::{AdminResult, Administration, Removal};
 use crate::policy::quota::QuotaUsage;
 use crate::policy::retention::RetentionWorker;
 
 pub use from_server::{ImportSink, ServerImport, unique_ids};
+use inventory::{Inventory, stored_header};
 pub use order::ImportOrder;
 pub(crate) use removals::{ListedImports, list_mailbox};
+pub use source::{OldMailbox, OldMessage, Vanished, may_be_counter, server_source};
 pub(crate) use target::ImportTarget;
 pub use writer::ImportWriter;
 
@@ -39,25 +45,22 @@ pub struct Importer {
     retention_worker: Arc<RetentionWorker>,
 }
 
-/// The list of a mailbox on another server.
-#[derive(Debug, Clone)]
-pub struct OldMailbox {
-    /// Its unique IDs, in its order.
-    pub unique_ids: Vec<Uidl>,
-    /// Whether it is the only source of this mailbox, and the list has all of its messages. Then
-    /// messages that disappear there disappear here, too, until the mailbox is open.
-    pub is_whole: bool,
-}
-
 /// What has to be imported.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ImportPlan {
     /// The state of each message, in the order of the list.
     pub messages: Vec<ImportState>,
+    /// The places of missing messages whose unique ID belongs to another one, with their new IDs.
+    pub renamed: BTreeMap<usize, Uidl>,
+    /// The places of messages whose unique ID is known here from elsewhere. If there are any,
+    /// nothing was changed: begin again, with their digests.
+    pub unverified: Vec<usize>,
     /// Messages that were removed here, since they are no longer on the list.
     pub removed: usize,
-    /// Messages that are no longer on the list either, but stayed: with that number, the list
-    /// may be wrong.
+    /// Missing messages that were here with another unique ID until now.
+    pub replaced: usize,
+    /// Messages that are not on the list either, but stayed: they are many, or came from another
+    /// inbox.
     pub doubtful: usize,
 }
 
@@ -96,9 +99,6 @@ pub enum Opening {
     Later,
 }
 
-/// Up to this many messages may disappear from the list of a mailbox without any doubt about it.
-const FEW: usize = 20;
-
 /// A message may be this much in the future, in microseconds: messages that follow each other are
 /// some time apart, and clocks differ.
 const LEEWAY: u64 = 3_600_000_000;
@@ -125,35 +125,48 @@ impl Importer {
         Ok(self.administration.changed(put.await)?)
     }
 
-    /// Compares a mailbox with the list of the old server. Messages that were removed there are
-    /// removed here, as long as the owner cannot fetch mail from here.
+    /// Compares a mailbox with the list of a source, and notes what comes from there. Messages that
+    /// were removed there are removed here, as long as the owner cannot fetch mail from here.
     pub async fn begin(&self, address: &Address, old: &OldMailbox) -> AdminResult<ImportPlan> {
-        let (_, profile, _) = self.administration.account(address).await?;
+        let (account, profile, _) = self.administration.account(address).await?;
+        let store = &*self.administration.store;
         let (_, entries) = self.administration.contents(address).await?;
         let (imported, _) = self.note_imported(address, &entries).await?;
-        let here: HashMap<_, _> = entries
-            .iter()
-            .map(|entry| (entry.uidl(), entry.id.minted_at()))
-            .collect();
-        let state = |unique_id: &Uidl| match here.get(unique_id) {
-            Some(received_at) => ImportState::Listed(*received_at),
-            None if imported.contains(&ImportDigest::of(unique_id)) => ImportState::Removed,
-            None => ImportState::Missing,
-        };
-        let mut plan = ImportPlan {
-            messages: old.unique_ids.iter().map(state).collect(),
-            removed: 0,
-            doubtful: 0,
-        };
-        if profile.awaits_import && old.is_whole {
-            let gone = disappeared(&entries, &old.unique_ids);
-            if is_doubtful(gone.len(), old.unique_ids.len()) {
-                plan.doubtful = gone.len();
-            } else if !gone.is_empty() {
-                plan.removed = self.administration.remove_messages(address, gone).await?;
-            }
+        let origins = import_origins(store, account).await?;
+        let here = Inventory::new(store, account, &entries, imported, origins);
+        let found = matching::compare(&here, old, profile.awaits_import).await?;
+        if !found.plan.unverified.is_empty() {
+            return Ok(ImportPlan {
+                unverified: found.plan.unverified,
+                ..ImportPlan::default()
+            });
         }
-        Ok(plan)
+        self.withdraw(address, account, &found.withdrawn).await?;
+        remove_import_origins(store, account, &found.obsolete_origins).await?;
+        put_import_origins(store, account, &found.new_origins).await?;
+        put_imported_messages(store, account, &found.adopted.into_iter().collect()).await?;
+        Ok(found.plan)
+    }
+
+    /// Removes messages so that they are missing, and not removed by their owner: a later run can
+    /// import them again.
+    async fn withdraw(
+        &self,
+        address: &Address,
+        account: AccountId,
+        messages: &[(MessageId, ImportDigest)],
+    ) -> AdminResult<()> {
+        if messages.is_empty() {
+            return Ok(());
+        }
+        let (administration, store) = (&self.administration, &*self.administration.store);
+        let (ids, unique_ids): (Vec<_>, ImportedMessages) = messages.iter().copied().unzip();
+        administration.changed(count_import_withdrawal(store, account).await)?;
+        forget_imported_messages(store, account, &unique_ids).await?;
+        administration
+            .remove_listed(address, ids, Removal::Withdrawal)
+            .await?;
+        Ok(())
     }
 
     /// Begins a message that the old server has received at this time. The same message at the same
@@ -171,8 +184,7 @@ impl Importer {
         if target.may_lose(received_at, now) {
             self.spare(address, received_at).await?;
         }
-        let account = target.account;
-        let id = MessageId::imported(received_at, account, &unique_id);
+        let (account, id) = (target.account, target.message_id(received_at, &unique_id));
         let writer = self.administration.store.begin(id).await?;
         Ok(ImportWriter::new(
             writer,
@@ -203,6 +215,7 @@ impl Importer {
         let (quota_usage, entries) = self.administration.contents(address).await?;
         let (_, imported) = self.note_imported(address, &entries).await?;
         let (account, mut profile, _) = self.administration.account(address).await?;
+        self.note_headers(account, &entries).await?;
         if profile.awaits_import && opening == Opening::Now {
             profile.awaits_import = false;
             let put = self
@@ -250,6 +263,34 @@ impl Importer {
         Ok((imported, new))
     }
 
+    /// Notes the headers of messages whose unique IDs other sources may use, too: they have to be
+    /// told apart also after their owner has removed them.
+    async fn note_headers(&self, account: AccountId, entries: &[MaildropEntry]) -> AdminResult<()> {
+        let mut counters = HashMap::new();
+        for entry in entries {
+            if let Some(unique_id) = entry
+                .imported_uidl
+                .as_deref()
+                .filter(|id| may_be_counter(id))
+            {
+                counters.insert(ImportDigest::of(unique_id), entry);
+            }
+        }
+        if counters.is_empty() {
+            return Ok(());
+        }
+        let store = &*self.administration.store;
+        let mut origins = import_origins(store, account).await?;
+        origins.retain(|origin| origin.is_inbox && origin.header.is_none());
+        for origin in &mut origins {
+            if let Some(entry) = counters.get(&origin.message) {
+                origin.header = stored_header(store, account, entry).await?;
+            }
+        }
+        origins.retain(|origin| origin.header.is_some());
+        Ok(put_import_origins(store, account, &origins).await?)
+    }
+
     /// Turns retention off for this account, before it gets a message that would be removed soon:
     /// an import must not cost any mail.
     async fn spare(&self, address: &Address, received_at: UnixTime) -> AdminResult<()> {
@@ -293,38 +334,5 @@ impl Importer {
 pub(crate) async fn forget_imported(store: &dyn Store, removed: AccountId) {
     let _ = ItemSet::ImportedMessages(removed).clear(store).await;
     let _ = ItemSet::RemovedImports(removed).clear(store).await;
-}
-
-/// The imported messages that are not on the list.
-fn disappeared(entries: &[MaildropEntry], unique_ids: &[Uidl]) -> Vec<MessageId> {
-    let there: HashSet<_> = unique_ids.iter().collect();
-    let is_gone = |entry: &&MaildropEntry| {
-        let unique_id = entry.imported_uidl.as_deref();
-        unique_id.is_some_and(|unique_id| !there.contains(unique_id))
-    };
-    entries
-        .iter()
-        .filter(is_gone)
-        .map(|entry| entry.id)
-        .collect()
-}
-
-/// Whether a list is more likely wrong than right: a faulty one must not empty a mailbox.
-fn is_doubtful(gone: usize, listed: usize) -> bool {
-    let is_many = gone > FEW && gone.saturating_mul(10) > listed;
-    gone > 0 && (listed == 0 || is_many)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_list_is_doubtful_if_it_would_empty_the_mailbox() {
-        assert!(!is_doubtful(0, 0));
-        assert!(is_doubtful(1, 0));
-        assert!(!is_doubtful(20, 1));
-        assert!(is_doubtful(21, 209));
-        assert!(!is_doubtful(21, 210));
-    }
+    let _ = ItemSet::ImportOrigins(removed).clear(store).await;
 }

@@ -1,7 +1,8 @@
 //! What all messages of an import have in common. It is read once and not for each message: on a
 //! cluster, each look-up is a request.
 
-use cassmail_mail::{AccountId, Address, UnixTime};
+use cassmail_mail::{AccountId, Address, MessageId, Uidl, UnixTime};
+use cassmail_store::import_withdrawals;
 
 use super::Importer;
 use crate::administration::AdminResult;
@@ -13,9 +14,21 @@ pub(crate) struct ImportTarget {
     pub(super) account: AccountId,
     /// The retention rule in force; none if retention is off.
     rule: Option<RetentionRule>,
+    /// How often imports have removed messages from it.
+    withdrawals: u64,
 }
 
 impl ImportTarget {
+    /// The ID of a message, which is the same each time, until messages are withdrawn: a store may
+    /// take a message with the ID of a removed one for a repetition, and not list it.
+    pub(super) fn message_id(&self, received_at: UnixTime, unique_id: &Uidl) -> MessageId {
+        let id = MessageId::imported(received_at, self.account, unique_id);
+        match self.withdrawals {
+            0 => id,
+            number => MessageId::of_origin(received_at, &[&id.to_key(), &number.to_be_bytes()]),
+        }
+    }
+
     /// Whether retention may remove a message of this time soon.
     pub(super) fn may_lose(&self, received_at: UnixTime, now: UnixTime) -> bool {
         let rule = self.rule.as_ref();
@@ -39,6 +52,7 @@ impl Importer {
         let target = ImportTarget {
             account,
             rule: self.retention_worker.rule(of_domain, profile.retention),
+            withdrawals: import_withdrawals(&*administration.store, account).await?,
         };
         targets.put(cache_age, address, &target, true, now);
         Ok(target)

@@ -14,7 +14,8 @@ use super::{FetchEnd, FetchProgress, MovingAccount, OldMailboxes};
 use crate::administration::{AdminResult, AdministrationError};
 use crate::clock::Clock;
 use crate::import::{
-    ImportOrder, ImportPlan, ImportSink, ImportState, ImportWriter, Importer, OldMailbox, Opening,
+    ImportOrder, ImportPlan, ImportSink, ImportState, ImportWriter, Importer, OldMailbox,
+    OldMessage, Opening,
 };
 
 /// The mailbox of one account while a session fetches its mail.
@@ -23,6 +24,8 @@ pub struct FetchedMail {
     importer: Importer,
     clock: Arc<dyn Clock>,
     account: MovingAccount,
+    /// The name of the mailbox on the old server.
+    source: String,
     progress: watch::Sender<FetchProgress>,
     state: FetchState,
 }
@@ -84,6 +87,7 @@ impl FetchedMail {
     pub(super) fn new(
         mailboxes: &OldMailboxes,
         account: MovingAccount,
+        source: String,
         progress: watch::Sender<FetchProgress>,
     ) -> Self {
         Self {
@@ -91,6 +95,7 @@ impl FetchedMail {
             importer: mailboxes.importer.clone(),
             clock: Arc::clone(&mailboxes.clock),
             account,
+            source,
             progress,
             state: FetchState::LoggingIn,
         }
@@ -136,7 +141,7 @@ impl ImportSink for FetchedMail {
 
     /// The password is right. The mailbox is closed before the client learns that, so that it never
     /// sees an incomplete list.
-    async fn begin(&mut self, unique_ids: Vec<Uidl>) -> Result<Vec<usize>, FetchError> {
+    async fn begin(&mut self, mut unique_ids: Vec<Uidl>) -> Result<Vec<usize>, FetchError> {
         let address = &self.account.address;
         if self.account.is_closed {
             self.importer.close(address).await?;
@@ -144,8 +149,10 @@ impl ImportSink for FetchedMail {
         self.progress
             .send_modify(|progress| progress.is_logged_in = true);
         let old = OldMailbox {
-            unique_ids: unique_ids.clone(),
+            source: self.source.clone(),
+            messages: unique_ids.iter().cloned().map(OldMessage::from).collect(),
             is_whole: true,
+            ..OldMailbox::default()
         };
         if !self.account.is_closed {
             let plan = self.importer.begin(address, &old).await?;
@@ -162,6 +169,9 @@ impl ImportSink for FetchedMail {
         };
         // Only now it cannot change any more.
         let plan = self.importer.begin(address, &old).await?;
+        for (&place, unique_id) in &plan.renamed {
+            unique_ids[place] = unique_id.clone();
+        }
         let times = plan.messages.iter().map(|state| match state {
             ImportState::Listed(received_at) => Some(*received_at),
             ImportState::Missing | ImportState::Removed => None,

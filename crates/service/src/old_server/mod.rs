@@ -21,7 +21,7 @@ use cassmail_wire::Moment;
 use tokio::sync::{Semaphore, watch};
 
 use crate::clock::Clock;
-use crate::import::{Importer, ServerImport};
+use crate::import::{Importer, ServerImport, server_source};
 use crate::login::LoggedIn;
 use crate::lru::LruMap;
 use crate::policy::session_count::SessionCounter;
@@ -364,7 +364,12 @@ impl OldMailboxes {
             master: None,
             password,
         };
-        let mail = FetchedMail::new(self, account, progress.clone());
+        let mail = FetchedMail::new(
+            self,
+            account,
+            server_source(server, &user),
+            progress.clone(),
+        );
         let session = servers.run(server, login, ServerImport::new(mail));
         let (handler, result) = session.await;
         let failure = result.as_ref().err();

@@ -37,10 +37,11 @@ async fn with_ann(node: TestNode) -> (TestNode, Importer) {
 }
 
 fn old(unique_ids: &[&str]) -> OldMailbox {
-    let unique_ids = unique_ids.iter().map(|id| id.parse().unwrap());
+    let unique_ids = unique_ids.iter().map(|id| id.parse::<Uidl>().unwrap());
     OldMailbox {
-        unique_ids: unique_ids.collect(),
+        messages: unique_ids.map(Into::into).collect(),
         is_whole: true,
+        ..OldMailbox::default()
     }
 }
 
@@ -50,17 +51,21 @@ fn seconds(seconds: u64) -> UnixTime {
 
 /// Imports the missing messages of a mailbox, of which each was received an hour before the last.
 async fn import(importer: &Importer, unique_ids: &[&str]) -> ImportPlan {
-    let old = old(unique_ids);
-    let plan = importer.begin(&address(ANN), &old).await.unwrap();
+    import_from(importer, &old(unique_ids)).await
+}
+
+async fn import_from(importer: &Importer, old: &OldMailbox) -> ImportPlan {
+    let plan = importer.begin(&address(ANN), old).await.unwrap();
     let times = plan.messages.iter().map(|state| match state {
         ImportState::Listed(time) => Some(*time),
         _ => None,
     });
     let mut order = ImportOrder::new(times.collect(), seconds(NOW));
-    for (place, unique_id) in old.unique_ids.iter().enumerate() {
+    for (place, message) in old.messages.iter().enumerate() {
         if plan.messages[place] == ImportState::Missing {
             let received_at = seconds(NOW - 3600 * (place as u64 + 1));
             let received_at = order.place(place, Some(received_at));
+            let unique_id = plan.renamed.get(&place).unwrap_or(&message.unique_id);
             add(importer, unique_id, received_at).await;
         }
     }
@@ -252,10 +257,59 @@ async fn messages_disappear_with_those_of_the_old_server_until_the_mailbox_is_op
     let plan = import(&importer, &["a", "c"]).await;
     assert_eq!((plan.removed, plan.doubtful), (1, 0));
     let plan = import(&importer, &[]).await;
-    assert_eq!((plan.removed, plan.doubtful), (0, 2), "a faulty list");
+    assert_eq!((plan.removed, plan.doubtful), (2, 0));
+    let plan = import(&importer, &["a", "c"]).await;
+    assert_eq!(
+        plan.messages,
+        [ImportState::Missing; 2],
+        "not removed by their owner"
+    );
     importer.end(&address(ANN), Opening::Now).await.unwrap();
     assert_eq!(import(&importer, &["a"]).await.removed, 0);
     assert_eq!(listed(&node).await, ["a", "c"]);
+}
+
+/// Versions up to 0730511 noted no origins.
+#[tokio::test]
+async fn messages_of_unknown_origin_are_neither_removed_nor_imported_again() {
+    let (node, importer) = with_ann(TestNode::build().await).await;
+    for (unique_id, age) in [("a", 3), ("b", 2), ("c", 1)] {
+        add(&importer, &unique_id.parse().unwrap(), seconds(NOW - age)).await;
+    }
+    let ann = address(ANN);
+    let first = node.administration.messages(&ann, None, 1).await.unwrap()[0].id;
+    node.administration
+        .remove_messages(&ann, vec![first])
+        .await
+        .unwrap();
+    let plan = import(&importer, &["b"]).await;
+    assert_eq!((plan.removed, plan.doubtful), (0, 1));
+
+    let mut archive = old(&["a", "b", "new-id"]);
+    archive.is_whole = false;
+    archive.source = "an mbox".to_owned();
+    archive.messages[2].former_id = "c".parse().ok();
+    for (message, subject) in archive.messages.iter_mut().zip(["a", "b", "c"]) {
+        let text = format!("Return-Path: <a@far.example>\nSubject: {subject}\n\n");
+        message.digest = Some(cassmail_service::MessageDigest::of(text.as_bytes()));
+    }
+    let plan = import_from(&importer, &archive).await;
+    let [b, c] = [2, 1].map(|age| ImportState::Listed(seconds(NOW - age)));
+    assert_eq!(plan.messages, [ImportState::Removed, b, c]);
+}
+
+/// A store may take a message with the ID of a removed one for a repetition.
+#[tokio::test]
+async fn a_message_that_is_imported_again_gets_another_id() {
+    let (node, importer) = with_ann(TestNode::build().await).await;
+    let ann = address(ANN);
+    let mut ids = std::collections::HashSet::new();
+    for _ in 0..3 {
+        import(&importer, &["a"]).await;
+        let listed = node.administration.messages(&ann, None, 9).await.unwrap();
+        assert!(ids.insert(listed[0].id));
+        import(&importer, &[]).await;
+    }
 }
 
 /// An incomplete list would make the mail program forget what it has.

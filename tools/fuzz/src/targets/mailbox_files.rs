@@ -8,6 +8,7 @@ use cassmail_formats::maildir::{self, IdSource};
 use cassmail_formats::{
     CourierList, CrLf, Lf, MessageNumbers, UidList, UidlFormat, end_of_header, mbox, receipt_time,
 };
+use cassmail_mail::{ReversePath, UnixTime};
 
 use super::Target;
 use crate::corpus::messages;
@@ -43,6 +44,9 @@ pub(super) const MBOX: Target = Target {
         b"\r\n",
         b"From ",
         b">From ",
+        b"From - \n",
+        b" remote from cassmail\nX-UIDL: a\n",
+        b"X-Mozilla-Status: 0009\n",
         b"X-UIDL: ",
         b"X-UID: 7\n",
         b"X-IMAPbase: 1 2\n",
@@ -109,7 +113,8 @@ fn run_mbox(data: &[u8]) {
     let _ = receipt_time(data);
     assert!(mbox::fields_to_send(data).len() <= data.len());
     keeps_bytes(data);
-    let Ok(messages) = mbox::index(Cursor::new(data), &UidlFormat::default()) else {
+    comes_back(data);
+    let Ok(mbox::MboxIndex { messages, .. }) = mbox::index(Cursor::new(data), None) else {
         return;
     };
     let mut last = 0;
@@ -120,6 +125,27 @@ fn run_mbox(data: &[u8]) {
     assert!(last <= data.len() as u64);
     let ids: HashSet<_> = messages.iter().map(|one| &one.unique_id).collect();
     assert_eq!(ids.len(), messages.len(), "an ID is there twice");
+}
+
+/// An export has the message once, and as it was.
+fn comes_back(data: &[u8]) {
+    let (mut message, mut file) = (Vec::new(), Vec::new());
+    let mut line_ends = CrLf::default();
+    line_ends.convert(data, &mut message);
+    line_ends.finish(&mut message);
+    let id = "a".parse().expect("a unique ID");
+    let mut writer =
+        mbox::MboxWriter::begin(&ReversePath::Null, UnixTime::default(), &id, &mut file);
+    writer.write(&message, &mut file);
+    writer.finish(&mut file);
+    let found = mbox::index(Cursor::new(&file), None).expect("an export can be read");
+    assert_eq!(found.messages.len(), 1, "a message was cut");
+    let found = &found.messages[0];
+    let [start, end] = [found.start, found.end].map(|at| usize::try_from(at).expect("a position"));
+    let (mut unquoted, mut again) = (Vec::new(), Vec::new());
+    mbox::Quoting::remove().convert(&file[start..end], &mut unquoted);
+    CrLf::default().convert(&unquoted, &mut again);
+    assert!(again == message, "a message was changed");
 }
 
 /// A file with other line ends has the same message.

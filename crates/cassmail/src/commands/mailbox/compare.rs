@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use anyhow::anyhow;
 use cassmail_admin::Client;
+use cassmail_admin::api::mailboxes::MessageInfo;
 use cassmail_service::unique_ids;
 
 use super::from_server::ServerListing;
@@ -24,16 +25,12 @@ pub(super) async fn compare(client: &Client, args: &CompareArgs) -> Outcome {
             Ok(ServerListing(messages)) => {
                 let there = unique_ids(&messages).0;
                 let there: Vec<_> = there.iter().map(ToString::to_string).collect();
-                let here = listing::messages(client, &address).await?.into_iter();
-                let here: Vec<_> = here.map(|message| message.uidl).collect();
-                difference(&there, &here)
+                compare_imported(&there, listing::messages(client, &address).await?)
             }
             Err(failure) => Err(failure.text),
         };
         match line {
-            Ok(count) => print::data(format!(
-                "{address}: {count}: unique IDs and order are the same"
-            )),
+            Ok(text) => print::data(format!("{address}: {text}")),
             Err(text) => {
                 different += 1;
                 print::data(format!("{address}: {text}"));
@@ -45,6 +42,21 @@ pub(super) async fn compare(client: &Client, args: &CompareArgs) -> Outcome {
     }
     let mailboxes = print::count(different, "mailbox differs", "mailboxes differ");
     Err(Failure::failed(anyhow!("{mailboxes} from the old server")))
+}
+
+/// Compares without the mail that was delivered here, which has its ID as its unique ID.
+fn compare_imported(there: &[String], mut here: Vec<MessageInfo>) -> Result<String, String> {
+    let (all, ids_there) = (here.len(), there.iter().collect::<HashSet<_>>());
+    here.retain(|message| message.uidl != message.id || ids_there.contains(&message.uidl));
+    let here: Vec<_> = here.into_iter().map(|message| message.uidl).collect();
+    let same = format!(
+        "{}: unique IDs and order are the same",
+        difference(there, &here)?
+    );
+    Ok(match all - here.len() {
+        0 => same,
+        delivered => format!("{same}; {delivered} more delivered here"),
+    })
 }
 
 /// The number of messages if both lists are the same, else the first difference.

@@ -1,240 +1,289 @@
 //! `mailbox export`: writes mailboxes for other servers, which then show the same unique IDs.
+//!
+//! All mailboxes come in one call, which is one record of the audit log. A mailbox that fails is
+//! named, and the next run exports those that are not there yet.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
+use axum::Json;
 use cassmail_admin::Client;
-use cassmail_admin::api::mailboxes;
-use cassmail_formats::mbox::MboxWriter;
-use cassmail_formats::{Lf, UidList};
-use cassmail_mail::{MessageId, Uidl};
-use cassmail_store::copy::return_path;
+use cassmail_admin::api::exports::{EXPORT, ExportEvent, ExportPart, ExportReader, ExportRequest};
+use cassmail_formats::UidlFormat;
 
-use super::listing::messages;
+use super::export_files::{MailboxWriter, MaildirExport, MboxExport};
+use super::maildir::{self, NewFiles};
+use super::mbox::{self, Deleted};
 use super::selection::{addresses, check_path, filled_path};
+use super::{listing, messages};
 use crate::cli::ExportArgs;
 use crate::commands::api::refused;
 use crate::exit::{Failure, Outcome};
 use crate::print;
 
-/// A message to export.
-struct ExportedMessage {
-    id: MessageId,
-    unique_id: Uidl,
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Format {
+    Maildir,
+    Mbox,
 }
 
-/// Exports all selected mailboxes.
+/// Writes the mailboxes of a stream.
+struct Export {
+    format: Format,
+    /// The addresses and paths of the mailboxes that have not ended, in the order of the stream.
+    pending: VecDeque<(String, PathBuf)>,
+    /// The first of them, once it has begun. After an error, the rest of it is ignored.
+    current: Option<io::Result<RunningExport>>,
+    /// A path on each file system that was written to.
+    file_systems: HashMap<u64, PathBuf>,
+    failures: usize,
+}
+
+/// A mailbox that is being written.
+struct RunningExport {
+    writer: Box<dyn MailboxWriter>,
+    listed: usize,
+    written: usize,
+    removed: usize,
+    /// The ID of the current message.
+    id: String,
+    /// A line about each message that cannot be read.
+    damaged: Vec<String>,
+}
+
+/// Exports all selected mailboxes. Those that fail are named, all others are exported.
 pub(super) async fn export(client: &Client, args: &ExportArgs) -> Outcome {
-    let path = args.maildir.as_deref().or(args.mbox.as_deref());
-    let path = path.unwrap_or(Path::new(""));
+    let (format, path) = match (&args.maildir, &args.mbox) {
+        (Some(path), _) => (Format::Maildir, &**path),
+        (None, path) => (Format::Mbox, path.as_deref().unwrap_or(Path::new(""))),
+    };
     check_path(path, &args.selection)?;
-    for address in addresses(client, &args.selection).await? {
-        let path = filled_path(path, &address)?;
-        let messages = exported(client, &address).await?;
-        if args.maildir.is_some() {
-            to_maildir(client, &address, &messages, &path).await?;
-        } else {
-            to_mbox(client, &address, &messages, &path).await?;
+    let addresses = addresses(client, &args.selection).await?;
+    let mut export = Export {
+        format,
+        pending: VecDeque::new(),
+        current: None,
+        file_systems: HashMap::new(),
+        failures: 0,
+    };
+    for address in &addresses {
+        match format.free_path(client, address, path).await {
+            Ok(Some(path)) => export.pending.push_back((address.clone(), path)),
+            Ok(None) => {}
+            Err(failure) if args.selection.address.is_some() => return Err(failure),
+            Err(failure) => export.fail(address, &failure.reason()),
         }
-        let number = print::count(messages.len() as u64, "message", "messages");
-        print::data(format!("{address}: {number} written to {}", path.display()));
     }
-    Ok(())
-}
-
-async fn exported(client: &Client, address: &str) -> Outcome<Vec<ExportedMessage>> {
-    let found = messages(client, address).await?.into_iter();
-    let read = found.map(|message| {
-        Ok(ExportedMessage {
-            id: message.id.parse()?,
-            unique_id: message.uidl.parse()?,
-        })
-    });
-    read.collect::<anyhow::Result<_>>()
-        .map_err(Failure::unavailable)
-}
-
-/// Writes a new Maildir. Its list gives each message the unique ID and the place that it has here.
-async fn to_maildir(
-    client: &Client,
-    address: &str,
-    messages: &[ExportedMessage],
-    folder: &Path,
-) -> Outcome {
-    create_maildir(folder).map_err(Failure::failed)?;
-    let names: Vec<_> = messages.iter().map(file_name).collect();
-    for (message, name) in messages.iter().zip(&names) {
-        // A file in `cur` is complete.
-        let temporary = folder.join("tmp").join(name);
-        let mut file = MessageSink::create(&temporary)?;
-        let mut line_ends = Lf::default();
-        fetch(
-            client,
-            address,
-            message,
-            |piece, output| line_ends.convert(piece, output),
-            &mut file,
-        )
-        .await?;
-        file.write(|output| line_ends.finish(output));
-        file.finish()?;
-        let place = folder.join("cur").join(format!("{name}:2,"));
-        let moved = fs::rename(&temporary, &place);
-        moved.map_err(|error| not_written(&place, error))?;
+    if !export.pending.is_empty() {
+        export.receive(client).await?;
     }
-    let list = messages.iter().zip(&names);
-    let list = list.map(|(message, name)| (name.as_str(), &message.unique_id));
-    let path = folder.join("dovecot-uidlist");
-    let mut file = MessageSink::create(&path)?;
-    file.write(|output| {
-        let list = UidList::write(uid_validity(), list);
-        output.extend_from_slice(list.as_bytes());
-    });
-    file.finish()
+    export.sync().map_err(Failure::failed)?;
+    if export.failures == 0 {
+        return Ok(());
+    }
+    let failed = print::count(export.failures as u64, "mailbox", "mailboxes");
+    Err(Failure::failed(anyhow!(
+        "{failed} of {} not exported completely, as named above; the next export leaves those out \
+         that are complete",
+        addresses.len()
+    )))
 }
 
-async fn to_mbox(
-    client: &Client,
-    address: &str,
-    messages: &[ExportedMessage],
-    path: &Path,
-) -> Outcome {
-    let mut file = MessageSink::create(path)?;
-    for message in messages {
-        let mut writer: Option<MboxWriter> = None;
-        let received_at = message.id.minted_at();
-        let take = |piece: &[u8], output: &mut Vec<u8>| {
-            let writer = writer.get_or_insert_with(|| {
-                MboxWriter::begin(&return_path(piece), received_at, &message.unique_id, output)
-            });
-            writer.write(piece, output);
+impl Format {
+    /// The path for a mailbox; none if an earlier export there has all its messages.
+    async fn free_path(
+        self,
+        client: &Client,
+        address: &str,
+        path: &Path,
+    ) -> Outcome<Option<PathBuf>> {
+        let path = filled_path(path, address)?;
+        let (there, is_used) = match self {
+            Self::Maildir if MaildirExport::is_used(&path) => {
+                let there = maildir::read_inbox(&path, &UidlFormat::default(), NewFiles::Later);
+                (there, "is not empty")
+            }
+            Self::Mbox if path.is_file() => (mbox::read(&path, None, Deleted::Import), "exists"),
+            Self::Maildir | Self::Mbox => return Ok(Some(path)),
         };
-        fetch(client, address, message, take, &mut file).await?;
-        if let Some(writer) = writer {
-            file.write(|output| writer.finish(output));
+        let refusal = |why: &str| {
+            let path = path.display();
+            Failure::failed(anyhow!(
+                "{path} {is_used}{why}; remove it, or name a new path"
+            ))
+        };
+        let there = there.map_err(|_| refusal(""))?.list.messages;
+        let there: HashSet<_> = there.iter().map(|one| one.unique_id.as_str()).collect();
+        let here = listing::messages(client, address).await?;
+        match here
+            .iter()
+            .filter(|one| !there.contains(&*one.uidl))
+            .count()
+        {
+            0 if here.is_empty() && !there.is_empty() => Err(refusal("")),
+            0 => {
+                let number = messages(here.len());
+                print::data(format!("{address}: {number} in {} already", path.display()));
+                Ok(None)
+            }
+            missing => Err(refusal(&format!(
+                ", without {} of this mailbox",
+                messages(missing)
+            ))),
         }
     }
-    file.finish()
-}
 
-/// Reads a message from the server, and writes what `convert` makes of its pieces.
-async fn fetch(
-    client: &Client,
-    address: &str,
-    message: &ExportedMessage,
-    mut convert: impl FnMut(&[u8], &mut Vec<u8>),
-    file: &mut MessageSink,
-) -> Outcome {
-    let id = message.id.to_string();
-    let take = |piece: &[u8]| file.write(|output| convert(piece, output));
-    let fetched = client.fetch(&mailboxes::SHOW_RAW, [address, &id], take);
-    fetched.await.map_err(refused)
-}
-
-/// A file that is being written. The first error ends it.
-struct MessageSink {
-    path: PathBuf,
-    file: File,
-    buffer: Vec<u8>,
-    error: Option<io::Error>,
-}
-
-impl MessageSink {
-    /// Creates a file that only its owner can read. An existing one is not replaced.
-    fn create(path: &Path) -> Outcome<Self> {
-        let mut options = OpenOptions::new();
-        options.write(true).create_new(true).mode(0o600);
-        let file = options.open(path);
-        Ok(Self {
-            path: path.to_owned(),
-            file: file.map_err(|error| not_written(path, error))?,
-            buffer: Vec::new(),
-            error: None,
+    fn create(self, path: &Path) -> io::Result<Box<dyn MailboxWriter>> {
+        Ok(match self {
+            Self::Maildir => Box::new(MaildirExport::create(path)?),
+            Self::Mbox => Box::new(MboxExport::create(path)?),
         })
     }
+}
 
-    fn write(&mut self, put: impl FnOnce(&mut Vec<u8>)) {
-        put(&mut self.buffer);
-        if self.error.is_none() {
-            self.error = self.file.write_all(&self.buffer).err();
+impl Export {
+    /// Requests and writes the pending mailboxes.
+    async fn receive(&mut self, client: &Client) -> Outcome {
+        let addresses = self.pending.iter().map(|(address, _)| address.clone());
+        let request = Json(ExportRequest {
+            addresses: addresses.collect(),
+        });
+        let (mut reader, mut read) = (ExportReader::default(), Ok(()));
+        let take = |piece: &[u8]| {
+            if read.is_ok() {
+                read = reader.feed(piece, |part| self.accept(part));
+            }
+        };
+        let fetched = client.fetch(&EXPORT, [], &request, take).await;
+        fetched.map_err(refused)?;
+        let text = "unexpected response from the server, which may have another version";
+        read.context(text).map_err(Failure::unavailable)?;
+        while let Some((address, _)) = self.pending.pop_front() {
+            self.fail(&address, "the server has ended the export early");
         }
-        self.buffer.clear();
+        Ok(())
     }
 
-    fn finish(self) -> Outcome {
-        match self.error {
-            None => Ok(()),
-            Some(error) => Err(not_written(&self.path, error)),
+    fn accept(&mut self, part: ExportPart<'_>) {
+        match part {
+            ExportPart::Event(ExportEvent::Mailbox { messages }) => {
+                let path = self.pending.front().map(|(_, path)| path);
+                let writer = path.map(|path| self.format.create(path));
+                self.current = writer.map(|writer| Ok(RunningExport::new(writer?, messages)));
+            }
+            ExportPart::Event(ExportEvent::MailboxEnd) => self.end_mailbox(),
+            ExportPart::Event(ExportEvent::MailboxFailed { reason }) => {
+                self.current = None;
+                if let Some((address, _)) = self.pending.pop_front() {
+                    self.fail(&address, &reason);
+                }
+            }
+            part => {
+                if let Some(Ok(current)) = &mut self.current
+                    && let Err(error) = current.accept(part)
+                {
+                    self.current = Some(Err(error));
+                }
+            }
         }
+    }
+
+    fn end_mailbox(&mut self) {
+        let Some((current, (address, path))) = self.current.take().zip(self.pending.pop_front())
+        else {
+            return;
+        };
+        let finished = current.and_then(|current| current.finish(&address, &path));
+        match finished.and_then(|is_complete| Ok((is_complete, path.metadata()?))) {
+            Ok((is_complete, metadata)) => {
+                self.failures += usize::from(!is_complete);
+                self.file_systems.insert(metadata.dev(), path);
+            }
+            Err(error) => self.fail(
+                &address,
+                &format!("failed to write {}: {error}", path.display()),
+            ),
+        }
+    }
+
+    fn fail(&mut self, address: &str, reason: &str) {
+        self.failures += 1;
+        print::remark(format!("{address}: {reason}"));
+    }
+
+    /// Makes all that was written durable at once: a sync for each file would take far longer.
+    fn sync(&self) -> anyhow::Result<()> {
+        for path in self.file_systems.values() {
+            let synced = File::open(path).and_then(|file| Ok(rustix::fs::syncfs(file)?));
+            synced.with_context(|| format!("failed to write {} to disk", path.display()))?;
+        }
+        Ok(())
     }
 }
 
-fn not_written(path: &Path, error: io::Error) -> Failure {
-    let text = format!("failed to write {}", path.display());
-    Failure::failed(anyhow::Error::new(error).context(text))
-}
+impl RunningExport {
+    fn new(writer: Box<dyn MailboxWriter>, listed: usize) -> Self {
+        Self {
+            writer,
+            listed,
+            written: 0,
+            removed: 0,
+            id: String::new(),
+            damaged: Vec::new(),
+        }
+    }
 
-fn create_maildir(folder: &Path) -> anyhow::Result<()> {
-    let is_used = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
-    if is_used {
-        return Err(anyhow!(
-            "{} is not empty; name a new folder",
-            folder.display()
+    fn accept(&mut self, part: ExportPart<'_>) -> io::Result<()> {
+        match part {
+            ExportPart::Data(piece) => self.writer.write(piece),
+            ExportPart::Event(ExportEvent::Message { id, uidl }) => {
+                self.id = id;
+                let id = self.id.parse().map_err(io::Error::other)?;
+                self.writer
+                    .begin(id, uidl.parse().map_err(io::Error::other)?)
+            }
+            ExportPart::Event(ExportEvent::MessageEnd) => {
+                self.written += 1;
+                self.writer.end()
+            }
+            ExportPart::Event(ExportEvent::MessageRemoved) => {
+                self.removed += 1;
+                self.writer.discard()
+            }
+            ExportPart::Event(ExportEvent::MessageDamaged { reason }) => {
+                self.damaged
+                    .push(format!("message {} left out: {reason}", self.id));
+                self.writer.discard()
+            }
+            ExportPart::Event(event) => Err(io::Error::other(format!("unexpected {event:?}"))),
+        }
+    }
+
+    /// Completes the mailbox and tells the result. Returns whether no message was damaged.
+    fn finish(self, address: &str, path: &Path) -> io::Result<bool> {
+        if self.written + self.removed + self.damaged.len() != self.listed {
+            let text = format!("{} of {} received", messages(self.written), self.listed);
+            return Err(io::Error::other(text));
+        }
+        self.writer.finish()?;
+        for line in &self.damaged {
+            print::remark(format!("{address}: {line}"));
+        }
+        if self.removed > 0 {
+            let removed = messages(self.removed);
+            print::remark(format!(
+                "{address}: {removed} left out: removed during the export"
+            ));
+        }
+        let written = messages(self.written);
+        print::data(format!(
+            "{address}: {written} written to {}",
+            path.display()
         ));
-    }
-    for part in ["cur", "new", "tmp"] {
-        let part = folder.join(part);
-        let created = fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&part);
-        created.with_context(|| format!("failed to create {}", part.display()))?;
-    }
-    Ok(())
-}
-
-/// The name of a message's file, which begins with its time, as in every Maildir.
-fn file_name(message: &ExportedMessage) -> String {
-    let time = message.id.minted_at();
-    let micros = time.as_micros() % 1_000_000;
-    format!("{}.M{micros}Q{}.cassmail", time.as_secs(), message.id)
-}
-
-/// It has to be another one if the mailbox is exported to the same place once more.
-fn uid_validity() -> u32 {
-    let now = jiff::Timestamp::now().as_second();
-    u32::try_from(now).unwrap_or(u32::MAX)
-}
-
-#[cfg(test)]
-mod tests {
-    use cassmail_mail::UnixTime;
-
-    use super::*;
-
-    #[test]
-    fn files_begin_with_the_time_of_their_message() {
-        let message = ExportedMessage {
-            id: MessageId::bound_at(UnixTime::from_micros(1_275_660_208_000_007)),
-            unique_id: "a".parse().unwrap(),
-        };
-        let name = file_name(&message);
-        assert!(name.starts_with("1275660208.M7Q"), "{name}");
-    }
-
-    #[test]
-    fn an_export_replaces_nothing() {
-        let folder = tempfile::tempdir().unwrap();
-        create_maildir(folder.path()).unwrap();
-        let error = create_maildir(folder.path()).unwrap_err().to_string();
-        assert!(
-            error.ends_with(" is not empty; name a new folder"),
-            "{error}"
-        );
-        let file = folder.path().join("mbox");
-        assert!(MessageSink::create(&file).is_ok() && MessageSink::create(&file).is_err());
+        Ok(self.damaged.is_empty())
     }
 }

@@ -1,6 +1,7 @@
 //! Finds the files of each mailbox, and the format of their unique IDs.
 
 use std::collections::HashSet;
+use std::io;
 use std::path::Path;
 
 use anyhow::anyhow;
@@ -8,8 +9,10 @@ use cassmail_formats::UidlFormat;
 use cassmail_pop3::client::ServerUrl;
 use cassmail_service::unique_ids;
 
-use super::files::{FileMailbox, NewFiles};
+use super::files::FileMailbox;
 use super::from_server::ServerListing;
+use super::maildir::{self, NewFiles, NoMaildir};
+use super::mbox::{self, Deleted};
 use super::old_server::OldServer;
 use super::selection::{check_path, filled_path};
 use crate::cli::ImportArgs;
@@ -19,8 +22,10 @@ use crate::print;
 /// Where the files of mailboxes are, and how to read them.
 pub(super) struct FileSource<'a> {
     files: Files<'a>,
-    format: UidlFormat,
+    /// None if the command line names none.
+    format: Option<UidlFormat>,
     new_files: NewFiles,
+    deleted: Deleted,
 }
 
 /// Files by their format. The paths have variables.
@@ -48,11 +53,16 @@ impl<'a> FileSource<'a> {
         let format = args.uidl_format.as_deref().map(str::parse).transpose();
         let mut source = Self {
             files,
-            format: format.map_err(Failure::failed)?.unwrap_or_default(),
+            format: format.map_err(Failure::failed)?,
             new_files: if args.is_final {
                 NewFiles::Now
             } else {
                 NewFiles::Later
+            },
+            deleted: if args.with_deleted {
+                Deleted::Import
+            } else {
+                Deleted::LeaveOut
             },
         };
         if let Some(url) = &args.like {
@@ -61,22 +71,31 @@ impl<'a> FileSource<'a> {
         Ok(source)
     }
 
-    /// Whether it is a folder that POP3 has never shown.
-    pub(super) fn is_folder(&self) -> bool {
-        matches!(self.files, Files::Folder(..))
-    }
-
     /// Finds the messages of an account.
     pub(super) fn mailbox(&self, address: &str) -> Outcome<FileMailbox> {
         let mailbox = match self.files {
             Files::Maildir(path) => {
-                let path = filled_path(path, address)?;
-                FileMailbox::of_maildir(&path, &self.format, self.new_files)
+                let format = self.format.clone().unwrap_or_default();
+                maildir::read_inbox(&filled_path(path, address)?, &format, self.new_files)
             }
-            Files::Folder(path, name) => FileMailbox::of_folder(&filled_path(path, address)?, name),
-            Files::Mbox(path) => FileMailbox::of_mbox(&filled_path(path, address)?, &self.format),
+            Files::Folder(path, name) => maildir::read_folder(&filled_path(path, address)?, name),
+            Files::Mbox(path) => mbox::read(
+                &filled_path(path, address)?,
+                self.format.as_ref(),
+                self.deleted,
+            ),
         };
-        mailbox.map_err(Failure::failed)
+        mailbox.map_err(|error| {
+            let cause = error.downcast_ref::<io::Error>();
+            let is_missing = cause.is_some_and(|cause| cause.kind() == io::ErrorKind::NotFound);
+            if !is_missing && !error.is::<NoMaildir>() {
+                return Failure::failed(error);
+            }
+            Failure::failed(anyhow!(
+                "{error:#}; check the path, or if this account never got mail: cassmail mailbox \
+                 open {address}"
+            ))
+        })
     }
 
     /// Takes the format that gives the unique IDs of the running old server. The first mailbox with
@@ -98,9 +117,12 @@ impl<'a> FileSource<'a> {
             }
             let mut best = (0, "");
             for format in KNOWN_FORMATS {
-                self.format = format.parse().map_err(Failure::software)?;
-                let here = self.mailbox(address)?.unique_ids;
-                let same = here.iter().filter(|id| there.contains(id)).count();
+                self.format = Some(format.parse().map_err(Failure::software)?);
+                let here = self.mailbox(address)?.list.messages;
+                let same = here
+                    .iter()
+                    .filter(|one| there.contains(&one.unique_id))
+                    .count();
                 if same > best.0 {
                     best = (same, format);
                 }
@@ -115,7 +137,7 @@ impl<'a> FileSource<'a> {
                     url.host
                 )));
             }
-            self.format = format.parse().map_err(Failure::software)?;
+            self.format = Some(format.parse().map_err(Failure::software)?);
             print::remark(format!("unique IDs are those of {}: {format}", url.host));
             return Ok(());
         }

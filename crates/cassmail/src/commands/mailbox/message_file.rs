@@ -1,12 +1,16 @@
 //! Reads messages from files, piece by piece.
 
 use std::fs::File;
-use std::io::{self, Read, Seek as _, SeekFrom, Take};
+use std::io::{self, Read, Take};
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::sync::Arc;
 
 use axum::body::Body;
 use bytes::Bytes;
-use cassmail_formats::{CrLf, end_of_header, mbox, receipt_time};
+use cassmail_formats::mbox::Quoting;
+use cassmail_formats::{CrLf, MessageDigest, end_of_header, mbox, receipt_time};
 use cassmail_mail::UnixTime;
 use futures_util::stream;
 
@@ -17,8 +21,24 @@ const PIECE: u64 = 64 * 1024;
 pub(super) struct MessageFile {
     /// The header, and perhaps a part of the body.
     head: Vec<u8>,
-    rest: Take<File>,
+    rest: Take<SharedFile>,
+    /// For a message of an export as mbox.
+    quoting: Option<Quoting>,
     line_ends: CrLf,
+}
+
+/// Reads a file that others read at the same time.
+struct SharedFile {
+    file: Arc<File>,
+    position: u64,
+}
+
+impl Read for SharedFile {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        let length = self.file.read_at(to, self.position)?;
+        self.position += length as u64;
+        Ok(length)
+    }
 }
 
 /// What files begin with that Dovecot has compressed or encrypted.
@@ -32,15 +52,17 @@ const PACKED: [(&[u8], &str); 6] = [
 ];
 
 impl MessageFile {
-    /// Opens the message in a file, or in this part of it.
-    pub(super) fn open(path: &Path, part: Option<(u64, u64)>) -> io::Result<Self> {
-        let mut file = File::open(path)?;
+    /// Opens the message in a file.
+    pub(super) fn open(path: &Path) -> io::Result<Self> {
+        let file = File::open(path)?;
         let length = file.metadata()?.len();
-        let (start, end) = part.unwrap_or((0, length));
-        if start > 0 {
-            file.seek(SeekFrom::Start(start))?;
-        }
-        let mut rest = file.take(end.saturating_sub(start));
+        Self::within(Arc::new(file), 0..length)
+    }
+
+    /// Opens the message in this part of a file.
+    pub(super) fn within(file: Arc<File>, part: Range<u64>) -> io::Result<Self> {
+        let position = part.start;
+        let mut rest = SharedFile { file, position }.take(part.end.saturating_sub(position));
         let mut head = Vec::new();
         while end_of_header(&head).is_none() && head.len() < mbox::LONGEST_HEADER {
             if read_piece(&mut rest, &mut head)? == 0 {
@@ -55,6 +77,7 @@ impl MessageFile {
         Ok(Self {
             head,
             rest,
+            quoting: None,
             line_ends: CrLf::default(),
         })
     }
@@ -68,6 +91,17 @@ impl MessageFile {
     pub(super) fn without_fields_of_mbox(mut self) -> Self {
         self.head = mbox::fields_to_send(&self.head);
         self
+    }
+
+    /// Removes the quoting of an export as mbox.
+    pub(super) fn unquoted(mut self) -> Self {
+        self.quoting = Some(Quoting::remove());
+        self
+    }
+
+    /// A digest of which only the header counts.
+    pub(super) fn header_digest(&self) -> MessageDigest {
+        MessageDigest::of(&self.head)
     }
 
     /// The message as POP3 sends it. Pieces of local files are read without waiting.
@@ -87,14 +121,21 @@ impl MessageFile {
         if piece.is_empty() && read_piece(&mut self.rest, &mut piece)? == 0 {
             return Ok(None);
         }
+        if let Some(quoting) = &mut self.quoting {
+            quoting.convert(&std::mem::take(&mut piece), &mut piece);
+        }
         let mut converted = Vec::with_capacity(piece.len() + piece.len() / 32);
         self.line_ends.convert(&piece, &mut converted);
         Ok(Some(converted.into()))
     }
 
     /// The end of the last line, if that is missing.
-    fn last_piece(self) -> Option<Bytes> {
-        let mut last = Vec::new();
+    fn last_piece(mut self) -> Option<Bytes> {
+        let (mut held, mut last) = (Vec::new(), Vec::new());
+        if let Some(quoting) = &mut self.quoting {
+            quoting.finish(&mut held);
+        }
+        self.line_ends.convert(&held, &mut last);
         self.line_ends.finish(&mut last);
         (!last.is_empty()).then(|| last.into())
     }
@@ -105,7 +146,10 @@ impl MessageFile {
 fn read_piece(file: &mut Take<impl Read>, to: &mut Vec<u8>) -> io::Result<usize> {
     let length = file.limit().min(PIECE);
     to.reserve_exact(usize::try_from(length).unwrap_or_default());
-    file.by_ref().take(length).read_to_end(to)
+    match file.by_ref().take(length).read_to_end(to)? {
+        0 if length > 0 => Err(io::Error::other("it has become shorter while it was read")),
+        read => Ok(read),
+    }
 }
 
 #[cfg(test)]
@@ -114,11 +158,15 @@ mod tests {
 
     use super::*;
 
-    async fn read(text: &[u8], part: Option<(u64, u64)>) -> io::Result<Vec<u8>> {
+    async fn read(text: &[u8], part: Option<Range<u64>>) -> io::Result<Vec<u8>> {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("message");
         std::fs::write(&path, text).unwrap();
-        let body = MessageFile::open(&path, part)?.into_body();
+        let message = match part {
+            Some(part) => MessageFile::within(Arc::new(File::open(&path)?), part),
+            None => MessageFile::open(&path),
+        };
+        let body = message?.into_body();
         Ok(body.collect().await.unwrap().to_bytes().to_vec())
     }
 
@@ -134,7 +182,7 @@ mod tests {
         assert!(read(&long, None).await.unwrap() == expected);
         assert_eq!(read(b"", None).await.unwrap(), b"");
         assert_eq!(
-            read(b"no\nA: 1\n\nrest\n", Some((3, 9))).await.unwrap(),
+            read(b"no\nA: 1\n\nrest\n", Some(3..9)).await.unwrap(),
             b"A: 1\r\n\r\n"
         );
     }

@@ -123,8 +123,17 @@ impl OldServer {
         opened.map_err(MailboxFailure::from)
     }
 
+    /// The name of the mailbox of an account as a source.
+    pub(super) fn source(&self, address: &str) -> String {
+        cassmail_service::server_source(&self.url, &self.user_of(address))
+    }
+
+    fn user_of(&self, address: &str) -> String {
+        filled(self.user.as_deref().unwrap_or("%u"), address)
+    }
+
     fn login(&self, address: &str) -> Result<Login, MailboxFailure> {
-        let user = filled(self.user.as_deref().unwrap_or("%u"), address);
+        let user = self.user_of(address);
         let (master, password) = match &self.logins {
             Logins::Master { name, password } => (Some(name.clone()), Some(password)),
             Logins::Own(password) => (None, Some(password)),

@@ -4,20 +4,43 @@ use axum::Json;
 use axum::body::Body;
 use cassmail_admin::api::imports::{
     BEGIN, END, ImportEnd, ImportPlanInfo, ImportReportInfo, ImportStateInfo, OldMailboxInfo,
+    OldMessageInfo, VanishedInfo,
 };
+use cassmail_formats::MessageDigest;
 use cassmail_mail::{Uidl, UnixTime};
 use cassmail_service::ImportOrder;
-use serde::de::DeserializeOwned;
-use serde_json::Value;
 
 use super::upload::{MailboxUploads, UploadConnections};
-use crate::commands::api::call;
+use crate::cli::Vanished;
+use crate::commands::api::refused;
 use crate::exit::{Failure, Outcome};
+
+/// The messages of a source, in its order; see [`OldMailboxInfo`].
+pub(super) struct SourceList {
+    source: String,
+    pub(super) is_whole: bool,
+    pub(super) messages: Vec<SourceMessage>,
+}
+
+/// A message of a source; see [`OldMessageInfo`].
+pub(super) struct SourceMessage {
+    pub(super) unique_id: Uidl,
+    pub(super) former_id: Option<Uidl>,
+    pub(super) file_name: Option<Box<str>>,
+    pub(super) digest: Option<MessageDigest>,
+}
+
+/// The mailbox that gets the messages.
+#[derive(Clone, Copy)]
+pub(super) struct Destination<'c> {
+    pub(super) connections: &'c UploadConnections<'c>,
+    pub(super) address: &'c str,
+    pub(super) vanished: Option<Vanished>,
+}
 
 /// An import that has begun.
 pub(super) struct MailboxImport<'c> {
-    connections: &'c UploadConnections<'c>,
-    address: String,
+    destination: Destination<'c>,
     unique_ids: Vec<Uidl>,
     plan: ImportPlanInfo,
     order: ImportOrder,
@@ -26,45 +49,136 @@ pub(super) struct MailboxImport<'c> {
     unreadable: Vec<(Uidl, String)>,
 }
 
+/// What became of the messages of a source. The others add up to `read`.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Totals {
+    pub(super) read: usize,
+    pub(super) imported: usize,
+    pub(super) present: usize,
+    /// Imported before, and removed here since then.
+    pub(super) removed_here: usize,
+    /// Named to the administrator, each or by their reason.
+    pub(super) left_out: usize,
+}
+
 /// The result of an import.
 pub(super) struct ImportSummary {
-    /// Messages that were imported.
-    pub(super) imported: u64,
+    pub(super) totals: Totals,
     /// Messages that were removed, since the old server no longer has them.
     pub(super) removed: usize,
-    /// Messages that the old server no longer has either, but too many to be removed.
+    /// Messages that the old server does not have either, but that were not removed.
     pub(super) doubtful: usize,
+    /// Imported messages that were here with another unique ID before.
+    pub(super) replaced: usize,
+    /// The unique IDs of messages whose own belongs to another message here.
+    pub(super) renamed: Vec<String>,
     /// Messages that could not be imported, with the reason.
     pub(super) failed: Vec<(Uidl, String)>,
     /// The mailbox as it is now.
     pub(super) report: ImportReportInfo,
 }
 
-impl<'c> MailboxImport<'c> {
-    /// Begins with the unique IDs of the old mailbox, in its order.
-    pub(super) async fn begin(
-        connections: &'c UploadConnections<'c>,
-        address: &str,
-        unique_ids: Vec<Uidl>,
-        is_whole: bool,
-    ) -> Outcome<Self> {
+impl SourceList {
+    /// All messages of the inbox of a server.
+    pub(super) fn inbox(source: String, messages: Vec<SourceMessage>) -> Self {
+        Self {
+            source,
+            is_whole: true,
+            messages,
+        }
+    }
+
+    /// Messages that stay here when they disappear from their source.
+    pub(super) fn archive(source: String, messages: Vec<SourceMessage>) -> Self {
+        Self {
+            is_whole: false,
+            ..Self::inbox(source, messages)
+        }
+    }
+}
+
+impl From<Uidl> for SourceMessage {
+    fn from(unique_id: Uidl) -> Self {
+        Self {
+            unique_id,
+            former_id: None,
+            file_name: None,
+            digest: None,
+        }
+    }
+}
+
+impl Totals {
+    pub(super) fn add(&mut self, other: Self) {
+        self.read += other.read;
+        self.imported += other.imported;
+        self.present += other.present;
+        self.removed_here += other.removed_here;
+        self.left_out += other.left_out;
+    }
+
+    /// Whether it is known of each message what became of it.
+    pub(super) fn is_balanced(self) -> bool {
+        self.read == self.imported + self.present + self.removed_here + self.left_out
+    }
+}
+
+impl Destination<'_> {
+    /// Compares the mailbox with a list. With `offers_digests`, the plan may only name messages
+    /// whose digests are needed.
+    pub(super) async fn plan(
+        self,
+        list: &SourceList,
+        offers_digests: bool,
+    ) -> Outcome<ImportPlanInfo> {
+        let details = list.messages.iter().map(|message| OldMessageInfo {
+            file_name: message.file_name.as_deref().map(str::to_owned),
+            digest: message.digest.map(|digest| digest.to_string()),
+            former_uidl: message.former_id.as_ref().map(Uidl::to_string),
+        });
+        let uidls = list.messages.iter().map(|one| one.unique_id.to_string());
         let old = OldMailboxInfo {
-            uidls: unique_ids.iter().map(ToString::to_string).collect(),
-            is_whole,
+            uidls: uidls.collect(),
+            is_whole: list.is_whole,
+            source: list.source.clone(),
+            details: details.collect(),
+            offers_digests,
+            vanished: self.vanished.map(|vanished| match vanished {
+                Vanished::Keep => VanishedInfo::Keep,
+                Vanished::Remove => VanishedInfo::Remove,
+            }),
         };
-        let plan = call(connections.client, &BEGIN, [address], &Json(old)).await?;
-        let plan: ImportPlanInfo = read(plan)?;
+        let plan = self
+            .connections
+            .client
+            .ask(&BEGIN, [self.address], Json(old));
+        Ok(plan.await.map_err(refused)?.0)
+    }
+}
+
+impl<'c> MailboxImport<'c> {
+    /// Begins to follow the plan for a list.
+    pub(super) fn begin(
+        destination: Destination<'c>,
+        list: SourceList,
+        plan: ImportPlanInfo,
+    ) -> Outcome<Self> {
+        let unique_ids = list.messages.into_iter().map(|message| message.unique_id);
+        let mut unique_ids: Vec<_> = unique_ids.collect();
+        unique_ids.shrink_to_fit();
+        for (&place, renamed) in &plan.renamed {
+            unique_ids[place] = renamed.parse().map_err(Failure::unavailable)?;
+        }
         let times = plan.messages.iter().map(|state| match state {
             ImportStateInfo::Listed(received_at) => Some(UnixTime::from_micros(*received_at)),
             ImportStateInfo::Missing | ImportStateInfo::Removed => None,
         });
         Ok(Self {
-            connections,
-            address: address.to_owned(),
+            destination,
             unique_ids,
             order: ImportOrder::new(times.collect(), now()),
             plan,
-            uploads: MailboxUploads::new(connections, address),
+            uploads: MailboxUploads::new(destination.connections, destination.address),
             unreadable: Vec::new(),
         })
     }
@@ -95,33 +209,40 @@ impl<'c> MailboxImport<'c> {
     }
 
     /// Waits until everything is stored. Opens the mailbox if that is wanted, unless a message is
-    /// missing: mail programs would forget it, and download it again later.
+    /// missing or doubtful: mail programs would download it a second time.
     pub(super) async fn end(mut self, opens: bool) -> Outcome<ImportSummary> {
         self.uploads.finish().await?;
-        let failed: Vec<_> = self
-            .unreadable
-            .into_iter()
-            .chain(self.uploads.refused)
-            .collect();
-        let opens = opens && failed.is_empty();
-        let end = Json(ImportEnd { opens });
-        let client = self.connections.client;
-        let report = call(client, &END, [&self.address], &end).await?;
-        Ok(ImportSummary {
+        let mut failed = self.unreadable;
+        failed.append(&mut self.uploads.refused);
+        let mut totals = Totals {
+            read: self.unique_ids.len(),
             imported: self.uploads.stored,
+            left_out: failed.len(),
+            ..Totals::default()
+        };
+        for state in &self.plan.messages {
+            totals.present += usize::from(matches!(state, ImportStateInfo::Listed(_)));
+            totals.removed_here += usize::from(*state == ImportStateInfo::Removed);
+        }
+        let opens = opens && failed.is_empty() && totals.is_balanced() && self.plan.doubtful == 0;
+        let Destination {
+            connections,
+            address,
+            ..
+        } = self.destination;
+        let report = connections
+            .client
+            .ask(&END, [address], Json(ImportEnd { opens }));
+        Ok(ImportSummary {
+            totals,
             removed: self.plan.removed,
             doubtful: self.plan.doubtful,
+            replaced: self.plan.replaced.unwrap_or_default(),
+            renamed: self.plan.renamed.into_values().collect(),
             failed,
-            report: read(report)?,
+            report: report.await.map_err(refused)?.0,
         })
     }
-}
-
-fn read<T: DeserializeOwned>(answer: Value) -> Outcome<T> {
-    serde_json::from_value(answer).map_err(|error| {
-        let text = "unexpected response from the server, which may have another version";
-        Failure::unavailable(anyhow::Error::new(error).context(text))
-    })
 }
 
 /// The time of day.

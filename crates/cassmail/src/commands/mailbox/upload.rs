@@ -83,7 +83,7 @@ pub(super) struct MailboxUploads<'c> {
     /// Messages that the server refused, with its reason.
     pub(super) refused: Vec<(Uidl, String)>,
     /// Messages that are stored.
-    pub(super) stored: u64,
+    pub(super) stored: usize,
 }
 
 /// The message that was sent, and the result.

@@ -1,0 +1,151 @@
+//! `/v1/exports`: all messages of some mailboxes, as one stream.
+
+use axum::Json;
+use axum::body::Body;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use cassmail_store::Scope;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use utoipa::ToSchema;
+
+use super::{Endpoint, Output, Schemas, domains_of};
+
+pub const EXPORT: Endpoint<(), Json<ExportRequest>, ExportStream> =
+    Endpoint::post("/v1/exports", Scope::MailRead)
+        .summary("Returns all messages of some mailboxes, exactly as POP3 delivers them.")
+        .records_reader()
+        .domains_in(|request| domains_of(&request.addresses));
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = Export)]
+pub struct ExportRequest {
+    pub addresses: Vec<String>,
+}
+
+/// A line of an export, in JSON. The mailboxes have the order of the request.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub enum ExportEvent {
+    /// A mailbox begins, with this number of messages.
+    Mailbox { messages: usize },
+    /// A message begins.
+    Message { id: String, uidl: String },
+    /// This number of bytes of the message follows the line.
+    Data { length: usize },
+    /// The message is complete.
+    MessageEnd,
+    /// The message was removed since its mailbox began. Its data so far are void.
+    MessageRemoved,
+    /// The message cannot be read. Its data so far are void.
+    MessageDamaged { reason: String },
+    /// The mailbox is complete.
+    MailboxEnd,
+    /// The mailbox cannot be read now; this may be its only event.
+    MailboxFailed { reason: String },
+}
+
+/// Lines with an [`ExportEvent`], and the data of messages between them.
+#[derive(Debug)]
+pub struct ExportStream(pub Body);
+
+impl Output for ExportStream {
+    fn respond(self, status: StatusCode) -> Response {
+        let kind = [
+            (header::CONTENT_TYPE, "application/octet-stream"),
+            (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        ];
+        (status, kind, self.0).into_response()
+    }
+
+    fn schema(schemas: &mut Schemas) -> Option<(&'static str, Value)> {
+        schemas.refer_to::<ExportEvent>();
+        let description = "Lines of JSON, each an ExportEvent. The bytes of a message follow each \
+                           line with the event data.";
+        let stream = json!({ "type": "string", "format": "binary", "description": description });
+        Some(("application/octet-stream", stream))
+    }
+}
+
+impl ExportEvent {
+    /// Appends its line.
+    pub(crate) fn write(&self, output: &mut Vec<u8>) {
+        // Neither texts nor a vector can fail.
+        let _ = serde_json::to_writer(&mut *output, self);
+        output.push(b'\n');
+    }
+}
+
+/// A part of an export.
+#[derive(Debug, PartialEq, Eq)]
+pub enum ExportPart<'a> {
+    /// Any event but [`ExportEvent::Data`].
+    Event(ExportEvent),
+    /// Bytes of the current message.
+    Data(&'a [u8]),
+}
+
+/// Splits an export into its parts.
+#[derive(Debug, Default)]
+pub struct ExportReader {
+    line: Vec<u8>,
+    /// The bytes of data that come before the next line.
+    data_left: usize,
+}
+
+impl ExportReader {
+    /// Reads a piece, which may be cut anywhere. Fails at a line that is no event.
+    pub fn feed(
+        &mut self,
+        mut piece: &[u8],
+        mut take: impl FnMut(ExportPart<'_>),
+    ) -> serde_json::Result<()> {
+        while !piece.is_empty() {
+            if self.data_left > 0 {
+                let (data, rest) = piece.split_at(self.data_left.min(piece.len()));
+                self.data_left -= data.len();
+                take(ExportPart::Data(data));
+                piece = rest;
+                continue;
+            }
+            let Some(end) = piece.iter().position(|&byte| byte == b'\n') else {
+                self.line.extend_from_slice(piece);
+                break;
+            };
+            self.line.extend_from_slice(&piece[..end]);
+            piece = &piece[end + 1..];
+            match serde_json::from_slice(&self.line)? {
+                ExportEvent::Data { length } => self.data_left = length,
+                event => take(ExportPart::Event(event)),
+            }
+            self.line.clear();
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_export_may_be_cut_anywhere() {
+        let stream = b"{\"event\":\"data\",\"length\":3}\n{\n}{\"event\":\"message_end\"}\n";
+        for size in 1..=stream.len() {
+            let (mut reader, mut data, mut events) = (ExportReader::default(), vec![], vec![]);
+            for piece in stream.chunks(size) {
+                let fed = reader.feed(piece, |part| match part {
+                    ExportPart::Data(bytes) => data.extend_from_slice(bytes),
+                    ExportPart::Event(event) => events.push(event),
+                });
+                fed.unwrap();
+            }
+            assert_eq!(
+                (&data[..], events),
+                (&b"{\n}"[..], vec![ExportEvent::MessageEnd])
+            );
+        }
+        assert!(ExportReader::default().feed(b"x\n", |_| {}).is_err());
+    }
+}

@@ -1,0 +1,299 @@
+//! Writes the messages of a mailbox as a Maildir or an mbox.
+//!
+//! They are written under a name that ends with `.partial`, and get their own at the end. So what
+//! has its name is complete, and the next run replaces what an interrupted one has left.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Seek as _, SeekFrom, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use cassmail_formats::mbox::MboxWriter;
+use cassmail_formats::{Lf, UidList};
+use cassmail_mail::{MessageId, Uidl};
+use cassmail_store::copy::return_path;
+
+/// A mailbox that is being written, message by message.
+pub(super) trait MailboxWriter {
+    /// Begins a message.
+    fn begin(&mut self, id: MessageId, unique_id: Uidl) -> io::Result<()>;
+
+    /// Appends a piece to the message.
+    fn write(&mut self, piece: &[u8]) -> io::Result<()>;
+
+    /// Ends the message.
+    fn end(&mut self) -> io::Result<()>;
+
+    /// Removes what was written of the message.
+    fn discard(&mut self) -> io::Result<()>;
+
+    /// Completes the mailbox.
+    fn finish(self: Box<Self>) -> io::Result<()>;
+}
+
+/// The folder of a Maildir that becomes `cur`.
+const PARTIAL_CUR: &str = "cur.partial";
+
+/// Writes a Maildir, whose list gives each message the unique ID and the place that it has here.
+pub(super) struct MaildirExport {
+    folder: PathBuf,
+    messages: Vec<(MessageId, Uidl)>,
+    /// The file of the last message, until that has ended.
+    file: Option<(File, Lf)>,
+    buffer: Vec<u8>,
+}
+
+impl MaildirExport {
+    /// Whether a folder has anything else than an interrupted export.
+    pub(super) fn is_used(folder: &Path) -> bool {
+        let has_entries = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
+        has_entries && (folder.join("cur").exists() || !folder.join(PARTIAL_CUR).exists())
+    }
+
+    pub(super) fn create(folder: &Path) -> io::Result<Self> {
+        if Self::is_used(folder) {
+            return Err(io::ErrorKind::DirectoryNotEmpty.into());
+        }
+        let partial = folder.join(PARTIAL_CUR);
+        create_folder(&partial)?;
+        for entry in fs::read_dir(&partial)? {
+            fs::remove_file(entry?.path())?;
+        }
+        Ok(Self {
+            folder: folder.to_owned(),
+            messages: Vec::new(),
+            file: None,
+            buffer: Vec::new(),
+        })
+    }
+
+    fn path_of(&self, id: MessageId) -> PathBuf {
+        let name = format!("{PARTIAL_CUR}/{}:2,", file_name(id));
+        self.folder.join(name)
+    }
+}
+
+impl MailboxWriter for MaildirExport {
+    fn begin(&mut self, id: MessageId, unique_id: Uidl) -> io::Result<()> {
+        self.file = Some((create_file(&self.path_of(id))?, Lf::default()));
+        self.messages.push((id, unique_id));
+        Ok(())
+    }
+
+    fn write(&mut self, piece: &[u8]) -> io::Result<()> {
+        let (file, line_ends) = self.file.as_mut().ok_or_else(no_message)?;
+        line_ends.convert(piece, &mut self.buffer);
+        if self.buffer.len() >= BUFFER_SIZE {
+            flush(&mut self.buffer, file)?;
+        }
+        Ok(())
+    }
+
+    fn end(&mut self) -> io::Result<()> {
+        let current = self.file.take().zip(self.messages.last());
+        let ((mut file, line_ends), (id, _)) = current.ok_or_else(no_message)?;
+        line_ends.finish(&mut self.buffer);
+        flush(&mut self.buffer, &mut file)?;
+        // Dovecot and Courier show it as the time of receipt.
+        let received_at = Duration::from_micros(id.minted_at().as_micros());
+        file.set_modified(SystemTime::UNIX_EPOCH + received_at)
+    }
+
+    fn discard(&mut self) -> io::Result<()> {
+        let (_, (id, _)) = self
+            .file
+            .take()
+            .zip(self.messages.pop())
+            .ok_or_else(no_message)?;
+        self.buffer.clear();
+        fs::remove_file(self.path_of(id))
+    }
+
+    fn finish(self: Box<Self>) -> io::Result<()> {
+        let names: Vec<_> = self.messages.iter().map(|(id, _)| file_name(*id)).collect();
+        let list = names.iter().zip(&self.messages);
+        let list = list.map(|(name, (_, unique_id))| (name.as_str(), unique_id));
+        let list = UidList::write(uid_validity(), list);
+        replace_file(&self.folder.join("dovecot-uidlist"))?.write_all(list.as_bytes())?;
+        create_folder(&self.folder.join("new"))?;
+        create_folder(&self.folder.join("tmp"))?;
+        fs::rename(self.folder.join(PARTIAL_CUR), self.folder.join("cur"))
+    }
+}
+
+/// Writes an mbox.
+pub(super) struct MboxExport {
+    path: PathBuf,
+    file: File,
+    /// Where the current message begins, in bytes.
+    start: u64,
+    message: Option<(MessageId, Uidl)>,
+    /// None before the first piece of the message, which has its sender.
+    writer: Option<MboxWriter>,
+    buffer: Vec<u8>,
+}
+
+impl MboxExport {
+    pub(super) fn create(path: &Path) -> io::Result<Self> {
+        if path.exists() {
+            return Err(io::ErrorKind::AlreadyExists.into());
+        }
+        create_folder(path.parent().unwrap_or(Path::new("")))?;
+        Ok(Self {
+            path: path.to_owned(),
+            file: replace_file(&path.with_added_extension("partial"))?,
+            start: 0,
+            message: None,
+            writer: None,
+            buffer: Vec::new(),
+        })
+    }
+}
+
+impl MailboxWriter for MboxExport {
+    fn begin(&mut self, id: MessageId, unique_id: Uidl) -> io::Result<()> {
+        self.start = self.file.stream_position()?;
+        self.message = Some((id, unique_id));
+        Ok(())
+    }
+
+    fn write(&mut self, piece: &[u8]) -> io::Result<()> {
+        if let Some((id, unique_id)) = self.message.take() {
+            let (sender, output) = (return_path(piece), &mut self.buffer);
+            self.writer = Some(MboxWriter::begin(
+                &sender,
+                id.minted_at(),
+                &unique_id,
+                output,
+            ));
+        }
+        let writer = self.writer.as_mut().ok_or_else(no_message)?;
+        writer.write(piece, &mut self.buffer);
+        if self.buffer.len() >= BUFFER_SIZE {
+            flush(&mut self.buffer, &mut self.file)?;
+        }
+        Ok(())
+    }
+
+    fn end(&mut self) -> io::Result<()> {
+        // An empty message has no piece.
+        self.write(b"")?;
+        let writer = self.writer.take().ok_or_else(no_message)?;
+        writer.finish(&mut self.buffer);
+        flush(&mut self.buffer, &mut self.file)
+    }
+
+    fn discard(&mut self) -> io::Result<()> {
+        (self.message, self.writer) = (None, None);
+        self.buffer.clear();
+        self.file.set_len(self.start)?;
+        self.file.seek(SeekFrom::Start(self.start)).map(drop)
+    }
+
+    fn finish(self: Box<Self>) -> io::Result<()> {
+        fs::rename(self.path.with_added_extension("partial"), &self.path)
+    }
+}
+
+/// Bytes that are collected for one write.
+const BUFFER_SIZE: usize = 64 * 1024;
+
+fn flush(buffer: &mut Vec<u8>, file: &mut File) -> io::Result<()> {
+    file.write_all(buffer)?;
+    buffer.clear();
+    Ok(())
+}
+
+fn no_message() -> io::Error {
+    io::Error::other("the server has sent a part of a message before its beginning")
+}
+
+/// Creates a file that only its owner can read. An existing one is not replaced.
+fn create_file(path: &Path) -> io::Result<File> {
+    let mut options = OpenOptions::new();
+    options.write(true).create_new(true).mode(0o600).open(path)
+}
+
+/// Creates a file in place of one that an interrupted export has left. A link is not followed.
+fn replace_file(path: &Path) -> io::Result<File> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => create_file(path),
+    }
+}
+
+fn create_folder(path: &Path) -> io::Result<()> {
+    fs::DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(path)
+}
+
+/// The name of a message's file, which begins with its time, as in every Maildir.
+fn file_name(id: MessageId) -> String {
+    let time = id.minted_at();
+    let micros = time.as_micros() % 1_000_000;
+    format!("{}.M{micros}Q{id}.cassmail", time.as_secs())
+}
+
+/// It has to be another one if the mailbox is exported to the same place once more.
+fn uid_validity() -> u32 {
+    let now = jiff::Timestamp::now().as_second();
+    u32::try_from(now).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use cassmail_mail::UnixTime;
+
+    use super::*;
+
+    const MICROS: u64 = 1_275_660_208_000_007;
+
+    /// Writes a message that is discarded after much of it, and one that is kept.
+    fn fill(mut writer: Box<dyn MailboxWriter>) {
+        let id = |micros| MessageId::bound_at(UnixTime::from_micros(micros));
+        writer.begin(id(1), "gone".parse().unwrap()).unwrap();
+        writer.write(&vec![b'x'; 2 * BUFFER_SIZE]).unwrap();
+        writer.discard().unwrap();
+        writer.begin(id(MICROS), "kept".parse().unwrap()).unwrap();
+        writer.write(b"A: 1\r\n").unwrap();
+        writer.end().unwrap();
+        writer.finish().unwrap();
+    }
+
+    #[test]
+    fn a_maildir_has_only_whole_messages_with_their_times_and_is_not_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut interrupted = MaildirExport::create(folder.path()).unwrap();
+        let id = MessageId::bound_at(UnixTime::default());
+        interrupted.begin(id, "old".parse().unwrap()).unwrap();
+        fill(Box::new(MaildirExport::create(folder.path()).unwrap()));
+        let files: Vec<_> = fs::read_dir(folder.path().join("cur")).unwrap().collect();
+        let [Ok(file)] = &files[..] else {
+            panic!("{files:?}");
+        };
+        assert!(
+            file.file_name()
+                .to_string_lossy()
+                .starts_with("1275660208.M7Q")
+        );
+        let modified = file.metadata().unwrap().modified().unwrap();
+        let modified = modified.duration_since(SystemTime::UNIX_EPOCH).unwrap();
+        assert_eq!(modified.as_secs(), MICROS / 1_000_000);
+        assert!(MaildirExport::create(folder.path()).is_err());
+    }
+
+    #[test]
+    fn an_mbox_has_only_whole_messages_and_is_not_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("mbox");
+        drop(MboxExport::create(&path).unwrap());
+        fill(Box::new(MboxExport::create(&path).unwrap()));
+        let expected = "From MAILER-DAEMON Fri Jun  4 14:03:28 2010 remote from cassmail\n\
+                        X-UIDL: kept\nA: 1\n\n";
+        assert_eq!(fs::read_to_string(&path).unwrap(), expected);
+        assert!(MboxExport::create(&path).is_err());
+    }
+}

@@ -1,0 +1,262 @@
+//! Finds out which messages of a source a mailbox has already.
+//!
+//! A unique ID is not enough for that: two sources may use the same one for different messages, and
+//! one source may change them with an option. So a message is looked for
+//!
+//! 1. among those that came from the same source, by its key there;
+//! 2. if it is in an archive, among those of all archives, by its digest;
+//! 3. by its unique ID. If that belongs to another message, it gets a number: `ID-2`, `ID-3`.
+
+use std::collections::{HashMap, HashSet};
+
+use cassmail_formats::{MessageDigest, UniqueIds};
+use cassmail_mail::{MaildropEntry, MessageId, Uidl};
+use cassmail_store::{ImportDigest, ImportOrigin, StoreResult};
+
+use super::inventory::Inventory;
+use super::{ImportPlan, ImportState, OldMailbox, OldMessage, Vanished};
+
+/// Up to this many messages may disappear from the list of a mailbox without any doubt about it.
+const FEW: usize = 20;
+
+/// The result of a comparison, with what has to be changed in the store.
+#[derive(Default)]
+pub(super) struct Matching {
+    pub(super) plan: ImportPlan,
+    pub(super) new_origins: Vec<ImportOrigin>,
+    /// Origins of messages that are withdrawn, or that an interrupted import has never stored.
+    pub(super) obsolete_origins: Vec<ImportOrigin>,
+    /// Messages that the import removes.
+    pub(super) withdrawn: Vec<(MessageId, ImportDigest)>,
+    /// Messages that were delivered here, and that the source has, too.
+    pub(super) adopted: Vec<ImportDigest>,
+}
+
+struct Matcher<'a> {
+    here: &'a Inventory<'a>,
+    old: &'a OldMailbox,
+    source: ImportDigest,
+    /// Whether no mail program has seen the mailbox yet, so that messages may be withdrawn.
+    is_closed: bool,
+    /// For each message of the source, its unique ID here.
+    matches: Vec<Option<ImportDigest>>,
+    /// The unique IDs that are in `matches`, or are withdrawn.
+    taken: HashSet<ImportDigest>,
+    result: Matching,
+}
+
+/// Compares a mailbox with the list of a source. Changes nothing.
+pub(super) async fn compare(
+    here: &Inventory<'_>,
+    old: &OldMailbox,
+    is_closed: bool,
+) -> StoreResult<Matching> {
+    let source = ImportDigest::of_name(&old.source);
+    let mut matcher = Matcher {
+        here,
+        old,
+        source,
+        is_closed,
+        matches: vec![None; old.messages.len()],
+        taken: HashSet::new(),
+        result: Matching::default(),
+    };
+    matcher.match_unchanged();
+    matcher.match_by_key(|origin| origin.source == source);
+    if !old.is_whole {
+        matcher.match_by_key(|origin| !origin.is_inbox && origin.header.is_some());
+    }
+    for place in 0..old.messages.len() {
+        if matcher.matches[place].is_none() {
+            matcher.match_by_unique_id(place).await?;
+        }
+    }
+    if is_closed && old.is_whole {
+        matcher.find_vanished();
+    }
+    Ok(matcher.finish())
+}
+
+impl Matcher<'_> {
+    fn assign(&mut self, place: usize, message: ImportDigest) {
+        self.matches[place] = Some(message);
+        self.taken.insert(message);
+    }
+
+    /// Whether it is noted that the source has this message under this unique ID.
+    fn is_noted(&self, message: &OldMessage, id: ImportDigest) -> bool {
+        let (source, key) = (self.source, self.old.key(message));
+        let mut origins = self.here.origins_of(id).iter();
+        origins.any(|origin| origin.source == source && origin.key == key)
+    }
+
+    /// Matches the messages that came from this source with the unique ID that they have now.
+    fn match_unchanged(&mut self) {
+        for (place, message) in self.old.messages.iter().enumerate() {
+            let id = ImportDigest::of(&message.unique_id);
+            if self.here.knows(id) && self.is_noted(message, id) && !self.taken.contains(&id) {
+                self.assign(place, id);
+            }
+        }
+    }
+
+    /// Matches messages with those origins that have their key, whatever their unique IDs are.
+    fn match_by_key(&mut self, counts: impl Fn(&ImportOrigin) -> bool) {
+        let mut by_key: HashMap<_, Vec<_>> = HashMap::new();
+        for origin in self.here.origins() {
+            let is_free = !self.taken.contains(&origin.message);
+            if is_free && counts(origin) && self.here.knows(origin.message) {
+                by_key.entry(origin.key).or_default().push(origin.message);
+            }
+        }
+        for (place, message) in self.old.messages.iter().enumerate() {
+            let candidates = by_key.get_mut(&self.old.key(message));
+            let Some(candidates) = candidates.filter(|_| self.matches[place].is_none()) else {
+                continue;
+            };
+            let mut candidates = std::iter::from_fn(|| candidates.pop());
+            let Some(id) = candidates.find(|id| !self.taken.contains(id)) else {
+                continue;
+            };
+            match self.here.entry(id) {
+                Some(entry) if self.may_correct(entry, id, message) => {
+                    self.withdraw(entry, id);
+                    self.result.plan.replaced += 1;
+                }
+                _ => self.assign(place, id),
+            }
+        }
+    }
+
+    /// Whether a message is stored again with the unique ID that its source gives it now.
+    fn may_correct(&self, entry: &MaildropEntry, id: ImportDigest, message: &OldMessage) -> bool {
+        let mut origins = self.here.origins_of(id).iter();
+        self.is_closed
+            && entry.imported_uidl.is_some()
+            && !self.here.knows(ImportDigest::of(&message.unique_id))
+            && origins.all(|origin| origin.source == self.source)
+    }
+
+    /// Finds the unique ID under which a message is here, or the first one that is free.
+    async fn match_by_unique_id(&mut self, place: usize) -> StoreResult<()> {
+        let (here, message) = (self.here, &self.old.messages[place]);
+        let former_id = message.former_id.as_ref().map(ImportDigest::of);
+        if let Some(id) = former_id.filter(|id| here.knows(*id) && !self.taken.contains(id))
+            && here.origins_of(id).is_empty()
+            && self.may_be_same(message, id).await?
+        {
+            self.assign(place, id);
+            return Ok(());
+        }
+        let mut unique_id: Uidl = message.unique_id.clone();
+        for number in 2.. {
+            let id = ImportDigest::of(&unique_id);
+            if !self.taken.contains(&id) && self.may_be_same(message, id).await? {
+                self.assign(place, id);
+                let plan = &mut self.result.plan;
+                if !here.knows(id) && unique_id != message.unique_id {
+                    plan.renamed.insert(place, unique_id);
+                } else if here.knows(id) && message.digest.is_none() && self.old.offers_digests {
+                    plan.unverified.push(place);
+                }
+                break;
+            }
+            unique_id = UniqueIds::numbered(&message.unique_id, number);
+        }
+        Ok(())
+    }
+
+    /// Whether nothing shows that this unique ID belongs to another message.
+    async fn may_be_same(&self, message: &OldMessage, id: ImportDigest) -> StoreResult<bool> {
+        let Some(digest) = message.digest else {
+            return Ok(true);
+        };
+        // The keys of archives are digests of whole messages.
+        let key = self.old.key(message);
+        let is_other = |one: &ImportOrigin| !one.is_inbox && one.header.is_some() && one.key != key;
+        if !self.old.is_whole && self.here.origins_of(id).iter().any(is_other) {
+            return Ok(false);
+        }
+        let header = self.here.header(id).await?;
+        Ok(header.is_none_or(|header| header == digest.header()))
+    }
+
+    /// Decides about the imported messages that an inbox does not list. Those of an archive stay.
+    fn find_vanished(&mut self) {
+        let (mut own, mut others) = (Vec::new(), Vec::new());
+        for (id, entry) in self.here.imported_entries() {
+            let origins = self.here.origins_of(id);
+            if self.taken.contains(&id) || origins.iter().any(|origin| !origin.is_inbox) {
+                continue;
+            }
+            if origins.iter().any(|origin| origin.source == self.source) {
+                own.push((entry, id));
+            } else {
+                others.push((entry, id));
+            }
+        }
+        match self.old.vanished {
+            Some(Vanished::Keep) => return,
+            Some(Vanished::Remove) => own.append(&mut others),
+            None if is_doubtful(own.len(), self.old.messages.len()) => others.append(&mut own),
+            None => {}
+        }
+        (self.result.plan.removed, self.result.plan.doubtful) = (own.len(), others.len());
+        for (entry, id) in own {
+            self.withdraw(entry, id);
+        }
+    }
+
+    fn withdraw(&mut self, entry: &MaildropEntry, id: ImportDigest) {
+        self.taken.insert(id);
+        self.result.withdrawn.push((entry.id, id));
+        self.result
+            .obsolete_origins
+            .extend(self.here.origins_of(id));
+    }
+
+    fn finish(mut self) -> Matching {
+        let matches = std::mem::take(&mut self.matches);
+        for (message, id) in self.old.messages.iter().zip(matches.into_iter().flatten()) {
+            let state = self.here.state(id);
+            let origin = ImportOrigin {
+                message: id,
+                source: self.source,
+                key: self.old.key(message),
+                is_inbox: self.old.is_whole,
+                header: message.digest.map(MessageDigest::header),
+            };
+            if !self.is_noted(message, id) {
+                self.result.new_origins.push(origin);
+            }
+            if state == ImportState::Missing {
+                let is_other =
+                    |one: &&ImportOrigin| (one.source, one.key) != (origin.source, origin.key);
+                let others = self.here.origins_of(id).iter().filter(is_other);
+                self.result.obsolete_origins.extend(others);
+            } else if !self.here.was_imported(id) {
+                self.result.adopted.push(id);
+            }
+            self.result.plan.messages.push(state);
+        }
+        self.result
+    }
+}
+
+/// Whether a list may be wrong: a faulty one must not empty a large mailbox.
+fn is_doubtful(gone: usize, listed: usize) -> bool {
+    gone > FEW && gone.saturating_mul(10) > listed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_is_doubtful_if_many_messages_are_gone() {
+        assert!(!is_doubtful(20, 0));
+        assert!(is_doubtful(21, 0));
+        assert!(is_doubtful(21, 209));
+        assert!(!is_doubtful(21, 210));
+    }
+}
