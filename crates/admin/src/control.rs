@@ -4,6 +4,7 @@ use std::future::Future;
 use std::path::Path;
 use std::pin::Pin;
 
+use cassmail_store::Store;
 use cassmail_telemetry::Metrics;
 
 use crate::api::nodes::{CertificateInfo, NodeInfo, ReloadResult};
@@ -22,6 +23,9 @@ pub trait ServerControl: Send + Sync {
 pub trait StoreControl: Send + Sync {
     /// Copies everything that is durable now into a new folder.
     fn backup(&self, folder: &Path) -> MaintenanceFuture<'_>;
+
+    /// Opens a backup for reading. The caller closes it.
+    fn open_backup(&self, folder: &Path) -> ControlFuture<'_, Box<dyn Store>>;
 
     /// Reads everything and verifies it.
     fn check(&self) -> MaintenanceFuture<'_>;

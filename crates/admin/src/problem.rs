@@ -137,6 +137,7 @@ impl From<AdministrationError> for Problem {
             | E::NoSuchAccount(_)
             | E::NoSuchAlias(_)
             | E::NoSuchMessage(..)
+            | E::NotInBackup(_)
             | E::NoSuchEntry(_)
             | E::NoHeldSender(_)
             | E::NotSuppressed(_)

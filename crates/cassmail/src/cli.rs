@@ -24,7 +24,8 @@ use crate::settings::Override;
 pub(crate) use administration::{AdminCommand, AuditArgs, RightsArgs, TokenCommand};
 pub(crate) use directory::{AliasSenders, ForwardArgs, SendingLimitsArgs};
 pub(crate) use moving::{
-    CompareArgs, ExportArgs, ImportArgs, MailboxSelection, OldServer, OldServerArgs, Vanished,
+    CompareArgs, ExportArgs, ImportArgs, MailboxSelection, OldServer, OldServerArgs, RestoreArgs,
+    Vanished,
 };
 pub(crate) use queue::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
 pub(crate) use server::{BanCommand, CertificateCommand, NodeCommand, SessionCommand, Shell};
@@ -690,6 +691,11 @@ pub(crate) enum MailboxCommand {
     },
     /// Write mailboxes as files for another server, with their unique IDs
     Export(ExportArgs),
+    /// Restore removed messages from a backup, as new mail
+    ///
+    /// The messages get new unique IDs, so that mail programs fetch them. Repeating the command
+    /// restores nothing twice.
+    Restore(RestoreArgs),
 }
 
 #[derive(Debug, Subcommand)]

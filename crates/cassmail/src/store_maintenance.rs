@@ -12,10 +12,10 @@ use cassmail_config::{OutboundMode, Settings};
 use cassmail_mail::UnixTime;
 use cassmail_net::Clock;
 use cassmail_service::Outbound;
-use cassmail_store::StoreError;
+use cassmail_store::{Store, StoreError};
 use cassmail_store_cassandra::scrub::{Count, LastScrub};
 use cassmail_store_cassandra::{Cassandra, KnownNode, QueueDuty, QueueRole};
-use cassmail_store_embedded::{BackupReport, CheckReport, Embedded, OpenError};
+use cassmail_store_embedded::{BackupReport, CheckReport, Embedded, OpenError, Options, Pace};
 use cassmail_telemetry::{ClusterFigures, Metrics, chain, event};
 
 use crate::connect::is_refusal;
@@ -105,6 +105,14 @@ impl StoreControl for StoreMaintenance {
                         .to_owned(),
                 ),
             }
+        })
+    }
+
+    fn open_backup(&self, folder: &Path) -> ControlFuture<'_, Box<dyn Store>> {
+        let folder = folder.to_owned();
+        Box::pin(async move {
+            let opening = tokio::task::spawn_blocking(move || open_backup(&folder));
+            opening.await.map_err(|error| error.to_string())?
         })
     }
 
@@ -248,7 +256,8 @@ fn why(error: OpenError) -> String {
     chain(&error).to_string()
 }
 
-/// Why the backup failed. If the service may not write there, also what to change in its unit.
+/// Why a backup was not written or opened. If the service may not write there, also what to change
+/// in its unit.
 fn not_copied(error: OpenError) -> String {
     let is_closed = matches!(&error, OpenError::File { source, .. } if is_refusal(source));
     let why = why(error);
@@ -260,6 +269,28 @@ fn not_copied(error: OpenError) -> String {
     } else {
         why
     }
+}
+
+/// Opens a backup without its maintenance, which would reserve disk space and move messages.
+fn open_backup(folder: &Path) -> Result<Box<dyn Store>, String> {
+    const NEVER: Duration = Duration::from_hours(365 * 24);
+    // Opening any other folder would create a store in it.
+    if let Err(error) = std::fs::metadata(folder.join("FORMAT")) {
+        return Err(format!(
+            "the server finds no backup in {}: {error}; name a folder that cassmail store \
+             backup has written, next to the data folder",
+            folder.display()
+        ));
+    }
+    let options = Options {
+        low_water: 0,
+        pace: Pace {
+            busy: NEVER,
+            idle: NEVER,
+        },
+        ..Options::new(folder)
+    };
+    Ok(Box::new(Embedded::open(&options).map_err(not_copied)?))
 }
 
 fn of_copy(folder: &Path, copied: BackupReport) -> MaintenanceReport {

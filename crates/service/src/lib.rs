@@ -61,9 +61,9 @@ pub use cpu_work::CpuWork;
 pub use directory::{Destinations, Directory, DirectoryOptions, LocalPartCase, Resolution};
 pub use header::{HeaderScan, SeenFields};
 pub use import::{
-    ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter, Importer,
-    OldMailbox, OldMessage, Opening, ServerImport, Vanished, may_be_counter, server_source,
-    unique_ids,
+    BackupMessage, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter,
+    Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ServerImport,
+    Vanished, may_be_counter, server_source, unique_ids,
 };
 pub use login::oauth::{JwksError, OAuthOptions, OAuthTokens};
 pub use login::password::{

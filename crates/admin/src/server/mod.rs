@@ -19,6 +19,7 @@ mod monitoring;
 mod nodes;
 mod queue;
 mod quota;
+mod restores;
 mod retention;
 mod routes;
 mod senders;
@@ -71,6 +72,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         tokens::serve,
         audit::serve,
         store::serve,
+        restores::serve,
         nodes::serve,
         monitoring::serve,
         description::serve,

@@ -83,6 +83,10 @@ impl StoreControl for FakeStoreControl {
         Box::pin(std::future::ready(Ok(report)))
     }
 
+    fn open_backup(&self, _: &Path) -> ControlFuture<'_, Box<dyn Store>> {
+        Box::pin(std::future::ready(Err("no backup".to_owned())))
+    }
+
     fn kind(&self) -> &'static str {
         "memory"
     }

@@ -96,6 +96,25 @@ pub(crate) enum Vanished {
     Remove,
 }
 
+/// Messages of a backup.
+#[derive(Debug, Args)]
+pub(crate) struct RestoreArgs {
+    /// Address of the account
+    pub(crate) address: String,
+    /// The folder that "cassmail store backup" has written
+    #[arg(long, value_name = "BACKUP")]
+    pub(crate) from: PathBuf,
+    /// IDs of the messages [default: all that the mailbox no longer has]
+    #[arg(value_name = "ID")]
+    pub(crate) ids: Vec<String>,
+    /// Only list the messages that would be restored: ID, size, time of arrival
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Also restore messages that were restored before, and removed since then
+    #[arg(long)]
+    pub(crate) again: bool,
+}
+
 /// A comparison with the old server.
 #[derive(Debug, Args)]
 pub(crate) struct CompareArgs {

@@ -15,6 +15,7 @@ mod maildir;
 mod mbox;
 mod message_file;
 mod old_server;
+mod restore;
 mod run;
 mod selection;
 mod upload;
@@ -81,6 +82,7 @@ pub(crate) async fn run(client: &Client, command: MailboxCommand) -> Outcome {
             Ok(())
         }
         MailboxCommand::Export(args) => export::export(client, &args).await,
+        MailboxCommand::Restore(args) => restore::restore(client, args).await,
     }
 }
 

@@ -185,6 +185,9 @@ pub enum AdministrationError {
         "the mailbox of {0} has another message with the unique ID {1} already; nothing was changed"
     )]
     OtherMessage(Address, Uidl),
+    /// A backup does not have this account or message.
+    #[error("{0} is not in this backup; nothing was restored")]
+    NotInBackup(String),
     /// No such entry in the queue, or no longer.
     #[error(
         "{0} is not in the queue; to see whether it was sent: cassmail message trace {id}",

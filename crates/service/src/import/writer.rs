@@ -20,6 +20,8 @@ pub struct ImportWriter {
     received_at: UnixTime,
     /// From the first piece.
     reverse_path: Option<ReversePath>,
+    /// Known only for a restored message: other servers do not say which mail is internationalized.
+    pub(super) surrogate_size: Option<u64>,
 }
 
 impl ImportWriter {
@@ -40,6 +42,7 @@ impl ImportWriter {
             },
             received_at,
             reverse_path: None,
+            surrogate_size: None,
         }
     }
 
@@ -55,8 +58,7 @@ impl ImportWriter {
         let delivery = Delivery {
             reverse_path: self.reverse_path.unwrap_or(ReversePath::Null),
             received_at: self.received_at,
-            // The old server did not say whether it was internationalized mail.
-            surrogate_size: None,
+            surrogate_size: self.surrogate_size,
             owners: vec![self.owner],
             remote: None,
         };

@@ -4,6 +4,7 @@ mod export;
 mod import;
 mod model;
 mod python;
+mod restore;
 
 use std::fs;
 use std::path::Path;

@@ -1,0 +1,56 @@
+//! `/v1/store/restore`: restores messages of a backup into a mailbox.
+
+use std::path::PathBuf;
+
+use axum::Json;
+use cassmail_store::Scope;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::mailboxes::MessageInfo;
+use super::{Endpoint, List};
+
+pub const RESTORE: Endpoint<(), Json<RestoreRequestInfo>, List<BackupMessageInfo>> =
+    Endpoint::post("/v1/store/restore", Scope::MailWrite)
+        .summary("Restores messages of a backup into a mailbox, with new unique IDs.");
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = Restore)]
+pub struct RestoreRequestInfo {
+    pub address: String,
+    /// The absolute path of the backup, on the machine of the server.
+    #[schema(value_type = String)]
+    pub folder: PathBuf,
+    /// The IDs of the messages; without any, all that the mailbox does not have.
+    #[serde(default)]
+    pub ids: Vec<String>,
+    /// Whether messages are restored that were restored before, and removed since then.
+    #[serde(default)]
+    pub again: bool,
+    /// Whether nothing is changed.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// A message of the backup, and what became of it.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = BackupMessage)]
+pub struct BackupMessageInfo {
+    pub message: MessageInfo,
+    pub outcome: RestoreOutcomeInfo,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = RestoreOutcome)]
+pub enum RestoreOutcomeInfo {
+    /// It was restored now, or would be without a dry run.
+    Restored,
+    /// The mailbox has it.
+    Present,
+    /// It was restored before, and removed since then.
+    RemovedAgain,
+    /// The backup cannot read it.
+    Damaged,
+}

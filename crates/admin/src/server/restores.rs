@@ -1,0 +1,50 @@
+//! `/v1/store/restore`: restores messages of a backup into a mailbox.
+
+use axum::Json;
+use cassmail_service::{AdministrationError, BackupMessage, RestoreOutcome, RestoreRequest};
+
+use super::{Api, ApiResult, Call, Routes};
+use crate::api::restores::{BackupMessageInfo, RESTORE, RestoreOutcomeInfo, RestoreRequestInfo};
+use crate::api::{List, field};
+use crate::problem::Problem;
+
+pub(super) fn serve(routes: Routes) -> Routes {
+    routes.serve(RESTORE, restore)
+}
+
+impl From<BackupMessage> for BackupMessageInfo {
+    fn from(saved: BackupMessage) -> Self {
+        Self {
+            message: saved.line.into(),
+            outcome: match saved.outcome {
+                RestoreOutcome::Restored => RestoreOutcomeInfo::Restored,
+                RestoreOutcome::Present => RestoreOutcomeInfo::Present,
+                RestoreOutcome::RemovedAgain => RestoreOutcomeInfo::RemovedAgain,
+                RestoreOutcome::Damaged => RestoreOutcomeInfo::Damaged,
+            },
+        }
+    }
+}
+
+async fn restore(
+    api: Api,
+    call: Call<(), Json<RestoreRequestInfo>>,
+) -> ApiResult<List<BackupMessageInfo>> {
+    let Json(sent) = call.input;
+    if !sent.folder.is_absolute() {
+        return Err(Problem::invalid("folder", "expected an absolute path"));
+    }
+    let address = field("address", &sent.address)?;
+    let ids = sent.ids.iter().map(|text| field("ids", text));
+    let request = RestoreRequest {
+        ids: ids.collect::<ApiResult<_>>()?,
+        again: sent.again,
+        is_dry_run: sent.dry_run,
+    };
+    let backup = super::told(api.store_control.open_backup(&sent.folder).await)?;
+    let restored = api.importer.restore(&address, &*backup, &request).await;
+    let closed = backup.close().await;
+    let restored = restored?;
+    closed.map_err(AdministrationError::from)?;
+    Ok(List(restored.into_iter().map(Into::into).collect()))
+}

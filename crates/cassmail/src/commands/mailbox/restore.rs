@@ -1,0 +1,60 @@
+//! `mailbox restore`: restores removed messages from a backup.
+
+use anyhow::anyhow;
+use axum::Json;
+use cassmail_admin::Client;
+use cassmail_admin::api::List;
+use cassmail_admin::api::restores::{RESTORE, RestoreOutcomeInfo, RestoreRequestInfo};
+
+use super::{messages, show_as_line};
+use crate::cli::RestoreArgs;
+use crate::commands::api::refused;
+use crate::exit::{Failure, Outcome};
+use crate::print;
+
+/// Lets the server read the backup, since both belong to the same user.
+pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
+    let request = Json(RestoreRequestInfo {
+        address: args.address.clone(),
+        // The server may have another working directory.
+        folder: std::path::absolute(&args.from).map_err(Failure::failed)?,
+        ids: args.ids,
+        again: args.again,
+        dry_run: args.dry_run,
+    });
+    let List(saved) = client.ask(&RESTORE, [], request).await.map_err(refused)?;
+    let with = |outcome| saved.iter().filter(move |one| one.outcome == outcome);
+    let restored = messages(with(RestoreOutcomeInfo::Restored).count());
+    let present = with(RestoreOutcomeInfo::Present).count();
+    let address = args.address;
+    if args.dry_run {
+        with(RestoreOutcomeInfo::Restored)
+            .for_each(|one| show_as_line(&serde_json::json!(one.message)));
+        print::remark(format!(
+            "{address}: {restored} would be restored, {present} here already"
+        ));
+    } else {
+        print::data(format!(
+            "{address}: {restored} restored, {present} here already"
+        ));
+    }
+    if let number @ 1.. = with(RestoreOutcomeInfo::RemovedAgain).count() {
+        print::remark(format!(
+            "{} left out: restored before, and removed since then; to restore once more: --again",
+            messages(number)
+        ));
+    }
+    for damaged in with(RestoreOutcomeInfo::Damaged) {
+        print::remark(format!(
+            "message {} is damaged in this backup",
+            damaged.message.id
+        ));
+    }
+    match with(RestoreOutcomeInfo::Damaged).count() {
+        0 => Ok(()),
+        number => Err(Failure::failed(anyhow!(
+            "{} not restored; try an older backup",
+            messages(number)
+        ))),
+    }
+}

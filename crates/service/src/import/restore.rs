@@ -1,0 +1,170 @@
+//! Restores messages of a backup into a mailbox that is in use.
+//!
+//! A restored message is imported as new mail. Its unique ID is a new one, so that mail programs
+//! fetch it, and is derived from its ID in the backup, so that a repetition finds it.
+
+use std::collections::HashSet;
+
+use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl, UnixTime};
+use cassmail_store::{AddressEntry, ErrorKind, ImportDigest, ImportedMessages, Store};
+use futures_util::future::try_join_all;
+
+use super::{Importer, list_mailbox};
+use crate::administration::{AdminResult, AdministrationError, MessageLine};
+
+/// Messages that are made durable at once.
+const COMMITS: usize = 16;
+
+/// Which messages of a backup are restored.
+#[derive(Debug, Clone, Default)]
+pub struct RestoreRequest {
+    /// Their IDs; without any, all that the mailbox does not have.
+    pub ids: Vec<MessageId>,
+    /// Whether messages are restored that were restored before, and removed since then.
+    pub again: bool,
+    /// Whether nothing is changed.
+    pub is_dry_run: bool,
+}
+
+/// A message of a backup.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BackupMessage {
+    /// The message as the backup lists it.
+    pub line: MessageLine,
+    /// What became of it.
+    pub outcome: RestoreOutcome,
+}
+
+/// What became of a message of a backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RestoreOutcome {
+    /// It was restored now, or would be without a dry run.
+    Restored,
+    /// The mailbox has it.
+    Present,
+    /// It was restored before, and removed since then.
+    RemovedAgain,
+    /// The backup cannot read it.
+    Damaged,
+}
+
+impl Importer {
+    /// Restores the messages of a backup that a mailbox no longer has, and says what became of
+    /// each. If one of the requested messages is not in the backup, none is restored.
+    pub async fn restore(
+        &self,
+        address: &Address,
+        backup: &dyn Store,
+        request: &RestoreRequest,
+    ) -> AdminResult<Vec<BackupMessage>> {
+        let account = self.account_in(backup, address).await?;
+        let saved = selected(list_mailbox(backup, account).await?, &request.ids)?;
+        let (_, entries) = self.administration.contents(address).await?;
+        let (imported, _) = self.note_imported(address, &entries).await?;
+        let listed: HashSet<_> = entries.iter().map(MaildropEntry::uidl).collect();
+        let (mut messages, mut missing) = (Vec::new(), Vec::new());
+        for (place, entry) in saved.iter().enumerate() {
+            let (outcome, unique_id) = decide(entry, &listed, &imported, request.again);
+            if outcome == RestoreOutcome::Restored && !request.is_dry_run {
+                missing.push((place, unique_id));
+            }
+            let line = MessageLine::of(entry);
+            messages.push(BackupMessage { line, outcome });
+        }
+        let now = self.administration.clock.wall().as_micros();
+        for group in missing.chunks(COMMITS) {
+            let mut copies = Vec::new();
+            for (place, unique_id) in group {
+                // Each has a time of its own, so that they keep their order.
+                let received_at = UnixTime::from_micros(now + *place as u64);
+                let saved = (backup, account, &saved[*place]);
+                copies.push(self.copy(saved, address, unique_id.clone(), received_at));
+            }
+            for ((place, _), outcome) in group.iter().zip(try_join_all(copies).await?) {
+                messages[*place].outcome = outcome;
+            }
+        }
+        let (_, entries) = self.administration.contents(address).await?;
+        self.note_imported(address, &entries).await?;
+        Ok(messages)
+    }
+
+    /// The account in the backup: the same one under any address, or else the one that had its
+    /// address before it was removed and created again.
+    async fn account_in(&self, backup: &dyn Store, address: &Address) -> AdminResult<AccountId> {
+        let (account, profile, _) = self.administration.account(address).await?;
+        if backup.account(account).await?.is_some() {
+            return Ok(account);
+        }
+        match backup.resolve(profile.address).await? {
+            Some(AddressEntry::Account { id, .. }) => Ok(id),
+            _ => Err(AdministrationError::NotInBackup(format!(
+                "account {address}"
+            ))),
+        }
+    }
+
+    async fn copy(
+        &self,
+        (backup, account, entry): (&dyn Store, AccountId, &MaildropEntry),
+        address: &Address,
+        unique_id: Uidl,
+        received_at: UnixTime,
+    ) -> AdminResult<RestoreOutcome> {
+        let copied: AdminResult<()> = async {
+            let mut body = backup.open(account, entry.id).await?;
+            let mut message = self.message(address, unique_id, received_at).await?;
+            message.surrogate_size = entry.surrogate_size.map(SurrogateSize::octets);
+            while let Some(piece) = body.next().await? {
+                message.write(piece).await?;
+            }
+            self.commit(message).await
+        }
+        .await;
+        match copied {
+            Err(AdministrationError::Store(error)) if error.kind() == ErrorKind::Corrupt => {
+                Ok(RestoreOutcome::Damaged)
+            }
+            copied => copied.map(|()| RestoreOutcome::Restored),
+        }
+    }
+}
+
+/// The entries with these IDs; without any, all.
+fn selected(mut entries: Vec<MaildropEntry>, ids: &[MessageId]) -> AdminResult<Vec<MaildropEntry>> {
+    let saved: HashSet<_> = entries.iter().map(|entry| entry.id).collect();
+    if let Some(id) = ids.iter().find(|id| !saved.contains(id)) {
+        return Err(AdministrationError::NotInBackup(format!("message {id}")));
+    }
+    let wanted: HashSet<_> = ids.iter().collect();
+    entries.retain(|entry| wanted.is_empty() || wanted.contains(&entry.id));
+    Ok(entries)
+}
+
+/// Whether a message of a backup is restored, and its unique ID then.
+fn decide(
+    entry: &MaildropEntry,
+    listed: &HashSet<Uidl>,
+    imported: &ImportedMessages,
+    again: bool,
+) -> (RestoreOutcome, Uidl) {
+    let (mut unique_id, mut restorations) = (entry.uidl(), 0_u64);
+    while !listed.contains(&unique_id) {
+        let next = MessageId::of_origin(
+            entry.id.minted_at(),
+            &[b"restored", &entry.id.to_key(), &restorations.to_be_bytes()],
+        );
+        unique_id = Uidl::of(next);
+        if !imported.contains(&ImportDigest::of(&unique_id)) {
+            let is_wanted = restorations == 0 || again;
+            let outcome = if is_wanted {
+                RestoreOutcome::Restored
+            } else {
+                RestoreOutcome::RemovedAgain
+            };
+            return (outcome, unique_id);
+        }
+        restorations += 1;
+    }
+    (RestoreOutcome::Present, unique_id)
+}
