@@ -140,6 +140,7 @@ impl From<AdministrationError> for Problem {
             | E::NotInBackup(_)
             | E::NoSuchEntry(_)
             | E::NoHeldSender(_)
+            | E::NoSuchRelay(_)
             | E::NotSuppressed(_)
             | E::NoSuchSender(..)
             | E::NoSuchDeputy(..)
@@ -163,6 +164,7 @@ impl From<AdministrationError> for Problem {
                 invalid(Some("targets"))
             }
             E::ForeignTarget(_) | E::LocalSender(..) | E::DomainIsAlias(..) => invalid(None),
+            E::ProxyAsRelay(_) => invalid(Some("network")),
             E::BadPassword(_) => invalid(Some("password")),
             E::BadHash(_) => invalid(Some("password_hash")),
             E::NoService => invalid(Some("services")),

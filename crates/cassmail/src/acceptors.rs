@@ -33,11 +33,16 @@ impl Acceptor for SmtpAcceptor {
             Role::Submission => self.smtp.future_release(),
             Role::Mx | Role::Lmtp => None,
         };
+        let role = options.role;
         let mut session = cassmail_smtp::server::Session::new(options, &peer);
         if let Some(offer) = future_release {
             session.offer_future_release(offer);
         }
-        (session, self.smtp.handler(peer))
+        let handler = self.smtp.handler(peer);
+        match role {
+            Role::Mx => (session, handler.with_relay_networks()),
+            Role::Submission | Role::Lmtp => (session, handler),
+        }
     }
 
     fn refuse(&self, why: ConnectionRefusal) -> Vec<u8> {

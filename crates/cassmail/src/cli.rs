@@ -2,6 +2,7 @@
 
 mod administration;
 mod directory;
+mod local_mail;
 mod moving;
 #[cfg(test)]
 mod old_names;
@@ -23,6 +24,7 @@ use crate::settings::Override;
 
 pub(crate) use administration::{AdminCommand, AuditArgs, RightsArgs, TokenCommand};
 pub(crate) use directory::{AliasSenders, ForwardArgs, SendingLimitsArgs};
+pub(crate) use local_mail::{RelayClientArgs, RelayCommand};
 pub(crate) use moving::{
     CompareArgs, ExportArgs, ImportArgs, MailboxSelection, OldServer, OldServerArgs, RestoreArgs,
     Vanished,
@@ -113,6 +115,9 @@ pub(crate) enum Command {
     /// Check what sending mail to other servers needs
     #[command(subcommand)]
     Outbound(OutboundCommand),
+    /// Let devices and local users send as an account without a login
+    #[command(subcommand)]
+    Relay(RelayCommand),
     /// List nodes, and drain this one
     #[command(subcommand)]
     Node(NodeCommand),

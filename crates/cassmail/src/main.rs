@@ -136,6 +136,9 @@ fn run(cli: Cli) -> Outcome {
         Command::Outbound(command) => connect::with_client(&runtime()?, &target, async |client| {
             commands::dns::outbound(client, command).await
         }),
+        Command::Relay(command) => connect::with_client(&runtime()?, &target, async |client| {
+            commands::relay::run(client, command).await
+        }),
         Command::Node(command) => connect::with_client(&runtime()?, &target, async |client| {
             commands::server::node(client, command).await
         }),

@@ -11,7 +11,7 @@ use cassmail_mail::{Domain, IdMinter, NodeId};
 use cassmail_net::{CertificateFiles, Clock, Network, ServerOptions, UnixSocket};
 use cassmail_service::{
     CacheTtl, CpuWork, Days, DirectoryOptions, FullForLong, LoginOptions, MaildropLock,
-    OAuthOptions, OAuthTokens, OutboundSetup, PasswordOptions, Pop3Options, QuotaLimits,
+    OAuthOptions, OAuthTokens, OutboundSetup, PasswordOptions, Pop3Options, Proxies, QuotaLimits,
     QuotaOptions, RateOptions, RetentionLimits, RetentionMode, RetentionOptions, ScramOptions,
     ServiceOptions, Services, SmtpOptions, ThrottleOptions, TraceRecorderOptions,
 };
@@ -160,7 +160,7 @@ pub(crate) fn services(
         quotas: quota_options(settings)?,
         smtp: SmtpOptions {
             remote_recipients: recipient_check(&outbound),
-            ..smtp_service_options(settings)
+            ..smtp_service_options(settings)?
         },
         pop3: pop3_service_options(settings),
         trace: settings.trace.keep_days.map(|keep| TraceRecorderOptions {
@@ -268,8 +268,10 @@ fn rate_options(settings: &Settings) -> RateOptions {
     }
 }
 
-fn smtp_service_options(settings: &Settings) -> SmtpOptions {
-    SmtpOptions {
+fn smtp_service_options(settings: &Settings) -> Outcome<SmtpOptions> {
+    let networks: Outcome<Vec<_>> = settings.listeners.iter().map(proxies).collect();
+    let networks = networks?.concat();
+    Ok(SmtpOptions {
         hostname: crate::settings::hostname(settings).to_string(),
         max_hops: settings.smtp.max_hops as usize,
         rates: rate_options(settings),
@@ -277,7 +279,8 @@ fn smtp_service_options(settings: &Settings) -> SmtpOptions {
         // Senders wait for 10 minutes (RFC 5321 4.5.3.2.6), impatient ones for one minute.
         reply_timeout: Duration::from_mins(1),
         remote_recipients: None,
-    }
+        proxies: Proxies::new(move |address| networks.iter().any(|one| one.contains(address))),
+    })
 }
 
 fn pop3_service_options(settings: &Settings) -> Pop3Options {

@@ -32,6 +32,7 @@ mod outbound;
 mod policy;
 mod pop3;
 mod received_header;
+mod relays;
 mod sealing;
 mod services;
 mod smtp;
@@ -52,8 +53,8 @@ pub use administration::{
     TraceSearch, draw_secret,
 };
 pub use administration::{
-    AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RenamedDomain,
-    SendingLimitsChange, SendingLimitsReport,
+    AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RelayLine,
+    RenamedDomain, SendingLimitsChange, SendingLimitsReport,
 };
 pub use background_tasks::BackgroundTasks;
 pub use clock::Clock;
@@ -96,6 +97,7 @@ pub use policy::retention::{
     RetentionOptions, RetentionRule, RetentionWorker, Today, TrustedClock,
 };
 pub use pop3::{MaildropLock, Pop3Handler, Pop3Options, Pop3Service};
+pub use relays::{LocalUser, Proxies, RelayClient, RelayClientError, RelayNetwork};
 pub use sealing::StoreSecret;
 pub use services::{OutboundSetup, ServiceOptions, Services};
 pub use smtp::{HeaderEnd, SmtpHandler, SmtpOptions, SmtpService};

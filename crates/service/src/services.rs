@@ -38,6 +38,7 @@ use crate::policy::retention::{
     Days, RetentionLimits, RetentionMode, RetentionOptions, RetentionWorker,
 };
 use crate::pop3::{MaildropLock, Pop3Options, Pop3Service};
+use crate::relays::{Proxies, Relays};
 use crate::smtp::{SmtpOptions, SmtpService};
 use crate::trace_recorder::{TraceRecorder, TraceRecorderOptions};
 
@@ -140,8 +141,17 @@ impl Services {
         let no_randomness = |error: getrandom::Error| PasswordError::Hash(error.to_string());
         let can_forward = store.queue().is_some() && options.smtp.remote_recipients.is_some();
         let import_targets = Arc::new(LookupCache::new(options.directory.cache_ttl));
+        let (proxies, cache_ttl) = (options.smtp.proxies.clone(), options.directory.cache_ttl);
         let directory = Directory::new(store.clone(), clock.clone(), options.directory);
         let directory = directory.forwarding(can_forward);
+        let relays = Relays::new(
+            store.clone(),
+            directory.clone(),
+            clock.clone(),
+            proxies,
+            cache_ttl,
+        );
+        let relays = Arc::new(relays);
         let passwords = Arc::new(Passwords::new(&options.passwords)?);
         let quotas = Quotas::new(
             store.clone(),
@@ -172,6 +182,7 @@ impl Services {
             quotas: quotas.clone(),
             clock: clock.clone(),
             recorder: recorder.clone(),
+            relays: relays.clone(),
             old_servers: Arc::default(),
             rates: options.smtp.rates,
             open_logins: Arc::new(OpenLogins::new(store.clone(), directory.clone())),
@@ -213,6 +224,7 @@ impl Services {
             directory: directory.clone(),
             logins: logins.clone(),
             quotas: quotas.clone(),
+            relays,
             minter: ids.clone(),
             clock: clock.clone(),
             trusted_clock: retention_worker.trusted_clock().clone(),
@@ -338,6 +350,7 @@ impl ServiceOptions {
                 sessions_per_account: 3,
                 reply_timeout: Duration::from_mins(1),
                 remote_recipients: None,
+                proxies: Proxies::new(|_| false),
             },
             signing: None,
             pop3: Pop3Options {

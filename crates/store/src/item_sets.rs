@@ -29,6 +29,8 @@ pub enum ItemSet {
     TlsSessions,
     /// An item for each key that signs return addresses of forwarded mail.
     ForwardingKeys,
+    /// An item for each network and local user that sends as an account.
+    Relays,
     /// An item for each DKIM key of a domain, which is given in its canonical form.
     SigningKeys(Domain),
     /// An item for each message that an import has found in a mailbox.
@@ -80,6 +82,7 @@ impl ItemSet {
             Self::StsPolicies => "mta-sts-policies".to_owned(),
             Self::TlsSessions => "tls-sessions".to_owned(),
             Self::ForwardingKeys => "forwarding-keys".to_owned(),
+            Self::Relays => "relays".to_owned(),
             Self::SigningKeys(domain) => format!("signing/{domain}"),
             Self::ImportedMessages(account) => format!("imported/{account}"),
             Self::RemovedImports(account) => format!("removed-imports/{account}"),
@@ -103,6 +106,7 @@ impl ItemSet {
                 Self::StsPolicies,
                 Self::TlsSessions,
                 Self::ForwardingKeys,
+                Self::Relays,
             ]
             .into_iter()
             .find(|set| set.name() == name),
@@ -112,7 +116,10 @@ impl ItemSet {
     /// Whether stores keep the set in its packed form, as programs up to schema 11 expect. A set
     /// that they do not know has a row for each item in every store.
     pub fn has_packed_form(&self) -> bool {
-        !matches!(self, Self::RemovedImports(_) | Self::ImportOrigins(_))
+        !matches!(
+            self,
+            Self::Relays | Self::RemovedImports(_) | Self::ImportOrigins(_)
+        )
     }
 
     /// The kind and the name of the small record that has the packed form.
@@ -132,7 +139,7 @@ impl ItemSet {
             Self::ForwardingKeys => forwarding_keys::pack(items),
             Self::SigningKeys(_) => signing_keys::pack(items),
             Self::ImportedMessages(_) | Self::RemovedImports(_) => imports::pack(items),
-            Self::ImportOrigins(_) => None,
+            Self::Relays | Self::ImportOrigins(_) => None,
         };
         packed.ok_or_else(|| self.corrupt())
     }
@@ -149,7 +156,7 @@ impl ItemSet {
             Self::ForwardingKeys => forwarding_keys::unpack(record),
             Self::SigningKeys(_) => signing_keys::unpack(record),
             Self::ImportedMessages(_) | Self::RemovedImports(_) => imports::unpack(record),
-            Self::ImportOrigins(_) => None,
+            Self::Relays | Self::ImportOrigins(_) => None,
         };
         items.ok_or_else(|| self.corrupt())
     }
@@ -161,6 +168,7 @@ impl ItemSet {
             Self::StsPolicies => "read the MTA-STS policies",
             Self::TlsSessions => "read the TLS sessions",
             Self::ForwardingKeys => "read the keys for forwarded mail",
+            Self::Relays => "read the relays",
             Self::SigningKeys(_) => "read the signing keys of the domain",
             Self::ImportedMessages(_) | Self::RemovedImports(_) => "read the imported messages",
             Self::ImportOrigins(_) => "read the origins of imported messages",
@@ -174,6 +182,7 @@ impl ItemSet {
             Self::StsPolicies => "save the MTA-STS policies",
             Self::TlsSessions => "save the TLS sessions",
             Self::ForwardingKeys => "save the keys for forwarded mail",
+            Self::Relays => "save the relay",
             Self::SigningKeys(_) => "save the signing keys of the domain",
             Self::ImportedMessages(_) | Self::RemovedImports(_) => "note the imported messages",
             Self::ImportOrigins(_) => "note the origins of imported messages",
@@ -265,6 +274,7 @@ mod tests {
             (ItemSet::StsPolicies, "mta-sts-policies"),
             (ItemSet::TlsSessions, "tls-sessions"),
             (ItemSet::ForwardingKeys, "forwarding-keys"),
+            (ItemSet::Relays, "relays"),
             (ItemSet::SigningKeys(domain), "signing/x.example"),
             (
                 ItemSet::ImportedMessages(account),

@@ -34,6 +34,7 @@ mod memory;
 mod queue;
 mod quota;
 mod record;
+mod relays;
 mod renaming;
 mod retention;
 mod senders;
@@ -78,6 +79,7 @@ pub use record::{
     AccountState, AddressEntry, AddressFilter, AliasSenders, AppPassword, Credentials, Deputy,
     DomainEntry, FormerPassword, Forwarding, LoginService, Profile, RecordError,
 };
+pub use relays::{put_relay, relays};
 pub use renaming::Renaming;
 pub use retention::{Bound, Retention};
 pub use senders::{further_senders, put_further_senders};

@@ -4,8 +4,8 @@ use cassmail_mail::{AccountId, Domain, UnixTime};
 use cassmail_store::{
     ImportDigest, ImportedMessages, ItemSet, SendingStops, StoredKey, StoredStsPolicy, TlsDay,
     TlsSessions, add_tls_sessions, change_sending_stops, change_sts_policies, forwarding_keys,
-    imported_messages, put_forwarding_keys, put_imported_messages, put_removed_imports,
-    put_signing_keys, put_sts_policies, remove_signing_keys, removed_imports,
+    imported_messages, put_forwarding_keys, put_imported_messages, put_relay, put_removed_imports,
+    put_signing_keys, put_sts_policies, relays, remove_signing_keys, removed_imports,
     removed_imports_among, sending_stops, signing_keys, signing_keys_everywhere, sts_policies,
     tls_sessions,
 };
@@ -129,6 +129,27 @@ pub async fn changes_of_a_set_at_the_same_time_are_all_kept(bench: Bench) {
     assert_eq!(counts, [usize::from(WRITERS); 6]);
     let sum = [tls_day(WRITERS.into())];
     assert_eq!(tls_sessions(store).await.unwrap(), sum);
+}
+
+/// `put_relay`: durable with the answer, and other relays stay as they are.
+pub async fn a_relay_is_replaced_and_removed_alone(mut bench: Bench) {
+    let (store, other) = (bench.store(), AccountId::from_key([8; 16]));
+    for (client, account) in [
+        ("network/192.0.2.0/24", Some(account())),
+        ("user/root", Some(account())),
+        ("user/www-data", Some(account())),
+        ("user/root", Some(other)),
+        ("user/www-data", None),
+    ] {
+        put_relay(&*store, client.to_owned(), account)
+            .await
+            .unwrap();
+    }
+    drop(store);
+    bench.crash().await;
+    let expected = [("network/192.0.2.0/24", account()), ("user/root", other)];
+    let expected = expected.map(|(client, account)| (client.to_owned(), account));
+    assert_eq!(relays(&*bench.store()).await.unwrap(), expected.into());
 }
 
 /// `add_tls_sessions`: the counts of all writers add up until one of them has reported the day.

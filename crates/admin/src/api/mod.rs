@@ -20,6 +20,7 @@ pub mod monitoring;
 pub mod nodes;
 pub mod queue;
 pub mod quota;
+pub mod relays;
 pub mod restores;
 pub mod retention;
 pub mod senders;

@@ -19,6 +19,7 @@ mod monitoring;
 mod nodes;
 mod queue;
 mod quota;
+mod relays;
 mod restores;
 mod retention;
 mod routes;
@@ -57,6 +58,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         aliases::serve,
         app_passwords::serve,
         senders::serve,
+        relays::serve,
         copies::serve,
         addresses::serve,
         sending_limits::serve,

@@ -30,6 +30,8 @@ fn samples(domain: &str) -> Vec<Sample> {
                 .replace("{deputy}", &format!("carol%40{domain}"))
                 .replace("{name}", domain)
                 .replace("{id}", &"0".repeat(26))
+                .replace("{network}", "192.0.2.9")
+                .replace("{user}", "root")
                 .replace("{uidl}", "x")
                 .replace("{source}", "192.0.2.9");
             let parameters = call["parameters"].as_array().into_iter().flatten();

@@ -23,6 +23,7 @@ mod preconditions;
 mod problems;
 mod queue;
 mod quota;
+mod relays;
 mod retention;
 mod senders;
 mod server;

@@ -17,6 +17,7 @@ pub(crate) mod message;
 mod password;
 pub(crate) mod queue;
 pub(crate) mod quota;
+pub(crate) mod relay;
 pub(crate) mod retention;
 mod salvage;
 pub(crate) mod scrub;

@@ -17,6 +17,7 @@ mod old_names;
 mod old_server;
 mod passwords;
 mod queue;
+mod relay;
 mod run;
 mod serve;
 mod start;

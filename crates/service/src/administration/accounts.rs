@@ -25,6 +25,7 @@ use crate::lookup_cache::LookupCache;
 use crate::old_server::OldServerTable;
 use crate::policy::quota::{QuotaUsage, Quotas, Receiver};
 use crate::policy::rate_limits::RateOptions;
+use crate::relays::Relays;
 use crate::trace_recorder::TraceRecorder;
 
 /// At most this many accounts of a page are read at once: in a cluster each read is a request.
@@ -39,6 +40,7 @@ pub struct Administration {
     pub(crate) quotas: Arc<Quotas>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) recorder: Option<Arc<TraceRecorder>>,
+    pub(crate) relays: Arc<Relays>,
     pub(crate) old_servers: Arc<OldServerTable>,
     pub(crate) open_logins: Arc<OpenLogins>,
     /// The configured sending limits.
@@ -307,6 +309,15 @@ pub enum AdministrationError {
          of the whole server to change it"
     )]
     AboveDomainQuota(Domain),
+    /// This network or local user has no relay.
+    #[error("{0} has no relay; list all with: cassmail relay list")]
+    NoSuchRelay(String),
+    /// A network of proxies as a relay client.
+    #[error(
+        "{0} belongs to a proxy (listener.proxy_protocol_from), which never relays; name the \
+         address of the device behind it"
+    )]
+    ProxyAsRelay(String),
     /// The system gave no random number.
     #[error("failed to generate a password: {0}")]
     Randomness(#[from] getrandom::Error),
@@ -393,6 +404,7 @@ impl Administration {
         if let Some(AddressEntry::Account { id, .. }) = entry {
             self.open_logins.check(id).await;
             self.forget_further_senders(id).await;
+            self.forget_relays(id).await;
             forget_imported(&*self.store, id).await;
         }
         if let Some((account, messages)) = mail {

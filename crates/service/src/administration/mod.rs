@@ -18,6 +18,7 @@ mod password_length;
 mod queue;
 mod quota;
 mod references;
+mod relays;
 mod renaming;
 mod senders;
 mod sending_limits;
@@ -47,6 +48,7 @@ pub use queue::{
 };
 pub use quota::{QuotaChange, QuotaReport};
 pub use references::{DeadEnd, Reference, ReferenceKind};
+pub use relays::RelayLine;
 pub use renaming::RenamedDomain;
 pub use senders::SendersChange;
 pub use sending_limits::{SendingLimitsChange, SendingLimitsReport};

@@ -22,6 +22,7 @@ use cassmail_wire::sasl::{LoginAttempt, LoginSuccess};
 use cassmail_wire::{CloseReason, Handler, Moment, Peer};
 
 use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction, incoming};
+use super::without_login::WithoutLogin;
 use super::{SmtpService, copies};
 use crate::directory::{Destinations, Resolution};
 use crate::events::Event;
@@ -39,6 +40,7 @@ impl SmtpService {
         SmtpHandler {
             service: Arc::clone(self),
             peer,
+            without_login: WithoutLogin::default(),
             account: None,
             session_guard: None,
             open_login: None,
@@ -63,6 +65,7 @@ impl SmtpService {
 pub struct SmtpHandler {
     pub(super) service: Arc<SmtpService>,
     pub(super) peer: Peer,
+    pub(super) without_login: WithoutLogin,
     /// The account that has logged in. Its address may change while the session is open.
     pub(super) account: Option<AccountId>,
     /// Held while a user is logged in.
@@ -210,13 +213,14 @@ impl SmtpHandler {
         true
     }
 
-    async fn open(&mut self, sender: Sender) -> Result<(), SenderRefusal> {
+    async fn open(&mut self, mut sender: Sender) -> Result<(), SenderRefusal> {
         (self.transaction, self.message) = (None, None);
         match self.service.store.health() {
             Health::Full => return Err(SenderRefusal::Full),
             Health::Unreachable(_) | Health::Poisoned(_) => return Err(SenderRefusal::Fault),
             Health::Healthy | Health::Degraded(_) => {}
         }
+        self.identify(&mut sender).await?;
         if !self.may_send_as(&sender).await? {
             return Err(SenderRefusal::NotYours);
         }

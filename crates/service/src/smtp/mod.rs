@@ -23,6 +23,7 @@ mod message;
 mod outgoing_copy;
 mod remote;
 mod transaction;
+mod without_login;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -42,6 +43,7 @@ use crate::policy::quota::Quotas;
 use crate::policy::rate_limits::{RateLimits, RateOptions};
 use crate::policy::retention::TrustedClock;
 use crate::policy::session_count::SessionCounter;
+use crate::relays::{Proxies, Relays};
 
 pub use connection::SmtpHandler;
 pub use header_end::HeaderEnd;
@@ -63,6 +65,8 @@ pub struct SmtpOptions {
     pub reply_timeout: Duration,
     /// Checks the recipients at other servers that users name. None: they are refused.
     pub remote_recipients: Option<RecipientCheck>,
+    /// The proxies of all listeners.
+    pub proxies: Proxies,
 }
 
 /// What all SMTP handlers share.
@@ -71,6 +75,7 @@ pub struct SmtpService {
     pub(crate) directory: Directory,
     pub(crate) logins: Arc<Logins>,
     pub(crate) quotas: Arc<Quotas>,
+    pub(crate) relays: Arc<Relays>,
     pub(crate) minter: Arc<IdMinter>,
     pub(crate) clock: Arc<dyn Clock>,
     /// Dates messages.

@@ -26,6 +26,7 @@ mod older_nodes;
 mod outbound;
 mod pop3;
 mod quota;
+mod relays;
 mod remote;
 mod renaming;
 mod restrictions;

@@ -409,7 +409,7 @@ where
     M: ProtocolSession,
     D: Handler<Session = M>,
 {
-    fn begin(mut session: M, handler: D) -> Self {
+    pub(crate) fn begin(mut session: M, handler: D) -> Self {
         session.tick(Moment::default());
         Self {
             session,

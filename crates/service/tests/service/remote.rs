@@ -45,7 +45,7 @@ fn resolver() -> Arc<DnsResolver> {
 }
 
 /// Users may send to other servers.
-fn switch_on(options: &mut ServiceOptions) {
+pub(crate) fn switch_on(options: &mut ServiceOptions) {
     options.smtp.remote_recipients = Some(RecipientCheck::new(resolver(), |_| true));
 }
 

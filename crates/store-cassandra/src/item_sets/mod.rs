@@ -119,8 +119,8 @@ impl Core {
     async fn put_items(&self, set: &ItemSet, changes: Items) -> StoreResult<()> {
         let fallback = Fallback::Allowed;
         // Such a set may be large, so the write times of its items are not read. They change only
-        // in later imports, if at all.
-        if !set.has_packed_form() {
+        // in later imports, if at all. Relays are few and do change, also on a slow clock.
+        if !set.has_packed_form() && *set != ItemSet::Relays {
             let now = self.later_than(None);
             return self.write_rows(set, &changes, now, fallback).await;
         }

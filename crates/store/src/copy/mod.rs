@@ -7,8 +7,8 @@
 //! again.
 //!
 //! These are copied: domains, addresses in use and removed ones, generations, states, credentials,
-//! further senders, signing keys, what imports have noted; of each message the bytes that its owner
-//! gets, their number, the unique id, the order.
+//! further senders, relays, signing keys, what imports have noted; of each message the bytes that
+//! its owner gets, their number, the unique id, the order.
 //!
 //! The id stays too, except for a message of several owners in a store that has one body for an id:
 //! one of them keeps it, the others get a body and an id of their own, with the time and the unique
@@ -194,6 +194,7 @@ pub async fn copy(
     copier.copy_items(ItemSet::ForwardingKeys).await?;
     copier.copy_domains().await?;
     let accounts = copier.copy_records().await?;
+    copier.copy_items(ItemSet::Relays).await?;
     for (address, id) in accounts {
         copier.copy_maildrop(&address, id).await?;
         progress.account_is_done();

@@ -64,3 +64,26 @@ fn a_proxy_header_from_other_addresses_is_an_unknown_command() {
     let lines = LineConnection::over(wire).hear(2);
     assert!(lines[1].starts_with("500 "), "{lines:?}");
 }
+
+#[test]
+fn a_device_behind_the_proxy_relays_and_the_proxy_does_not() {
+    let server = with_accounts();
+    let set = |network| ["relay", "set", "--network", network, "carol@here.example"];
+    server.administer(&set("192.0.2.0/24"), "");
+    let refused = server.command(&set("127.0.0.1"), "");
+    assert!(refused.stderr.contains("proxy"), "{refused:?}");
+    // Only a user has to name an address of their own.
+    for (header, reply) in [
+        (BINARY, "553 "),
+        (&b"PROXY TCP6 ::ffff:192.0.2.7 ::1 1 25\r\n"[..], "553 "),
+        (&b"PROXY TCP4 192.0.3.7 192.0.2.1 1 25\r\n"[..], "250 "),
+        (&b"PROXY UNKNOWN\r\n"[..], "250 "),
+    ] {
+        let mut wire = call(&server);
+        wire.write_all(header).expect("it listens");
+        let mut connection = LineConnection::over(wire);
+        connection.hear(1);
+        let replies = connection.say("HELO scanner\r\nMAIL FROM:<bob@here.example>\r\n", 2);
+        assert!(replies[1].starts_with(reply), "{replies:?}");
+    }
+}

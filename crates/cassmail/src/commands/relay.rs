@@ -1,0 +1,70 @@
+//! `relay`: the accounts as which networks and local users send without a login.
+
+use axum::Json;
+use cassmail_admin::Client;
+use cassmail_admin::api::relays::{self, RelayRequest};
+
+use super::api::{self, call, text};
+use crate::cli::{RelayClientArgs, RelayCommand};
+use crate::exit::Outcome;
+use crate::print;
+
+/// Runs a `relay` command.
+pub(crate) async fn run(client: &Client, command: RelayCommand) -> Outcome {
+    match command {
+        RelayCommand::Set {
+            client: relay_client,
+            account,
+        } => set(client, relay_client, account).await,
+        RelayCommand::List { json } => list(client, json).await,
+        RelayCommand::Remove(relay_client) => remove(client, relay_client).await,
+    }
+}
+
+async fn set(client: &Client, relay_client: RelayClientArgs, account: String) -> Outcome {
+    let request = Json(RelayRequest { account });
+    if let Some(network) = relay_client.network {
+        call(client, &relays::SET_NETWORK, [&network], &request).await?;
+        print::data(format!("network {network} sends as {}", request.account));
+    }
+    if let Some(user) = relay_client.user {
+        call(client, &relays::SET_USER, [&user], &request).await?;
+        print::data(format!("user {user} sends as {}", request.account));
+    }
+    Ok(())
+}
+
+async fn remove(client: &Client, relay_client: RelayClientArgs) -> Outcome {
+    if let Some(network) = relay_client.network {
+        call(client, &relays::REMOVE_NETWORK, [&network], &()).await?;
+        print::data(format!("relay of network {network} removed"));
+    }
+    if let Some(user) = relay_client.user {
+        call(client, &relays::REMOVE_USER, [&user], &()).await?;
+        print::data(format!("relay of user {user} removed"));
+    }
+    Ok(())
+}
+
+async fn list(client: &Client, json: bool) -> Outcome {
+    let list = api::items(call(client, &relays::LIST, [], &()).await?);
+    if json {
+        api::print_json(list);
+        return Ok(());
+    }
+    for relay in &list {
+        let kind = if relay["user"].is_null() {
+            "network"
+        } else {
+            "user"
+        };
+        let state = if relay["may_send"] == true {
+            ""
+        } else {
+            "\tdisabled"
+        };
+        let (name, account) = (text(&relay[kind]), text(&relay["account"]));
+        print::data(format!("{kind}\t{name}\t{account}{state}"));
+    }
+    Ok(())
+}
