@@ -24,7 +24,7 @@ use crate::settings::Override;
 
 pub(crate) use administration::{AdminCommand, AuditArgs, RightsArgs, TokenCommand};
 pub(crate) use directory::{AliasSenders, ForwardArgs, SendingLimitsArgs};
-pub(crate) use local_mail::{RelayClientArgs, RelayCommand};
+pub(crate) use local_mail::{RelayClientArgs, RelayCommand, SendmailArgs};
 pub(crate) use moving::{
     CompareArgs, ExportArgs, ImportArgs, MailboxSelection, OldServer, OldServerArgs, RestoreArgs,
     Vanished,
@@ -115,6 +115,14 @@ pub(crate) enum Command {
     /// Check what sending mail to other servers needs
     #[command(subcommand)]
     Outbound(OutboundCommand),
+    /// Send the message on standard input, as cron and PHP do with /usr/sbin/sendmail
+    ///
+    /// Every user of the machine can, also while the server is down. They send as USER@hostname, or
+    /// as the account of their relay. Mail for root and other local names goes to the postmaster.
+    ///
+    /// Exit codes: 0 the message is on the disk, 64 wrong command line, 65 wrong message, 69
+    /// switched off, 75 try again later, 78 no usable drop folder.
+    Sendmail(SendmailArgs),
     /// Let devices and local users send as an account without a login
     #[command(subcommand)]
     Relay(RelayCommand),

@@ -2,6 +2,8 @@
 
 use std::process::ExitCode;
 
+use cassmail_sendmail::SendmailError;
+
 /// The end of `--help`.
 pub(crate) const HELP: &str = "\
 Exit codes:
@@ -35,6 +37,15 @@ const CONFIGURATION: u8 = 78;
 
 /// The result of a command.
 pub(crate) type Outcome<T = ()> = Result<T, Failure>;
+
+impl From<SendmailError> for Failure {
+    fn from(error: SendmailError) -> Self {
+        Self {
+            code: error.exit_code(),
+            error: error.into(),
+        }
+    }
+}
 
 impl Failure {
     /// Refused or failed: 1.

@@ -19,6 +19,7 @@ mod listeners;
 mod old_servers;
 mod outbound;
 mod paths;
+mod pickup;
 mod pop3_client;
 mod print;
 mod process_control;
@@ -33,6 +34,7 @@ mod wiring;
 
 use std::process::ExitCode;
 
+use cassmail_sendmail::Mode;
 use clap::Parser as _;
 use tokio::runtime::{Builder, Runtime};
 
@@ -46,8 +48,12 @@ use crate::signals::Signals;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
-    let cli = Cli::parse();
-    match run(cli) {
+    let words: Vec<_> = std::env::args_os().collect();
+    let outcome = match commands::sendmail::recognize(&words) {
+        Some((mode, arguments)) => commands::sendmail::run(mode, arguments, None),
+        None => run(Cli::parse()),
+    };
+    match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             print::remark(failure.line());
@@ -60,7 +66,10 @@ fn run(cli: Cli) -> Outcome {
     let mut target = cli.target;
     target.check()?;
     // `serve` begins with the defaults, as in containers without a file; the unit names the file.
-    if !matches!(cli.command, Command::Serve(_) | Command::Setup(_)) {
+    if !matches!(
+        cli.command,
+        Command::Serve(_) | Command::Setup(_) | Command::Sendmail(_)
+    ) {
         let is_named = target.config.is_some() || target.data.is_some();
         target = target.or_installed();
         if !is_named && cli.command.uses_target() {
@@ -136,6 +145,9 @@ fn run(cli: Cli) -> Outcome {
         Command::Outbound(command) => connect::with_client(&runtime()?, &target, async |client| {
             commands::dns::outbound(client, command).await
         }),
+        Command::Sendmail(args) => {
+            commands::sendmail::run(Mode::Submit, &args.arguments, target.config)
+        }
         Command::Relay(command) => connect::with_client(&runtime()?, &target, async |client| {
             commands::relay::run(client, command).await
         }),

@@ -87,9 +87,10 @@ pub(crate) fn is_store(folder: &Path) -> bool {
     folder.join("FORMAT").exists()
 }
 
-const KEYS: [&str; 14] = [
+const KEYS: [&str; 15] = [
     "data_dir",
     "run_dir",
+    "drop_dir",
     "tls.certificate",
     "tls.key",
     "tls.ca_certificates",
@@ -109,6 +110,7 @@ fn path_of<'s>(settings: &'s mut Settings, key: &str) -> Option<&'s mut PathBuf>
     match key {
         "data_dir" => Some(&mut settings.identity.data_dir),
         "run_dir" => settings.identity.run_dir.as_mut(),
+        "drop_dir" => settings.identity.drop_dir.as_mut(),
         "tls.certificate" => settings.tls.certificate.as_mut(),
         "tls.key" => settings.tls.key.as_mut(),
         "tls.ca_certificates" => settings.tls.ca_certificates.as_mut(),

@@ -21,6 +21,7 @@ use crate::domain_advice;
 use crate::exit::{Failure, Outcome};
 use crate::listeners::listen;
 use crate::outbound::Passwords;
+use crate::pickup::PickupThread;
 use crate::process_control::{ProcessControl, ReloadRequests};
 use crate::reload::{Reloadable, Reloader, watch_certificates};
 use crate::settings::Override;
@@ -179,6 +180,7 @@ impl Mode {
         settings.tls.key = None;
         folder.path().clone_into(&mut settings.identity.data_dir);
         settings.identity.run_dir = None;
+        settings.identity.drop_dir = None;
         settings.identity.hostname = "localhost".parse().ok();
         settings.identity.default_domain = dev::DOMAIN.parse().ok();
         settings.pop3.clear_text_login = how.dev_plaintext;
@@ -377,12 +379,14 @@ async fn serve_store(
             Err(text.to_owned())
         }
     };
+    let pickup = PickupThread::start(settings, &services);
     let mut fault = None;
     let shutdown = server.shutdown();
     server
         .run_until(async {
             let store = &*opened.store;
             fault = wait_for_end(&mut signals, store, &mut reloads, &mut on_hang_up).await;
+            pickup.stop();
             tasks.stop_sending();
             if fault.is_some() {
                 tokio::spawn(cut_short(shutdown));
@@ -397,7 +401,7 @@ async fn serve_store(
         opened.maintenance.stop_maintenance();
         admin_ports.stop().await;
     };
-    tasks.finish(stop_administration).await;
+    tokio::join!(pickup.finish(), tasks.finish(stop_administration));
     match fault {
         None => Ok(()),
         Some(fault) => Err(Failure::software(fault)),

@@ -227,15 +227,15 @@ pub(crate) fn socket(settings: &Settings) -> PathBuf {
 
 /// The configured name of this server, else the system's.
 pub(crate) fn hostname(settings: &Settings) -> Domain {
-    let system = rustix::system::uname();
-    let system = system
-        .nodename()
-        .to_str()
-        .ok()
-        .and_then(|name| name.parse().ok());
     let configured = settings.identity.hostname.clone();
-    configured.or(system).unwrap_or_else(|| {
+    configured.or_else(machine_name).unwrap_or_else(|| {
         // A system without a usable name still accepts mail for itself.
         "localhost".parse().expect("localhost is a domain")
     })
+}
+
+/// The name of the machine, if it is a domain.
+pub(crate) fn machine_name() -> Option<Domain> {
+    let system = rustix::system::uname();
+    system.nodename().to_str().ok()?.parse().ok()
 }

@@ -302,6 +302,7 @@ table! {
         postmaster: Option<Address>,
         data_dir: PathBuf,
         run_dir: Option<PathBuf>,
+        drop_dir: Option<PathBuf>,
     }
 }
 

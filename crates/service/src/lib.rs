@@ -6,7 +6,7 @@
 //! [`Quotas`] limits mailboxes, [`Importer`] imports those of other servers. [`Outbound`] sends
 //! mail to other servers. [`AdminLogins`] verifies administrators, [`AdminAccounts`] changes them,
 //! and the [`AuditLog`] records their changes. [`TraceRecorder`] records the message trace,
-//! [`TraceSearch`] searches it.
+//! [`TraceSearch`] searches it. [`Pickup`] submits the mail of `sendmail`.
 //!
 //! Not here, on purpose: sockets, storage engines, file formats. Time comes from a [`Clock`],
 //! bodies stream to and from a `cassmail_store::Store`, and nothing here keeps a message in memory.
@@ -29,6 +29,7 @@ mod lru;
 mod network;
 mod old_server;
 mod outbound;
+mod pickup;
 mod policy;
 mod pop3;
 mod received_header;
@@ -87,6 +88,7 @@ pub use outbound::{
     OutboundOptions, QueueAction, QueueView, Smarthost, SmarthostLogin, SmarthostTls, StsPolicy,
     StsPolicyError, TlsReportRecord, TlsReportRecordError, TokenSource, WaitingByAge,
 };
+pub use pickup::{Pickup, PickupOptions};
 pub use policy::quota::{
     FullForLong, Fullness, QuotaLimits, QuotaOptions, QuotaUsage, Quotas, Receiver, RecountMode,
     RecountReport, recount,

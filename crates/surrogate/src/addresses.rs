@@ -28,6 +28,19 @@ pub fn addresses(value: &[u8]) -> Vec<Vec<u8>> {
     found
 }
 
+/// The addresses to which a field such as `To` sends a message: those of its mailboxes, also in
+/// groups (RFC 5322 3.4). A mailbox that is malformed is returned as it is.
+pub fn mailboxes(value: &[u8]) -> Vec<Vec<u8>> {
+    let mut found = Vec::new();
+    let mut rest = value;
+    while !rest.is_empty() {
+        let (piece, end, behind) = split_piece(rest);
+        found.extend(address(piece).filter(|_| end != b":"));
+        rest = behind;
+    }
+    found
+}
+
 /// The name of a mailbox, if it has an unquoted `@` and a domain after that. No name may (RFC 5322
 /// 3.2.5), and some programs take it for the address.
 fn name_like_an_address(piece: &[u8]) -> Option<Vec<u8>> {

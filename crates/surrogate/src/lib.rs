@@ -11,7 +11,7 @@
 //! client, so **the same message must give the same octets forever**. A change here needs a new
 //! variant beside the existing ones, see [`Names`]; `tests/golden.rs` fails if that was forgotten.
 //!
-//! [`addresses`] reads the addresses of a field, with the same parser.
+//! [`addresses`] and [`mailboxes`] read the addresses of a field, with the same parser.
 //!
 //! Not in this crate, on purpose: more than one field in memory; the decision which messages need a
 //! surrogate, which is up to `service`; I/O, clocks, stores, protocols.
@@ -36,5 +36,5 @@ mod field;
 mod filter;
 mod parameters;
 
-pub use addresses::addresses;
+pub use addresses::{addresses, mailboxes};
 pub use filter::{Names, Surrogate};

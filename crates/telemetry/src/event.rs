@@ -39,6 +39,12 @@ events! {
     SMTP_MESSAGE_STORED = "smtp.message.stored";
     /// One line per refusal: client, envelope, rule, reply (RFC 6409 5.2).
     SMTP_REFUSED = "smtp.refused";
+    /// A message of `sendmail` stays in the drop folder; it will be tried again.
+    PICKUP_DEFERRED = "pickup.deferred";
+    /// A message of `sendmail` was rejected for some or all of its recipients.
+    PICKUP_REJECTED = "pickup.rejected";
+    /// The drop folder or something in it is not picked up, or a sender is not the user's own.
+    PICKUP_IGNORED = "pickup.ignored";
     /// One line per POP3 session, at its end.
     POP3_SESSION_CLOSED = "pop3.session.closed";
     /// Another server has accepted a message.

@@ -1,6 +1,36 @@
 //! The arguments of commands for senders who do not log in.
 
+use std::ffi::OsString;
+
 use clap::{Args, Subcommand};
+
+/// Only for help and manual: `cassmail_sendmail::Invocation` reads the arguments.
+#[derive(Debug, Args)]
+pub(crate) struct SendmailArgs {
+    /// Recipients, and options of sendmail
+    ///
+    /// `-t` also sends to the addresses in To, Cc and Bcc; Bcc is always removed
+    ///
+    /// `-i` and `-oi` do not end the message at a line with a single dot
+    ///
+    /// `-f ADDRESS` and `-r ADDRESS` name the sender, which has to be one of the user's account
+    ///
+    /// `-F NAME` is the full name in a missing From
+    ///
+    /// `-bs` speaks SMTP on standard input and output
+    ///
+    /// `-bp` lists the mail that waits, as mailq does
+    ///
+    /// `-C FILE` names the configuration that has drop_dir
+    ///
+    /// `-bi` (newaliases), `-q`, and `-A -B -e -G -h -L -m -N -n -O -o -R -U -V -v` have no effect
+    #[arg(
+        trailing_var_arg = true,
+        allow_hyphen_values = true,
+        value_name = "ARGUMENT"
+    )]
+    pub(crate) arguments: Vec<OsString>,
+}
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum RelayCommand {

@@ -21,6 +21,7 @@ pub(crate) mod relay;
 pub(crate) mod retention;
 mod salvage;
 pub(crate) mod scrub;
+pub(crate) mod sendmail;
 pub(crate) mod server;
 pub(crate) mod setup;
 pub(crate) mod store;

@@ -30,6 +30,9 @@ async fn set(client: &Client, relay_client: RelayClientArgs, account: String) ->
     if let Some(user) = relay_client.user {
         call(client, &relays::SET_USER, [&user], &request).await?;
         print::data(format!("user {user} sends as {}", request.account));
+        if !cassmail_sendmail::is_user(&user) {
+            print::remark(format!("warning: this machine has no user {user}"));
+        }
     }
     Ok(())
 }

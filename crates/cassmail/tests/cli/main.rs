@@ -19,6 +19,7 @@ mod passwords;
 mod queue;
 mod relay;
 mod run;
+mod sendmail;
 mod serve;
 mod start;
 mod store;

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, Domain, EntryId, RecipientResult, RemoteReply};
+use cassmail_mail::{
+    AccountId, Address, Domain, EntryId, RecipientResult, RemoteReply, ReversePath,
+};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
@@ -27,8 +29,8 @@ const AT_ONCE: usize = 64;
 pub(super) enum Errand {
     /// Open a connection for these entries.
     Open(ConnectionId, Vec<EntryId>),
-    /// Let this account send nothing further.
-    HoldSender(AccountId, Suspicion),
+    /// Let this account, which has used this sender, send nothing further.
+    HoldSender(AccountId, ReversePath, Suspicion),
     /// Let users write to this address no more, which its server has rejected like this.
     Suppress(Address, RemoteReply),
 }
@@ -57,7 +59,9 @@ impl Outbound {
     async fn run_errand(self: &Arc<Self>, errand: Errand, local: &Arc<SmtpService>) {
         match errand {
             Errand::Open(id, entries) => self.open(id, entries, local).await,
-            Errand::HoldSender(account, suspicion) => self.hold_sender(account, suspicion).await,
+            Errand::HoldSender(account, sender, suspicion) => {
+                self.hold_sender(account, &sender, suspicion).await;
+            }
             Errand::Suppress(address, reply) => self.suppress(address, reply).await,
         }
     }

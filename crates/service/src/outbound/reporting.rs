@@ -21,6 +21,7 @@ use super::retry::begun_at;
 use super::signing::TextToSign;
 use super::text_scan::{OutgoingText, TextScan};
 use crate::directory::Resolution;
+use crate::relays::is_local_user;
 use crate::surrogate::SurrogateSizer;
 
 /// How long storing a report may take.
@@ -134,6 +135,9 @@ impl Outbound {
             return Ok(None);
         };
         if let Some(account) = entry.account {
+            if is_local_user(account, sender) {
+                return self.report_recipient_for_local_user(sender).await;
+            }
             return Ok(Some(ReportRecipient {
                 address: sender.clone(),
                 accounts: vec![account],
@@ -157,6 +161,23 @@ impl Outbound {
             }),
             Resolution::Unknown | Resolution::Disabled => None,
         })
+    }
+
+    /// The mailbox with the address of a local user, or else the postmaster.
+    async fn report_recipient_for_local_user(
+        &self,
+        user: &Address,
+    ) -> StoreResult<Option<ReportRecipient>> {
+        let directory = &self.router.directory;
+        let to = match directory.resolve(user).await? {
+            Resolution::Found(to) => Some(to),
+            _ => directory.find_postmaster().await?.map(|(_, to)| to),
+        };
+        Ok(to.map(|to| ReportRecipient {
+            address: user.clone(),
+            accounts: to.accounts.iter().map(|to| to.account).collect(),
+            remote: to.remote,
+        }))
     }
 
     /// The domain whose postmaster sends the report: the one that has sent or forwarded the

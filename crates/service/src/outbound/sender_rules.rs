@@ -6,6 +6,7 @@ use cassmail_smtp::server::{AuthorRefusal, ForeignAuthor};
 use cassmail_store::{RecordRows, StoreResult, further_senders};
 
 use crate::directory::{Directory, Resolution};
+use crate::relays::is_local_user;
 
 /// At most this many addresses in `From`: each is looked up.
 const MOST: usize = 20;
@@ -16,14 +17,23 @@ const MOST: usize = 20;
 ///
 /// Returns the domain that signs the message: the first one that is served here, or else that of
 /// the account.
+///
+/// A local user without an account has only USER@hostname, and perhaps no domain that signs.
 pub(crate) async fn check_authors(
     authors: &[Address],
     (id, account): (AccountId, &Address),
     directory: &Directory,
     store: &(impl RecordRows + ?Sized),
-) -> StoreResult<Result<Domain, AuthorRefusal>> {
+) -> StoreResult<Result<Option<Domain>, AuthorRefusal>> {
     if authors.is_empty() || authors.len() > MOST {
         return Ok(Err(AuthorRefusal::Malformed));
+    }
+    if is_local_user(id, account) {
+        let is_own = |author| directory.canonical(author) == directory.canonical(account);
+        if !authors.iter().all(is_own) {
+            return Ok(Err(AuthorRefusal::NotYours));
+        }
+        return Ok(Ok(served_parent(account.domain(), directory).await?));
     }
     let (mut here, mut elsewhere) = (None, Vec::new());
     for author in authors {
@@ -37,7 +47,7 @@ pub(crate) async fn check_authors(
             }
         }
     }
-    let here = here.unwrap_or_else(|| account.domain().clone());
+    let here = here.or_else(|| Some(account.domain().clone()));
     if elsewhere.is_empty() {
         return Ok(Ok(here));
     }
@@ -53,6 +63,22 @@ pub(crate) async fn check_authors(
     }))
 }
 
+/// The nearest domain that is served here and contains a host. DMARC accepts its signature for
+/// authors at the host.
+async fn served_parent(host: &Domain, directory: &Directory) -> StoreResult<Option<Domain>> {
+    let mut candidate = Some(host.clone());
+    while let Some(name) = candidate {
+        if directory.domain(&name).await?.is_some() {
+            return Ok(Some(name));
+        }
+        candidate = name
+            .as_str()
+            .split_once('.')
+            .and_then(|(_, parent)| parent.parse().ok());
+    }
+    Ok(None)
+}
+
 /// Whether an account may name this address in MAIL (RFC 6409 6.1). Mail programs use the address
 /// of `From` there, so the same addresses are allowed.
 pub(crate) async fn is_own_sender(
@@ -61,6 +87,9 @@ pub(crate) async fn is_own_sender(
     directory: &Directory,
     store: &(impl RecordRows + ?Sized),
 ) -> StoreResult<bool> {
+    if is_local_user(account, sender) {
+        return Ok(true);
+    }
     Ok(match directory.resolve(sender).await? {
         Resolution::Found(to) => to.include(account),
         Resolution::NotLocal => {

@@ -7,7 +7,9 @@
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, EntryId, MessageId, QueueHint, RecipientResult, TlsNeed};
+use cassmail_mail::{
+    AccountId, Address, EntryId, MessageId, QueueHint, RecipientResult, ReversePath, TlsNeed,
+};
 use cassmail_store::{
     DuePosition, EntryState, HeldSender, QueueEntry, SendingStops, StoreResult,
     change_sending_stops, sending_stops,
@@ -22,6 +24,7 @@ use super::queue_control::QueueAction;
 use super::queue_reader::PAGE;
 use super::route::{Route, provider_key};
 use super::sender_watch::{Judgement, Suspicion};
+use crate::relays::is_local_user;
 
 /// The time between two readings of what other processes have changed.
 const EVERY: Duration = Duration::from_mins(1);
@@ -137,27 +140,39 @@ impl Outbound {
             state.senders.note(account, provider, judgement, now)
         });
         if let Some(suspicion) = suspicion {
-            let hold = Errand::HoldSender(account, suspicion);
+            let hold = Errand::HoldSender(account, entry.reverse_path.clone(), suspicion);
             state.errands.push_back(hold);
             self.has_errands.notify_one();
         }
     }
 
     /// Lets a suspicious account send nothing further, and holds what waits.
-    pub(super) async fn hold_sender(&self, account: AccountId, suspicion: Suspicion) {
-        let hold = || self.try_to_hold(account, suspicion);
+    pub(super) async fn hold_sender(
+        &self,
+        account: AccountId,
+        sender: &ReversePath,
+        suspicion: Suspicion,
+    ) {
+        let hold = || self.try_to_hold(account, sender, suspicion);
         if let Err(error) = self.until_certain(hold).await {
             queue_failed(&error);
         }
     }
 
-    async fn try_to_hold(&self, account: AccountId, suspicion: Suspicion) -> StoreResult<()> {
-        let Some((profile, _)) = self.store.account(account).await? else {
-            return Ok(());
+    async fn try_to_hold(
+        &self,
+        account: AccountId,
+        sender: &ReversePath,
+        suspicion: Suspicion,
+    ) -> StoreResult<()> {
+        let address = match (self.store.account(account).await?, sender) {
+            (Some((profile, _)), _) => profile.address,
+            (None, ReversePath::Mailbox(user)) if is_local_user(account, user) => user.clone(),
+            (None, _) => return Ok(()),
         };
         let held = HeldSender {
             account,
-            address: profile.address.clone(),
+            address: address.clone(),
             since: self.time(),
             reason: suspicion.reason(),
         };
@@ -171,7 +186,7 @@ impl Outbound {
         if !was_held {
             sender_held(&held);
         }
-        self.hold_entries(account, &profile.address).await
+        self.hold_entries(account, &address).await
     }
 
     async fn hold_entries(&self, account: AccountId, address: &Address) -> StoreResult<()> {

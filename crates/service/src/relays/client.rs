@@ -39,7 +39,7 @@ pub struct RelayNetwork {
 
 /// The name of a user of the machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LocalUser(LocalPart);
+pub struct LocalUser(pub(super) LocalPart);
 
 /// Why a text is no relay client.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -9,7 +9,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use cassmail_mail::{AccountId, Address};
+use cassmail_mail::{AccountId, Address, LocalPart};
 use cassmail_store::{Store, StoreResult, put_relay, relays};
 
 use crate::clock::Clock;
@@ -17,6 +17,9 @@ use crate::directory::Directory;
 use crate::lookup_cache::{CacheTtl, LookupCache};
 
 pub use client::{LocalUser, RelayClient, RelayClientError, RelayNetwork};
+
+/// The generation in the IDs of local users. Those of accounts begin at 1.
+const LOCAL_USER_GENERATION: u64 = 0;
 
 /// Every relay client with its account.
 type RelayTable = Arc<[(RelayClient, AccountId)]>;
@@ -45,6 +48,23 @@ pub(crate) struct RelayAccount {
     pub(crate) address: Address,
     /// False if the account or its domain is disabled.
     pub(crate) may_send: bool,
+}
+
+impl RelayAccount {
+    /// A local user without a relay, at USER@hostname. They have an ID like an account, by which
+    /// the queue watches and holds their mail.
+    pub(crate) fn local_user(address: Address) -> Self {
+        Self {
+            id: AccountId::of(&address, LOCAL_USER_GENERATION),
+            address,
+            may_send: true,
+        }
+    }
+}
+
+/// Whether an ID is that of the local user with this address, and not of an account.
+pub(crate) fn is_local_user(id: AccountId, address: &Address) -> bool {
+    id == AccountId::of(address, LOCAL_USER_GENERATION)
 }
 
 /// Reads and changes relays.
@@ -89,6 +109,20 @@ impl Relays {
         });
         match networks.max_by_key(|(network, _)| network.prefix()) {
             Some((_, account)) => self.account(account).await,
+            None => Ok(None),
+        }
+    }
+
+    /// The account of a local user; none if they have no relay.
+    pub(crate) async fn of_user(&self, name: &LocalPart) -> StoreResult<Option<RelayAccount>> {
+        let user = RelayClient::User(LocalUser(name.clone()));
+        match self
+            .table()
+            .await?
+            .iter()
+            .find(|(client, _)| *client == user)
+        {
+            Some((_, account)) => self.account(*account).await,
             None => Ok(None),
         }
     }

@@ -344,11 +344,7 @@ impl SmtpHandler {
             Recipient::Name(_) => return Err(RecipientRefusal::Unknown),
             Recipient::Postmaster => directory.resolve_postmaster().await,
         };
-        let is_user = self
-            .transaction
-            .as_ref()
-            .and_then(Transaction::user)
-            .is_some();
+        let is_user = self.sends_as_account();
         match resolution {
             Ok(Resolution::Found(to)) if to.senders == AliasSenders::LoggedIn && !is_user => {
                 Err(RecipientRefusal::Restricted)

@@ -67,7 +67,7 @@ impl SmtpService {
                     parts,
                 }),
             };
-            (outgoing, Some(signing_domain))
+            (outgoing, signing_domain)
         };
         Ok(checked.map(outgoing).map_err(CommitRefusal::Author))
     }

@@ -24,6 +24,7 @@ mod oauth;
 mod old_hashes;
 mod older_nodes;
 mod outbound;
+mod pickup;
 mod pop3;
 mod quota;
 mod relays;

@@ -6,6 +6,7 @@ mod forwards;
 mod full_queue;
 mod held_senders;
 mod hosts;
+mod local_users;
 mod nodes;
 mod queue;
 mod remote_servers;

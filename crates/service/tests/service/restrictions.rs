@@ -67,7 +67,7 @@ async fn a_disabled_domain_gets_no_mail_by_any_way_and_keeps_the_states_of_its_a
     assert_eq!(resolved(&node, "dave@here.example").await, ["Disabled"]);
 }
 
-fn for_users(target: &str) -> AliasChange {
+pub(crate) fn for_users(target: &str) -> AliasChange {
     AliasChange {
         targets: vec![address(target)],
         senders: Some(AliasSenders::LoggedIn),

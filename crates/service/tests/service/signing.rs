@@ -274,6 +274,25 @@ async fn when_two_nodes_create_a_key_at_once_both_sign_with_the_one_that_is_publ
 
 /// That data center may have the key whose record is published.
 #[tokio::test]
+async fn mail_of_a_local_user_is_signed_by_the_domain_of_the_hostname() {
+    let world = World::new().await;
+    world.send(MESSAGE).await;
+    world.work().await;
+    world.publish("here.example").await;
+    world.node.advance(Duration::from_mins(1));
+    let mut spool = crate::pickup::Spool::of(&world.node);
+    spool.send(&world.node, "ann@far.example", "\ntext\n").await;
+    let entries = queued(&world.node).await;
+    let entry = entries.iter().max_by_key(|entry| entry.id.message).unwrap();
+    let sent = String::from_utf8(sent_octets(&world.node, entry).await).unwrap();
+    assert!(sent.contains("@mx.here.example>\r\n"), "{sent}");
+    assert_eq!(
+        signature(&sent),
+        Some(("here.example", "cassmail-2023-11-14"))
+    );
+}
+
+#[tokio::test]
 async fn no_key_is_created_while_a_data_center_is_away() {
     let (script, dns) = (Script::new(), Arc::new(TestDns::default()));
     let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new()), &script));

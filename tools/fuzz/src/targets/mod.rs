@@ -18,6 +18,7 @@ mod pop3_world;
 mod proxy_header;
 mod records;
 mod sasl_exchange;
+mod sendmail;
 mod smtp;
 mod smtp_client;
 mod smtp_command;
@@ -46,7 +47,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 29] = [
+pub const TARGETS: [Target; 30] = [
     smtp_command::TARGET,
     smtp::SESSION,
     smtp::LOGIN,
@@ -71,6 +72,7 @@ pub const TARGETS: [Target; 29] = [
     cassandra_records::TARGET,
     headers::TARGET,
     line_repairs::TARGET,
+    sendmail::TARGET,
     surrogates::TARGET,
     dkim::SIGNATURES,
     dkim::KEYS,
