@@ -89,13 +89,23 @@ fn unit(name: &str) -> Result<String> {
     Ok(unit.replace(by_hand, "ExecStart=/usr/bin/"))
 }
 
-fn add_documents(tree: &mut Tree, release: &Release) -> Result<()> {
-    tree.add(&format!("{DOCUMENTS}/copyright"), 0o644, &copyright()?)?;
-    let changelog = tree.place(&format!("{DOCUMENTS}/changelog"))?;
+/// Adds the copyright and the changelog, which Debian requires of each package.
+pub(super) fn add_notices(tree: &mut Tree, package: &str, release: &Release) -> Result<()> {
+    tree.add(
+        &format!("usr/share/doc/{package}/copyright"),
+        0o644,
+        &copyright()?,
+    )?;
+    let changelog = tree.place(&format!("usr/share/doc/{package}/changelog"))?;
     fs::write(&changelog, release.changelog())?;
+    compress(tree, &[changelog])
+}
+
+fn add_documents(tree: &mut Tree, release: &Release) -> Result<()> {
+    add_notices(tree, "cassmail", release)?;
     let changes = tree.place(&format!("{DOCUMENTS}/CHANGELOG.md"))?;
     fs::write(&changes, read("CHANGELOG.md")?)?;
-    compress(tree, &[changelog, changes])?;
+    compress(tree, &[changes])?;
     for manual in MANUALS {
         for page in files(&root().join("docs").join(manual))? {
             let name = page.file_name().context("a file has a name")?;

@@ -49,12 +49,28 @@ impl Release {
             "{}Section: mail\n\
              Depends: {depends}, adduser, init-system-helpers (>= 1.54~)\n\
              Recommends: ca-certificates\n\
-             Suggests: certbot\n\
+             Suggests: cassmail-sendmail, certbot\n\
              Description: mail server that receives and sends by SMTP and delivers by POP3\n \
              A message that was accepted is on disk, and stays until its owner removes it.\n \
              .\n \
              To set up the server after the installation: cassmail setup\n",
             self.common("cassmail", size)
+        )
+    }
+
+    /// No package depends on this one or recommends it: it removes Exim or Postfix.
+    pub(super) fn control_of_sendmail(&self, size: u64) -> String {
+        format!(
+            "{}Section: mail\n\
+             Depends: cassmail (>= {})\n\
+             Provides: mail-transport-agent\n\
+             Conflicts: mail-transport-agent\n\
+             Replaces: mail-transport-agent\n\
+             Description: sendmail command of the mail server cassmail\n \
+             It lets cron, PHP and other programs send mail through cassmail, and takes\n \
+             the place of another mail transport agent such as Exim.\n",
+            self.common("cassmail-sendmail", size),
+            self.version
         )
     }
 

@@ -1,4 +1,5 @@
-//! `cargo xtask package`: builds the Debian package, and one with the debug data.
+//! `cargo xtask package`: builds the Debian package, one that makes it the system's `sendmail`, and
+//! one with the debug data.
 //!
 //! The package consists of the program, what the program says about itself (manual pages and
 //! completions), and the files in `deploy`. It needs the tools of dpkg and binutils.
@@ -6,6 +7,7 @@
 mod contents;
 mod control;
 mod linked;
+mod sendmail;
 mod tree;
 
 use std::fs;
@@ -44,6 +46,21 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
         .unwrap_or_else(|| root().join("target/package"));
     let release = Release::of_this_commit()?;
     let linked = Linked::of(&program)?;
+
+    let mut links = Tree::create(&folder.join("cassmail-sendmail"))?;
+    sendmail::add(&mut links, &release)?;
+    links.add(
+        "DEBIAN/control",
+        0o644,
+        &release.control_of_sendmail(links.size()),
+    )?;
+    pack(
+        &links,
+        &release,
+        "cassmail-sendmail",
+        &folder,
+        options.is_quick,
+    )?;
 
     let mut tree = Tree::create(&folder.join("cassmail"))?;
     contents::add(&mut tree, &program, &release)?;

@@ -16,12 +16,24 @@ use crate::command::{command, root, say};
 
 /// The programs with which the tests send, fetch and compare: the name of the layers, and their
 /// packages. Thunderbird has 88 MB to download and 306 MB on the disk; the others are small.
-const LAYERS: [(&str, &[&str]); 12] = [
+const LAYERS: [(&str, &[&str]); 13] = [
     // With an authority that it can ask without a network.
     ("certbot", &["certbot", "pebble"]),
     // Both want a program that sends mail, and would choose Exim.
     ("courier-pop", &["courier-pop", "msmtp-mta"]),
     ("cyrus-pop3d", &["cyrus-pop3d", "msmtp-mta", "sasl2-bin"]),
+    // With other programs that call sendmail.
+    (
+        "cron",
+        &[
+            "cron",
+            "git-email",
+            "libmailtools-perl",
+            "mailutils",
+            "mutt",
+            "php-cli",
+        ],
+    ),
     ("dovecot", &["dovecot-lmtpd", "dovecot-pop3d"]),
     ("exim4-daemon-light", &["exim4-daemon-light"]),
     // With the module that reads the journal.

@@ -120,6 +120,12 @@ pub(crate) fn until_listening(port: u16) -> String {
     )
 }
 
+/// The package `cassmail-sendmail`, which is built with [`package`].
+pub(crate) fn sendmail_package() -> PathBuf {
+    let name = package().file_name().expect("a file").to_string_lossy();
+    package().with_file_name(name.replacen("cassmail", "cassmail-sendmail", 1))
+}
+
 /// The package with the program under test, which the first test builds.
 pub(crate) fn package() -> &'static Path {
     static PACKAGE: OnceLock<PathBuf> = OnceLock::new();

@@ -9,6 +9,7 @@ mod manual;
 mod owner;
 mod quality;
 mod released;
+mod sendmail;
 mod setup;
 mod user;
 

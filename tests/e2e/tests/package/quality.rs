@@ -2,7 +2,7 @@
 
 use cassmail_e2e::installed;
 
-use crate::machine::{DebianMachine, package};
+use crate::machine::{DebianMachine, package, sendmail_package};
 use crate::skip;
 
 #[test]
@@ -11,8 +11,9 @@ fn lintian_has_no_complaints() {
         return;
     };
     let check = format!(
-        "lintian --allow-root --fail-on error,warning --tag-display-limit 0 {} 2>&1",
-        package().display()
+        "lintian --allow-root --fail-on error,warning --tag-display-limit 0 {} {} 2>&1",
+        package().display(),
+        sendmail_package().display()
     );
     let said = machine.run(&check);
     let text = String::from_utf8_lossy(&said.stdout);

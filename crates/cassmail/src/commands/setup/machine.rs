@@ -19,6 +19,9 @@ const MAIL_SERVERS: [&str; 7] = [
     "sendmail",
 ];
 
+/// Those of [`MAIL_SERVERS`] that bring no `sendmail`.
+const POP3_SERVERS: [&str; 2] = ["courier-pop", "dovecot"];
+
 /// The ports of these listeners, in ascending order.
 pub(super) fn ports(listeners: &[Listener]) -> Vec<u16> {
     let addresses = listeners.iter().flat_map(|listener| &listener.addresses);
@@ -56,7 +59,28 @@ pub(super) fn occupied(ports: &[u16], port_use: impl Fn(u16) -> PortUse) -> Opti
             services.join(" ")
         )
     };
-    Some(format!("{text}{remedy}"))
+    let sendmail = if services.iter().all(|name| POP3_SERVERS.contains(name)) {
+        String::new()
+    } else {
+        format!(
+            ". Mail of cron and other programs then needs: {}",
+            install_sendmail()
+        )
+    };
+    Some(format!("{text}{remedy}{sendmail}"))
+}
+
+/// How to give cassmail the mail of local programs; nothing if it has that already.
+pub(super) fn sendmail_advice() -> Option<String> {
+    let program = Path::new("/usr/sbin/sendmail").canonicalize();
+    let is_cassmail = program.is_ok_and(|program| program.ends_with("cassmail"));
+    let text = "sendmail: for the postmaster to get the mail of cron and other programs:";
+    (!is_cassmail).then(|| format!("{text}\n    {}", install_sendmail()))
+}
+
+fn install_sendmail() -> String {
+    let version = env!("CARGO_PKG_VERSION");
+    format!("apt install ./cassmail-sendmail_{version}_*.deb")
 }
 
 /// The service of a process, if it is a known mail server.
@@ -130,8 +154,10 @@ mod tests {
             _ => PortUse::Free,
         };
         let expected = "port 25 is in use by process 812 (exim4); to stop that mail server for \
-             good: systemctl disable --now exim4; then run this command again";
-        assert_eq!(occupied(&[25, 110], exim).as_deref(), Some(expected));
+             good: systemctl disable --now exim4; then run this command again. Mail of cron and \
+             other programs then needs: apt install ./cassmail-sendmail_";
+        let text = occupied(&[25, 110], exim).unwrap();
+        assert!(text.starts_with(expected), "{text}");
         let both = |port| match port {
             110 | 995 => owner("dovecot", Some("dovecot")),
             _ => owner("master", Some("postfix")),

@@ -65,6 +65,9 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     } else {
         setup.start()?;
     }
+    if let Some(advice) = machine::sendmail_advice() {
+        print::remark(advice);
+    }
     setup.show_records()
 }
 
