@@ -92,6 +92,8 @@ impl Run<'_> {
         destination: Destination<'_>,
     ) -> Imported {
         let listing = self.listing.lock().await;
+        // Without any room, the list would only wait in memory.
+        drop(self.listed_messages.acquire().await);
         let FileMailbox {
             mut list,
             files,
