@@ -26,6 +26,10 @@ cassmail account import short.csv
 prints cem@second.example cassmail account list --domain second.example
 echo k7Rq2w | fails_with 1 cassmail account add ann@second.example --password-stdin
 
+# A password with a comma.
+echo 'ben@second.example,red,green and blue' | cassmail account import -
+prints ben@second.example cassmail account list --domain second.example
+
 cassmail domain add second.example --postmaster ann@second.example
 cassmail account set ann@second.example --keep-messages 1000
 cassmail account quota set ann@second.example --messages 10

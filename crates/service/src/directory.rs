@@ -156,6 +156,11 @@ impl Directory {
         }
     }
 
+    /// A directory with the same options over another store.
+    pub(crate) fn over(&self, store: Arc<dyn Store>) -> Self {
+        Self::new(store, self.clock.clone(), self.options.clone()).forwarding(self.can_forward)
+    }
+
     /// Lets aliases forward to other servers, if this one can send there. Otherwise such targets
     /// get nothing.
     #[must_use]

@@ -57,6 +57,7 @@ pub use administration::{
     AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RelayLine,
     RenamedDomain, SendingLimitsChange, SendingLimitsReport,
 };
+pub use administration::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
 pub use background_tasks::BackgroundTasks;
 pub use clock::Clock;
 pub use cpu_work::CpuWork;

@@ -177,6 +177,7 @@ impl Services {
         ));
         let administration = Administration {
             store: store.clone(),
+            shared_store: store.clone(),
             directory: directory.clone(),
             passwords: passwords.clone(),
             quotas: quotas.clone(),

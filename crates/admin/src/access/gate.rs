@@ -98,7 +98,7 @@ impl Gate {
             body,
         };
         let call = operation.permit(&self.api, &request)?;
-        if definition.is_streamed {
+        if definition.is_streamed || definition.changes_nothing {
             return call.work.await;
         }
         if definition.records_reader {

@@ -148,6 +148,9 @@ pub struct StoredPasswordInfo {
     pub address: String,
     #[schema(schema_with = schemas::account_state)]
     pub state: AccountState,
+    /// Whether its logins are refused, although it receives mail.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub logins_disabled: bool,
     /// With its scheme, such as `{ARGON2ID}$argon2id$...`; omitted without a password.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password_hash: Option<String>,
@@ -169,6 +172,9 @@ pub struct NewAccount {
     pub state: Option<AccountState>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota: Option<RequestedQuota>,
+    /// Whether its logins are refused, although it receives mail.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub logins_disabled: bool,
     /// Whether mail can be fetched only after its mailbox was imported from another server.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_import: bool,
@@ -205,5 +211,10 @@ pub struct NewState {
 #[schema(as = Imported)]
 pub struct ImportResult {
     pub address: String,
+    /// The form in which all spellings of the address are equal.
+    pub canonical_address: String,
     pub problem: Option<String>,
 }
+
+/// The problem of an account whose address an earlier one of the same import has.
+pub const DUPLICATE: &str = "duplicate address in this import; nothing was changed";

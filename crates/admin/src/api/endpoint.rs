@@ -22,6 +22,7 @@ pub struct Endpoint<At, In, Out> {
 
 /// The part of an endpoint that does not depend on its types.
 #[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 pub(crate) struct Definition {
     pub(crate) method: Verb,
     /// The path, with its variables in braces.
@@ -38,6 +39,8 @@ pub(crate) struct Definition {
     pub(crate) resource: Option<&'static str>,
     /// The fields with the recipients of mail, if the call changes these.
     pub(crate) targets: Option<TargetFields>,
+    /// Whether it is a POST that only answers a question. The audit log does not get it.
+    pub(crate) changes_nothing: bool,
     /// Whether it shows mail or password hashes: the audit log then has the reader.
     pub(crate) records_reader: bool,
     /// What the audit log gets of the body.
@@ -162,6 +165,7 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
                 summary: "",
                 resource: None,
                 targets: None,
+                changes_nothing: false,
                 records_reader: false,
                 recorded: Recorded::Whole,
                 is_streamed: false,
@@ -206,6 +210,12 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
     /// Names the field of the input that says who gets mail, and the field that shows it.
     pub(super) const fn delivers_to(mut self, sent: &'static str, shown: &'static str) -> Self {
         self.definition.targets = Some(TargetFields { sent, shown });
+        self
+    }
+
+    /// It is a POST only because its question needs a body.
+    pub(super) const fn changes_nothing(mut self) -> Self {
+        self.definition.changes_nothing = true;
         self
     }
 

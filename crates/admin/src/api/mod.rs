@@ -12,6 +12,7 @@ pub mod description;
 pub mod dns;
 pub mod domains;
 pub mod exports;
+pub mod import_checks;
 pub mod imports;
 pub mod limits;
 pub mod mailboxes;

@@ -153,6 +153,7 @@ async fn add(submitted: SubmittedForm) -> Response {
         state: None,
         quota: None,
         awaits_import: false,
+        logins_disabled: false,
     };
     let done = submitted.change(&accounts::ADD, [], &Json(new)).await;
     let to = match done {

@@ -14,9 +14,9 @@ use futures_util::StreamExt as _;
 use super::aliases::read_targets;
 use super::{Api, ApiResult, Call, Routes, quota};
 use crate::api::accounts::{
-    ADD, AccountInfo, END_SESSIONS, ForwardChange, IMPORT, ImportResult, LIST, LIST_PASSWORDS,
-    LoginsChange, NewAccount, NewState, PasswordChange, REMOVE, RENAME, Renaming, SET_FORWARD,
-    SET_LOGINS, SET_PASSWORD, SET_STATE, SHOW, StoredPasswordInfo,
+    ADD, AccountInfo, DUPLICATE, END_SESSIONS, ForwardChange, IMPORT, ImportResult, LIST,
+    LIST_PASSWORDS, LoginsChange, NewAccount, NewState, PasswordChange, REMOVE, RENAME, Renaming,
+    SET_FORWARD, SET_LOGINS, SET_PASSWORD, SET_STATE, SHOW, StoredPasswordInfo,
 };
 use crate::api::quota::{QuotaInfo, QuotaUsageInfo};
 use crate::api::retention::{Mode, RetentionInfo};
@@ -90,6 +90,7 @@ impl From<StoredPassword> for StoredPasswordInfo {
         Self {
             address: stored.address.to_string(),
             state: stored.state,
+            logins_disabled: stored.logins_disabled,
             password_hash: stored.hash.map(|hash| hash.expose().to_owned()),
         }
     }
@@ -108,10 +109,24 @@ async fn list_passwords(
 }
 
 async fn add(api: Api, call: Call<(), Json<NewAccount>>) -> ApiResult<()> {
-    create(&api, &call.by.rights.domain_access, call.input.0).await
+    create(
+        &api,
+        &call.by.rights.domain_access,
+        call.input.0,
+        ImportMode::Create,
+    )
+    .await
 }
 
-async fn create(api: &Api, of: &DomainAccess, new: NewAccount) -> ApiResult<()> {
+/// Whether an import changes the store.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum ImportMode {
+    Create,
+    /// It only gives the results.
+    Check,
+}
+
+async fn create(api: &Api, of: &DomainAccess, new: NewAccount, mode: ImportMode) -> ApiResult<()> {
     let address: Address = field("address", &new.address)?;
     let password = new_password(new.password, new.password_hash)?;
     let mut quota = Quota::default();
@@ -126,36 +141,48 @@ async fn create(api: &Api, of: &DomainAccess, new: NewAccount) -> ApiResult<()> 
         state: new.state.unwrap_or(AccountState::Enabled),
         quota,
         awaits_import: new.awaits_import,
+        logins_disabled: new.logins_disabled,
     };
-    Ok(api.administration.create_account(request).await?)
+    Ok(match mode {
+        ImportMode::Create => api.administration.create_account(request).await,
+        ImportMode::Check => api.administration.check_account(&request).await,
+    }?)
+}
+
+async fn import(api: Api, call: Call<(), List<NewAccount>>) -> ApiResult<List<ImportResult>> {
+    Ok(import_all(&api, call, ImportMode::Create).await)
 }
 
 /// Creates many accounts; each has its own outcome, in the order of the request. Of those with one
 /// address the first is created, however the hashes of their passwords race.
-async fn import(api: Api, call: Call<(), List<NewAccount>>) -> ApiResult<List<ImportResult>> {
+pub(super) async fn import_all(
+    api: &Api,
+    call: Call<(), List<NewAccount>>,
+    mode: ImportMode,
+) -> List<ImportResult> {
     // Enough to share syncs of the store, without delaying logins by password hashes for long.
     const AT_ONCE: usize = 16;
     let mut seen = HashSet::new();
-    let accounts = call.input.0.into_iter().map(|new| {
-        let is_first = seen.insert(api.administration.comparable(&new.address));
-        (new, is_first)
-    });
-    let imported = futures_util::stream::iter(accounts).map(|(new, is_first)| {
-        let (api, of) = (&api, &call.by.rights.domain_access);
+    let of = &call.by.rights.domain_access;
+    let imported = futures_util::stream::iter(call.input.0).map(|new| {
+        let address = new.address.clone();
+        let canonical_address = api.administration.comparable(&address);
+        let is_first = seen.insert(canonical_address.clone());
         async move {
-            let address = new.address.clone();
-            if !is_first {
-                let problem = Some("duplicate address in this import; nothing was changed".into());
-                return ImportResult { address, problem };
+            let problem = if is_first {
+                let created = create(api, of, new, mode).await;
+                created.err().map(|problem| problem.detail)
+            } else {
+                Some(DUPLICATE.to_owned())
+            };
+            ImportResult {
+                address,
+                canonical_address,
+                problem,
             }
-            let problem = create(api, of, new)
-                .await
-                .err()
-                .map(|problem| problem.detail);
-            ImportResult { address, problem }
         }
     });
-    Ok(List(imported.buffered(AT_ONCE).collect().await))
+    List(imported.buffered(AT_ONCE).collect().await)
 }
 
 async fn remove(api: Api, call: Call<Address, ()>) -> ApiResult<()> {

@@ -11,6 +11,7 @@ mod description;
 mod dns;
 mod domains;
 mod exports;
+mod import_checks;
 mod imports;
 mod limits;
 mod mailboxes;
@@ -56,6 +57,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         dns::serve,
         accounts::serve,
         aliases::serve,
+        import_checks::serve,
         app_passwords::serve,
         senders::serve,
         relays::serve,

@@ -72,7 +72,9 @@ fn passwd_line(account: &Value) -> Option<String> {
         ""
     };
     let hash = text(&account["password_hash"]);
-    Some(format!("{address}:{lock}{hash}::::::\n"))
+    let is_blocked = account["logins_disabled"] == true;
+    let extra_fields = if is_blocked { "nologin=y" } else { "" };
+    Some(format!("{address}:{lock}{hash}::::::{extra_fields}\n"))
 }
 
 /// Whether Dovecot has a scheme for this hash. Those of Mailu, and the salted ones of hMailServer,

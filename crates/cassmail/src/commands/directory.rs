@@ -305,6 +305,7 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
                 state: None,
                 quota: None,
                 awaits_import: false,
+                logins_disabled: false,
             });
             call(client, &accounts::ADD, [], &new).await?;
             super::password::warn_if_short(client, &password).await;

@@ -4,8 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixListener;
 
-use crate::directory::{ALONE, CommandTarget, on_each_way};
-use crate::run::ServerFolder;
+use crate::directory::{ALONE, CommandTarget, IN_MEMORY, on_each_way};
+use crate::old_server::{OLD_PASSWORD, OldServer};
+use crate::run::{CommandResult, ServerFolder};
 use crate::serve::MEMORY;
 
 on_each_way!(
@@ -18,7 +19,8 @@ on_each_way!(
     accounts_of_dovecot_and_unix_keep_their_passwords
     a_check_creates_no_accounts
     exported_accounts_can_be_imported_with_their_passwords
-    aliases_of_postfix_and_postfixadmin_are_imported
+    a_check_gives_the_verdicts_of_the_import
+    blocked_users_get_mail_but_no_logins
     a_table_of_aliases_creates_no_accounts
 );
 
@@ -257,35 +259,76 @@ fn exported_accounts_can_be_imported_with_their_passwords(target: CommandTarget)
     assert_eq!(again.stderr, "4 accounts exported\n");
 }
 
-fn aliases_of_postfix_and_postfixadmin_are_imported(target: CommandTarget) {
+fn a_check_gives_the_verdicts_of_the_import(target: CommandTarget) {
     let server = target.furnished();
-    let virtual_table = "office@here.example  bob@here.example, ann@here.example\n\
-                         @here.example  bob@here.example\n\
-                         bob@here.example  ann@here.example\n";
-    let result = server.run_with(&["alias", "import", "-"], virtual_table);
+    let wrong = "x@far.example,open sesame\nbad..dots,open sesame\nerin,short\nbob,open sesame\n\
+                 carol,open sesame\ncarol,open sesame\n";
+    let filler: Vec<_> = (0..1000).map(|number| format!("user{number},\n")).collect();
+    let table = format!(
+        "{wrong}{}CAROL,open sesame\nerin,open sesame\n",
+        filler.concat()
+    );
+    let result = checked_import(&server, "account", &table);
     result.error(1);
-    let expected = "-:3: an account or alias bob@here.example exists already";
-    assert!(result.stderr.contains(expected), "{result:?}");
     assert!(
-        result.stderr.contains("2 aliases created, 1 line rejected"),
+        result.stderr.contains("-:1007: duplicate address"),
         "{result:?}"
     );
-    let of_postfixadmin = "address\tgoto\tactive\n\
-                           bob@here.example\tbob@here.example\t1\n\
-                           info@here.example\toffice@here.example\t1\n";
-    for words in [["alias", "import", "-"], ["account", "import", "-"]] {
-        let result = server.run_with(&words, of_postfixadmin);
-        assert_eq!(result.done(), "");
-        let expected = "-:2: left out: an account gets its own mail without an alias\n\
-                        1 alias created, 1 line left out, 0 lines rejected\n";
-        assert_eq!(result.stderr, expected);
-    }
-    let listed = server.run(&["alias", "list"]);
-    assert_eq!(
-        listed.done(),
-        "@here.example\tbob@here.example\ninfo@here.example\toffice@here.example\n\
-         office@here.example\tbob@here.example ann@here.example\n"
+    let totals = "1002 accounts created, 6 lines rejected";
+    assert!(result.stderr.contains(totals), "{result:?}");
+}
+
+fn blocked_users_get_mail_but_no_logins(target: CommandTarget) {
+    let server = target.furnished();
+    let table = format!(
+        "root:{HASH}:19000:0:99999:7:::\ncarol:{HASH}:19000:0:99999:7::1:\n\
+         dave:{HASH}::::::nologin=y userdb_mail=maildir:~/mail\n"
     );
+    let result = checked_import(&server, "account", &table);
+    assert_eq!(result.done(), "");
+    assert_eq!(
+        result.stderr,
+        "-: ignored fields: userdb_mail\n-:1: left out: a user of the system\n\
+         -:2: logins are off, since the user has expired\n\
+         -:3: logins are off, as on the old server\n\
+         2 accounts created, 1 line left out, 0 lines rejected\npasswords kept: 2 ARGON2ID\n"
+    );
+    let listed = server.run(&["account", "list", "--json"]);
+    let listed: Vec<serde_json::Value> = serde_json::from_str(listed.done()).unwrap();
+    assert_eq!(listed.len(), 3);
+    for account in &listed[1..] {
+        assert_eq!(account["logins_disabled"], true, "{account}");
+        assert_eq!(account["state"], "enabled", "{account}");
+    }
+    let exported = server.run(&["account", "export", "-"]);
+    assert_eq!(exported.done().matches("::::::nologin=y\n").count(), 2);
+}
+
+/// Imports a table for `here.example`, after a check that has to predict the result and must change
+/// nothing. `command` is `account` or `alias`.
+#[track_caller]
+pub(crate) fn checked_import(server: &ServerFolder, command: &str, table: &str) -> CommandResult {
+    let state = || {
+        let lists = [
+            &["domain", "list"][..],
+            &["account", "list"],
+            &["alias", "list"],
+            &["audit"],
+        ];
+        lists.map(|words| server.run(words).stdout)
+    };
+    let verdicts = |result: &CommandResult| {
+        let text = result.stderr.split("error: ").next().unwrap();
+        let text = text.replace("can be created", "created");
+        (result.code, text.replace("; nothing was changed", ""))
+    };
+    let before = state();
+    let words = [command, "import", "-", "--domain", "here.example"];
+    let check = server.run_with(&[&words[..], &["--check"]].concat(), table);
+    assert_eq!(state(), before);
+    let import = server.run_with(&words, table);
+    assert_eq!(verdicts(&check), verdicts(&import));
+    import
 }
 
 /// Their targets would become passwords.
@@ -301,6 +344,21 @@ fn a_table_of_aliases_creates_no_accounts(target: CommandTarget) {
         server.run(&["account", "list"]).done(),
         "bob@here.example\n"
     );
+}
+
+#[test]
+fn the_table_of_the_accounts_gives_the_passwords_for_the_old_server() {
+    let (server, old) = (IN_MEMORY.furnished(), OldServer::start(&["a"]));
+    let file = server.path("accounts.csv");
+    let table = format!("Staff\nPassword;E-Mail\n{{PLAIN}}{OLD_PASSWORD};bob@here.example\n");
+    fs::write(&file, table).unwrap();
+    let (url, file) = (old.url(), file.to_str().unwrap());
+    let import = ["mailbox", "import", "bob@here.example", "--from", &url];
+    server
+        .run(&[&import[..], &["--passwords", file]].concat())
+        .done();
+    let listed = server.run(&["mailbox", "list", "bob@here.example"]);
+    assert_eq!(listed.done().lines().count(), 1);
 }
 
 #[test]

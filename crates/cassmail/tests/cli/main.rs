@@ -11,6 +11,7 @@ mod end;
 mod first_login;
 mod handover;
 mod import;
+mod import_aliases;
 mod mailbox;
 mod moving;
 mod old_names;

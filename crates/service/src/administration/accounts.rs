@@ -20,7 +20,9 @@ use crate::directory::Directory;
 use crate::import::{ImportTarget, forget_imported};
 use crate::login::app_password;
 use crate::login::open_logins::OpenLogins;
-use crate::login::password::{HashError, PasswordError, Passwords, marked_password, old_scheme};
+use crate::login::password::{
+    BCRYPT_SHA256, HashError, PasswordError, Passwords, marked_password, old_scheme,
+};
 use crate::lookup_cache::LookupCache;
 use crate::old_server::OldServerTable;
 use crate::policy::quota::{QuotaUsage, Quotas, Receiver};
@@ -35,6 +37,8 @@ pub(super) const READS_AT_ONCE: usize = 16;
 #[derive(Clone)]
 pub struct Administration {
     pub(crate) store: Arc<dyn Store>,
+    /// The store that knows the versions of the other nodes. It is not `store` in a rehearsal.
+    pub(crate) shared_store: Arc<dyn Store>,
     pub(crate) directory: Directory,
     pub(crate) passwords: Arc<Passwords>,
     pub(crate) quotas: Arc<Quotas>,
@@ -60,6 +64,14 @@ pub enum NewPassword {
     Hash(String),
 }
 
+/// A new password that is acceptable.
+enum CheckedPassword {
+    /// It still has to be hashed.
+    Clear(Secret),
+    /// A hash of another server, or no password.
+    Hashed(Credentials),
+}
+
 /// An account to create.
 #[derive(Debug, Clone)]
 pub struct AccountRequest {
@@ -69,6 +81,8 @@ pub struct AccountRequest {
     pub password: NewPassword,
     /// Whether it is enabled.
     pub state: AccountState,
+    /// Whether its logins are refused, although it receives mail.
+    pub logins_disabled: bool,
     /// Its own quota, where it differs from that of its domain.
     pub quota: Quota,
     /// Whether its owner can fetch mail only after the mailbox was imported from another server.
@@ -345,12 +359,55 @@ impl Administration {
             state: AccountState::Enabled,
             quota: Quota::default(),
             awaits_import: false,
+            logins_disabled: false,
         };
         self.create_account(request).await
     }
 
     /// Creates an account.
     pub async fn create_account(&self, request: AccountRequest) -> AdminResult<()> {
+        let (address, password) = self.checked_account(&request).await?;
+        let new = NewAccount {
+            address: address.clone(),
+            credentials: self.credentials(&address, password, Vec::new()).await?,
+            created_at: self.clock.wall(),
+            // No login may succeed before the profile says that logins are off.
+            state: if request.logins_disabled {
+                AccountState::Disabled
+            } else {
+                request.state
+            },
+            quota: request.quota,
+            awaits_import: request.awaits_import,
+        };
+        let without_logins = request.logins_disabled.then(|| Profile {
+            state: request.state,
+            logins_disabled: true,
+            ..new.profile()
+        });
+        match (
+            self.changed(self.store.create_account(new).await),
+            without_logins,
+        ) {
+            (Ok(_), None) => Ok(()),
+            (Ok(id), Some(profile)) => self.put_profile(id, profile).await,
+            (Err(error), _) if error.kind() == ErrorKind::Conflict => {
+                Err(AdministrationError::AddressInUse(address))
+            }
+            (Err(error), _) => Err(error.into()),
+        }
+    }
+
+    /// Refuses what [`Administration::create_account`] refuses, and changes nothing.
+    pub async fn check_account(&self, request: &AccountRequest) -> AdminResult<()> {
+        self.checked_account(request).await.map(drop)
+    }
+
+    /// The address and the password of an account that can be created.
+    async fn checked_account(
+        &self,
+        request: &AccountRequest,
+    ) -> AdminResult<(Address, CheckedPassword)> {
         let (address, existing) = self.kept_in_served_domain(&request.address).await?;
         check_account_name(&address)?;
         if existing.is_some() {
@@ -360,22 +417,10 @@ impl Administration {
             self.check_all_nodes_know(NewerSetting::AwaitedImport)
                 .await?;
         }
-        let credentials = self.credentials(&address, request.password, Vec::new());
-        let new = NewAccount {
-            address: address.clone(),
-            credentials: credentials.await?,
-            created_at: self.clock.wall(),
-            state: request.state,
-            quota: request.quota,
-            awaits_import: request.awaits_import,
-        };
-        match self.changed(self.store.create_account(new).await) {
-            Ok(_id) => Ok(()),
-            Err(error) if error.kind() == ErrorKind::Conflict => {
-                Err(AdministrationError::AddressInUse(address))
-            }
-            Err(error) => Err(error.into()),
+        if request.logins_disabled {
+            self.check_all_nodes_know(NewerSetting::LoginsOff).await?;
         }
+        Ok((address, self.checked_password(&request.password).await?))
     }
 
     /// Whether two addresses are spellings of one.
@@ -428,6 +473,7 @@ impl Administration {
     pub async fn set_password(&self, address: &Address, password: NewPassword) -> AdminResult<()> {
         let (id, profile, existing) = self.account(address).await?;
         let apps = existing.app_passwords;
+        let password = self.checked_password(&password).await?;
         let mut credentials = self.credentials(&profile.address, password, apps).await?;
         credentials.former = existing.former;
         credentials.note_former(existing.scram_sha_256, self.clock.wall());
@@ -610,32 +656,49 @@ impl Administration {
         Ok((id, profile, credentials))
     }
 
+    async fn checked_password(&self, password: &NewPassword) -> AdminResult<CheckedPassword> {
+        let password = match password {
+            NewPassword::Clear(password) => password.clone(),
+            NewPassword::Hash(hash) => match marked_password(hash) {
+                Some(password) => Secret::new(password.to_owned()),
+                None => return self.checked_hash(hash).await.map(CheckedPassword::Hashed),
+            },
+        };
+        self.check_password(&password)?;
+        Ok(CheckedPassword::Clear(password))
+    }
+
+    /// The credentials for a hash of another server, or for `*`.
+    async fn checked_hash(&self, hash: &str) -> AdminResult<Credentials> {
+        if hash == "*" {
+            return Ok(Credentials::without_password());
+        }
+        let imported = self.passwords.import(hash)?;
+        let setting = match old_scheme(&imported) {
+            None => return Ok(imported),
+            Some(BCRYPT_SHA256) => NewerSetting::BcryptSha256Hash,
+            Some(_) => NewerSetting::ForeignHash,
+        };
+        self.check_all_nodes_know(setting).await?;
+        Ok(imported)
+    }
+
     async fn credentials(
         &self,
         address: &Address,
-        password: NewPassword,
+        password: CheckedPassword,
         app_passwords: Vec<AppPassword>,
     ) -> AdminResult<Credentials> {
         let password = match password {
-            NewPassword::Clear(password) => password,
-            NewPassword::Hash(hash) if hash == "*" => {
+            CheckedPassword::Clear(password) => password,
+            CheckedPassword::Hashed(credentials) => {
                 return Ok(Credentials {
                     app_passwords,
-                    ..Credentials::without_password()
+                    ..credentials
                 });
             }
-            NewPassword::Hash(hash) => match marked_password(&hash) {
-                Some(password) => Secret::new(password.to_owned()),
-                None => {
-                    let imported = self.passwords.import(&hash, app_passwords)?;
-                    if old_scheme(&imported).is_some() {
-                        self.check_all_nodes_know(NewerSetting::ForeignHash).await?;
-                    }
-                    return Ok(imported);
-                }
-            },
         };
-        self.check_password(address, &password)?;
+        self.warn_if_short(address, &password);
         let name = self.directory.canonical(address).to_string();
         Ok(self.passwords.make(password, &name, app_passwords).await?)
     }

@@ -84,7 +84,10 @@ impl Administration {
 
     /// The form in which a domain keeps a recipient of its mail. For an address in the alias of a
     /// domain, that is the address in that domain.
-    async fn recipient_name(&self, address: Option<Address>) -> AdminResult<Option<Address>> {
+    pub(super) async fn recipient_name(
+        &self,
+        address: Option<Address>,
+    ) -> AdminResult<Option<Address>> {
         let Some(address) = address else {
             return Ok(None);
         };

@@ -7,6 +7,7 @@ mod access;
 mod accounts;
 mod admin_login;
 mod administrators;
+mod alias_import;
 mod aliases;
 mod audit_log;
 mod deputies;
@@ -18,6 +19,7 @@ mod password_length;
 mod queue;
 mod quota;
 mod references;
+mod rehearsal;
 mod relays;
 mod renaming;
 mod senders;
@@ -35,6 +37,7 @@ pub use admin_login::{
     Principal,
 };
 pub use administrators::{AdminAccounts, AdminAccountsError, NewToken, draw_secret};
+pub use alias_import::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
 pub use aliases::{AliasChange, AliasLine, ForwardingChange};
 pub use audit_log::{AuditFilter, AuditLog, AuditedChange};
 pub use domains::AddressCounts;

@@ -15,6 +15,7 @@ pub(super) enum NewerSetting {
     OldServer,
     AwaitedImport,
     ForeignHash,
+    BcryptSha256Hash,
     LoginsOff,
     AccountForward,
     RestrictedAlias,
@@ -32,6 +33,7 @@ impl NewerSetting {
             Self::OldServer => "the old server of a domain",
             Self::AwaitedImport => "an account that awaits its import",
             Self::ForeignHash => "a password hash of another server",
+            Self::BcryptSha256Hash => "a password hash of Mailu",
             Self::LoginsOff => "an account whose logins are off",
             Self::AccountForward => "an account that forwards",
             Self::RestrictedAlias => "an alias that is only for users who have logged in",
@@ -59,10 +61,10 @@ impl Administration {
     /// Checks that every node that may use the store knows a setting.
     pub(super) async fn check_all_nodes_know(&self, setting: NewerSetting) -> AdminResult<()> {
         let restriction = if setting.is_in_schema_11() {
-            self.store.upgrade_restriction().await?
+            self.shared_store.upgrade_restriction().await?
         } else {
             let remedy = "upgrade all nodes, then: cassmail store migrate --finish";
-            self.store
+            self.shared_store
                 .is_upgrade_pending()
                 .await?
                 .then(|| remedy.to_owned())

@@ -24,17 +24,20 @@ impl Administration {
     }
 
     /// Refuses a password that is too short, or that POP3's PASS and SASL cannot carry.
-    pub(super) fn check_password(&self, address: &Address, password: &Secret) -> AdminResult<()> {
-        let (text, configured) = (password.expose(), self.min_password_length());
-        let min_length = configured.unwrap_or(1);
+    pub(super) fn check_password(&self, password: &Secret) -> AdminResult<()> {
+        let (text, min_length) = (password.expose(), self.min_password_length().unwrap_or(1));
         let is_carried = text.len() <= MAX_PASSWORD_BYTES && !text.contains(['\0', '\r', '\n']);
         if !is_carried || text.chars().count() < min_length {
             return Err(AdministrationError::BadPassword(min_length));
         }
-        if configured.is_none() && is_short_password(text) {
+        Ok(())
+    }
+
+    /// Logs a short password that is accepted because no minimum is configured.
+    pub(super) fn warn_if_short(&self, address: &Address, password: &Secret) {
+        if self.min_password_length().is_none() && is_short_password(password.expose()) {
             let text = "short password accepted; to refuse such, set login.min_password_length";
             tracing::warn!(event = event::SERVICE_ADVICE, user = %address, "{text}");
         }
-        Ok(())
     }
 }

@@ -14,6 +14,8 @@ pub struct StoredPassword {
     pub address: Address,
     /// Whether it is enabled.
     pub state: AccountState,
+    /// Whether its logins are refused, although it receives mail.
+    pub logins_disabled: bool,
     /// The hash with its scheme in braces, as other servers read it; none without a password.
     pub hash: Option<Secret>,
 }
@@ -39,6 +41,7 @@ impl Administration {
                 StoredPassword {
                     address,
                     state: profile.state,
+                    logins_disabled: profile.logins_disabled,
                     hash: credentials
                         .has_password()
                         .then(|| Secret::new(with_scheme(&credentials.password_hash))),

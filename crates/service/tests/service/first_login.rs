@@ -171,6 +171,7 @@ async fn node_with(server: &Arc<ScriptedServer>) -> TestNode {
         state: AccountState::Enabled,
         quota: Quota::default(),
         awaits_import: true,
+        logins_disabled: false,
     };
     node.administration.create_account(request).await.unwrap();
     node

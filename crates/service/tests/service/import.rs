@@ -30,6 +30,7 @@ async fn with_ann(node: TestNode) -> (TestNode, Importer) {
         state: cassmail_store::AccountState::Enabled,
         quota: cassmail_store::Quota::default(),
         awaits_import: true,
+        logins_disabled: false,
     };
     node.administration.create_account(request).await.unwrap();
     let importer = Importer::new(node.administration.clone(), node.retention_worker.clone());

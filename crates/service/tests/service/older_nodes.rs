@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cassmail_mail::Domain;
 use cassmail_service::{
-    AccountRequest, AdministrationError, AliasChange, ForwardingChange, NewPassword,
+    AccountRequest, AdministrationError, AliasChange, ForeignAlias, ForwardingChange, NewPassword,
     SendingLimitsChange,
 };
 use cassmail_store::{
@@ -40,6 +40,7 @@ async fn newer_settings(node: &TestNode) -> Vec<Result<(), AdministrationError>>
         state: AccountState::Enabled,
         quota: Quota::default(),
         awaits_import: true,
+        logins_disabled: false,
     };
     let deputy = Deputy {
         address: carol.clone(),
@@ -96,5 +97,32 @@ async fn newer_settings_are_refused_until_no_older_node_can_run() {
     script.set_older_process(false);
     for result in newer_settings(&node).await {
         result.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn the_check_of_an_import_knows_of_older_nodes() {
+    let script = Script::new();
+    let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new()), &script));
+    let node = TestNode::adjusted_over(store, |_| ()).await;
+    let (admin, bob) = (&node.administration, address("bob@here.example"));
+    let keeps_copy = [ForeignAlias::Address {
+        address: bob.clone(),
+        targets: vec![bob, address("carol@here.example")],
+    }];
+    let of_mailu = "$bcrypt-sha256$2b,4$1AZUrNo6P8LwakuaTCnpA.$y17YEa6NvgzZJRXZZtCMKw2YttJUy2m";
+    let account = AccountRequest {
+        address: address("new@here.example"),
+        password: NewPassword::Hash(of_mailu.to_owned()),
+        state: AccountState::Enabled,
+        quota: Quota::default(),
+        awaits_import: false,
+        logins_disabled: false,
+    };
+    for has_older_node in [true, false] {
+        script.set_older_process(has_older_node);
+        let verdicts = admin.plan_aliases(&keeps_copy).await.unwrap();
+        assert_eq!(verdicts[0].is_err(), has_older_node, "{verdicts:?}");
+        assert_eq!(admin.check_account(&account).await.is_err(), has_older_node);
     }
 }

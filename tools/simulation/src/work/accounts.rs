@@ -50,6 +50,7 @@ pub(crate) async fn set_up_move(server: &Server) -> Result<(), AdministrationErr
         state: AccountState::Enabled,
         quota: Quota::default(),
         awaits_import: true,
+        logins_disabled: false,
     };
     administration.create_account(request).await
 }

@@ -69,7 +69,8 @@ impl ImportedAccount {
             address: self.address.clone(),
             password,
             password_hash,
-            state: (self.is_disabled || self.logins_disabled).then_some(AccountState::Disabled),
+            state: self.is_disabled.then_some(AccountState::Disabled),
+            logins_disabled: self.logins_disabled,
             quota: quota.map(|_| RequestedQuota {
                 octets: self.quota_bytes.map(bound),
                 messages: self.quota_messages.map(bound),

@@ -1,18 +1,20 @@
 //! `account import`: sends the accounts of a table to the server, and reports the results.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::Path;
 
 use cassmail_admin::Client;
-use cassmail_admin::api::{List, accounts};
+use cassmail_admin::api::{List, accounts, import_checks};
 use cassmail_mail::Address;
 use cassmail_net::Clock;
+use cassmail_service::is_short_password;
 use cassmail_tables::{AccountTable, Line, Text};
 
 use super::account::{ImportedAccount, ImportedPassword, RowRules};
 use super::report::{Noun, Report};
 use super::{ImportOptions, refused_file};
 use crate::commands::api::{call, items};
+use crate::commands::password::warn_of_short;
 use crate::exit::Outcome;
 use crate::print;
 
@@ -33,90 +35,117 @@ struct AccountCounts {
     schemes: BTreeMap<&'static str, u64>,
     disabled: u64,
     without_password: u64,
+    short_passwords: u64,
+}
+
+/// An import in progress.
+struct Import<'a> {
+    client: &'a Client,
+    options: &'a ImportOptions,
+    report: Report<'a>,
+    counts: AccountCounts,
+    /// The canonical addresses of all accounts so far. A check does not create them, so the server
+    /// cannot know those of earlier batches.
+    created: HashSet<String>,
 }
 
 /// Creates the accounts of all correct lines, and names the other lines.
 pub(super) async fn import(
     client: &Client,
     file: &Path,
-    text: Text,
+    text: &Text,
     options: &ImportOptions,
 ) -> Outcome {
-    let mut report = Report::new(file, NOUN);
-    let table = AccountTable::of(&text).map_err(|reason| refused_file(file, reason))?;
-    let found = read_accounts(&table, options, &mut report);
-    drop(text);
-    if are_aliases(&found) {
+    let table = AccountTable::of(text).map_err(|reason| refused_file(file, reason))?;
+    if has_aliases(&table) {
         let reason = "the passwords are addresses, as in a table of aliases; import that with: \
                       cassmail alias import FILE";
         return Err(refused_file(file, reason));
     }
-    let mut counts = AccountCounts::default();
-    for batch in found.chunks(BATCH_SIZE) {
-        let problems = send(client, batch, options).await;
-        let problems = problems.map_err(|failure| report.interrupted(&state(batch), failure))?;
-        for (account, problem) in batch.iter().zip(problems) {
-            if let Some(problem) = problem {
-                report.rejected(account.line, problem);
-                continue;
-            }
-            report.created();
-            counts.add(account);
-            for note in &account.notes {
-                report.note(account.line, *note);
-            }
-        }
-    }
-    let outcome = report.finish(options.is_check);
-    counts.print();
+    let mut import = Import {
+        client,
+        options,
+        report: Report::new(file, NOUN),
+        counts: AccountCounts::default(),
+        created: HashSet::new(),
+    };
+    import.send_all(&table).await?;
+    let outcome = import.report.finish(options.is_check);
+    import.counts.print();
+    warn_of_short(client, import.counts.short_passwords).await;
     outcome
 }
 
-/// The accounts of all lines that are understood.
-fn read_accounts(
-    table: &AccountTable<'_>,
-    options: &ImportOptions,
-    report: &mut Report<'_>,
-) -> Vec<ImportedAccount> {
-    let today = Clock::system().wall_micros() / MICROS_PER_DAY;
-    let rules = RowRules::new(table, options, today);
-    let (mut accounts, mut ignored_fields) = (Vec::new(), BTreeSet::new());
-    for Line { number, entry } in table.lines() {
-        let fields = entry.iter().flat_map(|row| &row.passwd);
-        ignored_fields.extend(fields.flat_map(|fields| fields.ignored.iter().cloned()));
-        let entry = entry.and_then(|row| rules.account(number, &row));
-        accounts.extend(report.read(Line { number, entry }));
-    }
-    report.ignored("columns", &table.ignored_columns());
-    report.ignored("fields", &Vec::from_iter(ignored_fields));
-    accounts
-}
-
-/// Whether all passwords are addresses. Their owners could not log in, but others could.
-fn are_aliases(found: &[ImportedAccount]) -> bool {
-    let is_address = |account: &ImportedAccount| match &account.password {
-        ImportedPassword::Clear(text) => text
-            .split(',')
-            .all(|one| one.trim().parse::<Address>().is_ok()),
-        _ => false,
+/// Whether the passwords of all of several rows are addresses. Their owners could not log in, but
+/// others could.
+fn has_aliases(table: &AccountTable<'_>) -> bool {
+    let rows = || table.lines().filter_map(|line| line.entry.ok());
+    let are_addresses = |text: &str| {
+        text.split(',')
+            .all(|one| one.trim().parse::<Address>().is_ok())
     };
-    found.len() > 1 && found.iter().all(is_address)
+    rows().nth(1).is_some() && rows().all(|row| are_addresses(&row.password))
 }
 
-/// Creates accounts; returns for each one why it was not created.
-async fn send(
-    client: &Client,
-    batch: &[ImportedAccount],
-    options: &ImportOptions,
-) -> Outcome<Vec<Option<String>>> {
-    if options.is_check {
-        return Ok(vec![None; batch.len()]);
+impl Import<'_> {
+    async fn send_all(&mut self, table: &AccountTable<'_>) -> Outcome {
+        let today = Clock::system().wall_micros() / MICROS_PER_DAY;
+        let rules = RowRules::new(table, self.options, today);
+        let (mut batch, mut ignored_fields) = (Vec::new(), BTreeSet::new());
+        for Line { number, entry } in table.lines() {
+            let fields = entry.iter().flat_map(|row| &row.passwd);
+            ignored_fields.extend(fields.flat_map(|fields| fields.ignored.iter().cloned()));
+            let entry = entry.and_then(|row| rules.account(number, &row));
+            batch.extend(self.report.read(Line { number, entry }));
+            if batch.len() == BATCH_SIZE {
+                self.send(&std::mem::take(&mut batch)).await?;
+            }
+        }
+        if !batch.is_empty() {
+            self.send(&batch).await?;
+        }
+        self.report.ignored("columns", &table.ignored_columns());
+        self.report
+            .ignored("fields", &Vec::from_iter(ignored_fields));
+        Ok(())
     }
-    let request = |account: &ImportedAccount| account.request(options.awaits_import);
-    let sent = List(batch.iter().map(request).collect());
-    let results = items(call(client, &accounts::IMPORT, [], &sent).await?);
-    let problems = results.iter().map(|result| result["problem"].as_str());
-    Ok(problems.map(|problem| problem.map(str::to_owned)).collect())
+
+    async fn send(&mut self, batch: &[ImportedAccount]) -> Outcome {
+        let endpoint = if self.options.is_check {
+            &import_checks::OF_ACCOUNTS
+        } else {
+            &accounts::IMPORT
+        };
+        let request = |account: &ImportedAccount| account.request(self.options.awaits_import);
+        let sent = List(batch.iter().map(request).collect());
+        let results = call(self.client, endpoint, [], &sent).await;
+        let results = results.map_err(|failure| {
+            if self.options.is_check {
+                return failure;
+            }
+            self.report.interrupted(&state(batch), failure)
+        })?;
+        for (account, result) in batch.iter().zip(items(results)) {
+            let address = result["canonical_address"].as_str();
+            if address.is_some_and(|address| self.created.contains(address)) {
+                self.report.rejected(account.line, accounts::DUPLICATE);
+            } else if let Some(problem) = result["problem"].as_str() {
+                self.report.rejected(account.line, problem);
+            } else {
+                self.created.extend(address.map(str::to_owned));
+                self.record(account);
+            }
+        }
+        Ok(())
+    }
+
+    fn record(&mut self, account: &ImportedAccount) {
+        self.report.created();
+        self.counts.add(account);
+        for note in &account.notes {
+            self.report.note(account.line, *note);
+        }
+    }
 }
 
 /// Which lines were imported, if the request for this batch has failed.
@@ -132,10 +161,12 @@ fn state(batch: &[ImportedAccount]) -> String {
 impl AccountCounts {
     fn add(&mut self, account: &ImportedAccount) {
         self.disabled += u64::from(account.is_disabled);
-        match account.password {
-            ImportedPassword::Hash { scheme, .. } => *self.schemes.entry(scheme).or_default() += 1,
+        match &account.password {
+            ImportedPassword::Hash { scheme, .. } => *self.schemes.entry(*scheme).or_default() += 1,
             ImportedPassword::Missing => self.without_password += 1,
-            ImportedPassword::Clear(_) => {}
+            ImportedPassword::Clear(text) => {
+                self.short_passwords += u64::from(is_short_password(text));
+            }
         }
     }
 

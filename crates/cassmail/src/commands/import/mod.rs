@@ -46,7 +46,7 @@ pub(super) async fn import(client: &Client, file: &Path, options: &ImportOptions
         let table = AliasTable::read(&text, options.domain.as_deref());
         return aliases::import(client, file, table, options.is_check).await;
     }
-    accounts::import(client, file, text, options).await
+    accounts::import(client, file, &text, options).await
 }
 
 /// Creates the aliases of a file.

@@ -68,6 +68,11 @@ impl<'a> Report<'a> {
         self.created += 1;
     }
 
+    /// Counts an entry that exists already, exactly as the line describes it.
+    pub(super) fn existing(&mut self) {
+        self.existing += 1;
+    }
+
     pub(super) fn rejected(&mut self, line: usize, reason: impl Into<String>) {
         self.rejected += 1;
         self.note(line, reason);

@@ -28,7 +28,8 @@ use crate::cpu_work::CpuWork;
 use crate::login::hash_pool::Memory;
 use crate::login::salt::{SaltSecret, Salts, ScramParameters};
 use argon2id::{decoy, hash};
-use schemes::{BCRYPT_SHA256, DigestSalt, Hash};
+pub(crate) use schemes::BCRYPT_SHA256;
+use schemes::{DigestSalt, Hash};
 pub use schemes::{HashError, usual_spelling};
 use turns::DomainTurns;
 use workers::HashWorkers;
@@ -189,11 +190,7 @@ impl Passwords {
 
     /// Credentials with a hash from another server. They can be used for SCRAM only if the hash
     /// consists of SCRAM keys.
-    pub(crate) fn import(
-        &self,
-        hash: &str,
-        app_passwords: Vec<AppPassword>,
-    ) -> Result<Credentials, HashError> {
+    pub(crate) fn import(&self, hash: &str) -> Result<Credentials, HashError> {
         let hash = &*usual_spelling(hash);
         let read = Hash::imported(hash)?;
         let keys = match &read {
@@ -207,7 +204,6 @@ impl Passwords {
         };
         Ok(Credentials {
             scram_sha_256: keys,
-            app_passwords,
             ..Credentials::of_hash(hash)
         })
     }
@@ -542,7 +538,7 @@ pub(crate) mod tests {
     #[tokio::test]
     async fn an_upgrade_replaces_an_old_hash_and_keeps_everything_else() {
         let passwords = Passwords::new(&cheap()).unwrap();
-        let mut old = passwords.import("{SHA}NWoZK3kTsExUV00Ywo1G5jlUKKs=", Vec::new());
+        let mut old = passwords.import("{SHA}NWoZK3kTsExUV00Ywo1G5jlUKKs=");
         let old = old.as_mut().unwrap();
         old.note_former(Some("former".to_owned()), UnixTime::from_micros(1));
         assert_eq!(
@@ -592,7 +588,7 @@ pub(crate) mod tests {
         let hash = format!("{{SCRAM-SHA-256}}{keys}");
         let imported = |scram| {
             let passwords = Passwords::new(&PasswordOptions { scram, ..cheap() }).unwrap();
-            let credentials = passwords.import(&hash, Vec::new()).unwrap();
+            let credentials = passwords.import(&hash).unwrap();
             credentials
                 .scram_sha_256
                 .map(|keys| keys.parse::<ScramKeys>().unwrap())

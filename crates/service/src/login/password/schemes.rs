@@ -147,7 +147,7 @@ struct Argon2Limits {
 const LEAST_YESCRYPT_BLOCKS: u64 = 1024;
 
 /// The scheme of Passlib, which Dovecot does not know.
-pub(super) const BCRYPT_SHA256: &str = "bcrypt-sha256";
+pub(crate) const BCRYPT_SHA256: &str = "bcrypt-sha256";
 
 /// The schemes that have only the format `$id$...`.
 const CRYPT_SCHEMES: [&str; 7] = [

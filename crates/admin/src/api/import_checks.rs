@@ -1,0 +1,60 @@
+//! `/v1/accounts/check`, `/v1/aliases/check`: what an import would do.
+
+use cassmail_store::Scope;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::accounts::{ImportResult, NewAccount};
+use super::{Endpoint, List, domains_of};
+
+pub const OF_ACCOUNTS: Endpoint<(), List<NewAccount>, List<ImportResult>> =
+    Endpoint::post("/v1/accounts/check", Scope::AccountsWrite)
+        .summary("Gives the results of an import of accounts, and changes nothing.")
+        .changes_nothing()
+        .domains_in(|List(all)| domains_of(all.iter().map(|new| &new.address)));
+
+/// Only for administrators of the whole server, since it shows which targets exist.
+pub const OF_ALIASES: Endpoint<(), List<AliasEntry>, List<AliasVerdictInfo>> =
+    Endpoint::post("/v1/aliases/check", Scope::AccountsWrite)
+        .summary("Says what the aliases of another server become here, and changes nothing.")
+        .changes_nothing();
+
+/// An entry of another server's alias table. Its result may depend on the entries before it.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = AliasEntry)]
+pub struct AliasEntry {
+    /// An address; `@DOMAIN` for all addresses of a domain.
+    pub address: String,
+    /// Addresses; `@DOMAIN` for the same address in that domain.
+    pub targets: Vec<String>,
+}
+
+/// The result for one entry.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = AliasVerdict)]
+pub struct AliasVerdictInfo {
+    pub action: ImportAction,
+    /// Why the entry is rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
+    /// For a forward: its targets, without the account itself.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub forward_to: Vec<String>,
+    /// Targets that would get no mail, since they do not exist or are disabled.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dead_targets: Vec<String>,
+}
+
+/// What an import does with an entry. `keep`: it exists already. `forward`: the address is an
+/// account, which keeps a copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ImportAction {
+    Reject,
+    Keep,
+    AddAlias,
+    SetCatchAll,
+    AddDomain,
+    Forward,
+}

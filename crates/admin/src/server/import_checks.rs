@@ -1,0 +1,98 @@
+//! `/v1/accounts/check`, `/v1/aliases/check`.
+
+use cassmail_mail::Address;
+use cassmail_service::{AliasAction, AliasPlan, ForeignAlias};
+
+use super::accounts::{self, ImportMode};
+use super::aliases::read_targets;
+use super::{Api, ApiResult, Call, Routes};
+use crate::api::accounts::{ImportResult, NewAccount};
+use crate::api::import_checks::{
+    AliasEntry, AliasVerdictInfo, ImportAction, OF_ACCOUNTS, OF_ALIASES,
+};
+use crate::api::{List, field};
+use crate::problem::Problem;
+
+pub(super) fn serve(routes: Routes) -> Routes {
+    routes
+        .serve(OF_ACCOUNTS, of_accounts)
+        .serve(OF_ALIASES, of_aliases)
+}
+
+async fn of_accounts(api: Api, call: Call<(), List<NewAccount>>) -> ApiResult<List<ImportResult>> {
+    Ok(accounts::import_all(&api, call, ImportMode::Check).await)
+}
+
+async fn of_aliases(
+    api: Api,
+    call: Call<(), List<AliasEntry>>,
+) -> ApiResult<List<AliasVerdictInfo>> {
+    let mut entries = Vec::new();
+    let read = call.input.0.into_iter();
+    let read: Vec<_> = read
+        .map(|entry| read_entry(&entry).map(|read| entries.push(read)))
+        .collect();
+    let mut planned = api.administration.plan_aliases(&entries).await?.into_iter();
+    let verdicts = read.into_iter().map_while(|read| match read {
+        Ok(()) => planned.next().map(|verdict| match verdict {
+            Ok(plan) => plan.into(),
+            Err(refusal) => AliasVerdictInfo::rejected(refusal.to_string()),
+        }),
+        Err(problem) => Some(AliasVerdictInfo::rejected(problem.detail)),
+    });
+    Ok(List(verdicts.collect()))
+}
+
+fn read_entry(entry: &AliasEntry) -> ApiResult<ForeignAlias> {
+    let Some(domain) = entry.address.strip_prefix('@') else {
+        return Ok(ForeignAlias::Address {
+            address: field("address", &entry.address)?,
+            targets: read_targets(&entry.targets)?,
+        });
+    };
+    let domain = field("address", domain)?;
+    let [target] = &entry.targets[..] else {
+        let text = "a catch-all has exactly one target; name an alias with these targets";
+        return Err(Problem::invalid("targets", text));
+    };
+    Ok(match target.strip_prefix('@') {
+        Some(of) => ForeignAlias::Domain {
+            name: domain,
+            of: field("targets", of)?,
+        },
+        None => ForeignAlias::CatchAll {
+            domain,
+            target: field("targets", target)?,
+        },
+    })
+}
+
+impl AliasVerdictInfo {
+    fn rejected(problem: String) -> Self {
+        Self {
+            action: ImportAction::Reject,
+            problem: Some(problem),
+            forward_to: Vec::new(),
+            dead_targets: Vec::new(),
+        }
+    }
+}
+
+impl From<AliasPlan> for AliasVerdictInfo {
+    fn from(plan: AliasPlan) -> Self {
+        let texts = |all: &[Address]| all.iter().map(ToString::to_string).collect();
+        let (action, forward_to) = match plan.action {
+            AliasAction::Keep => (ImportAction::Keep, Vec::new()),
+            AliasAction::AddAlias => (ImportAction::AddAlias, Vec::new()),
+            AliasAction::SetCatchAll => (ImportAction::SetCatchAll, Vec::new()),
+            AliasAction::AddDomain => (ImportAction::AddDomain, Vec::new()),
+            AliasAction::Forward(targets) => (ImportAction::Forward, texts(&targets)),
+        };
+        Self {
+            action,
+            problem: None,
+            forward_to,
+            dead_targets: texts(&plan.dead_ends),
+        }
+    }
+}
