@@ -1,6 +1,433 @@
-//! The arguments of commands for the forward of an account, and for sending limits.
+//! The arguments of commands for domains, accounts and aliases.
 
-use clap::{Args, ValueEnum};
+use std::path::PathBuf;
+
+use cassmail_admin::api::Size;
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
+
+use super::{OldServer, Switch};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum DomainCommand {
+    /// Add a domain; for an existing one, change its postmaster
+    Add {
+        /// Name of the domain
+        name: String,
+        /// Account that gets the mail for postmaster and abuse
+        #[arg(long, value_name = "ACCOUNT")]
+        postmaster: Option<String>,
+        /// Make it an alias of this domain: each address means the same one there
+        #[arg(long, value_name = "DOMAIN", conflicts_with = "postmaster")]
+        alias_of: Option<String>,
+    },
+    /// Give all addresses of a domain another domain; the old one becomes an alias
+    ///
+    /// Mailboxes, passwords and settings stay. Users can log in with either address. If the command
+    /// is interrupted, repeat it.
+    Rename {
+        /// Name of the domain
+        old: String,
+        /// New name
+        new: String,
+    },
+    /// List domains
+    List {
+        /// Also count the accounts, aliases and messages of each domain
+        #[arg(long)]
+        usage: bool,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Change the retention of a domain, and the server from which its accounts move here
+    #[command(group = ArgGroup::new("change").required(true).multiple(true)
+        .args(["days", "messages", "size", "old_server"]))]
+    Set {
+        /// Name of the domain
+        name: String,
+        #[command(flatten)]
+        retention: RetentionArgs,
+        /// A POP3 server that knows the passwords of accounts without one here: pop3s://HOST. The
+        /// first login is checked there and imports the mailbox, later ones fetch new mail; none:
+        /// no longer
+        #[arg(long, value_name = "URL")]
+        old_server: Option<OldServer>,
+    },
+    /// Show and change the quota of a domain, for accounts without a quota of their own
+    #[command(subcommand)]
+    Quota(DomainQuotaCommand),
+    /// Show the DNS records that a domain needs, and which are there
+    ///
+    /// Each line has the state (present, missing, different, recommended, obsolete, unknown), the
+    /// type, the name, the value to publish, and what else is to be known.
+    Records {
+        /// Name of the domain
+        name: String,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Show and change how much each account of a domain may send
+    SendingLimits {
+        /// Name of the domain
+        name: String,
+        #[command(flatten)]
+        limits: SendingLimitsArgs,
+    },
+    /// Suspend a domain: rejects its mail and the logins of its accounts, keeps stored mail
+    Disable {
+        /// Name of the domain
+        name: String,
+    },
+    /// Enable a disabled domain
+    Enable {
+        /// Name of the domain
+        name: String,
+    },
+    /// Remove a domain
+    Remove {
+        /// Name of the domain
+        name: String,
+        /// Also remove its accounts with their mail, and its aliases
+        #[arg(long)]
+        with_accounts: bool,
+        /// Do not ask for confirmation; scripts are never asked
+        #[arg(long, requires = "with_accounts")]
+        yes: bool,
+    },
+}
+
+/// Limits of retention.
+#[derive(Debug, Args)]
+pub(crate) struct RetentionArgs {
+    /// Remove messages older than DAYS; none: no limit; default: inherit from domain or
+    /// configuration
+    #[arg(long = "keep-days", value_name = "DAYS")]
+    pub(crate) days: Option<String>,
+    /// Keep only the newest N messages; none or default as above
+    #[arg(long = "keep-messages", value_name = "N")]
+    pub(crate) messages: Option<String>,
+    /// Keep only the newest messages up to SIZE, such as 2GiB; none or default as above
+    #[arg(long = "keep-size", value_name = "SIZE")]
+    pub(crate) size: Option<String>,
+}
+
+impl RetentionArgs {
+    /// Whether nothing is to be changed.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.days.is_none() && self.messages.is_none() && self.size.is_none()
+    }
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AccountCommand {
+    /// Create an account
+    Add {
+        /// Address of the account
+        address: String,
+        /// Read the password from standard input instead of asking for it
+        #[arg(long)]
+        password_stdin: bool,
+    },
+    /// List accounts
+    List {
+        /// Only addresses of this domain
+        #[arg(long)]
+        domain: Option<String>,
+        /// Only accounts that have not logged in since their import, with the scheme of their
+        /// password hash
+        #[arg(long)]
+        old_hashes: bool,
+        /// Also count the messages of accounts without a quota
+        #[arg(long)]
+        usage: bool,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Change the password of an account, and end its sessions
+    #[command(alias = "passwd")]
+    Password {
+        /// Address of the account
+        address: String,
+        /// Read the password from standard input instead of asking for it
+        #[arg(long)]
+        password_stdin: bool,
+    },
+    /// Give an account another address; the old one becomes an alias
+    ///
+    /// Mailbox, passwords and settings stay. Mail programs can log in with either address.
+    Rename {
+        /// Address of the account
+        old: String,
+        /// New address: one that is not used, or an alias of this account alone
+        new: String,
+    },
+    /// Disable an account: rejects mail and logins, keeps stored mail
+    Disable {
+        /// Address of the account
+        address: String,
+    },
+    /// Enable a disabled account
+    Enable {
+        /// Address of the account
+        address: String,
+    },
+    /// Change the retention of an account, and switch its logins off or on
+    #[command(group = ArgGroup::new("change").required(true).multiple(true)
+        .args(["days", "messages", "size", "logins"]))]
+    Set {
+        /// Address of the account
+        address: String,
+        #[command(flatten)]
+        retention: RetentionArgs,
+        /// off: refuse logins, but keep receiving mail; on: allow them again
+        #[arg(long, value_name = "SWITCH")]
+        logins: Option<Switch>,
+    },
+    /// Show and change where an account forwards its new mail
+    ///
+    /// If no target would get a message, the account keeps it.
+    Forward(ForwardArgs),
+    /// Show and change how much an account may send
+    SendingLimits {
+        /// Address of the account
+        address: String,
+        #[command(flatten)]
+        limits: SendingLimitsArgs,
+    },
+    /// Show and change the quota of an account
+    #[command(subcommand)]
+    Quota(AccountQuotaCommand),
+    /// Remove an account with its mail
+    Remove {
+        /// Address of the account
+        address: String,
+        /// Do not ask for confirmation; scripts are never asked
+        #[arg(long)]
+        yes: bool,
+    },
+    /// App passwords: further passwords of an account, one for each device
+    #[command(subcommand)]
+    AppPassword(AppPasswordCommand),
+    /// Show the addresses in other domains that an account may write in From; add and remove some
+    ///
+    /// An account may always use the addresses that deliver to it.
+    Senders {
+        /// Address of the account
+        address: String,
+        /// Address to allow
+        #[arg(long, value_name = "ADDRESS")]
+        add: Vec<String>,
+        /// Address to allow no longer
+        #[arg(long, value_name = "ADDRESS")]
+        remove: Vec<String>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Show who gets a copy of all new mail of an account; add and remove such accounts
+    ///
+    /// The account itself keeps getting its mail.
+    Copies {
+        /// Address of the account
+        address: String,
+        /// Account that gets the copies
+        #[arg(long, value_name = "ADDRESS")]
+        to: Option<String>,
+        /// Last day, such as 2027-01-10 (UTC); without it, copies do not end
+        #[arg(long, value_name = "DATE", requires = "to")]
+        until: Option<String>,
+        /// Account that gets no more copies
+        #[arg(long, value_name = "ADDRESS")]
+        remove: Option<String>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Create accounts from the user table of another server, with their password hashes
+    ///
+    /// The file is a table with addresses and passwords, an export of PostfixAdmin, a passwd file
+    /// of Dovecot, or /etc/shadow. PostfixAdmin has its aliases in another table, which is imported
+    /// as well.
+    Import {
+        /// The file; - for standard input
+        file: PathBuf,
+        /// Domain of names without one
+        #[arg(long)]
+        domain: Option<String>,
+        /// Unit of quotas without one, such as MiB for iRedMail [default: bytes]
+        #[arg(long, value_name = "UNIT", value_parser = unit_of_sizes)]
+        quota_unit: Option<Size>,
+        /// Say what the import would do with each line, and change nothing
+        #[arg(long)]
+        check: bool,
+        /// Accept mail for these accounts, but do not let their owners fetch it before their
+        /// mailboxes are imported: cassmail mailbox import
+        #[arg(long)]
+        await_import: bool,
+    },
+    /// Write accounts with their password hashes to a file, for Dovecot or another cassmail
+    ///
+    /// It is a passwd file. Only administrators of the whole server may do it, and the audit log
+    /// has who did.
+    Export {
+        /// The new file, which only its owner can read; - for standard output
+        file: PathBuf,
+        /// Only accounts of this domain
+        #[arg(long)]
+        domain: Option<String>,
+    },
+}
+
+fn unit_of_sizes(unit: &str) -> Result<Size, &'static str> {
+    Size::of_unit(unit).ok_or("expected a unit such as B, KiB, MiB or MB")
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AccountQuotaCommand {
+    /// Count the messages of an account, and show usage and limits
+    Show {
+        /// Address of the account
+        address: String,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Change the quota of an account
+    Set {
+        /// Address of the account
+        address: String,
+        #[command(flatten)]
+        quota: QuotaArgs,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum DomainQuotaCommand {
+    /// Show the quota that applies to accounts without a quota of their own
+    Show {
+        /// Name of the domain
+        name: String,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Change the quota for accounts without a quota of their own
+    Set {
+        /// Name of the domain
+        name: String,
+        #[command(flatten)]
+        quota: QuotaArgs,
+    },
+}
+
+/// Limits of a quota.
+#[derive(Debug, Args)]
+#[group(required = true, multiple = true)]
+pub(crate) struct QuotaArgs {
+    /// Maximum size, such as 2GiB; none: no limit; default: inherit from domain or configuration
+    #[arg(long, value_name = "SIZE")]
+    pub(crate) size: Option<String>,
+    /// Maximum number of messages; none or default as above
+    #[arg(long, value_name = "N")]
+    pub(crate) messages: Option<String>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AppPasswordCommand {
+    /// Create an app password and print it; it cannot be shown again
+    Add {
+        /// Address of the account
+        address: String,
+        /// Name of the app password, such as the device
+        name: String,
+        /// Service that accepts it [default: both]
+        #[arg(long = "for", value_name = "SERVICE")]
+        service: Option<LoginService>,
+    },
+    /// List app passwords: name, services, date of creation
+    List {
+        /// Address of the account
+        address: String,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Remove an app password
+    Remove {
+        /// Address of the account
+        address: String,
+        /// Name of the app password
+        name: String,
+    },
+}
+
+/// A service with logins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum LoginService {
+    /// To fetch mail.
+    Pop3,
+    /// To send mail.
+    Submission,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AliasCommand {
+    /// Create an alias; @DOMAIN is the catch-all of a domain
+    Add {
+        /// Address of the alias, or @DOMAIN
+        address: String,
+        /// Addresses that get its mail
+        #[arg(required = true)]
+        targets: Vec<String>,
+        /// Who may write to it [default: anyone]
+        #[arg(long, value_name = "WHO")]
+        senders: Option<AliasSenders>,
+    },
+    /// Add and remove targets of an alias, and change who may write to it
+    Change {
+        /// Address of the alias
+        address: String,
+        /// Target to add
+        #[arg(long, value_name = "ADDRESS", required_unless_present_any = ["remove", "senders"])]
+        add: Vec<String>,
+        /// Target to remove
+        #[arg(long, value_name = "ADDRESS")]
+        remove: Vec<String>,
+        /// Who may write to it
+        #[arg(long, value_name = "WHO")]
+        senders: Option<AliasSenders>,
+    },
+    /// Create the aliases of another server
+    ///
+    /// The file is a table of Postfix, virtual(5) or aliases(5), or the table alias of
+    /// PostfixAdmin.
+    Import {
+        /// The file; - for standard input
+        file: PathBuf,
+        /// Domain of names without one
+        #[arg(long)]
+        domain: Option<String>,
+        /// Say what the import would do with each line, and change nothing
+        #[arg(long)]
+        check: bool,
+    },
+    /// List aliases
+    List {
+        /// Only addresses of this domain
+        #[arg(long)]
+        domain: Option<String>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Remove an alias
+    Remove {
+        /// Address of the alias, or @DOMAIN
+        address: String,
+    },
+}
 
 /// A change of the forward of an account.
 #[derive(Debug, Args)]

@@ -5,7 +5,8 @@
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_store::{AccountState, Credentials, Profile, Records as _};
 
-use super::accounts::{AdminResult, Administration, AdministrationError};
+use super::accounts::{AdminResult, Administration};
+use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 
 /// Maximum number of attempts to end sessions. One fails only if the credentials are changed at the

@@ -6,8 +6,9 @@ use std::collections::{BTreeSet, HashMap};
 use cassmail_mail::{Address, Domain};
 use cassmail_store::{AddressEntry, DomainEntry};
 
-use super::accounts::{AdminResult, Administration, AdministrationError};
+use super::accounts::{AdminResult, Administration};
 use super::aliases::ForwardingChange;
+use super::error::AdministrationError;
 use crate::directory::{Resolution, is_role, postmaster_of};
 
 /// An entry of another server's alias table.

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use cassmail_mail::{Address, Domain, LocalPart};
 use cassmail_store::{AddressEntry, AddressFilter, AliasSenders, ErrorKind, Forwarding, NewAlias};
 
-use super::accounts::{
-    AdminResult, Administration, AdministrationError, check_account_name, missing_is,
-};
+use super::accounts::{AdminResult, Administration, check_account_name, missing_is};
+use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 use crate::directory::is_role;
 

@@ -3,7 +3,8 @@
 use cassmail_mail::Address;
 use cassmail_store::{Deputy, Profile};
 
-use super::accounts::{AdminResult, Administration, AdministrationError};
+use super::accounts::{AdminResult, Administration};
+use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 use crate::directory::Resolution;
 

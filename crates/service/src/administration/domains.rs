@@ -5,9 +5,8 @@ use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{AddressEntry, AddressFilter, DomainEntry, Quota, Records as _, Usage};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::accounts::{
-    AdminResult, Administration, AdministrationError, READS_AT_ONCE, RetentionChange,
-};
+use super::accounts::{AdminResult, Administration, READS_AT_ONCE, RetentionChange};
+use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 use crate::directory::Resolution;
 use crate::outbound::signing::forget_keys;

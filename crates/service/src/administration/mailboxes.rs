@@ -14,7 +14,8 @@ use cassmail_store::{
 };
 use cassmail_telemetry::{Outcome, event};
 
-use super::accounts::{AdminResult, Administration, AdministrationError};
+use super::accounts::{AdminResult, Administration};
+use super::error::AdministrationError;
 use crate::import::{ListedImports, list_mailbox};
 use crate::policy::quota::{QuotaUsage, Receiver};
 

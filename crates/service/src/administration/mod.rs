@@ -12,6 +12,7 @@ mod aliases;
 mod audit_log;
 mod deputies;
 mod domains;
+mod error;
 mod live_status;
 mod mailboxes;
 mod older_nodes;
@@ -29,8 +30,7 @@ mod trace_search;
 
 pub(crate) use accounts::AdminResult;
 pub use accounts::{
-    AccountLine, AccountRequest, Administration, AdministrationError, AppPasswordLine, NewPassword,
-    RetentionChange,
+    AccountLine, AccountRequest, Administration, AppPasswordLine, NewPassword, RetentionChange,
 };
 pub use admin_login::{
     AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins, AdminState, PasswordVersion,
@@ -41,6 +41,7 @@ pub use alias_import::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, Forei
 pub use aliases::{AliasChange, AliasLine, ForwardingChange};
 pub use audit_log::{AuditFilter, AuditLog, AuditedChange};
 pub use domains::AddressCounts;
+pub use error::AdministrationError;
 pub use live_status::{LiveStatus, LoginKind, SessionLine, ThrottleTarget, ThrottledLine};
 pub(crate) use mailboxes::Removal;
 pub use mailboxes::{MailboxExport, MailboxReport, MessageHeader, MessageLine};

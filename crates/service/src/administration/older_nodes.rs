@@ -3,7 +3,8 @@
 //! Such a node would drop or reject mail, or let users see a mailbox that is not complete. Removing
 //! these settings is always allowed.
 
-use super::accounts::{AdminResult, Administration, AdministrationError};
+use super::accounts::{AdminResult, Administration};
+use super::error::AdministrationError;
 
 /// A setting that a released version does not know.
 #[derive(Debug, Clone, Copy)]

@@ -3,7 +3,8 @@
 use cassmail_mail::{Address, Secret};
 use cassmail_telemetry::event;
 
-use super::accounts::{AdminResult, Administration, AdministrationError};
+use super::accounts::{AdminResult, Administration};
+use super::error::AdministrationError;
 
 /// The number of characters that a password should have if no minimum is configured (NIST SP
 /// 800-63B). Web pages require it; programs only get a warning, since they may be older than it.

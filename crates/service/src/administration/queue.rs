@@ -10,7 +10,8 @@ use cassmail_store::{
     SuppressedRecipient,
 };
 
-use super::accounts::{AdminResult, AdministrationError};
+use super::accounts::AdminResult;
+use super::error::AdministrationError;
 use crate::outbound::queue_control::may_be_for;
 use crate::outbound::{Outbound, QueueAction, QueueView};
 

@@ -5,7 +5,8 @@ use std::ops::ControlFlow;
 use cassmail_mail::{Address, Domain};
 use cassmail_store::{Bound, DomainEntry, Quota, Records as _};
 
-use super::accounts::{AdminResult, Administration, AdministrationError};
+use super::accounts::{AdminResult, Administration};
+use super::error::AdministrationError;
 use crate::policy::quota::{
     QuotaLimits, QuotaUsage, Receiver, RecountMode, RecountReport, recount,
 };

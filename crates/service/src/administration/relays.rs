@@ -2,7 +2,8 @@
 
 use cassmail_mail::{AccountId, Address};
 
-use super::accounts::{AdminResult, Administration, AdministrationError};
+use super::accounts::{AdminResult, Administration};
+use super::error::AdministrationError;
 use crate::relays::RelayClient;
 
 /// A relay as an administrator sees it.

@@ -10,8 +10,9 @@ use cassmail_store::{
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::accounts::{AdminResult, Administration, AdministrationError, check_account_name};
+use super::accounts::{AdminResult, Administration, check_account_name};
 use super::domains::AddressCounts;
+use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 
 /// Addresses that are read at once.

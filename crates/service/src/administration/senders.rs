@@ -4,7 +4,8 @@
 use cassmail_mail::{AccountId, Address};
 use cassmail_store::{further_senders, put_further_senders};
 
-use super::accounts::{AdminResult, Administration, AdministrationError};
+use super::accounts::{AdminResult, Administration};
+use super::error::AdministrationError;
 
 /// At most this many further senders of an account.
 const MOST: usize = 100;

@@ -1,0 +1,179 @@
+//! `alias`: creates, changes, lists and removes aliases and catch-alls.
+
+use axum::Json;
+use cassmail_admin::Client;
+use cassmail_admin::api::aliases::{self, AliasTargets, NewAlias};
+use cassmail_admin::api::domains::{self, CatchAll};
+use cassmail_mail::{Address, Domain};
+use serde_json::{Value, json};
+
+use super::{DEAD_ENDS, all_domains, each, is_among, warnings, with_doubt};
+use crate::cli::{self, AliasCommand};
+use crate::commands::api::{self, call, text};
+use crate::commands::import;
+use crate::exit::{Failure, Outcome};
+use crate::print;
+
+/// The form in which all spellings of an address are equal.
+fn comparable(address: &str) -> String {
+    let parsed = address.to_lowercase().parse::<Address>();
+    parsed.map_or_else(|_| address.to_owned(), |one| one.canonical().to_string())
+}
+
+/// Runs an `alias` command.
+pub(crate) async fn alias(client: &Client, command: AliasCommand) -> Outcome {
+    match command {
+        AliasCommand::Add {
+            address,
+            targets,
+            senders,
+        } => {
+            let senders = senders.map(Into::into);
+            add_alias(
+                client,
+                NewAlias {
+                    address,
+                    targets,
+                    senders,
+                },
+            )
+            .await?;
+        }
+        AliasCommand::Change {
+            address,
+            add,
+            remove,
+            senders,
+        } => change_alias(client, &address, add, &remove, senders).await?,
+        AliasCommand::Import {
+            file,
+            domain,
+            check,
+        } => import::import_aliases(client, &file, domain.as_deref(), check).await?,
+        AliasCommand::List { domain, json } => list_aliases(client, domain, json).await?,
+        AliasCommand::Remove { address } => match address.strip_prefix('@') {
+            Some(domain) => set_catch_all(client, domain, None).await?,
+            None => {
+                call(client, &aliases::REMOVE, [&address], &()).await?;
+                warnings::of_removed(client, &address).await;
+            }
+        },
+    }
+    Ok(())
+}
+
+async fn add_alias(client: &Client, new: NewAlias) -> Outcome {
+    let address = new.address.clone();
+    let Some(domain) = address.strip_prefix('@') else {
+        call(client, &aliases::ADD, [], &Json(new)).await?;
+        warnings::of_delivery(client, &address, &address).await;
+        return Ok(());
+    };
+    let [target] = new.targets.as_slice() else {
+        return Err(Failure::usage("a catch-all has exactly one target"));
+    };
+    if new.senders.is_some() {
+        return Err(Failure::usage("--senders is not possible for a catch-all"));
+    }
+    set_catch_all(client, domain, Some(target.clone())).await?;
+    warnings::of_delivery(client, target, &address).await;
+    Ok(())
+}
+
+async fn change_alias(
+    client: &Client,
+    address: &str,
+    add: Vec<String>,
+    remove: &[String],
+    senders: Option<cli::AliasSenders>,
+) -> Outcome {
+    let alias = call(client, &aliases::SHOW, [address], &()).await?;
+    let mut targets: Vec<String> = alias["targets"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .map(|target| text(target).to_owned())
+        .collect();
+    for gone in remove {
+        let before = targets.len();
+        targets.retain(|target| comparable(target) != comparable(gone));
+        if targets.len() == before {
+            let text = format!("{gone} is not a target of {address}; nothing was changed");
+            return Err(Failure::failed(anyhow::anyhow!(text)));
+        }
+    }
+    for new in add {
+        if !targets
+            .iter()
+            .any(|target| comparable(target) == comparable(&new))
+        {
+            targets.push(new);
+        }
+    }
+    let senders = senders.map(Into::into);
+    call(
+        client,
+        &aliases::PUT,
+        [address],
+        &Json(AliasTargets { targets, senders }),
+    )
+    .await?;
+    if let Ok(alias) = call(client, &aliases::SHOW, [address], &()).await {
+        print::remark(alias_line(&alias));
+    }
+    warnings::of_delivery(client, address, address).await;
+    Ok(())
+}
+
+async fn set_catch_all(client: &Client, domain: &str, target: Option<String>) -> Outcome {
+    let new = Json(CatchAll { target });
+    let changed = call(client, &domains::SET_CATCH_ALL, [domain], &new).await;
+    changed.map(drop)
+}
+
+/// Lists the aliases of one domain or of all, the catch-alls first.
+async fn list_aliases(client: &Client, domain: Option<String>, json: bool) -> Outcome {
+    let canonical = |name: &str| name.parse::<Domain>().ok().map(|name| name.canonical());
+    let wanted = domain.as_deref().map(canonical);
+    let mut all = Vec::new();
+    for found in all_domains(client).await? {
+        let name = text(&found["name"]);
+        let is_wanted = wanted
+            .as_ref()
+            .is_none_or(|wanted| *wanted == canonical(name));
+        if let (true, Some(target)) = (is_wanted, found["catch_all"].as_str()) {
+            let mut catch_all = json!({ "address": format!("@{name}"), "targets": [target] });
+            for (field, _) in DEAD_ENDS {
+                if is_among(target, &found[field]) {
+                    catch_all[field] = json!([target]);
+                }
+            }
+            all.push(catch_all);
+        }
+    }
+    each(client, &aliases::LIST, domain, |alias| {
+        all.push(alias.clone());
+    })
+    .await?;
+    if json {
+        api::print_json(all);
+        return Ok(());
+    }
+    all.iter().map(alias_line).for_each(print::data);
+    Ok(())
+}
+
+/// An alias as a listing shows it.
+fn alias_line(alias: &Value) -> String {
+    let targets = alias["targets"].as_array().into_iter().flatten().map(text);
+    let targets: Vec<_> = targets.map(|target| with_doubt(target, alias)).collect();
+    let senders = alias["senders"]
+        .as_str()
+        .map(|who| format!("\tsenders {who}"));
+    format!(
+        "{}\t{}{}",
+        text(&alias["address"]),
+        targets.join(" "),
+        senders.unwrap_or_default()
+    )
+}

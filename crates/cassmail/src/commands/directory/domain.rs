@@ -1,0 +1,227 @@
+//! `domain`: adds, changes, lists and removes domains.
+
+use axum::Json;
+use cassmail_admin::api::accounts::NewState;
+use cassmail_admin::api::domains::{self, NewDomain, Postmaster};
+use cassmail_admin::api::retention::SET_OF_DOMAIN;
+use cassmail_admin::api::sending_limits as limits_api;
+use cassmail_admin::{Client, ClientError};
+use cassmail_store::AccountState;
+use serde_json::Value;
+
+use super::{all_domains, sending_limits, warnings, with_doubt};
+use crate::cli;
+use crate::commands::api::{self, call, refused, text};
+use crate::commands::confirm::{can_ask, is_confirmed};
+use crate::commands::{dns, quota, retention};
+use crate::exit::{Failure, Outcome};
+use crate::print;
+
+/// Runs a `domain` command.
+pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outcome {
+    match command {
+        cli::DomainCommand::Add {
+            name,
+            postmaster,
+            alias_of,
+        } => {
+            let new = NewDomain {
+                name,
+                postmaster,
+                alias_of,
+            };
+            let name = new.name.clone();
+            add_domain(client, new).await?;
+            warnings::of_postmaster(client, &name).await;
+        }
+        cli::DomainCommand::Rename { old, new } => rename_domain(client, &old, new).await?,
+        cli::DomainCommand::List { usage, json } => list_domains(client, usage, json).await?,
+        cli::DomainCommand::Set {
+            name,
+            retention,
+            old_server,
+        } => {
+            if let Some(server) = old_server {
+                set_old_server(client, &name, server).await?;
+                print_changed_domain(client, &name).await;
+            }
+            if !retention.is_empty() {
+                let (set, show) = (&SET_OF_DOMAIN, &domains::SHOW);
+                retention::set(client, set, show, &name, &retention).await?;
+            }
+        }
+        cli::DomainCommand::Quota(command) => quota::of_domain(client, command).await?,
+        cli::DomainCommand::Records { name, json } => dns::records(client, &name, json).await?,
+        cli::DomainCommand::SendingLimits { name, limits } => {
+            let (set, show) = (&limits_api::SET_OF_DOMAIN, &limits_api::SHOW_OF_DOMAIN);
+            sending_limits::run(client, set, show, &name, limits).await?;
+        }
+        cli::DomainCommand::Disable { name } => {
+            set_domain_state(client, &name, AccountState::Disabled).await?;
+        }
+        cli::DomainCommand::Enable { name } => {
+            set_domain_state(client, &name, AccountState::Enabled).await?;
+        }
+        cli::DomainCommand::Remove {
+            name,
+            with_accounts,
+            yes,
+        } => {
+            if with_accounts {
+                purge_domain(client, &name, yes).await?;
+            } else {
+                call(client, &domains::REMOVE, [&name], &()).await?;
+            }
+            warnings::of_removed_domain(client, &name).await;
+        }
+    }
+    Ok(())
+}
+
+async fn list_domains(client: &Client, with_usage: bool, json: bool) -> Outcome {
+    let mut list = all_domains(client).await?;
+    for domain in list.iter_mut().filter(|_| with_usage) {
+        domain["usage"] = call(client, &domains::SHOW_USAGE, [text(&domain["name"])], &()).await?;
+    }
+    if json {
+        api::print_json(list);
+    } else {
+        list.iter().map(domain_line).for_each(print::data);
+    }
+    Ok(())
+}
+
+async fn set_domain_state(client: &Client, name: &str, state: AccountState) -> Outcome {
+    call(
+        client,
+        &domains::SET_STATE,
+        [name],
+        &Json(NewState { state }),
+    )
+    .await?;
+    print_changed_domain(client, name).await;
+    Ok(())
+}
+
+/// Removes a domain with all its addresses. On a terminal it asks first.
+async fn purge_domain(client: &Client, name: &str, yes: bool) -> Outcome {
+    if !yes && can_ask() {
+        let usage = call(client, &domains::SHOW_USAGE, [name], &()).await?;
+        let (addresses, mail) = (address_counts(&usage), quota::used(&usage["used"]));
+        if !is_confirmed(&format!(
+            "remove {name} with {addresses} ({mail}) permanently?"
+        )) {
+            return Err(Failure::failed(anyhow::anyhow!("nothing was removed")));
+        }
+    }
+    let removed = call(client, &domains::PURGE, [name], &()).await?;
+    print::remark(format!("{name} removed with {}", address_counts(&removed)));
+    Ok(())
+}
+
+/// Such as "2 accounts and 1 alias".
+fn address_counts(counts: &Value) -> String {
+    let count = |one, many| print::count(counts[many].as_u64().unwrap_or_default(), one, many);
+    format!(
+        "{} and {}",
+        count("account", "accounts"),
+        count("alias", "aliases")
+    )
+}
+
+/// Prints a domain after a change, which is made also if the domain cannot be read now.
+async fn print_changed_domain(client: &Client, name: &str) {
+    if let Ok(domain) = call(client, &domains::SHOW, [name], &()).await {
+        let state = if domain["is_disabled"] == true {
+            ""
+        } else {
+            "\tenabled"
+        };
+        print::remark(domain_line(&domain) + state);
+    }
+}
+
+/// Adds a domain; of one that is served already, the postmaster is changed.
+async fn add_domain(client: &Client, new: NewDomain) -> Outcome {
+    let new = Json(new);
+    let added = client.call(&domains::ADD, [], &new).await;
+    let NewDomain {
+        name, postmaster, ..
+    } = new.0;
+    let is_there = matches!(&added, Err(ClientError::Refused(problem)) if problem.status == 409);
+    if is_there && postmaster.is_some() {
+        let new = Json(Postmaster { postmaster });
+        call(client, &domains::SET_POSTMASTER, [&name], &new).await?;
+        return Ok(());
+    }
+    added.map(drop).map_err(refused)
+}
+
+async fn rename_domain(client: &Client, old: &str, new: String) -> Outcome {
+    let to = Json(domains::Renaming { to: new });
+    let moved = call(client, &domains::RENAME, [old], &to).await?;
+    let domains::Renaming { to: new } = to.0;
+    let counts = address_counts(&moved);
+    print::remark(format!(
+        "{counts} renamed; {old} stays as an alias of {new}"
+    ));
+    if let Some(conflicts) = moved["conflicts"].as_array() {
+        let conflicts: Vec<_> = conflicts.iter().map(text).collect();
+        print::remark(format!(
+            "warning: {new} existed, and its own settings apply instead of those of {old}: {}",
+            conflicts.join(", ")
+        ));
+    }
+    print::remark(format!(
+        "{new} needs DNS records of its own: cassmail domain records {new}"
+    ));
+    Ok(())
+}
+
+async fn set_old_server(client: &Client, name: &str, server: cli::OldServer) -> Outcome {
+    let url = match server {
+        cli::OldServer::Is(url) => Some(url.to_string()),
+        cli::OldServer::None => None,
+    };
+    let new = Json(domains::OldServer { url });
+    let changed = call(client, &domains::SET_OLD_SERVER, [name], &new).await;
+    changed.map(drop)
+}
+
+/// A domain as a listing shows it.
+fn domain_line(domain: &Value) -> String {
+    if let Some(original) = domain["alias_of"].as_str() {
+        return format!("{}\talias of {original}", text(&domain["name"]));
+    }
+    let notes = [("postmaster", "postmaster"), ("catch-all", "catch_all")];
+    let notes = notes.iter().filter_map(|(name, key)| {
+        let address = domain[key].as_str()?;
+        Some(format!("\t{name} {}", with_doubt(address, domain)))
+    });
+    let old_server = domain["old_server"].as_str();
+    let old_server = old_server.map(|url| format!("\told-server {url}"));
+    let usage = domain.get("usage");
+    let usage = usage.map(|usage| {
+        format!(
+            "\t{}\t{}",
+            address_counts(usage),
+            quota::used(&usage["used"])
+        )
+    });
+    [
+        text(&domain["name"]).to_owned(),
+        notes.collect(),
+        old_server.unwrap_or_default(),
+        retention::note(domain),
+        quota::note(domain),
+        sending_limits::note(domain),
+        if domain["is_disabled"] == true {
+            "\tdisabled"
+        } else {
+            ""
+        }
+        .to_owned(),
+        usage.unwrap_or_default(),
+    ]
+    .concat()
+}

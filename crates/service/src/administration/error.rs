@@ -1,0 +1,189 @@
+//! The reasons for which a change is refused, with the texts that administrators see.
+
+use cassmail_mail::{Address, Domain, EntryId, MessageId, Uidl};
+use cassmail_store::StoreError;
+
+use super::accounts::MOST_APP_PASSWORDS;
+use crate::login::password::{HashError, PasswordError};
+
+/// Why a change was refused. Each text says what was expected and how to fix it.
+#[derive(Debug, thiserror::Error)]
+pub enum AdministrationError {
+    /// The domain is not served here.
+    #[error("domain {0} does not exist; add it with: cassmail domain add {0}")]
+    NoSuchDomain(Domain),
+    /// An address literal cannot be a domain of mailboxes.
+    #[error("expected a domain name, got the address literal {0}")]
+    LiteralDomain(Domain),
+    /// The domain is served already.
+    #[error("domain {0} exists already; nothing was changed")]
+    DomainExists(Domain),
+    /// The domain is an alias of another one, which has its accounts.
+    #[error("domain {0} is an alias of {1}; use {1} instead")]
+    DomainIsAlias(Domain, Domain),
+    /// Another domain is an alias of this one.
+    #[error("domain {1} is an alias of {0}; remove {1} first")]
+    DomainHasAlias(Domain, Domain),
+    /// A new domain that a data center may not know yet.
+    #[error("no address was renamed, since a data center may not know the new domain yet: {0}")]
+    NotEverywhere(String),
+    /// A setting that a node of an older version would misread, and why one has to be expected.
+    #[error("nothing was changed, since an older version of cassmail would misread {0}: {1}")]
+    OlderNodes(&'static str, String),
+    /// The domain still has addresses.
+    #[error("domain {0} still has accounts or aliases, such as {1}; remove them first")]
+    DomainInUse(Domain, Address),
+    /// No such account.
+    #[error("account {0} does not exist; list all with: cassmail account list")]
+    NoSuchAccount(Address),
+    /// No such message.
+    #[error(
+        "message {1} does not exist in the mailbox of {0}; list all with: cassmail mailbox list {0}"
+    )]
+    NoSuchMessage(Address, MessageId),
+    /// A message with the same unique ID and time was imported before, and has another text.
+    #[error(
+        "the mailbox of {0} has another message with the unique ID {1} already; nothing was changed"
+    )]
+    OtherMessage(Address, Uidl),
+    /// A backup does not have this account or message.
+    #[error("{0} is not in this backup; nothing was restored")]
+    NotInBackup(String),
+    /// No such entry in the queue, or no longer.
+    #[error(
+        "{0} is not in the queue; to see whether it was sent: cassmail message trace {id}",
+        id = .0.message
+    )]
+    NoSuchEntry(EntryId),
+    /// The account may send.
+    #[error("{0} may send; list the accounts that may not with: cassmail queue senders")]
+    NoHeldSender(Address),
+    /// Users can write to the address.
+    #[error("{0} is not suppressed; list such addresses with: cassmail queue suppressed")]
+    NotSuppressed(Address),
+    /// No such alias.
+    #[error("alias {0} does not exist; list all with: cassmail alias list")]
+    NoSuchAlias(Address),
+    /// An address to which other servers could not send mail.
+    #[error(
+        "{0}: before the @, expected at most 64 bytes, without dots at the ends or two dots in a \
+         row"
+    )]
+    UnfitAddress(Address),
+    /// The address is in use.
+    #[error("an account or alias {0} exists already; nothing was changed")]
+    AddressInUse(Address),
+    /// The alias exists with other targets.
+    #[error(
+        "alias {0} exists already with other targets; nothing was changed; to add a target: \
+         cassmail alias change {0} --add ADDRESS"
+    )]
+    AliasExists(Address),
+    /// An alias without a target.
+    #[error("an alias needs at least one target")]
+    NoTarget,
+    /// The address has to be one of this server.
+    #[error(
+        "{0} is not in a domain of this server; add an alias that forwards to it, and use that"
+    )]
+    ForeignTarget(Address),
+    /// The target is at another server, and this one sends no mail there.
+    #[error(
+        "{0} is not in a domain of this server, and this server sends no mail to others \
+         (outbound.mode)"
+    )]
+    CannotForward(Address),
+    /// An alias to itself.
+    #[error("{0} cannot be its own target")]
+    AliasToItself(Address),
+    /// An alias that every server must be able to reach.
+    #[error("{0} has to accept mail from everyone (RFC 5321 4.5.1, RFC 2142); nothing was changed")]
+    RestrictedRole(Address),
+    /// An account that would forward to too many addresses.
+    #[error("expected at most {0} targets; for more, forward to an alias")]
+    TooManyTargets(usize),
+    /// The credentials of an account were changed while its sessions were to be ended.
+    #[error("the passwords of {0} were changed at the same time; repeat the command")]
+    ConcurrentChange(Address),
+    /// A password that no client could send.
+    #[error(
+        "expected a password of at least {length} {unit} (login.min_password_length) and at most \
+         1024 bytes, without NUL, carriage return or line feed",
+        length = .0,
+        unit = if *.0 == 1 { "character" } else { "characters" }
+    )]
+    BadPassword(usize),
+    /// A hash that cannot be verified here.
+    #[error(transparent)]
+    BadHash(#[from] HashError),
+    /// The name of an app password is empty, too long or has control characters.
+    #[error(
+        "expected a name of 1 to 64 characters for the app password, without control characters"
+    )]
+    BadAppPasswordName,
+    /// The account has an app password of that name already.
+    #[error("{0} has an app password {1:?} already; nothing was changed")]
+    AppPasswordExists(Address, String),
+    /// The account has no app password of that name.
+    #[error("{0} has no app password {1:?}; list all with: cassmail account app-password list {0}")]
+    NoSuchAppPassword(Address, String),
+    /// The account has the maximum number of app passwords.
+    #[error("{0} has {MOST_APP_PASSWORDS} app passwords already, the maximum; remove one first")]
+    TooManyAppPasswords(Address),
+    /// An app password that would be valid for no service.
+    #[error("expected pop3, submission, or both as services of the app password")]
+    NoService,
+    /// The account may not write the address in `From` anyway.
+    #[error("{1} has no further sender {0}; list all with: cassmail account senders {1}")]
+    NoSuchSender(Address, Address),
+    /// An address of this server: its mail decides who may write as it.
+    #[error(
+        "{0} is in a domain of this server; let it deliver to {1}, too: cassmail alias add {0} {1}"
+    )]
+    LocalSender(Address, Address),
+    /// The account has too many further senders.
+    #[error("expected at most {1} further senders of {0}; remove some first")]
+    TooManySenders(Address, usize),
+    /// The account does not get copies.
+    #[error("{0} gets no copies of mail for {1}; list all with: cassmail account copies {1}")]
+    NoSuchDeputy(Address, Address),
+    /// Copies for the account itself.
+    #[error("{0} gets its mail anyway")]
+    DeputyOfItself(Address),
+    /// Copies for another server: a message that cannot be forwarded must not be refused.
+    #[error(
+        "{0} is not in a domain of this server; copies are only for its accounts, and an alias can \
+         forward to other servers"
+    )]
+    ForeignDeputy(Address),
+    /// Copies that would have ended already.
+    #[error("expected today or a later day as the last one")]
+    PastDay,
+    /// The account has too many deputies.
+    #[error("expected at most {1} accounts that get copies of mail for {0}; remove some first")]
+    TooManyDeputies(Address, usize),
+    /// A quota that only an administrator of the whole service may set.
+    #[error(
+        "the quota of an account cannot exceed the quota of its domain {0}; ask an administrator \
+         of the whole server to change it"
+    )]
+    AboveDomainQuota(Domain),
+    /// This network or local user has no relay.
+    #[error("{0} has no relay; list all with: cassmail relay list")]
+    NoSuchRelay(String),
+    /// A network of proxies as a relay client.
+    #[error(
+        "{0} belongs to a proxy (listener.proxy_protocol_from), which never relays; name the \
+         address of the device behind it"
+    )]
+    ProxyAsRelay(String),
+    /// The system gave no random number.
+    #[error("failed to generate a password: {0}")]
+    Randomness(#[from] getrandom::Error),
+    /// The password could not be hashed.
+    #[error(transparent)]
+    Password(#[from] PasswordError),
+    /// The store failed.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
