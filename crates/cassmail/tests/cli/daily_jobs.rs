@@ -11,11 +11,8 @@ use crate::serve::MEMORY;
 /// A service with ann, who is the postmaster, and ben.
 fn clinic() -> ServerFolder {
     let server = ServerFolder::running(&format!("{MEMORY}{WITH_POP3}"));
-    let warning = remarks(
-        &server,
-        "domain add here.example --postmaster ann@here.example",
-    );
-    assert!(warning.starts_with("warning: postmaster@here.example delivers to no one"));
+    let add = "domain add here.example --postmaster ann@here.example";
+    assert_eq!(remarks(&server, add), "");
     for account in ["ann@here.example", "ben@here.example"] {
         let add = ["account", "add", account, "--password-stdin"];
         server.run_with(&add, "three blue trams").done();
@@ -62,6 +59,12 @@ fn each_change_that_makes_mail_bounce_says_so() {
             "{command}: {remarks}"
         );
     }
+}
+
+#[test]
+fn a_new_domain_without_a_postmaster_says_so() {
+    let warning = remarks(&clinic(), "domain add other.example");
+    assert!(warning.starts_with("warning: postmaster@other.example delivers to no one"));
 }
 
 #[test]

@@ -30,9 +30,7 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
                 postmaster,
                 alias_of,
             };
-            let name = new.name.clone();
             add_domain(client, new).await?;
-            warnings::of_postmaster(client, &name).await;
         }
         cli::DomainCommand::Rename { old, new } => rename_domain(client, &old, new).await?,
         cli::DomainCommand::List { usage, json } => list_domains(client, usage, json).await?,
@@ -152,9 +150,16 @@ async fn add_domain(client: &Client, new: NewDomain) -> Outcome {
     if is_there && postmaster.is_some() {
         let new = Json(Postmaster { postmaster });
         call(client, &domains::SET_POSTMASTER, [&name], &new).await?;
+        warnings::of_postmaster(client, &name).await;
         return Ok(());
     }
-    added.map(drop).map_err(refused)
+    added.map_err(refused)?;
+    // An account in the new domain cannot exist yet.
+    let comes_later = postmaster.is_some_and(|address| address.ends_with(&format!("@{name}")));
+    if !comes_later {
+        warnings::of_postmaster(client, &name).await;
+    }
+    Ok(())
 }
 
 async fn rename_domain(client: &Client, old: &str, new: String) -> Outcome {
