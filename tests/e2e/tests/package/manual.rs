@@ -61,7 +61,7 @@ fn the_recipes_work_as_they_are_written() {
     };
     machine.install();
     machine.run(SETUP).well();
-    assert_eq!(User::of(&machine).follow_page("manual/recipes.md"), 8);
+    assert_eq!(User::of(&machine).follow_page("manual/recipes.md"), 13);
 }
 
 /// The page begins without a store, and says to type `sudo cassmail` on an installed server.

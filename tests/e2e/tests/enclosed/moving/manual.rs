@@ -61,7 +61,7 @@ fn mailboxes_move_as_the_manual_describes_and_dovecot_can_take_them_back() {
             }
         }
     }
-    assert_eq!(printed, 13);
+    assert_eq!(printed, 15);
     dovecot_takes_the_export(&machine);
 }
 
