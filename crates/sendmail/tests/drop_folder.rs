@@ -177,12 +177,9 @@ fn the_number_of_messages_of_a_user_is_limited() {
         spool.send("root", io::empty()),
         Err(SendmailError::Full)
     ));
-    assert_eq!(spool.scan().excess, []);
+    // The server cannot tell whether `sendmail` has accepted one more.
     copy(1);
-    assert_eq!(
-        (spool.waiting().len(), spool.scan().excess.len()),
-        (MAX_WAITING_MESSAGES, 1)
-    );
+    assert_eq!(spool.waiting().len(), MAX_WAITING_MESSAGES + 1);
 }
 
 #[test]
@@ -229,11 +226,38 @@ fn only_regular_files_with_one_link_are_picked_up() {
 }
 
 #[test]
-fn a_user_whose_folder_name_is_taken_gets_another_folder() {
+fn the_limits_hold_for_a_user_whose_first_folder_is_unusable() {
+    let (spool, entry) = Spool::with_message();
+    let first = spool.root.path().join(entry.user.to_string());
+    fs::set_permissions(first, Permissions::from_mode(0o700)).unwrap();
+    spool.send("root", io::empty()).unwrap();
+    let path = spool.path(&spool.waiting()[0]);
+    let file = File::options().write(true).open(path).unwrap();
+    file.set_len(MAX_WAITING_BYTES).unwrap();
+    let refused = spool.send("root", io::empty());
+    assert!(matches!(refused, Err(SendmailError::Full)));
+}
+
+#[test]
+fn a_folder_with_the_name_of_another_user_is_renamed_and_keeps_its_mail() {
+    let (spool, entry) = Spool::with_message();
+    let [own, taken] = [0, 1].map(|more| spool.root.path().join((entry.user + more).to_string()));
+    fs::rename(&own, &taken).unwrap();
+    spool.send("root", io::empty()).unwrap();
+    spool.folder.free_names(&spool.scan(), NOW);
+    assert!(own.exists() && !taken.exists());
+    assert_eq!(spool.waiting().len(), 2);
+}
+
+#[test]
+fn a_user_whose_folder_names_are_all_taken_gets_a_spare_folder() {
     let (spool, outside) = (Spool::new(), tempfile::tempdir().unwrap());
     fs::set_permissions(outside.path(), Permissions::from_mode(0o770)).unwrap();
-    let name = rustix::process::geteuid().as_raw().to_string();
-    symlink(outside.path(), spool.root.path().join(name)).unwrap();
+    let user = rustix::process::geteuid().as_raw();
+    for end in ["", ".1", ".2", ".3"] {
+        let name = format!("{user}{end}");
+        symlink(outside.path(), spool.root.path().join(name)).unwrap();
+    }
     spool.send("root", io::empty()).unwrap();
     assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 0);
     let entry = spool.waiting().remove(0);

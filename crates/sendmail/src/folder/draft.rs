@@ -11,7 +11,8 @@ use rustix::io::Errno;
 
 use super::{
     DRAFT_SUFFIX, DropFolder, FILE_MODE, FOLDER_MODE, MAX_LISTED, MAX_WAITING_BYTES,
-    MAX_WAITING_MESSAGES, UserFolder, metadata_in, names_in, new_name, open_in, this_user,
+    MAX_WAITING_MESSAGES, UserFolder, folder_names, metadata_in, names_in, new_name, open_in,
+    spare_name, this_user,
 };
 use crate::envelope::Envelope;
 use crate::error::SendmailError;
@@ -56,11 +57,11 @@ impl DropFolder {
         Ok(draft)
     }
 
-    /// The folder that is named after this user. If another user has taken that name, a new one
-    /// that no user can predict.
+    /// The first folder of this user that is usable. If all predictable names are taken, a new one:
+    /// other users must not be able to stop this user's mail.
     fn own_folder(&self, now: UnixTime) -> Result<UserFolder, SendmailError> {
         let user = this_user();
-        for name in [user.to_string(), format!("{user}.{}", new_name(now)?)] {
+        for name in folder_names(user).chain([spare_name(user, now)?]) {
             let is_new = self.create_folder(&name)?;
             let folder = self.user_folder(name.as_ref()).ok();
             if let Some(folder) = folder.filter(|folder| folder.metadata.uid() == user) {

@@ -39,6 +39,10 @@ pub const MAX_WAITING_BYTES: u64 = 256 << 20;
 /// At most this number of names is read from the folders of one user, whatever they have put there.
 const MAX_LISTED: usize = 4 * MAX_WAITING_MESSAGES;
 
+/// Number of predictable names for the folder of a user. Only folders with such a name are found
+/// again by `sendmail` and `mailq`, since users cannot list the drop folder.
+const FOLDER_NAMES: usize = 4;
+
 /// The permissions of the folder of a user, and of a message.
 const FOLDER_MODE: u32 = 0o770;
 const FILE_MODE: u32 = 0o660;
@@ -124,6 +128,17 @@ fn names_in(folder: &File) -> io::Result<impl Iterator<Item = OsString> + use<>>
     let entries = Dir::new(listing)?.map_while(Result::ok);
     let names = entries.map(|entry| OsStr::from_bytes(entry.file_name().to_bytes()).to_owned());
     Ok(names.filter(|name| name != "." && name != ".."))
+}
+
+/// The names that a user tries for their folder: `33`, then `33.1` and so on.
+fn folder_names(user: u32) -> impl Iterator<Item = String> {
+    let others = (1..FOLDER_NAMES).map(move |number| format!("{user}.{number}"));
+    std::iter::once(user.to_string()).chain(others)
+}
+
+/// A name for a spare folder of a user, which no other user can predict.
+fn spare_name(user: u32, now: UnixTime) -> io::Result<String> {
+    Ok(format!("{user}.{}", new_name(now)?))
 }
 
 /// A new name that begins with the time, so that names sort in the order of their creation.

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
-use rustix::fs::{AtFlags, OFlags, unlinkat};
+use rustix::fs::{AtFlags, OFlags, renameat, unlinkat};
 
 use super::{
-    DRAFT_SUFFIX, DropFolder, MAX_LISTED, MAX_WAITING_BYTES, MAX_WAITING_MESSAGES, UserFolder,
-    foreign, metadata_in, names_in, open_in, this_user, time_in,
+    DRAFT_SUFFIX, DropFolder, MAX_LISTED, UserFolder, folder_names, foreign, metadata_in, names_in,
+    open_in, spare_name, this_user, time_in,
 };
 
 /// A draft without a lock, or an empty spare folder, is removed at this age. A younger one may be
@@ -39,14 +39,14 @@ pub struct Entry {
 pub struct Scan {
     /// The messages of each user, the oldest first.
     pub waiting: BTreeMap<u32, Vec<Entry>>,
-    /// Messages beyond the limits of their user, which `sendmail` would have refused.
-    pub excess: Vec<Entry>,
     /// For each user, the first thing that is not picked up, with the reason.
     pub ignored: BTreeMap<u32, (PathBuf, io::Error)>,
     /// Old drafts, whose writers may have been killed.
     old_drafts: Vec<Entry>,
     /// Old folders that users have created since the usual name was taken.
     old_folders: Vec<OsString>,
+    /// Names that begin with the ID of another user than their owner, with that owner.
+    misnamed: Vec<(OsString, u32)>,
     /// How many names of each user were read.
     listed: BTreeMap<u32, usize>,
 }
@@ -58,14 +58,14 @@ impl DropFolder {
         match names_in(&self.handle) {
             Ok(names) => names.for_each(|name| self.scan_folder(&name, now, &mut scan)),
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-                self.scan_folder(this_user().to_string().as_ref(), now, &mut scan);
+                for name in folder_names(this_user()) {
+                    self.scan_folder(name.as_ref(), now, &mut scan);
+                }
             }
             Err(error) => return Err(error),
         }
         for entries in scan.waiting.values_mut() {
             entries.sort();
-            scan.excess
-                .extend(entries.split_off(within_limits(entries)));
         }
         Ok(scan)
     }
@@ -76,6 +76,9 @@ impl DropFolder {
         };
         if !scan.may_list(user) {
             return;
+        }
+        if user_in(name).is_some_and(|named| named != user) {
+            scan.misnamed.push((name.to_owned(), user));
         }
         let opened = self.user_folder(name);
         let opened = opened.and_then(|folder| Ok((names_in(&folder.handle)?, folder)));
@@ -122,6 +125,15 @@ impl DropFolder {
         for folder in &scan.old_folders {
             // Fails unless it is empty.
             let _ = unlinkat(&self.handle, folder, AtFlags::REMOVEDIR);
+        }
+    }
+
+    /// Renames what has taken the name of another user's folder. The next scan finds its messages.
+    pub fn free_names(&self, scan: &Scan, now: UnixTime) {
+        for (name, owner) in &scan.misnamed {
+            if let Ok(spare) = spare_name(*owner, now) {
+                let _ = renameat(&self.handle, name, &self.handle, spare);
+            }
         }
     }
 
@@ -180,16 +192,7 @@ impl Scan {
     }
 }
 
-/// How many of the first entries are within the limits of a user.
-fn within_limits(entries: &[Entry]) -> usize {
-    let mut size = 0_u64;
-    let fits = |entry: &&Entry| {
-        size = size.saturating_add(entry.size);
-        size <= MAX_WAITING_BYTES
-    };
-    entries
-        .iter()
-        .take(MAX_WAITING_MESSAGES)
-        .take_while(fits)
-        .count()
+/// The ID of a user at the beginning of the name of a folder.
+fn user_in(name: &OsStr) -> Option<u32> {
+    name.to_str()?.split('.').next()?.parse().ok()
 }

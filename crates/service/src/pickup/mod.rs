@@ -162,18 +162,9 @@ impl Pickup {
             }
         };
         folder.remove_leftovers(&scan);
+        folder.free_names(&scan, self.service.clock.wall());
         for (user, (path, why)) in &scan.ignored {
             self.warn_ignored(Some(*user), path, why);
-        }
-        for entry in scan
-            .excess
-            .iter()
-            .filter(|entry| folder.remove(entry).is_ok())
-        {
-            tracing::warn!(
-                event = event::PICKUP_REJECTED, file = %entry.name, user.id = entry.user,
-                "file removed from the drop folder: its owner has more there than sendmail accepts"
-            );
         }
         Some((folder, scan))
     }
