@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_config::Settings;
+use cassmail_mail::Domain;
 use cassmail_service::{Pickup, PickupOptions, Services};
 use cassmail_smtp::server::Limits;
 use tokio::runtime::Handle;
@@ -15,6 +16,9 @@ use crate::settings;
 /// Maximum time that a shutdown waits for the message that is being picked up. After it, the next
 /// start may submit that message again.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The file with the domain that programs append to the names of users (Debian Policy 11.6).
+const MAIL_NAME_FILE: &str = "/etc/mailname";
 
 /// The running pickup; it has no thread if `drop_dir` is empty.
 pub(crate) struct PickupThread {
@@ -29,7 +33,7 @@ impl PickupThread {
             let options = PickupOptions {
                 folder,
                 hostname: settings::hostname(settings),
-                machine_name: settings::machine_name(),
+                machine_names: machine_names(),
                 limits: Limits {
                     message_octets: settings.smtp.max_message_size.0,
                     recipients: settings.smtp.max_recipients as usize,
@@ -54,4 +58,12 @@ impl PickupThread {
             let _ = tokio::time::timeout(FINISH_TIMEOUT, thread).await;
         }
     }
+}
+
+fn machine_names() -> Vec<Domain> {
+    let text = std::fs::read_to_string(MAIL_NAME_FILE).unwrap_or_default();
+    let first_word = text.split_whitespace().next();
+    let mail_name = first_word.and_then(|name| name.parse().ok());
+    let names = [settings::machine_name(), mail_name];
+    names.into_iter().flatten().collect()
 }

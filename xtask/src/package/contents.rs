@@ -145,6 +145,6 @@ fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     paths.collect()
 }
 
-fn read(path: &str) -> Result<String> {
+pub(super) fn read(path: &str) -> Result<String> {
     fs::read_to_string(root().join(path)).with_context(|| format!("failed to read {path}"))
 }

@@ -26,5 +26,7 @@ pub(super) fn add(tree: &mut Tree, release: &Release) -> Result<()> {
     for (path, target) in LINKS {
         std::os::unix::fs::symlink(target, tree.place(path)?)?;
     }
+    let script = contents::read("deploy/debian/sendmail.postinst")?;
+    tree.add("DEBIAN/postinst", 0o755, &script)?;
     contents::add_notices(tree, "cassmail-sendmail", release)
 }

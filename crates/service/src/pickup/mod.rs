@@ -50,8 +50,8 @@ pub struct PickupOptions {
     pub folder: PathBuf,
     /// The name of this server.
     pub hostname: Domain,
-    /// The name of the machine, which local programs append to the names of users.
-    pub machine_name: Option<Domain>,
+    /// Other names of the machine, which local programs append to the names of users.
+    pub machine_names: Vec<Domain>,
     /// The limits of a message.
     pub limits: server::Limits,
 }

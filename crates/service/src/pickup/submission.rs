@@ -9,6 +9,7 @@ use cassmail_mail::{Address, LocalPart, ReversePath};
 use cassmail_sendmail::{
     Entry, Envelope, GivenAddress, GivenSender, Header, InputEnd, Lines, WaitingMessage, user_name,
 };
+use cassmail_smtp::server::Recipient;
 use cassmail_store::StoreResult;
 use cassmail_telemetry::event;
 
@@ -18,6 +19,9 @@ use crate::outbound::sender_rules::is_own_sender;
 use crate::received_header::date;
 use crate::relays::RelayAccount;
 use crate::smtp::SmtpService;
+
+/// The reply for a local name that no one has.
+const UNKNOWN_NAME: &str = "550 5.1.1 Recipient address rejected: User unknown";
 
 /// The submission of one file.
 pub(super) struct Submission<'a> {
@@ -55,22 +59,34 @@ impl<'a> Submission<'a> {
         &self,
         message: &WaitingMessage,
     ) -> Result<Vec<(usize, Reply)>, Deferral> {
-        let (mut indexes, mut recipients) = (Vec::new(), Vec::new());
+        let (mut indexes, mut recipients, mut replies) = (Vec::new(), Vec::new(), Vec::new());
         let all = message.envelope.recipients.iter().enumerate();
         for (index, to) in all.filter(|(_, to)| !to.is_done) {
-            indexes.push(index);
-            recipients.push(self.options.recipient(self.service, &to.address).await?);
+            match self.options.recipient(self.service, &to.address).await? {
+                Some(recipient) => {
+                    indexes.push(index);
+                    recipients.push(recipient);
+                }
+                None => replies.push((index, Reply(UNKNOWN_NAME.to_owned()))),
+            }
         }
+        if !recipients.is_empty() {
+            let of_session = self.send_to(message, &recipients).await?;
+            replies.extend(indexes.into_iter().zip(of_session));
+        }
+        Ok(replies)
+    }
+
+    /// Submits the message; returns the reply for each recipient.
+    async fn send_to(
+        &self,
+        message: &WaitingMessage,
+        recipients: &[Recipient],
+    ) -> Result<Vec<Reply>, Deferral> {
         let user = self.user();
-        if !user.may_send || recipients.is_empty() {
-            let reply = Reply(format!(
-                "550 5.7.1 Sender rejected: {} is disabled",
-                user.address
-            ));
-            return Ok(indexes
-                .into_iter()
-                .map(|index| (index, reply.clone()))
-                .collect());
+        if !user.may_send {
+            let reply = format!("550 5.7.1 Sender rejected: {} is disabled", user.address);
+            return Ok(vec![Reply(reply); recipients.len()]);
         }
         let sender = self.sender(&message.envelope).await?;
         let mut text = message.text();
@@ -80,12 +96,11 @@ impl<'a> Submission<'a> {
         let start = [self.received().into_bytes(), header.encode(), body].concat();
         let mail = Mail {
             sender,
-            recipients: &recipients,
+            recipients,
             size: message.size(),
         };
         let session = LocalSession::new(self.service, self.options, user.clone());
-        let replies = session.send(mail, start.as_slice().chain(text)).await?;
-        Ok(indexes.into_iter().zip(replies).collect())
+        Ok(session.send(mail, start.as_slice().chain(text)).await?)
     }
 
     /// The sender that the user asks for if it is one of their account, else their own address.

@@ -35,7 +35,7 @@ impl Spool {
         let options = PickupOptions {
             folder: root.path().to_owned(),
             hostname: hostname(),
-            machine_name: "vm7.provider.example".parse().ok(),
+            machine_names: vec!["vm7.provider.example".parse().unwrap()],
             limits: Limits {
                 message_octets: 100_000,
                 ..Limits::default()
@@ -133,12 +133,13 @@ async fn a_local_name_means_the_postmaster_unless_an_account_has_it() {
         "",
         "@localhost",
         "@vm7",
+        "@mx",
         "@MX.here.example",
         "@vm7.provider.example",
     ];
     for host in hosts {
-        // Dave is disabled.
-        for name in ["root", "carol", "dave"] {
+        // A user of every machine, an account and a role.
+        for name in ["daemon", "carol", "MAILER-DAEMON"] {
             spool
                 .send(&node, &format!("{name}{host}"), "\ntext\n")
                 .await;
@@ -153,6 +154,53 @@ async fn a_local_name_means_the_postmaster_unless_an_account_has_it() {
             .all(|message| !message.contains("Undelivered"))
     );
     assert_eq!(queued(&node).await.len(), 0);
+}
+
+#[tokio::test]
+async fn a_mistyped_or_disabled_recipient_is_rejected_with_a_notice() {
+    let (mut spool, node) = adjusted(|_| ()).await;
+    // Dave is disabled.
+    let mut notices = 0;
+    for recipient in ["crl", "crl@localhost", "dave", "dave@vm7"] {
+        spool.send(&node, recipient, "\ntext\n").await;
+        let reason = format!("  {recipient}\r\n    55");
+        assert_has(&node.maildrop(BOB).await[notices], &[&reason]);
+        notices += 1;
+    }
+    let unquoted_name = format!("To: Miller, Carol <{CAROL}>\n\ntext\n");
+    spool.send(&node, "-t", &unquoted_name).await;
+    let notice = &node.maildrop(BOB).await[notices];
+    assert_has(notice, &["  Miller\r\n    550 5.1.1 "]);
+    spool.send(&node, "carol@gmailcom", "\ntext\n").await;
+    assert_eq!(node.maildrop(CAROL).await.len(), 1);
+}
+
+/// Serves the hostname as a domain, with a disabled account that has this name.
+async fn disable_at_hostname(node: &TestNode, name: &str) {
+    let administration = &node.administration;
+    administration.add_domain(hostname(), None).await.unwrap();
+    let account = format!("{name}@{}", hostname());
+    node.add_account(&account).await;
+    let account = address(&account);
+    let disabled = administration.set_state(&account, AccountState::Disabled);
+    disabled.await.unwrap();
+}
+
+#[tokio::test]
+async fn an_address_at_a_served_hostname_is_rejected_like_any_other() {
+    let (mut spool, node) = adjusted(|_| ()).await;
+    disable_at_hostname(&node, "news").await;
+    let recipients = "news@mx.here.example carol@mx.here.example daemon@mx.here.example";
+    spool.send(&node, recipients, "\ntext\n").await;
+    let [message, notice] = &node.maildrop(BOB).await[..] else {
+        panic!("expected the message for daemon, and a notice");
+    };
+    assert!(!message.contains("Undelivered"), "{message}");
+    assert_has(
+        notice,
+        &["  news@mx.here.example\r", "  carol@mx.here.example\r"],
+    );
+    assert_eq!(node.maildrop(CAROL).await.len(), 0);
 }
 
 #[tokio::test]

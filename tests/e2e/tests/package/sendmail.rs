@@ -18,7 +18,11 @@ const CRON: &str = "rm -f /run/crond.reboot /run/crond.pid
 fn with_both_packages(program: &str) -> Option<DebianMachine> {
     let machine = DebianMachine::with_program(program)?;
     machine.install();
-    machine.typed(&format!("dpkg --install {}", sendmail_package().display()));
+    machine.typed(&format!(
+        "rm -f /etc/mailname; dpkg --install {}; grep . /etc/mailname
+        echo box.provider.example > /etc/mailname",
+        sendmail_package().display()
+    ));
     let said = machine.run(SETUP).well().stderr;
     assert!(!said.contains("cassmail-sendmail"), "{said}");
     Some(machine)
@@ -111,7 +115,7 @@ fn mail_mutt_and_git_send_as_the_account_of_their_user() {
         "cassmail relay set --user www-data {ANN}
         install -d -o www-data /var/tmp/web; cd /var/tmp/web; export HOME=$PWD
         {AS_WEB_SERVER} sh -euc '
-            echo text | mail -s by-mail root
+            echo text | mail -s by-mail root@box.provider.example
             echo text | mutt -s by-mutt root
             git init --quiet; git config user.name Ann; git config user.email {ANN}
             touch file; git add file; git commit --quiet --message by-git
