@@ -92,6 +92,8 @@ impl LocalSession {
     ) -> io::Result<Vec<Reply>> {
         self.advance().await;
         let replies = self.transaction(mail, text).await;
+        let stored = replies.iter().flatten().filter(|reply| reply.is_positive());
+        self.handler.count_only_stored(stored.count());
         if replies.is_ok() {
             self.say(b"QUIT\r\n").await;
         }

@@ -225,6 +225,20 @@ impl RateLimits {
         });
     }
 
+    /// Returns messages and recipients that were counted, but not stored.
+    pub(crate) fn give_back(&self, mail_source: &MailSource, messages: usize, recipients: usize) {
+        let counts = [
+            (Counted::Messages, messages),
+            (Counted::Recipients, recipients),
+        ];
+        for (counted, count) in counts {
+            let _ = self.count(mail_source, counted, |used, rate| {
+                used.give_back_all(to_u32(count), rate);
+                true
+            });
+        }
+    }
+
     /// Counts a message that a return address passes on to this original sender.
     pub(crate) fn returned_message(&self, original: &Address, now: Moment) -> Result<(), Limit> {
         let mut tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);

@@ -22,7 +22,7 @@ use cassmail_wire::sasl::{LoginAttempt, LoginSuccess};
 use cassmail_wire::{CloseReason, Handler, Moment, Peer};
 
 use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction, incoming};
-use super::without_login::WithoutLogin;
+use super::without_login::{RateUsage, WithoutLogin};
 use super::{SmtpService, copies};
 use crate::directory::{Destinations, Resolution};
 use crate::events::Event;
@@ -45,6 +45,7 @@ impl SmtpService {
             session_guard: None,
             open_login: None,
             sending_limits: SendingLimits::default(),
+            rate_usage: RateUsage::default(),
             is_loopback: false,
             transaction: None,
             message: None,
@@ -73,6 +74,7 @@ pub struct SmtpHandler {
     open_login: Option<OpenLogin>,
     /// The limits of the account, as they were at MAIL.
     sending_limits: SendingLimits,
+    pub(super) rate_usage: RateUsage,
     /// Whether the client is the queue of this server.
     is_loopback: bool,
     pub(super) transaction: Option<Transaction>,
@@ -231,6 +233,7 @@ impl SmtpHandler {
         if self.is_over_rate(self.service.rates.message(&mail_source, now)) {
             return Err(SenderRefusal::TooMany);
         }
+        self.rate_usage.messages += 1;
         let id = self.service.mint();
         self.transaction = Some(Transaction {
             id,
@@ -272,6 +275,7 @@ impl SmtpHandler {
         if self.is_over_rate(self.service.rates.recipient(&mail_source, now)) {
             return Err(RecipientRefusal::TooMany);
         }
+        self.rate_usage.recipients += 1;
         let recipient = match recipient {
             Recipient::Name(name) => {
                 let address = self.service.logins.in_default_domain(name);

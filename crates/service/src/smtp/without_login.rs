@@ -18,6 +18,13 @@ pub(super) enum WithoutLogin {
     LocalUser(Box<RelayAccount>),
 }
 
+/// What the rate limits have counted of a session.
+#[derive(Debug, Default)]
+pub(super) struct RateUsage {
+    pub(super) messages: usize,
+    pub(super) recipients: usize,
+}
+
 impl SmtpHandler {
     /// Lets the client send as an account if its address is in the network of a relay. Only for
     /// listeners that offer no login, and that do not get their mail from another mail server.
@@ -31,6 +38,20 @@ impl SmtpHandler {
     pub(crate) fn with_local_user(mut self, user: RelayAccount) -> Self {
         self.without_login = WithoutLogin::LocalUser(Box::new(user));
         self
+    }
+
+    /// Ends the one transaction of the pickup, which was stored for `stored` recipients. The rate
+    /// limits get the rest back: the retries are the server's, not the user's.
+    pub(crate) fn count_only_stored(&mut self, stored: usize) {
+        let WithoutLogin::LocalUser(user) = &self.without_login else {
+            return;
+        };
+        let mail_source = self.mail_source(Some(&user.address));
+        let used = std::mem::take(&mut self.rate_usage);
+        let messages = if stored == 0 { used.messages } else { 0 };
+        let recipients = used.recipients.saturating_sub(stored);
+        let rates = &self.service.rates;
+        rates.give_back(&mail_source, messages, recipients);
     }
 
     /// Whether the transaction is one of an account. That of a local user without a relay is not.

@@ -357,6 +357,26 @@ async fn only_deferred_recipients_are_tried_again_until_the_message_is_too_old()
 }
 
 #[tokio::test]
+async fn only_what_is_stored_counts_for_the_sending_limits() {
+    let (mut spool, node) = adjusted(|options| {
+        let rates = &mut options.smtp.rates;
+        rates.remote_recipients_per_account = Rate::per_day(0);
+        rates.messages_per_account = Rate::per_day(2);
+        rates.recipients_per_account = Rate::per_day(2);
+    })
+    .await;
+    spool.send(&node, "a@far.example carol", "\ntext\n").await;
+    for _ in 0..3 {
+        spool.pass(&node, HOUR).await;
+    }
+    for _ in 0..2 {
+        spool.send(&node, "carol", "\ntext\n").await;
+    }
+    let stored = node.maildrop(CAROL).await.len();
+    assert_eq!((stored, spool.waiting(&node)), (2, 2));
+}
+
+#[tokio::test]
 async fn a_damaged_file_stays_and_blocks_no_other() {
     let (mut spool, node) = adjusted(|options| {
         options.smtp.rates.messages_per_account = Rate::per_hour(1);
