@@ -15,6 +15,7 @@ use cassmail_telemetry::event;
 
 use super::session::{LocalSession, Mail, Reply};
 use super::{Deferral, PickupOptions};
+use crate::directory::Resolution;
 use crate::outbound::sender_rules::is_own_sender;
 use crate::received_header::date;
 use crate::relays::RelayAccount;
@@ -84,7 +85,12 @@ impl<'a> Submission<'a> {
         recipients: &[Recipient],
     ) -> Result<Vec<Reply>, Deferral> {
         let user = self.user();
-        if !user.may_send {
+        // Without a relay, USER@hostname may be in a domain that is served here.
+        let directory = &self.service.directory;
+        if !user.may_send
+            || (self.relay.is_none()
+                && directory.resolve(&user.address).await? == Resolution::Disabled)
+        {
             let reply = format!("550 5.7.1 Sender rejected: {} is disabled", user.address);
             return Ok(vec![Reply(reply); recipients.len()]);
         }

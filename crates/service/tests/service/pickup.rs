@@ -204,6 +204,16 @@ async fn an_address_at_a_served_hostname_is_rejected_like_any_other() {
 }
 
 #[tokio::test]
+async fn a_user_cannot_send_from_the_address_of_a_disabled_account() {
+    let (mut spool, node) = adjusted(|_| ()).await;
+    disable_at_hostname(&node, &spool.user).await;
+    spool.send(&node, "ann@far.example", "\ntext\n").await;
+    let notice = &node.maildrop(BOB).await[0];
+    assert_has(notice, &["@mx.here.example is disabled"]);
+    assert_eq!(queued(&node).await.len(), 0);
+}
+
+#[tokio::test]
 async fn a_user_with_a_relay_sends_only_as_its_account() {
     let (mut spool, node) = adjusted(|_| ()).await;
     spool.relay_as(&node, CAROL).await;
