@@ -1,17 +1,20 @@
 //! Runs the pickup of the drop folder on a thread of its own, since it blocks on files.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_config::Settings;
+use cassmail_config::{Loaded, Origin, Settings};
 use cassmail_mail::Domain;
+use cassmail_sendmail::DropFolder;
 use cassmail_service::{Pickup, PickupOptions, Services};
 use cassmail_smtp::server::Limits;
+use cassmail_telemetry::event;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::settings;
+use crate::{paths, settings};
 
 /// Maximum time that a shutdown waits for the message that is being picked up. After it, the next
 /// start may submit that message again.
@@ -60,10 +63,80 @@ impl PickupThread {
     }
 }
 
+/// Clears `drop_dir` if it is meant for another server; `file` is the configuration of this one.
+pub(crate) fn leave_foreign_folder(loaded: &mut Loaded, file: Option<&Path>) {
+    if may_pick_up(loaded, file, Path::new(paths::INSTALLED_CONFIGURATION)) {
+        return;
+    }
+    if let Some(path) = loaded.settings.identity.drop_dir.take()
+        && DropFolder::open(&path).is_ok_and(|folder| folder.is_own())
+    {
+        let text = "mail of sendmail is left to the installed server with its own store; to pick \
+                    it up here, set CASSMAIL_DROP_DIR";
+        tracing::info!(event = event::PICKUP_IGNORED, ?path, "{text}");
+    }
+}
+
+/// Whether `drop_dir` is meant for this server. Its default, and its value in the `installed` file,
+/// are for the store of that file: mail that a test on a copy picks up is lost.
+fn may_pick_up(loaded: &Loaded, file: Option<&Path>, installed: &Path) -> bool {
+    const KEY: &str = "drop_dir";
+    let is_set = loaded.place(KEY) != Origin::Default.to_string();
+    let real = installed.canonicalize().ok();
+    match file.filter(|file| real.is_some() && file.canonicalize().ok() == real) {
+        None => is_set,
+        Some(file) => (is_set && !loaded.is_of_file(KEY)) || has_store_of(&loaded.settings, file),
+    }
+}
+
+/// Whether no option and no variable has replaced the store that a file names.
+fn has_store_of(own: &Settings, file: &Path) -> bool {
+    let Ok(mut named) = cassmail_config::load_path(file, []) else {
+        return false;
+    };
+    paths::make_absolute(&mut named, file).is_ok()
+        && own.store.kind == named.settings.store.kind
+        && own.identity.data_dir == named.settings.identity.data_dir
+        && own.cassandra.keyspace == named.settings.cassandra.keyspace
+        && own.cassandra.contact_points == named.settings.cassandra.contact_points
+}
+
 fn machine_names() -> Vec<Domain> {
     let text = std::fs::read_to_string(MAIL_NAME_FILE).unwrap_or_default();
     let first_word = text.split_whitespace().next();
     let mail_name = first_word.and_then(|name| name.parse().ok());
     let names = [settings::machine_name(), mail_name];
     names.into_iter().flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_installed_server_picks_up_without_a_drop_dir_of_its_own() {
+        let folder = tempfile::tempdir().unwrap();
+        let [installed, other] = ["installed", "other"].map(|name| folder.path().join(name));
+        let set = "drop_dir = '/var/spool/cassmail'";
+        for (file, text, variables, expected) in [
+            (&installed, "data_dir = 'data'", "", true),
+            (&installed, "", "LOG__LEVEL=debug", true),
+            (&installed, "", "DATA_DIR=/copy", false),
+            (&installed, set, "STORE__KIND=memory", false),
+            (&installed, "", "STORE__CASSANDRA__KEYSPACE=copy", false),
+            (&installed, "", "DATA_DIR=/copy DROP_DIR=/drop", true),
+            (&other, "", "", false),
+            (&other, set, "", true),
+        ] {
+            std::fs::write(file, text).unwrap();
+            let pairs = variables.split(' ').filter_map(|one| one.split_once('='));
+            let pairs = pairs.map(|(name, value)| (format!("CASSMAIL_{name}"), value.to_owned()));
+            let mut loaded = cassmail_config::load_path(file, pairs).unwrap();
+            paths::make_absolute(&mut loaded, file).unwrap();
+            let picks_up = may_pick_up(&loaded, Some(file), &installed);
+            assert_eq!(picks_up, expected, "{text} {variables}");
+        }
+        let defaults = cassmail_config::load(None, []).unwrap();
+        assert!(!may_pick_up(&defaults, None, &installed));
+    }
 }

@@ -21,7 +21,7 @@ use crate::domain_advice;
 use crate::exit::{Failure, Outcome};
 use crate::listeners::listen;
 use crate::outbound::Passwords;
-use crate::pickup::PickupThread;
+use crate::pickup::{self, PickupThread};
 use crate::process_control::{ProcessControl, ReloadRequests};
 use crate::reload::{Reloadable, Reloader, watch_certificates};
 use crate::settings::Override;
@@ -92,8 +92,9 @@ pub(crate) async fn serve(
         levels: logs.levels(),
         metrics,
     };
-    let reloader =
-        |reloadable| Reloader::new(target.clone(), overrides, loaded.clone(), reloadable);
+    let configured = loaded.clone();
+    let reloader = |reloadable| Reloader::new(target.clone(), overrides, configured, reloadable);
+    pickup::leave_foreign_folder(&mut loaded, target.config.as_deref());
     let served = serve_store(
         &loaded,
         &mode,

@@ -152,6 +152,28 @@ fn a_user_with_many_messages_does_not_hold_up_another() {
 }
 
 #[test]
+fn a_second_server_leaves_the_mail_to_the_installed_one() {
+    let Some(machine) = DebianMachine::new() else {
+        return;
+    };
+    machine.install();
+    machine.run(SETUP).well();
+    machine.typed(&format!(
+        "systemctl stop
+        echo text | cassmail sendmail root
+        setpriv --reuid cassmail --regid cassmail --init-groups \\
+            --inh-caps +net_bind_service --ambient-caps +net_bind_service \\
+            cassmail --config /etc/cassmail/cassmail.toml serve --store memory > /run/log 2>&1 &
+        second=$!
+        {}
+        kill $second; wait $second",
+        until_lines("grep 'left to the installed server' /run/log", 1)
+    ));
+    machine.typed(&["systemctl start", &until_listening(25)].concat());
+    assert_count(&mailbox(&machine, 1), "\r\ntext\r\n", 1);
+}
+
+#[test]
 fn only_the_second_package_replaces_exim() {
     let Some(machine) = DebianMachine::with_program("exim4-daemon-light") else {
         return;
