@@ -96,6 +96,17 @@ pub(crate) fn mention_store_here(target: &Target) {
     }
 }
 
+/// Loads one setting from a file that may have other mistakes. A file that cannot be read counts as
+/// empty.
+pub(crate) fn load_only(key: &str, file: &Path) -> Outcome<Settings> {
+    let text = std::fs::read(file).unwrap_or_default();
+    let (name, text) = (file.to_string_lossy(), String::from_utf8_lossy(&text));
+    let loaded = cassmail_config::load_only(key, (&name, &text), environment());
+    let mut loaded = loaded.map_err(Failure::configuration)?;
+    paths::make_absolute(&mut loaded, file)?;
+    Ok(loaded.settings)
+}
+
 /// Loads the settings with their paths as written in the file.
 fn as_written(target: &Target) -> Outcome<Loaded> {
     Source::read(target)?.as_written()

@@ -194,13 +194,50 @@ pub fn load(
     problems.extend(old_names::replace(&mut variables));
     problems.extend(known.unknown_keys(&variables));
     layer.put_over(variables);
-    let mut reader = Reader::new(&layer);
-    let settings = Settings::read(&mut reader);
-    problems.extend(reader.into_problems());
-    match settings {
-        Some(settings) if problems.is_empty() => Ok(Loaded { settings, layer }),
-        _ => Err(Problems(problems)),
+    layer.into_loaded(problems)
+}
+
+/// Loads one setting like [`load`], whatever mistakes the rest of the file and of the environment
+/// has. All other settings have their defaults.
+///
+/// # Errors
+/// A wrong value of this setting, or invalid TOML that may hide it.
+pub fn load_only(
+    key: &str,
+    (name, text): (&str, &str),
+    environment: impl IntoIterator<Item = (String, String)>,
+) -> Result<Loaded, Problems> {
+    let mut layer = parse(DEFAULT, &|_| Origin::Default)?;
+    let known = KnownSettings::of(&layer);
+    let last_word = key.rsplit('.').next().unwrap_or(key);
+    let text = without_invalid_lines(text, last_word);
+    let mut own = parse(&text, &|offset| Origin::File {
+        name: name.to_owned(),
+        line: line_of(&text, offset),
+    })?;
+    for (variable, value) in environment {
+        if let Some(Ok(upper)) = environment::layer(&variable, &value, &known) {
+            own.put_over(upper);
+        }
     }
+    layer.values.extend(own.values.remove_entry(key));
+    layer.into_loaded(Vec::new())
+}
+
+/// Empties the lines that are not valid TOML, up to the first that contains `word`.
+fn without_invalid_lines(text: &str, word: &str) -> String {
+    /// Each one costs a pass over the text.
+    const MAX_INVALID_LINES: usize = 20;
+    let mut lines: Vec<&str> = text.split('\n').collect();
+    for _ in 0..MAX_INVALID_LINES {
+        let text = lines.join("\n");
+        let span = DeTable::parse(&text).err().and_then(|error| error.span());
+        match span.map(|span| line_of(&text, span.start) - 1) {
+            Some(index) if !lines[index].contains(word) => lines[index] = "",
+            _ => break,
+        }
+    }
+    lines.join("\n")
 }
 
 /// Loads like [`load`], from a file.
@@ -223,6 +260,20 @@ pub fn load_path(
 }
 
 impl Layer {
+    /// Reads the settings; fails if that adds to `problems`, or if there are some already.
+    fn into_loaded(self, mut problems: Vec<Problem>) -> Result<Loaded, Problems> {
+        let mut reader = Reader::new(&self);
+        let settings = Settings::read(&mut reader);
+        problems.extend(reader.into_problems());
+        match settings {
+            Some(settings) if problems.is_empty() => Ok(Loaded {
+                settings,
+                layer: self,
+            }),
+            _ => Err(Problems(problems)),
+        }
+    }
+
     fn put_over(&mut self, upper: Self) {
         self.values.extend(upper.values);
         self.tables.extend(upper.tables);
@@ -339,6 +390,35 @@ pub(crate) fn raw(value: &DeValue<'_>) -> RawValue {
                     .map(|(key, value)| (key.get_ref().to_string(), raw(value.get_ref())))
                     .collect(),
             )
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_setting_is_loaded_in_spite_of_other_mistakes() {
+        let stray = [("CASSMAIL_URL".to_owned(), "x".to_owned())];
+        for mistake in [
+            "",
+            "no_such = 1",
+            "hostname = 5",
+            "hostname = \"open",
+            "what",
+        ] {
+            for text in [
+                format!("drop_dir = '/drop'\n{mistake}\n"),
+                format!("{mistake}\ndrop_dir = '/drop'\n"),
+            ] {
+                let loaded = load_only("drop_dir", ("a.toml", &text), stray.clone()).unwrap();
+                let folder = loaded.settings.identity.drop_dir;
+                assert_eq!(folder, Some("/drop".into()), "{text}");
+            }
+        }
+        for wrong in ["drop_dir = []", "drop_dir = /drop"] {
+            load_only("drop_dir", ("a.toml", wrong), []).unwrap_err();
         }
     }
 }

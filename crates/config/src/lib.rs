@@ -31,7 +31,7 @@ mod value;
 pub use changes::changes;
 pub use documentation::documentation;
 pub use error::{Problem, Problems};
-pub use layer::{Loaded, Origin, load, load_path};
+pub use layer::{Loaded, Origin, load, load_only, load_path};
 pub use old_names::OLD_NAMES;
 pub use relations::{Advice, check};
 pub use secret::{Secret, SecretError, check_secret_file, read_secret};

@@ -13,7 +13,7 @@ use clap::Parser as _;
 
 use crate::cli::{Cli, Target};
 use crate::exit::{Failure, Outcome};
-use crate::{print, settings};
+use crate::{paths, print, settings};
 
 /// The mode and the arguments, if the command line is one of `sendmail`. Those are not for clap,
 /// which would take `-h` and `--` for its own.
@@ -72,16 +72,19 @@ fn drop_folder(target: &Target) -> Outcome<DropFolder> {
     DropFolder::open(&path).map_err(|_| SendmailError::Misconfigured(path).into())
 }
 
-/// The setting `drop_dir`. It has its default if no file is named and the installed one cannot be
-/// used: a user may have no access to it, and mail must not get lost while it has a mistake.
+/// The setting `drop_dir`. Mail must not get lost while the installed file has a mistake in another
+/// setting, or if a user has no access to it.
 fn drop_dir(target: &Target) -> Outcome<Option<PathBuf>> {
-    let loaded = match settings::load(&target.clone().or_installed()) {
-        Err(_) if target.config.is_none() => {
-            cassmail_config::load(None, []).map_err(Failure::software)?
-        }
-        loaded => loaded?,
+    let settings = match target.config {
+        Some(_) => settings::load(target)?.settings,
+        None => settings::load_only("drop_dir", configuration(target))?,
     };
-    Ok(loaded.settings.identity.drop_dir)
+    Ok(settings.identity.drop_dir)
+}
+
+fn configuration(target: &Target) -> &Path {
+    let named = target.config.as_deref();
+    named.unwrap_or(Path::new(paths::INSTALLED_CONFIGURATION))
 }
 
 /// Prints the messages in the drop folder that this user may see.
