@@ -69,7 +69,15 @@ fn drop_folder(target: &Target) -> Outcome<DropFolder> {
         let text = "this server accepts no mail from sendmail, since drop_dir is empty";
         return Err(Failure::unavailable(anyhow::anyhow!(text)));
     };
-    DropFolder::open(&path).map_err(|_| SendmailError::Misconfigured(path).into())
+    let folder = DropFolder::open(&path).map_err(|_| SendmailError::Misconfigured(path))?;
+    Ok(folder.with_max_message_size(max_message_size(configuration(target))))
+}
+
+/// The limit of the server in bytes; none if this user cannot read it.
+fn max_message_size(configuration: &Path) -> Option<u64> {
+    std::fs::File::open(configuration).ok()?;
+    let settings = settings::load_only("smtp.max_message_size", configuration).ok()?;
+    Some(settings.smtp.max_message_size.0)
 }
 
 /// The setting `drop_dir`. Mail must not get lost while the installed file has a mistake in another

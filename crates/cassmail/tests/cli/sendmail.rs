@@ -78,6 +78,10 @@ fn failures_have_the_exit_codes_of_sysexits() {
             .error(78)
             .contains("install -d")
     );
+    let small = ServerFolder::configured("drop_dir = '.'\nsmtp.max_message_size = '1 MiB'\n");
+    let large = small.run_with(&["sendmail", "root"], &"text\n".repeat(200_000));
+    assert!(large.error(65).contains("smtp.max_message_size"));
+    assert_eq!(small.run(&["sendmail", "-bp"]).done(), "");
     let off = ServerFolder::configured("drop_dir = ''\n");
     off.run(&["sendmail", "root"]).error(69);
 }

@@ -30,6 +30,9 @@ pub(crate) struct Draft {
     buffer: Vec<u8>,
     /// Bytes that may still be written.
     room: u64,
+    /// The size of the message so far in bytes, and its maximum.
+    size: u64,
+    max_size: u64,
 }
 
 impl DropFolder {
@@ -46,6 +49,8 @@ impl DropFolder {
             line_ends: CrLf::default(),
             buffer: envelope.encode().into_bytes(),
             room,
+            size: 0,
+            max_size: self.max_message_size.unwrap_or(u64::MAX),
         };
         draft.file.lock()?;
         draft
@@ -116,9 +121,22 @@ impl UserFolder {
 }
 
 impl Draft {
-    /// Appends a piece of the message, with CRLF as line end.
+    /// Appends a piece of the message, with CRLF as line end. The server would reject a NUL, so
+    /// each becomes a question mark.
     pub(crate) fn write(&mut self, piece: &[u8]) -> Result<(), SendmailError> {
+        let start = self.buffer.len();
         self.line_ends.convert(piece, &mut self.buffer);
+        let added = &mut self.buffer[start..];
+        for nul in added.iter_mut().filter(|byte| **byte == 0) {
+            *nul = b'?';
+        }
+        self.size += added.len() as u64;
+        if self.size > self.max_size {
+            return Err(SendmailError::Data(format!(
+                "the message is larger than {} bytes (smtp.max_message_size)",
+                self.max_size
+            )));
+        }
         if self.buffer.len() >= BUFFER_SIZE {
             self.flush()?;
         }

@@ -57,6 +57,8 @@ pub struct DropFolder {
     /// Opened as a path only, since users may not read it.
     handle: File,
     metadata: Metadata,
+    /// Maximum size of a new message in bytes, if it is known.
+    max_message_size: Option<u64>,
 }
 
 /// The folder of one user, which has been checked.
@@ -75,7 +77,15 @@ impl DropFolder {
             path: path.to_owned(),
             metadata: handle.metadata()?,
             handle,
+            max_message_size: None,
         })
+    }
+
+    /// Refuses new messages of more than `bytes`, which the server would reject.
+    #[must_use]
+    pub fn with_max_message_size(mut self, bytes: Option<u64>) -> Self {
+        self.max_message_size = bytes;
+        self
     }
 
     /// Whether it belongs to the user of this process. Only then may a server take its mail.

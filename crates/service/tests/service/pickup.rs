@@ -105,7 +105,7 @@ fn assert_has(message: &str, parts: &[&str]) {
 #[tokio::test]
 async fn mail_of_cron_reaches_the_postmaster_from_the_owner_of_its_file() {
     let (mut spool, node) = adjusted(|_| ()).await;
-    let message = "From: admin (Cron Daemon)\nTo: root\nSubject: Cron\n\n.\n50%\r100%\n";
+    let message = "From: admin (Cron Daemon)\nTo: root\nSubject: Cron\n\n.\n50%\r100%\0\n";
     spool
         .send(&node, "-FCronDaemon -i -f ceo@here.example root", message)
         .await;
@@ -120,7 +120,7 @@ async fn mail_of_cron_reaches_the_postmaster_from_the_owner_of_its_file() {
             " (sendmail, from userid ",
             &format!("\r\nFrom: {own} (Cron Daemon)\r\nTo: root@mx.here.example\r\n"),
             "\r\nMessage-ID: ",
-            "\r\n\r\n.\r\n50% 100%\r\n",
+            "\r\n\r\n.\r\n50% 100%?\r\n",
         ],
     );
     assert_eq!(spool.waiting(&node), 0);
@@ -295,7 +295,6 @@ async fn the_postmaster_gets_each_rejected_message_with_the_reason() {
             "From: boss@bank.example\n\ntext\n",
             "From address rejected",
         ),
-        ("root", "\ntext\n\0\n", "\r\n    55"),
         ("root", &large, "552 5.3.4 "),
     ] {
         spool.send(&node, recipients, message).await;
@@ -310,7 +309,7 @@ async fn the_postmaster_gets_each_rejected_message_with_the_reason() {
         .unwrap();
     spool.send(&node, "ann@far.example", "\ntext\n").await;
     assert_has(
-        &node.maildrop(BOB).await[5],
+        &node.maildrop(BOB).await[4],
         &["carol@here.example is disabled"],
     );
     assert_eq!(node.maildrop(CAROL).await.len(), 1);
