@@ -132,7 +132,14 @@ where
     T: Serialize + DeserializeOwned + ToSchema + Send + Sync + 'static,
 {
     fn read(request: &Parts, body: &[u8]) -> Result<Self, Problem> {
-        read_json(&request.headers, body).map(Self)
+        let input = read_json(&request.headers, body)?;
+        // serde also reads a struct from a list of its values. The gate would not find the targets
+        // in such a list, nor the audit log the passwords.
+        if body.trim_ascii_start().starts_with(b"[") {
+            let text = "expected an object, got a list";
+            return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, text));
+        }
+        Ok(Self(input))
     }
 
     fn body(&self) -> Vec<u8> {

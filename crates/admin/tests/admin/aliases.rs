@@ -167,3 +167,29 @@ async fn aliases_cannot_deliver_to_domains_of_other_customers() {
     let own = json!({ "target": own });
     assert_eq!(send("PUT", catch_all, own).await.status, 204);
 }
+
+#[tokio::test]
+async fn a_list_in_place_of_an_object_does_not_pass_the_check_of_targets() {
+    let api = TestApi::with_accounts().await;
+    api.domain("there.example").await;
+    let token = api.token(json!({ "domains": ["here.example"] })).await;
+    let eve = "eve@there.example";
+    for (method, path, body) in [
+        ("POST", "/v1/aliases", json!(["x@here.example", [eve]])),
+        ("PUT", "/v1/aliases/x%40here.example", json!([[eve]])),
+        (
+            "PUT",
+            "/v1/accounts/bob%40here.example/forward",
+            json!([[eve]]),
+        ),
+        ("PUT", "/v1/domains/here.example/catch-all", json!([eve])),
+        ("PUT", "/v1/domains/here.example", json!([eve])),
+    ] {
+        let answer = api.as_(&token, method, path, &format!(" {body}")).await;
+        assert_eq!(
+            answer.problem(422),
+            "expected an object, got a list",
+            "{path}"
+        );
+    }
+}
