@@ -248,7 +248,10 @@ impl DomainAccess {
         match (self, other) {
             (_, Self::All) => true,
             (Self::All, Self::Domains(_)) => false,
-            (Self::Domains(own), Self::Domains(_)) => own.iter().all(|domain| other.has(domain)),
+            // A login whose last domain was removed belongs to no other customer.
+            (Self::Domains(own), Self::Domains(_)) => {
+                !own.is_empty() && own.iter().all(|domain| other.has(domain))
+            }
         }
     }
 

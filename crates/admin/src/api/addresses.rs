@@ -19,9 +19,8 @@ pub const LIST_REFERENCES: Endpoint<Address, (), List<ReferenceInfo>> =
         .domain_in_path();
 
 pub const LIST_DOMAIN_REFERENCES: Endpoint<Domain, (), List<ReferenceInfo>> =
-    Endpoint::get("/v1/domains/{name}/references", Scope::AccountsRead).summary(
-        "Lists the aliases and settings of other domains that name an address in a domain.",
-    );
+    Endpoint::get("/v1/domains/{name}/references", Scope::AccountsRead)
+        .summary("Lists the entries of other domains that name an address in a domain.");
 
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Delivery)]

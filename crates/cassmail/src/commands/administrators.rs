@@ -232,6 +232,7 @@ fn show_change(change: &Value) {
 fn domains(one: &Value) -> String {
     match one["domains"].as_array() {
         None => "everything".to_owned(),
+        Some(domains) if domains.is_empty() => "no domain".to_owned(),
         Some(domains) => joined(domains),
     }
 }

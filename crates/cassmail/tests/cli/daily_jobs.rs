@@ -95,6 +95,37 @@ fn a_removal_names_the_entries_that_a_later_account_would_inherit() {
 }
 
 #[test]
+fn a_removed_domain_leaves_no_administrator_and_no_unnamed_forward_to_its_next_owner() {
+    let server = clinic();
+    output(&server, "domain add gone.example");
+    output(&server, "account forward ben@here.example x@gone.example");
+    let add = [
+        "admin",
+        "add",
+        "erika",
+        "--domain",
+        "gone.example",
+        "--password-stdin",
+    ];
+    server.run_with(&add, "three blue trams").done();
+    output(
+        &server,
+        "token add both --domain gone.example --domain here.example",
+    );
+    let removed = remarks(&server, "domain remove gone.example");
+    assert!(
+        removed.contains("a forward of ben@here.example still names x@gone.example"),
+        "{removed}"
+    );
+    assert!(output(&server, "admin list").contains("no domain"));
+    let tokens = output(&server, "token list");
+    assert!(
+        tokens.contains("here.example") && !tokens.contains("gone.example"),
+        "{tokens}"
+    );
+}
+
+#[test]
 fn a_change_keeps_what_it_does_not_name_and_prints_the_result() {
     let server = clinic();
     output(&server, "account forward ben@here.example ann@here.example");

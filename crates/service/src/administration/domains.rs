@@ -1,8 +1,13 @@
 //! Manages domains: their settings, and those that are an alias of another one.
 
+use std::collections::BTreeSet;
+
 use cassmail_mail::{Address, Domain};
 use cassmail_pop3::client::ServerUrl;
-use cassmail_store::{AddressEntry, AddressFilter, DomainEntry, Quota, Records as _, Usage};
+use cassmail_store::{
+    AddressEntry, AddressFilter, Administrator, DomainAccess, DomainEntry, Quota, Records as _,
+    Token, Usage,
+};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::accounts::{AdminResult, Administration, READS_AT_ONCE, RetentionChange};
@@ -126,7 +131,8 @@ impl Administration {
         Ok(without)
     }
 
-    /// Removes a domain that has no addresses left, or the alias of a domain.
+    /// Removes a domain that has no addresses left, or the alias of a domain. Its administrators
+    /// and tokens lose it.
     pub async fn remove_domain(&self, name: Domain) -> AdminResult<()> {
         let DomainEntry { name, alias_of, .. } = self.served(&name).await?;
         if let Some(original) = alias_of {
@@ -143,8 +149,38 @@ impl Administration {
         if let Some((address, _)) = left.into_iter().next() {
             return Err(AdministrationError::DomainInUse(name, address));
         }
+        // Otherwise they would administer the next customer with this domain.
+        self.change_domain_access(|domains| {
+            domains.retain(|domain| domain.canonical() != name.canonical());
+        })
+        .await?;
         self.changed(self.store.remove_record::<DomainEntry>(&name).await)?;
         forget_keys(&*self.store, &name).await;
+        Ok(())
+    }
+
+    /// Changes the domains of each administrator and token that does not have all domains.
+    pub(super) async fn change_domain_access(
+        &self,
+        change: impl Fn(&mut BTreeSet<Domain>),
+    ) -> AdminResult<()> {
+        let is_changed = |access: &mut DomainAccess| {
+            let before = access.clone();
+            if let DomainAccess::Domains(domains) = access {
+                change(domains);
+            }
+            *access != before
+        };
+        for mut administrator in self.store.list_records::<Administrator>().await? {
+            if is_changed(&mut administrator.rights.domain_access) {
+                self.store.put_record(&administrator).await?;
+            }
+        }
+        for mut token in self.store.list_records::<Token>().await? {
+            if is_changed(&mut token.rights.domain_access) {
+                self.store.put_record(&token).await?;
+            }
+        }
         Ok(())
     }
 

@@ -129,10 +129,10 @@ impl Administration {
         Ok(found)
     }
 
-    /// The aliases and settings of other domains that name an address in this one.
+    /// The entries of other domains that name an address in this one.
     pub async fn references_into(&self, domain: &Domain) -> AdminResult<Vec<Reference>> {
         let is_in = |address: &Address| address.domain().canonical() == domain.canonical();
-        let mut all = self.all_references(|_| false).await?;
+        let mut all = self.all_references(|_| true).await?;
         all.retain(|one| is_in(&one.target) && !is_in(&one.holder));
         Ok(all)
     }

@@ -5,8 +5,8 @@
 
 use cassmail_mail::{Address, Domain};
 use cassmail_store::{
-    AddressEntry, AddressFilter, Administrator, DomainAccess, DomainEntry, ErrorKind, Health,
-    NewAlias, Records as _, Token,
+    AddressEntry, AddressFilter, Administrator, DomainEntry, ErrorKind, Health, NewAlias,
+    Records as _, Token,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -352,28 +352,17 @@ impl Administration {
 
     /// Lets those who administer one domain administer the other one, too.
     async fn share_administrators(&self, old: &Domain, new: &Domain) -> AdminResult<()> {
-        for mut administrator in self.store.list_records::<Administrator>().await? {
-            if share(&mut administrator.rights.domain_access, old, new) {
-                self.store.put_record(&administrator).await?;
+        self.change_domain_access(|domains| {
+            let has = |name: &Domain| {
+                domains
+                    .iter()
+                    .any(|one| one.canonical() == name.canonical())
+            };
+            if has(old) && !has(new) {
+                domains.insert(new.clone());
             }
-        }
-        for mut token in self.store.list_records::<Token>().await? {
-            if share(&mut token.rights.domain_access, old, new) {
-                self.store.put_record(&token).await?;
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Adds a domain to those of a login that has the other one; returns whether it was missing.
-fn share(access: &mut DomainAccess, old: &Domain, new: &Domain) -> bool {
-    if !access.has(old) || access.has(new) {
-        return false;
-    }
-    match access {
-        DomainAccess::All => false,
-        DomainAccess::Domains(domains) => domains.insert(new.clone()),
+        })
+        .await
     }
 }
 

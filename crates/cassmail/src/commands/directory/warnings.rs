@@ -64,7 +64,7 @@ pub(super) async fn of_removed(client: &Client, address: &str) {
 pub(super) async fn of_removed_domain(client: &Client, domain: &str) {
     let all = references(client, &addresses::LIST_DOMAIN_REFERENCES, domain).await;
     let at_another_server = |one: &ReferenceInfo| {
-        let (address, target) = (&one.address, &one.target);
+        let (address, target) = (described(one), &one.target);
         format!("{address} still names {target}, which is now at another server")
     };
     let warnings = all
