@@ -3,10 +3,12 @@
 //!
 //! Each step can be repeated, and mail for all addresses is accepted between any two of them.
 
+use std::collections::HashMap;
+
 use cassmail_mail::{Address, Domain};
 use cassmail_store::{
     AddressEntry, AddressFilter, Administrator, DomainEntry, ErrorKind, Health, NewAlias,
-    Records as _, Token,
+    Records as _, Renaming, Token,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -153,6 +155,7 @@ impl Administration {
                 Err(AdministrationError::DomainIsAlias(name, original.clone()))
             }
             (None, None) if there.is_some() => {
+                self.check_addresses_are_free(&old.name, &name).await?;
                 let conflicts = self.merge_settings(old, &name).await?;
                 Ok((name, conflicts))
             }
@@ -165,6 +168,27 @@ impl Administration {
                 Ok((name, Vec::new()))
             }
         }
+    }
+
+    /// Checks that all addresses of a domain can move to an existing one, before the first does.
+    async fn check_addresses_are_free(&self, old: &Domain, new: &Domain) -> AdminResult<()> {
+        let taken = self.addresses_of(new, AddressFilter::InUse).await?;
+        let taken: HashMap<_, _> = taken.into_iter().collect();
+        for (from, entry) in self.addresses_of(old, AddressFilter::InUse).await? {
+            let to = from.with_domain(new.clone());
+            let there = taken.get(&to);
+            let is_free = match entry {
+                AddressEntry::Account { .. } => {
+                    Renaming::of((&from, Some(&entry)), (&to, there)).is_ok()
+                }
+                _ => moved_targets(&from, &entry, &to)
+                    .is_none_or(|targets| is_free_for_alias(there, &from, &targets)),
+            };
+            if !is_free {
+                return Err(AdministrationError::AddressInUse(to));
+            }
+        }
+        Ok(())
     }
 
     /// Gives an existing domain the settings of the old one that it has not set itself; returns the
@@ -275,25 +299,11 @@ impl Administration {
         domain: &Domain,
     ) -> AdminResult<bool> {
         let to = from.with_domain(domain.clone());
-        let AddressEntry::Alias { targets, .. } = &entry else {
+        let Some(targets) = moved_targets(&from, &entry, &to) else {
             return Ok(false);
         };
-        if entry.is_alias_of(&to) {
-            return Ok(false);
-        }
-        let targets = targets.iter();
-        let targets = targets.map(|target| in_domain(target, from.domain(), domain));
-        let targets: Vec<_> = targets.filter(|target| *target != to).collect();
-        if targets.is_empty() {
-            return Ok(false);
-        }
-        let is_free = match self.store.resolve(to.clone()).await? {
-            Some(AddressEntry::Alias { targets: there, .. }) => {
-                there == targets || there == [from.clone()]
-            }
-            there => there.is_none_or(|there| !there.is_in_use()),
-        };
-        if !is_free {
+        let there = self.store.resolve(to.clone()).await?;
+        if !is_free_for_alias(there.as_ref(), &from, &targets) {
             return Err(AdministrationError::AddressInUse(to));
         }
         let senders = entry.senders();
@@ -363,6 +373,28 @@ impl Administration {
             }
         })
         .await
+    }
+}
+
+/// The targets of an alias at its new address; none if it is no alias, or has moved already.
+fn moved_targets(from: &Address, entry: &AddressEntry, to: &Address) -> Option<Vec<Address>> {
+    let AddressEntry::Alias { targets, .. } = entry else {
+        return None;
+    };
+    let targets = targets
+        .iter()
+        .map(|target| in_domain(target, from.domain(), to.domain()));
+    let targets: Vec<_> = targets.filter(|target| target != to).collect();
+    (!targets.is_empty()).then_some(targets)
+}
+
+/// Whether the alias `from` can move to an address with the entry `there`.
+fn is_free_for_alias(there: Option<&AddressEntry>, from: &Address, targets: &[Address]) -> bool {
+    match there {
+        Some(entry @ AddressEntry::Alias { targets: own, .. }) => {
+            own == targets || entry.is_alias_of(from)
+        }
+        there => there.is_none_or(|there| !there.is_in_use()),
     }
 }
 

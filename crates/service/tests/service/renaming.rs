@@ -294,14 +294,14 @@ async fn an_interrupted_rename_of_a_domain_refuses_no_mail_and_can_be_repeated()
 }
 
 #[tokio::test]
-async fn an_address_in_use_stops_the_rename_of_a_domain() {
+async fn an_address_in_use_stops_the_rename_of_a_domain_before_any_has_moved() {
     let node = TestNode::build().await;
-    node.add_account("bob@also.example").await;
+    node.add_account("carol@also.example").await;
     let renamed = rename_domain(&node, "here.example", "also.example").await;
     let Err(AdministrationError::AddressInUse(address)) = renamed else {
         panic!("{renamed:?}");
     };
-    assert_eq!(address.to_string(), "bob@also.example");
+    assert_eq!(address.to_string(), "carol@also.example");
     assert_eq!(resolved(&node, BOB).await, [BOB]);
 }
 
