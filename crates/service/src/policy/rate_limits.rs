@@ -91,12 +91,12 @@ impl MailSource {
 }
 
 impl SendingAccount {
-    /// The rate that applies to the account; none if it has no limit.
-    fn rate(&self, counted: Counted, configured: Rate) -> Option<Rate> {
+    /// The rate that applies to the account with these limits; none if it has no limit.
+    fn rate(&self, limits: SendingLimits, counted: Counted, configured: Rate) -> Option<Rate> {
         let own = match counted {
-            Counted::Messages => self.limits.messages,
-            Counted::Recipients => self.limits.recipients,
-            Counted::RemoteRecipients => self.limits.remote_recipients,
+            Counted::Messages => limits.messages,
+            Counted::Recipients => limits.recipients,
+            Counted::RemoteRecipients => limits.remote_recipients,
         };
         match own {
             None => (!self.is_exempt).then_some(configured),
@@ -155,12 +155,21 @@ struct RateTables {
 
 #[derive(Debug, Default)]
 struct RateBuckets {
-    /// The limits with which an account was counted. With other ones, counting begins again, so
-    /// that a raised limit helps at once.
+    /// The limits of an account at its last MAIL. They also apply to its older transactions.
     limits: SendingLimits,
     messages: TokenBucket,
     recipients: TokenBucket,
     remote_recipients: TokenBucket,
+}
+
+impl RateBuckets {
+    fn of(&mut self, counted: Counted) -> &mut TokenBucket {
+        match counted {
+            Counted::Messages => &mut self.messages,
+            Counted::Recipients => &mut self.recipients,
+            Counted::RemoteRecipients => &mut self.remote_recipients,
+        }
+    }
 }
 
 impl RateLimits {
@@ -177,9 +186,38 @@ impl RateLimits {
 
     /// Counts a message, or says which limit forbids it.
     pub(crate) fn message(&self, mail_source: &MailSource, now: Moment) -> Result<(), Limit> {
+        if let MailSource::Account(account) = mail_source {
+            self.update_limits(account, now);
+        }
         self.count(mail_source, Counted::Messages, |used, rate| {
             used.spend(rate, now)
         })
+    }
+
+    /// Applies changed limits of an account to what it has used. A bucket holds a time, not a
+    /// number, so a raised limit would otherwise not help at once.
+    fn update_limits(&self, account: &SendingAccount, now: Moment) {
+        let mut tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        let buckets = tables.accounts.entry(&account.address);
+        let old_limits = std::mem::replace(&mut buckets.limits, account.limits);
+        if old_limits == account.limits {
+            return;
+        }
+        for counted in [
+            Counted::Messages,
+            Counted::Recipients,
+            Counted::RemoteRecipients,
+        ] {
+            let (configured, _) = self.options.of_account(counted);
+            let bucket = buckets.of(counted);
+            let old = account
+                .rate(old_limits, counted, configured)
+                .unwrap_or(configured);
+            let used = std::mem::take(bucket).count(&old, now);
+            if let Some(new) = account.rate(account.limits, counted, configured) {
+                bucket.spend_all(used.min(new.most), &new, now);
+            }
+        }
     }
 
     /// Counts a recipient, or says which limit forbids it.
@@ -270,25 +308,16 @@ impl RateLimits {
             ),
             MailSource::Account(account) => {
                 let (configured, limit) = self.options.of_account(counted);
-                let Some(rate) = account.rate(counted, configured) else {
+                let buckets = tables.accounts.entry(&account.address);
+                let Some(rate) = account.rate(buckets.limits, counted, configured) else {
                     return Ok(());
                 };
-                let buckets = tables.accounts.entry(&account.address);
-                if buckets.limits != account.limits {
-                    *buckets = RateBuckets {
-                        limits: account.limits,
-                        ..RateBuckets::default()
-                    };
-                }
                 (buckets, (rate, limit))
             }
         };
-        let used = match counted {
-            Counted::Messages => &mut buckets.messages,
-            Counted::Recipients => &mut buckets.recipients,
-            Counted::RemoteRecipients => &mut buckets.remote_recipients,
-        };
-        is_allowed(used, &rate).then_some(()).ok_or(limit)
+        is_allowed(buckets.of(counted), &rate)
+            .then_some(())
+            .ok_or(limit)
     }
 }
 
@@ -387,6 +416,27 @@ mod tests {
         assert_eq!(rates.allows_remote(&bob, 1, START), refused);
         let later = START.after(Duration::from_hours(6));
         assert!(rates.allows_remote(&bob, 1, later).is_ok());
+    }
+
+    #[test]
+    fn an_open_transaction_does_not_escape_a_lowered_limit() {
+        let rates = rates();
+        let bob = "bob@here.example".parse().unwrap();
+        let with_limit = |most: u64| {
+            MailSource::new(source(1), Some(&bob)).with_limits(SendingLimits {
+                messages: Some(Bound::from(most)),
+                recipients: Some(Bound::from(most)),
+                remote_recipients: None,
+            })
+        };
+        let (before, after) = (with_limit(100), with_limit(2));
+        assert!(rates.message(&before, START).is_ok());
+        let (mut messages, mut recipients) = (0, 0);
+        for _ in 0..10 {
+            messages += u32::from(rates.message(&after, START).is_ok());
+            recipients += u32::from(rates.recipient(&before, START).is_ok());
+        }
+        assert_eq!((messages, recipients), (1, 2));
     }
 
     #[test]

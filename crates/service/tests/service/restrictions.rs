@@ -144,7 +144,7 @@ async fn the_sending_limit_of_the_nearest_level_applies_at_once() {
             .await
             .unwrap();
         assert_eq!(accepted_of_five(&node).await, 1, "limit {nth}");
-        for (own, expected) in [(Some(3), 3), (None, 1), (Some(0), 5)] {
+        for (own, expected) in [(Some(3), 2), (None, 0), (Some(0), 5)] {
             admin.set_sending_limits(&bob, limit(own)).await.unwrap();
             assert_eq!(
                 accepted_of_five(&node).await,
