@@ -55,6 +55,8 @@ pub(super) fn of_table(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     match value {
         // What databases write for no value.
         "" | "NULL" | "\\N" => return Ok(PasswordValue::Missing),
+        // What crypt(3) returns after an error.
+        "*0" | "*1" => return Ok(PasswordValue::Locked(None)),
         "x" => return Err(UnusableHash::Shadowed),
         _ => {}
     }
@@ -70,13 +72,15 @@ pub(super) fn of_table(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     })
 }
 
-/// Reads a value from a table that has hashes. There, what looks like DES-CRYPT is no password.
+/// Reads a value from a table that has hashes. There, what looks like DES-CRYPT or begins with the
+/// sign of a lock is no password.
 pub(super) fn among_hashes(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     let found = of_table(value)?;
-    let unlocked = value.trim_start_matches(LOCK_SIGNS);
     match found {
         PasswordValue::Password(_) if is_des(value) => Err(unsupported("DES-CRYPT")),
-        PasswordValue::Password(_) if is_des(unlocked) => Ok(PasswordValue::Locked(None)),
+        PasswordValue::Password(_) if value.starts_with(LOCK_SIGNS) => {
+            Ok(PasswordValue::Locked(None))
+        }
         found => Ok(found),
     }
 }
@@ -277,6 +281,7 @@ mod tests {
             "*",
             "!!",
             "!*",
+            "*0",
             "*LK*",
             "*LOCKED*abkT9ZVSEaKp.",
             "!$6$salt$hash",
@@ -293,6 +298,10 @@ mod tests {
             let expected = Ok(PasswordValue::Locked(Some((SHA512_CRYPT, "SHA512-CRYPT"))));
             assert_eq!(of_table(&locked), expected);
         }
+        for value in ["!locked", "*star*"] {
+            assert_eq!(of_table(value), Ok(PasswordValue::Password(value)));
+            assert_eq!(among_hashes(value), Ok(PasswordValue::Locked(None)));
+        }
         assert_eq!(of_table(""), Ok(PasswordValue::Missing));
     }
 
@@ -300,8 +309,6 @@ mod tests {
     fn passwords_that_look_like_hashes_stay_passwords() {
         for password in [
             "three blue trams",
-            "!bang",
-            "*star*",
             "shadow:of-the-old-oak-tree",
             "thirteenchar5",
             "$5 a day",
