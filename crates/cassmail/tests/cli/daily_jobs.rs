@@ -68,6 +68,18 @@ fn a_new_domain_without_a_postmaster_says_so() {
 }
 
 #[test]
+fn a_catch_all_does_not_let_an_imported_alias_hide_the_postmaster() {
+    let server = clinic();
+    let import = ["alias", "import", "-", "--domain", "here.example"];
+    let imported = server.run_with(&import, "postmaster: root\n*: ben@here.example\n");
+    assert_eq!(imported.code, Some(1), "{imported:?}");
+    assert_eq!(
+        output(&server, "alias list"),
+        "@here.example\tben@here.example\n"
+    );
+}
+
+#[test]
 fn a_removal_names_the_entries_that_a_later_account_would_inherit() {
     let server = clinic();
     output(

@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use cassmail_mail::{Address, Domain};
-use cassmail_store::{AddressEntry, DomainEntry};
+use cassmail_store::{AddressEntry, DomainEntry, Records as _};
 
 use super::accounts::{AdminResult, Administration};
 use super::aliases::ForwardingChange;
@@ -120,7 +120,9 @@ impl Administration {
     /// The result for each entry, if they are imported in this order.
     pub async fn plan_aliases(&self, entries: &[ForeignAlias]) -> AdminResult<Vec<AliasVerdict>> {
         let rehearsal = self.rehearsal(named_addresses(entries)).await?;
-        let roles = rehearsal.working_roles(entries).await?;
+        let roles = rehearsal
+            .without_catch_alls(rehearsal.working_roles(entries))
+            .await?;
         let mut verdicts = Vec::with_capacity(entries.len());
         for entry in entries {
             verdicts.push(match rehearsal.import_alias(entry).await {
@@ -133,14 +135,8 @@ impl Administration {
                 }),
             });
         }
-        for (place, role) in roles {
-            let is_new =
-                matches!(&verdicts[place], Ok(plan) if plan.action == AliasAction::AddAlias);
-            if is_new && !rehearsal.gets_mail(role).await? {
-                rehearsal.remove_alias(role).await?;
-                verdicts[place] = Err(AliasRefusal::HidesPostmaster(role.clone()));
-            }
-        }
+        let refusals = rehearsal.refuse_hidden_roles(roles, &mut verdicts);
+        rehearsal.without_catch_alls(refusals).await?;
         for (entry, verdict) in entries.iter().zip(&mut verdicts) {
             if let Ok(plan) = verdict {
                 let dead_ends = rehearsal.dead_ends(entry.targets().to_vec()).await?;
@@ -148,6 +144,41 @@ impl Administration {
             }
         }
         Ok(verdicts)
+    }
+
+    /// Does work while no domain has a catch-all, which would make every target seem to exist. Only
+    /// for a rehearsal.
+    async fn without_catch_alls<T>(
+        &self,
+        work: impl Future<Output = AdminResult<T>>,
+    ) -> AdminResult<T> {
+        let mut domains = self.domains().await?;
+        domains.retain(|domain| domain.catch_all.is_some());
+        for domain in &domains {
+            self.set_catch_all(domain.name.clone(), None).await?;
+        }
+        let result = work.await;
+        for domain in &domains {
+            self.changed(self.store.put_record(domain).await)?;
+        }
+        result
+    }
+
+    /// Removes and refuses the new aliases among these roles that lead nowhere.
+    async fn refuse_hidden_roles(
+        &self,
+        roles: Vec<(usize, &Address)>,
+        verdicts: &mut [AliasVerdict],
+    ) -> AdminResult<()> {
+        for (place, role) in roles {
+            let is_new =
+                matches!(&verdicts[place], Ok(plan) if plan.action == AliasAction::AddAlias);
+            if is_new && !self.gets_mail(role).await? {
+                self.remove_alias(role).await?;
+                verdicts[place] = Err(AliasRefusal::HidesPostmaster(role.clone()));
+            }
+        }
+        Ok(())
     }
 
     /// The addresses for postmaster and abuse among the entries that get mail now, each with its

@@ -52,7 +52,10 @@ pub(crate) async fn alias(client: &Client, command: AliasCommand) -> Outcome {
         } => import::import_aliases(client, &file, domain.as_deref(), check).await?,
         AliasCommand::List { domain, json } => list_aliases(client, domain, json).await?,
         AliasCommand::Remove { address } => match address.strip_prefix('@') {
-            Some(domain) => set_catch_all(client, domain, None).await?,
+            Some(domain) => {
+                set_catch_all(client, domain, None).await?;
+                warnings::of_postmaster(client, domain).await;
+            }
             None => {
                 call(client, &aliases::REMOVE, [&address], &()).await?;
                 warnings::of_removed(client, &address).await;
