@@ -174,6 +174,7 @@ fn a_change_keeps_what_it_does_not_name_and_prints_the_result() {
         "all@here.example\tann@here.example ben@here.example\tsenders logged-in\n"
     );
     output(&server, "domain disable here.example");
+    assert!(output(&server, "account export -").starts_with("ann@here.example:!"));
     let listed = output(&server, "domain list --usage");
     assert!(
         listed.ends_with("\tdisabled\t2 accounts and 1 alias\t0 messages, 0 bytes\n"),

@@ -1,7 +1,7 @@
 //! The password hashes of a domain's accounts, for a move to another server.
 
 use cassmail_mail::{Address, Domain, LocalPart, Secret};
-use cassmail_store::{AccountState, AddressEntry, AddressFilter, StoreError};
+use cassmail_store::{AccountState, AddressEntry, AddressFilter, DomainEntry, StoreError};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::accounts::{AdminResult, Administration, READS_AT_ONCE};
@@ -12,7 +12,7 @@ use crate::login::password::with_scheme;
 pub struct StoredPassword {
     /// The address of the account.
     pub address: Address,
-    /// Whether it is enabled.
+    /// Whether it and its domain are enabled.
     pub state: AccountState,
     /// Whether its logins are refused, although it receives mail.
     pub logins_disabled: bool,
@@ -28,7 +28,9 @@ impl Administration {
         after: Option<LocalPart>,
         limit: usize,
     ) -> AdminResult<Vec<StoredPassword>> {
-        let name = self.served(domain).await?.name;
+        let DomainEntry {
+            name, is_disabled, ..
+        } = self.served(domain).await?;
         let accounts = AddressFilter::Accounts;
         let found = self.store.addresses(name, accounts, after, limit).await?;
         let read = async |(address, entry): (Address, AddressEntry)| {
@@ -40,7 +42,11 @@ impl Administration {
             Ok::<_, StoreError>(account.map(|(profile, credentials)| {
                 StoredPassword {
                     address,
-                    state: profile.state,
+                    state: if is_disabled {
+                        AccountState::Disabled
+                    } else {
+                        profile.state
+                    },
                     logins_disabled: profile.logins_disabled,
                     hash: credentials
                         .has_password()
