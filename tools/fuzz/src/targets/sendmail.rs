@@ -37,6 +37,7 @@ fn seeds() -> Vec<Vec<u8>> {
         "-FCron Daemon\0-i\0-B8BITMIME\0-oem\0-f\0<a@x.example>\0root, Ann <ann@x.example>",
         "cassmail 1\nF <>\nN Ann\nT root\nD \"a b\"@x.example\n\nSubject: x\r\n\r\ntext\r\n",
         "From ann Mon Sep 17 00:00:00 2001\nTo: Team: ann,\n\tben@x.example (Ben);\n\ntext\n.\n",
+        "Resent-To: \"Ben, B.\" <ben@x.example>\r\nBcc: carl\r\nFrom: root\r\n\r\n..\r\ntext",
     ];
     texts.map(|text| text.as_bytes().to_vec()).to_vec()
 }
