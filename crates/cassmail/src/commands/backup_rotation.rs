@@ -1,6 +1,8 @@
 //! `store backup --keep`: a series of backups in one folder, of which the oldest are removed.
 
+use std::collections::HashMap;
 use std::num::NonZeroUsize;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -47,6 +49,7 @@ pub(super) fn run(
             let disk = rustix::fs::statvfs(folder)?;
             Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
         },
+        reclaimable: &reclaimable,
     };
     let now = i64::try_from(Clock::system().wall_micros()).unwrap_or_default();
     let now = Timestamp::from_microsecond(now).map_err(Failure::software)?;
@@ -67,6 +70,8 @@ struct Series<'a> {
     reserve: u64,
     /// Asks for the free bytes of the disk.
     free: &'a dyn Fn() -> io::Result<u64>,
+    /// Asks for the bytes that the removal of these backups would free.
+    reclaimable: &'a dyn Fn(&[PathBuf]) -> u64,
 }
 
 impl Series<'_> {
@@ -74,6 +79,8 @@ impl Series<'_> {
     fn add(&self, new: &Path, keep: NonZeroUsize, back_up: impl FnOnce() -> Outcome) -> Outcome {
         self.remove_incomplete()?;
         let mut older = self.backups()?;
+        // A name in the future comes from a wrong clock, and is not the newest.
+        older.sort_by_key(|backup| backup.as_path() <= new);
         older.pop();
         let mut removed_for_space = self.make_room(&older)?;
         if !self.has_room()? {
@@ -87,6 +94,7 @@ impl Series<'_> {
         let mut older = self.backups()?;
         // It is not the last by name if the clock was set back.
         older.retain(|backup| backup != new);
+        older.sort_by_key(|backup| backup.as_path() <= new);
         let (expired, kept) = older.split_at(older.len().saturating_sub(keep.get() - 1));
         expired.iter().try_for_each(|backup| remove(backup))?;
         removed_for_space |= self.make_room(kept)?;
@@ -128,7 +136,12 @@ impl Series<'_> {
     }
 
     /// Removes the first of these backups until the reserve is free; returns whether it had to.
+    /// Removes none if all of them would not be enough.
     fn make_room(&self, backups: &[PathBuf]) -> Outcome<bool> {
+        let shortfall = self.shortfall()?;
+        if shortfall == 0 || (self.reclaimable)(backups) < shortfall {
+            return Ok(false);
+        }
         let mut has_removed = false;
         for backup in backups {
             if self.has_room()? {
@@ -141,8 +154,13 @@ impl Series<'_> {
     }
 
     fn has_room(&self) -> Outcome<bool> {
+        Ok(self.shortfall()? == 0)
+    }
+
+    /// The bytes of the reserve that are not free.
+    fn shortfall(&self) -> Outcome<u64> {
         let free = (self.free)().context("failed to find out how much of the disk is free");
-        Ok(free.map_err(Failure::failed)? >= self.reserve)
+        Ok(self.reserve.saturating_sub(free.map_err(Failure::failed)?))
     }
 
     fn too_full(&self, result: &str) -> Failure {
@@ -153,6 +171,27 @@ impl Series<'_> {
             self.folder.display()
         ))
     }
+}
+
+/// The bytes of the files that have no link outside of these folders.
+fn reclaimable(backups: &[PathBuf]) -> u64 {
+    const BLOCK_SIZE: u64 = 512;
+    let (mut folders, mut links, mut bytes) = (backups.to_vec(), HashMap::new(), 0);
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+            let Ok(found) = entry.metadata() else {
+                continue;
+            };
+            let seen = links.entry(found.ino()).or_insert(0);
+            *seen += 1;
+            if found.is_dir() {
+                folders.push(entry.path());
+            } else if *seen == found.nlink() {
+                bytes += found.blocks() * BLOCK_SIZE;
+            }
+        }
+    }
+    bytes
 }
 
 fn remove(backup: &Path) -> Outcome {
@@ -198,6 +237,7 @@ mod tests {
                 data: &self.path(31),
                 reserve: 100,
                 free: &|| Ok(100 + room - self.days().len() as u64),
+                reclaimable: &|backups| backups.len() as u64,
             };
             let new = self.path(day);
             series.add(&new, NonZeroUsize::new(3).unwrap(), || back_up(&new))
@@ -232,6 +272,23 @@ mod tests {
     }
 
     #[test]
+    fn a_backup_with_a_name_in_the_future_goes_first() {
+        let disk = Disk::with(&[1, 2, 20]);
+        disk.add(3, 99, complete).unwrap();
+        assert_eq!(disk.days(), [1, 2, 3]);
+    }
+
+    #[test]
+    fn a_shared_file_is_freed_only_with_all_its_links() {
+        let disk = Disk::with(&[1, 2]);
+        let backups = [disk.path(1), disk.path(2)];
+        fs::write(backups[0].join("mail"), vec![1; 8192]).unwrap();
+        fs::hard_link(backups[0].join("mail"), backups[1].join("mail")).unwrap();
+        assert!(reclaimable(&backups[..1]) < reclaimable(&backups));
+        assert_eq!(reclaimable(&backups[..1]), 0);
+    }
+
+    #[test]
     fn a_failed_backup_leaves_nothing_and_replaces_nothing() {
         let disk = Disk::with(&[1, 2, 3]);
         let failed = disk.add(4, 99, |folder| {
@@ -247,7 +304,7 @@ mod tests {
         for (room, left, said) in [
             (2, &[3, 4][..], "the backup was made, but 3 cannot be kept"),
             (1, &[4], "the backup was made, but 3 cannot be kept"),
-            (0, &[3], "no backup was made"),
+            (0, &[1, 2, 3], "no backup was made"),
         ] {
             let disk = Disk::with(&[1, 2, 3]);
             let failure = disk.add(4, room, complete).unwrap_err();
