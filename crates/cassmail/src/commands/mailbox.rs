@@ -3,7 +3,9 @@
 
 mod compare;
 mod export;
+mod export_check;
 mod export_files;
+mod export_folder;
 mod file_source;
 mod files;
 pub(crate) mod fingerprint;

@@ -1,12 +1,10 @@
 //! `mailbox export`: writes mailboxes for other servers, which then show the same unique IDs.
 //!
 //! All mailboxes come in one call, which is one record of the audit log. A mailbox that fails is
-//! named, and the next run exports those that are not there yet.
+//! named, and the next run exports those that are not there yet. It compares the others.
 
-use std::collections::{HashMap, HashSet, VecDeque};
-use std::fs::File;
+use std::collections::{HashSet, VecDeque};
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
@@ -15,7 +13,9 @@ use cassmail_admin::Client;
 use cassmail_admin::api::exports::{EXPORT, ExportEvent, ExportPart, ExportReader, ExportRequest};
 use cassmail_formats::UidlFormat;
 
+use super::export_check::ExportCheck;
 use super::export_files::{MailboxWriter, MaildirExport, MboxExport};
+use super::files::FileMailbox;
 use super::maildir::{self, NewFiles};
 use super::mbox::{self, Deleted};
 use super::selection::{addresses, check_path, filled_path};
@@ -38,14 +38,14 @@ struct Export {
     pending: VecDeque<(String, PathBuf)>,
     /// The first of them, once it has begun. After an error, the rest of it is ignored.
     current: Option<io::Result<RunningExport>>,
-    /// A path on each file system that was written to.
-    file_systems: HashMap<u64, PathBuf>,
     failures: usize,
 }
 
 /// A mailbox that is being written.
 struct RunningExport {
     writer: Box<dyn MailboxWriter>,
+    /// Whether an earlier export is only compared.
+    is_check: bool,
     listed: usize,
     written: usize,
     removed: usize,
@@ -67,13 +67,11 @@ pub(super) async fn export(client: &Client, args: &ExportArgs) -> Outcome {
         format,
         pending: VecDeque::new(),
         current: None,
-        file_systems: HashMap::new(),
         failures: 0,
     };
     for address in &addresses {
-        match format.free_path(client, address, path).await {
-            Ok(Some(path)) => export.pending.push_back((address.clone(), path)),
-            Ok(None) => {}
+        match format.usable_path(client, address, path).await {
+            Ok(path) => export.pending.push_back((address.clone(), path)),
             Err(failure) if args.selection.address.is_some() => return Err(failure),
             Err(failure) => export.fail(address, &failure.reason()),
         }
@@ -81,7 +79,6 @@ pub(super) async fn export(client: &Client, args: &ExportArgs) -> Outcome {
     if !export.pending.is_empty() {
         export.receive(client).await?;
     }
-    export.sync().map_err(Failure::failed)?;
     if export.failures == 0 {
         return Ok(());
     }
@@ -94,23 +91,17 @@ pub(super) async fn export(client: &Client, args: &ExportArgs) -> Outcome {
 }
 
 impl Format {
-    /// The path for a mailbox; none if an earlier export there has all its messages.
-    async fn free_path(
-        self,
-        client: &Client,
-        address: &str,
-        path: &Path,
-    ) -> Outcome<Option<PathBuf>> {
+    /// The path for a mailbox. Fails if something is there that has other unique IDs.
+    async fn usable_path(self, client: &Client, address: &str, path: &Path) -> Outcome<PathBuf> {
         let path = filled_path(path, address)?;
-        let (there, is_used) = match self {
-            Self::Maildir if MaildirExport::is_used(&path) => {
-                let there = maildir::read_inbox(&path, &UidlFormat::default(), NewFiles::Later);
-                (there, "is not empty")
-            }
-            Self::Mbox if path.is_file() => (mbox::read(&path, None, Deleted::Import), "exists"),
-            Self::Maildir | Self::Mbox => return Ok(Some(path)),
+        let Some(there) = self.read(&path) else {
+            return Ok(path);
         };
         let refusal = |why: &str| {
+            let is_used = match self {
+                Self::Maildir => "is not empty",
+                Self::Mbox => "exists",
+            };
             let path = path.display();
             Failure::failed(anyhow!(
                 "{path} {is_used}{why}; remove it, or name a new path"
@@ -119,29 +110,24 @@ impl Format {
         let there = there.map_err(|_| refusal(""))?.list.messages;
         let there: HashSet<_> = there.iter().map(|one| one.unique_id.as_str()).collect();
         let here = listing::messages(client, address).await?;
-        match here
-            .iter()
-            .filter(|one| !there.contains(&*one.uidl))
-            .count()
-        {
-            0 if here.is_empty() && !there.is_empty() => Err(refusal("")),
-            0 => {
-                let number = messages(here.len());
-                print::data(format!("{address}: {number} in {} already", path.display()));
-                Ok(None)
-            }
-            missing => Err(refusal(&format!(
-                ", without {} of this mailbox",
-                messages(missing)
-            ))),
-        }
+        let shared = here.iter().filter(|one| there.contains(&*one.uidl)).count();
+        let why = match (here.len() - shared, there.len().saturating_sub(shared)) {
+            (0, 0) => return Ok(path),
+            (0, more) => format!(", with {} not in this mailbox", messages(more)),
+            (missing, _) => format!(", without {} of this mailbox", messages(missing)),
+        };
+        Err(refusal(&why))
     }
 
-    fn create(self, path: &Path) -> io::Result<Box<dyn MailboxWriter>> {
-        Ok(match self {
-            Self::Maildir => Box::new(MaildirExport::create(path)?),
-            Self::Mbox => Box::new(MboxExport::create(path)?),
-        })
+    /// Lists what is at a path; none if it is free for an export.
+    fn read(self, path: &Path) -> Option<anyhow::Result<FileMailbox>> {
+        match self {
+            Self::Maildir => MaildirExport::is_used(path)
+                .then(|| maildir::read_inbox(path, &UidlFormat::default(), NewFiles::Later)),
+            Self::Mbox => path
+                .is_file()
+                .then(|| mbox::read(path, None, Deleted::Import)),
+        }
     }
 }
 
@@ -172,8 +158,7 @@ impl Export {
         match part {
             ExportPart::Event(ExportEvent::Mailbox { messages }) => {
                 let path = self.pending.front().map(|(_, path)| path);
-                let writer = path.map(|path| self.format.create(path));
-                self.current = writer.map(|writer| Ok(RunningExport::new(writer?, messages)));
+                self.current = path.map(|path| RunningExport::begin(self.format, path, messages));
             }
             ExportPart::Event(ExportEvent::MailboxEnd) => self.end_mailbox(),
             ExportPart::Event(ExportEvent::MailboxFailed { reason }) => {
@@ -198,11 +183,8 @@ impl Export {
             return;
         };
         let finished = current.and_then(|current| current.finish(&address, &path));
-        match finished.and_then(|is_complete| Ok((is_complete, path.metadata()?))) {
-            Ok((is_complete, metadata)) => {
-                self.failures += usize::from(!is_complete);
-                self.file_systems.insert(metadata.dev(), path);
-            }
+        match finished {
+            Ok(is_complete) => self.failures += usize::from(!is_complete),
             Err(error) => self.fail(
                 &address,
                 &format!("failed to write {}: {error}", path.display()),
@@ -214,27 +196,24 @@ impl Export {
         self.failures += 1;
         print::remark(format!("{address}: {reason}"));
     }
-
-    /// Makes all that was written durable at once: a sync for each file would take far longer.
-    fn sync(&self) -> anyhow::Result<()> {
-        for path in self.file_systems.values() {
-            let synced = File::open(path).and_then(|file| Ok(rustix::fs::syncfs(file)?));
-            synced.with_context(|| format!("failed to write {} to disk", path.display()))?;
-        }
-        Ok(())
-    }
 }
 
 impl RunningExport {
-    fn new(writer: Box<dyn MailboxWriter>, listed: usize) -> Self {
-        Self {
-            writer,
+    fn begin(format: Format, path: &Path, listed: usize) -> io::Result<Self> {
+        let earlier = format.read(path).transpose().map_err(io::Error::other)?;
+        Ok(Self {
+            is_check: earlier.is_some(),
+            writer: match (earlier, format) {
+                (Some(earlier), _) => Box::new(ExportCheck::new(earlier)),
+                (None, Format::Maildir) => Box::new(MaildirExport::create(path)?),
+                (None, Format::Mbox) => Box::new(MboxExport::create(path)?),
+            },
             listed,
             written: 0,
             removed: 0,
             id: String::new(),
             damaged: Vec::new(),
-        }
+        })
     }
 
     fn accept(&mut self, part: ExportPart<'_>) -> io::Result<()> {
@@ -280,10 +259,12 @@ impl RunningExport {
             ));
         }
         let written = messages(self.written);
-        print::data(format!(
-            "{address}: {written} written to {}",
-            path.display()
-        ));
+        let path = path.display();
+        print::data(if self.is_check {
+            format!("{address}: {written} in {path} already")
+        } else {
+            format!("{address}: {written} written to {path}")
+        });
         Ok(self.damaged.is_empty())
     }
 }

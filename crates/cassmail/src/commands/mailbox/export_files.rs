@@ -1,18 +1,21 @@
 //! Writes the messages of a mailbox as a Maildir or an mbox.
 //!
-//! They are written under a name that ends with `.partial`, and get their own at the end. So what
-//! has its name is complete, and the next run replaces what an interrupted one has left.
+//! They are written under a name that ends with `.partial`, and get their own when they are
+//! durable. So what has its name is complete, and the next run replaces what an interrupted one has
+//! left. A lock keeps it from replacing what a running one writes.
 
-use std::fs::{self, File, OpenOptions};
+use std::ffi::OsString;
+use std::fs::{self, File};
 use std::io::{self, Seek as _, SeekFrom, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use cassmail_formats::mbox::MboxWriter;
 use cassmail_formats::{Lf, UidList};
 use cassmail_mail::{MessageId, Uidl};
 use cassmail_store::copy::return_path;
+
+use super::export_folder::ExportFolder;
 
 /// A mailbox that is being written, message by message.
 pub(super) trait MailboxWriter {
@@ -37,7 +40,8 @@ const PARTIAL_CUR: &str = "cur.partial";
 
 /// Writes a Maildir, whose list gives each message the unique ID and the place that it has here.
 pub(super) struct MaildirExport {
-    folder: PathBuf,
+    folder: ExportFolder,
+    partial: ExportFolder,
     messages: Vec<(MessageId, Uidl)>,
     /// The file of the last message, until that has ended.
     file: Option<(File, Lf)>,
@@ -51,32 +55,27 @@ impl MaildirExport {
         has_entries && (folder.join("cur").exists() || !folder.join(PARTIAL_CUR).exists())
     }
 
-    pub(super) fn create(folder: &Path) -> io::Result<Self> {
-        if Self::is_used(folder) {
+    pub(super) fn create(path: &Path) -> io::Result<Self> {
+        let folder = ExportFolder::create(path)?;
+        folder.lock()?;
+        if Self::is_used(path) {
             return Err(io::ErrorKind::DirectoryNotEmpty.into());
         }
-        let partial = folder.join(PARTIAL_CUR);
-        create_folder(&partial)?;
-        for entry in fs::read_dir(&partial)? {
-            fs::remove_file(entry?.path())?;
-        }
+        let partial = folder.create_folder(PARTIAL_CUR)?;
+        partial.remove_all_files()?;
         Ok(Self {
-            folder: folder.to_owned(),
+            folder,
+            partial,
             messages: Vec::new(),
             file: None,
             buffer: Vec::new(),
         })
     }
-
-    fn path_of(&self, id: MessageId) -> PathBuf {
-        let name = format!("{PARTIAL_CUR}/{}:2,", file_name(id));
-        self.folder.join(name)
-    }
 }
 
 impl MailboxWriter for MaildirExport {
     fn begin(&mut self, id: MessageId, unique_id: Uidl) -> io::Result<()> {
-        self.file = Some((create_file(&self.path_of(id))?, Lf::default()));
+        self.file = Some((self.partial.create_file(&name_in_cur(id))?, Lf::default()));
         self.messages.push((id, unique_id));
         Ok(())
     }
@@ -107,7 +106,7 @@ impl MailboxWriter for MaildirExport {
             .zip(self.messages.pop())
             .ok_or_else(no_message)?;
         self.buffer.clear();
-        fs::remove_file(self.path_of(id))
+        self.partial.remove_file(&name_in_cur(id))
     }
 
     fn finish(self: Box<Self>) -> io::Result<()> {
@@ -115,16 +114,20 @@ impl MailboxWriter for MaildirExport {
         let list = names.iter().zip(&self.messages);
         let list = list.map(|(name, (_, unique_id))| (name.as_str(), unique_id));
         let list = UidList::write(uid_validity(), list);
-        replace_file(&self.folder.join("dovecot-uidlist"))?.write_all(list.as_bytes())?;
-        create_folder(&self.folder.join("new"))?;
-        create_folder(&self.folder.join("tmp"))?;
-        fs::rename(self.folder.join(PARTIAL_CUR), self.folder.join("cur"))
+        let mut file = self.folder.replace_file("dovecot-uidlist".as_ref())?;
+        file.write_all(list.as_bytes())?;
+        self.folder.create_folder("new")?;
+        self.folder.create_folder("tmp")?;
+        self.folder.sync_file_system()?;
+        self.folder.rename(PARTIAL_CUR.as_ref(), "cur".as_ref())
     }
 }
 
 /// Writes an mbox.
 pub(super) struct MboxExport {
-    path: PathBuf,
+    folder: ExportFolder,
+    name: OsString,
+    partial_name: OsString,
     file: File,
     /// Where the current message begins, in bytes.
     start: u64,
@@ -136,13 +139,25 @@ pub(super) struct MboxExport {
 
 impl MboxExport {
     pub(super) fn create(path: &Path) -> io::Result<Self> {
-        if path.exists() {
+        let (parent, name) = path
+            .parent()
+            .zip(path.file_name())
+            .ok_or(io::ErrorKind::IsADirectory)?;
+        let folder = ExportFolder::create(parent)?;
+        let partial_name = Path::new(name)
+            .with_added_extension("partial")
+            .into_os_string();
+        let file = folder.replace_file(&partial_name)?;
+        // Only with the lock, no other export can end in between.
+        if folder.has(name) {
+            folder.remove_file(&partial_name)?;
             return Err(io::ErrorKind::AlreadyExists.into());
         }
-        create_folder(path.parent().unwrap_or(Path::new("")))?;
         Ok(Self {
-            path: path.to_owned(),
-            file: replace_file(&path.with_added_extension("partial"))?,
+            folder,
+            name: name.to_owned(),
+            partial_name,
+            file,
             start: 0,
             message: None,
             writer: None,
@@ -192,7 +207,8 @@ impl MailboxWriter for MboxExport {
     }
 
     fn finish(self: Box<Self>) -> io::Result<()> {
-        fs::rename(self.path.with_added_extension("partial"), &self.path)
+        self.file.sync_all()?;
+        self.folder.rename(&self.partial_name, &self.name)
     }
 }
 
@@ -209,25 +225,8 @@ fn no_message() -> io::Error {
     io::Error::other("the server has sent a part of a message before its beginning")
 }
 
-/// Creates a file that only its owner can read. An existing one is not replaced.
-fn create_file(path: &Path) -> io::Result<File> {
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true).mode(0o600).open(path)
-}
-
-/// Creates a file in place of one that an interrupted export has left. A link is not followed.
-fn replace_file(path: &Path) -> io::Result<File> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => create_file(path),
-    }
-}
-
-fn create_folder(path: &Path) -> io::Result<()> {
-    fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(path)
+fn name_in_cur(id: MessageId) -> OsString {
+    format!("{}:2,", file_name(id)).into()
 }
 
 /// The name of a message's file, which begins with its time, as in every Maildir.
@@ -245,6 +244,8 @@ fn uid_validity() -> u32 {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::{lchown, symlink};
+
     use cassmail_mail::UnixTime;
 
     use super::*;
@@ -269,6 +270,7 @@ mod tests {
         let mut interrupted = MaildirExport::create(folder.path()).unwrap();
         let id = MessageId::bound_at(UnixTime::default());
         interrupted.begin(id, "old".parse().unwrap()).unwrap();
+        drop(interrupted);
         fill(Box::new(MaildirExport::create(folder.path()).unwrap()));
         let files: Vec<_> = fs::read_dir(folder.path().join("cur")).unwrap().collect();
         let [Ok(file)] = &files[..] else {
@@ -283,6 +285,47 @@ mod tests {
         let modified = modified.duration_since(SystemTime::UNIX_EPOCH).unwrap();
         assert_eq!(modified.as_secs(), MICROS / 1_000_000);
         assert!(MaildirExport::create(folder.path()).is_err());
+    }
+
+    #[test]
+    fn a_running_export_is_not_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let [maildir, mbox] = ["maildir", "mbox"].map(|name| folder.path().join(name));
+        let first = (MaildirExport::create(&maildir), MboxExport::create(&mbox));
+        let second = [
+            MaildirExport::create(&maildir).err(),
+            MboxExport::create(&mbox).err(),
+        ];
+        for error in second {
+            assert_eq!(
+                error.unwrap().to_string(),
+                "another export is writing there"
+            );
+        }
+        fill(Box::new(first.0.unwrap()));
+        fill(Box::new(first.1.unwrap()));
+    }
+
+    #[test]
+    fn only_own_links_in_the_path_are_followed() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name| folder.path().join(name);
+        fs::create_dir(path("other")).unwrap();
+        fs::write(path("other/file"), "x").unwrap();
+        symlink("other", path(PARTIAL_CUR)).unwrap();
+        assert!(MaildirExport::create(folder.path()).is_err());
+        symlink("other/file", path("mbox.partial")).unwrap();
+        assert!(MboxExport::create(&path("mbox")).is_err());
+        assert_eq!(fs::read(path("other/file")).unwrap(), b"x");
+
+        symlink("other", path("link")).unwrap();
+        fill(Box::new(MaildirExport::create(&path("link/new")).unwrap()));
+        assert!(path("other/new/cur").is_dir());
+        // Only root can give a link away.
+        if rustix::process::geteuid().is_root() && lchown(path("link"), Some(1), None).is_ok() {
+            assert!(MaildirExport::create(&path("link/second")).is_err());
+            assert!(MboxExport::create(&path("link/second")).is_err());
+        }
     }
 
     #[test]

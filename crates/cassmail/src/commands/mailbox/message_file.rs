@@ -10,7 +10,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use bytes::Bytes;
 use cassmail_formats::mbox::Quoting;
-use cassmail_formats::{CrLf, MessageDigest, end_of_header, mbox, receipt_time};
+use cassmail_formats::{CrLf, Digester, MessageDigest, end_of_header, mbox, receipt_time};
 use cassmail_mail::UnixTime;
 use futures_util::stream;
 
@@ -102,6 +102,16 @@ impl MessageFile {
     /// A digest of which only the header counts.
     pub(super) fn header_digest(&self) -> MessageDigest {
         MessageDigest::of(&self.head)
+    }
+
+    /// The digest of the whole message.
+    pub(super) fn digest(mut self) -> io::Result<MessageDigest> {
+        let mut digester = Digester::default();
+        while let Some(piece) = self.next_piece()? {
+            digester.feed(&piece);
+        }
+        digester.feed(&self.last_piece().unwrap_or_default());
+        Ok(digester.finish())
     }
 
     /// The message as POP3 sends it. Pieces of local files are read without waiting.

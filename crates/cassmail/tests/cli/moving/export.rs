@@ -96,3 +96,37 @@ fn a_domain_is_exported_with_one_audit_record_and_a_repetition_continues() {
         export().says(1, "without 1 message of this mailbox; remove it");
     }
 }
+
+#[test]
+fn only_an_export_with_the_same_messages_counts_as_done() {
+    for format in ["--mbox", "--maildir"] {
+        let mut account = Move::new(IN_MEMORY);
+        let out = account.path("out");
+        let fill = |account: &Move, year| {
+            let mbox = account.mbox("in", &[("1", letter(1)), ("2", letter(year))]);
+            account.import(&["--mbox", &mbox]).done();
+        };
+        fill(&account, 2019);
+        account.mailbox("export", &[format, &out]).done();
+        account.address = "bob@here.example".to_owned();
+        fill(&account, 2020);
+        account
+            .mailbox("export", &[format, &out])
+            .says(1, "differs from this mailbox in message 2");
+        account.address = ANN.to_owned();
+        let again = account.mailbox("export", &[format, &out]);
+        assert!(again.done().ends_with(" already\n"), "{again:?}");
+        if format == "--maildir" {
+            for file in std::fs::read_dir(account.path("out/cur")).unwrap() {
+                std::fs::write(file.unwrap().path(), "").unwrap();
+            }
+            account
+                .mailbox("export", &[format, &out])
+                .says(1, "differs from this mailbox");
+        }
+        account.mailbox("remove", &[&account.field("id")[0]]).done();
+        account
+            .mailbox("export", &[format, &out])
+            .says(1, "with 1 message not in this mailbox");
+    }
+}
