@@ -149,6 +149,9 @@ impl From<AdministrationError> for Problem {
             | E::AddressInUse(_)
             | E::AliasExists(_)
             | E::OtherMessage(..)
+            | E::ConcurrentImport(_)
+            | E::RenamedSinceBackup(..)
+            | E::RemovedSinceBackup(_)
             | E::AppPasswordExists(..) => conflict(Kind::AlreadyExists),
             E::DomainInUse(..) | E::DomainHasAlias(..) | E::OlderNodes(..) => conflict(Kind::InUse),
             E::TooManyAppPasswords(_) | E::TooManySenders(..) | E::TooManyDeputies(..) => {

@@ -30,7 +30,7 @@ pub(crate) use directory::{
 pub(crate) use local_mail::{RelayClientArgs, RelayCommand, SendmailArgs};
 pub(crate) use moving::{
     CompareArgs, ExportArgs, ImportArgs, MailboxSelection, OldServer, OldServerArgs, RestoreArgs,
-    Vanished,
+    ReusedIds, Vanished,
 };
 pub(crate) use queue::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
 pub(crate) use server::{BanCommand, CertificateCommand, NodeCommand, SessionCommand, Shell};

@@ -290,7 +290,16 @@ fn open_backup(folder: &Path) -> Result<Box<dyn Store>, String> {
         },
         ..Options::new(folder)
     };
-    Ok(Box::new(Embedded::open(&options).map_err(not_copied)?))
+    match Embedded::open(&options) {
+        Ok(backup) => Ok(Box::new(backup)),
+        // The holder is most likely this server, which must not be stopped for that.
+        Err(OpenError::InUse { .. }) => Err(format!(
+            "{} is in use, as a data folder or by another restore; name a backup, or try again \
+             when that restore has ended",
+            folder.display()
+        )),
+        Err(error) => Err(not_copied(error)),
+    }
 }
 
 fn of_copy(folder: &Path, copied: BackupReport) -> MaintenanceReport {

@@ -65,8 +65,8 @@ pub use directory::{Destinations, Directory, DirectoryOptions, LocalPartCase, Re
 pub use header::{HeaderScan, SeenFields};
 pub use import::{
     BackupMessage, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter,
-    Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ServerImport,
-    Vanished, may_be_counter, server_source, unique_ids,
+    Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ReusedIds,
+    ServerImport, Vanished, may_be_counter, server_source, unique_ids,
 };
 pub use login::oauth::{JwksError, OAuthOptions, OAuthTokens};
 pub use login::password::{

@@ -53,6 +53,8 @@ pub struct OldMailboxInfo {
     pub offers_digests: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vanished: Option<VanishedInfo>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reused_ids: Option<ReusedIdsInfo>,
 }
 
 /// What tells a message from others with the same unique ID.
@@ -80,6 +82,15 @@ pub enum VanishedInfo {
     Remove,
 }
 
+/// What happens to messages that a plan would call uncertain.
+#[derive(Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = ReusedIds)]
+pub enum ReusedIdsInfo {
+    Import,
+    Skip,
+}
+
 /// The messages in the order of the request.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = ImportPlan)]
@@ -100,6 +111,10 @@ pub struct ImportPlanInfo {
     /// was changed: begin again with their digests.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unverified: Vec<usize>,
+    /// The places of messages that count as removed, but may be others with the same short unique
+    /// ID: begin again with `reused_ids`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub uncertain: Vec<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

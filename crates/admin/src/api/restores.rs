@@ -28,6 +28,9 @@ pub struct RestoreRequestInfo {
     /// Whether messages are restored that were restored before, and removed since then.
     #[serde(default)]
     pub again: bool,
+    /// Whether the mail of a removed account with the same address is wanted.
+    #[serde(default)]
+    pub from_removed_account: bool,
     /// Whether nothing is changed.
     #[serde(default)]
     pub dry_run: bool,

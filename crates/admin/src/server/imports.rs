@@ -3,14 +3,14 @@
 use axum::Json;
 use cassmail_mail::{Address, Uidl, UnixTime};
 use cassmail_service::{
-    ImportPlan, ImportReport, ImportState, OldMailbox, OldMessage, Opening, Vanished,
+    ImportPlan, ImportReport, ImportState, OldMailbox, OldMessage, Opening, ReusedIds, Vanished,
 };
 use cassmail_store::ImportDigest;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::imports::{
     ADD, BEGIN, END, ImportEnd, ImportPlanInfo, ImportReportInfo, ImportStateInfo,
-    ImportedMessageInfo, OldMailboxInfo, OldMessageInfo, VanishedInfo,
+    ImportedMessageInfo, OldMailboxInfo, OldMessageInfo, ReusedIdsInfo, VanishedInfo,
 };
 use crate::api::quota::QuotaUsageInfo;
 use crate::api::{Upload, field, optional};
@@ -44,6 +44,7 @@ impl From<ImportPlan> for ImportPlanInfo {
             replaced: Some(plan.replaced).filter(|number| *number > 0),
             renamed: renamed.map(|(place, id)| (place, id.to_string())).collect(),
             unverified: plan.unverified,
+            uncertain: plan.uncertain,
         }
     }
 }
@@ -95,6 +96,10 @@ fn old_mailbox(sent: OldMailboxInfo) -> ApiResult<OldMailbox> {
         vanished: sent.vanished.map(|vanished| match vanished {
             VanishedInfo::Keep => Vanished::Keep,
             VanishedInfo::Remove => Vanished::Remove,
+        }),
+        reused_ids: sent.reused_ids.map(|reused| match reused {
+            ReusedIdsInfo::Import => ReusedIds::Import,
+            ReusedIdsInfo::Skip => ReusedIds::Skip,
         }),
     })
 }

@@ -39,6 +39,7 @@ async fn restore(
     let request = RestoreRequest {
         ids: ids.collect::<ApiResult<_>>()?,
         again: sent.again,
+        from_removed_account: sent.from_removed_account,
         is_dry_run: sent.dry_run,
     };
     let backup = super::told(api.store_control.open_backup(&sent.folder).await)?;

@@ -83,6 +83,10 @@ pub(crate) struct ImportArgs {
     /// its import [default: remove those that came from there, unless they are many]
     #[arg(long, value_name = "ACTION", conflicts_with_all = ["mbox", "folder"])]
     pub(crate) vanished: Option<Vanished>,
+    /// What happens to messages with the short unique ID of a removed message, if it is unknown
+    /// whether they are the same [default: name them, and fail]
+    #[arg(long, value_name = "ACTION")]
+    pub(crate) reused_ids: Option<ReusedIds>,
     #[command(flatten)]
     pub(crate) login: OldServerArgs,
 }
@@ -94,6 +98,15 @@ pub(crate) enum Vanished {
     Keep,
     /// Remove them, also those of another server or Maildir; those of an mbox or a folder stay
     Remove,
+}
+
+/// What happens to messages that may have been removed here.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(crate) enum ReusedIds {
+    /// They are other messages: import them with new unique IDs
+    Import,
+    /// They are those that were removed: leave them out from now on
+    Skip,
 }
 
 /// Messages of a backup.
@@ -113,6 +126,9 @@ pub(crate) struct RestoreArgs {
     /// Also restore messages that were restored before, and removed since then
     #[arg(long)]
     pub(crate) again: bool,
+    /// Restore the mail of a removed account that had this address
+    #[arg(long)]
+    pub(crate) from_removed_account: bool,
 }
 
 /// A comparison with the old server.

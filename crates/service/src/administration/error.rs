@@ -49,6 +49,24 @@ pub enum AdministrationError {
     /// A backup does not have this account or message.
     #[error("{0} is not in this backup; nothing was restored")]
     NotInBackup(String),
+    /// In a backup, an address belongs to an account that has another one now.
+    #[error(
+        "in this backup, {0} is the account that is now {1}; nothing was restored; to restore its \
+         mail, name {1}"
+    )]
+    RenamedSinceBackup(Address, Address),
+    /// In a backup, an address belongs to an account that was removed.
+    #[error(
+        "in this backup, {0} is another account, which was removed; nothing was restored; if its \
+         mail is for the same person, add --from-removed-account"
+    )]
+    RemovedSinceBackup(Address),
+    /// Two imports have given the same unique IDs to different messages.
+    #[error(
+        "another import into the mailbox of {0} has used the same unique IDs at the same time, so \
+         messages of either may be missing; repeat both, one after the other"
+    )]
+    ConcurrentImport(Address),
     /// No such entry in the queue, or no longer.
     #[error(
         "{0} is not in the queue; to see whether it was sent: cassmail message trace {id}",

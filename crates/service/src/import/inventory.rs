@@ -1,6 +1,6 @@
 //! What a mailbox has and has had, for the comparison with the list of a source.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use cassmail_formats::Digester;
 use cassmail_mail::{AccountId, MaildropEntry};
@@ -35,6 +35,13 @@ impl<'a> Inventory<'a> {
             imported,
             origins,
         }
+    }
+
+    /// Continues as if these messages had never been imported.
+    pub(super) fn forget(&mut self, messages: &HashSet<ImportDigest>) {
+        self.listed.retain(|id, _| !messages.contains(id));
+        self.imported.retain(|id| !messages.contains(id));
+        self.origins.retain(|one| !messages.contains(&one.message));
     }
 
     pub(super) fn state(&self, message: ImportDigest) -> ImportState {

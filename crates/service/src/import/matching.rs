@@ -14,7 +14,7 @@ use cassmail_mail::{MaildropEntry, MessageId, Uidl};
 use cassmail_store::{ImportDigest, ImportOrigin, StoreResult};
 
 use super::inventory::Inventory;
-use super::{ImportPlan, ImportState, OldMailbox, OldMessage, Vanished};
+use super::{ImportPlan, ImportState, OldMailbox, OldMessage, ReusedIds, Vanished, may_be_counter};
 
 /// Up to this many messages may disappear from the list of a mailbox without any doubt about it.
 const FEW: usize = 20;
@@ -47,6 +47,31 @@ struct Matcher<'a> {
 
 /// Compares a mailbox with the list of a source. Changes nothing.
 pub(super) async fn compare(
+    mut here: Inventory<'_>,
+    old: &OldMailbox,
+    is_closed: bool,
+) -> StoreResult<Matching> {
+    let mut found = compare_once(&here, old, is_closed).await?;
+    let mut forgotten = 0;
+    // A message that is withdrawn frees its unique ID for another one.
+    while found.withdrawn.len() > forgotten && found.plan.unverified.is_empty() {
+        forgotten = found.withdrawn.len();
+        let ids: HashSet<_> = found.withdrawn.iter().map(|(_, id)| *id).collect();
+        here.forget(&ids);
+        let mut next = compare_once(&here, old, is_closed).await?;
+        next.plan.removed += found.plan.removed;
+        next.plan.replaced += found.plan.replaced;
+        next.withdrawn.append(&mut found.withdrawn);
+        found
+            .obsolete_origins
+            .retain(|one| ids.contains(&one.message));
+        next.obsolete_origins.append(&mut found.obsolete_origins);
+        found = next;
+    }
+    Ok(found)
+}
+
+async fn compare_once(
     here: &Inventory<'_>,
     old: &OldMailbox,
     is_closed: bool,
@@ -140,19 +165,18 @@ impl Matcher<'_> {
     /// Finds the unique ID under which a message is here, or the first one that is free.
     async fn match_by_unique_id(&mut self, place: usize) -> StoreResult<()> {
         let (here, message) = (self.here, &self.old.messages[place]);
-        let former_id = message.former_id.as_ref().map(ImportDigest::of);
-        if let Some(id) = former_id.filter(|id| here.knows(*id) && !self.taken.contains(id))
+        if let Some(former_id) = &message.former_id
+            && let id = ImportDigest::of(former_id)
+            && here.knows(id)
             && here.origins_of(id).is_empty()
-            && self.may_be_same(message, id).await?
+            && self.try_assign(place, former_id).await?
         {
-            self.assign(place, id);
             return Ok(());
         }
         let mut unique_id: Uidl = message.unique_id.clone();
         for number in 2.. {
             let id = ImportDigest::of(&unique_id);
-            if !self.taken.contains(&id) && self.may_be_same(message, id).await? {
-                self.assign(place, id);
+            if self.try_assign(place, &unique_id).await? {
                 let plan = &mut self.result.plan;
                 if !here.knows(id) && unique_id != message.unique_id {
                     plan.renamed.insert(place, unique_id);
@@ -164,6 +188,26 @@ impl Matcher<'_> {
             unique_id = UniqueIds::numbered(&message.unique_id, number);
         }
         Ok(())
+    }
+
+    /// Gives a message this unique ID, unless it belongs to another one.
+    async fn try_assign(&mut self, place: usize, unique_id: &Uidl) -> StoreResult<bool> {
+        let (message, id) = (&self.old.messages[place], ImportDigest::of(unique_id));
+        if self.taken.contains(&id) || !self.may_be_same(message, id).await? {
+            return Ok(false);
+        }
+        if self.here.state(id) == ImportState::Removed
+            && may_be_counter(unique_id)
+            && self.here.header(id).await?.is_none()
+        {
+            match self.old.reused_ids {
+                Some(ReusedIds::Import) => return Ok(false),
+                Some(ReusedIds::Skip) => {}
+                None => self.result.plan.uncertain.push(place),
+            }
+        }
+        self.assign(place, id);
+        Ok(true)
     }
 
     /// Whether nothing shows that this unique ID belongs to another message.
@@ -181,15 +225,29 @@ impl Matcher<'_> {
         Ok(header.is_none_or(|header| header == digest.header()))
     }
 
+    /// The sources that are this inbox.
+    fn own_sources(&self) -> HashSet<ImportDigest> {
+        let mut sources = HashSet::from([self.source]);
+        if self.old.vanished == Some(Vanished::Infer) {
+            let ids = self.old.messages.iter().map(|one| &one.unique_id);
+            for id in ids.filter(|id| !may_be_counter(id)) {
+                let origins = self.here.origins_of(ImportDigest::of(id));
+                sources.extend(origins.iter().map(|origin| origin.source));
+            }
+        }
+        sources
+    }
+
     /// Decides about the imported messages that an inbox does not list. Those of an archive stay.
     fn find_vanished(&mut self) {
         let (mut own, mut others) = (Vec::new(), Vec::new());
+        let sources = self.own_sources();
         for (id, entry) in self.here.imported_entries() {
             let origins = self.here.origins_of(id);
             if self.taken.contains(&id) || origins.iter().any(|origin| !origin.is_inbox) {
                 continue;
             }
-            if origins.iter().any(|origin| origin.source == self.source) {
+            if origins.iter().any(|one| sources.contains(&one.source)) {
                 own.push((entry, id));
             } else {
                 others.push((entry, id));
@@ -198,8 +256,8 @@ impl Matcher<'_> {
         match self.old.vanished {
             Some(Vanished::Keep) => return,
             Some(Vanished::Remove) => own.append(&mut others),
-            None if is_doubtful(own.len(), self.old.messages.len()) => others.append(&mut own),
-            None => {}
+            _ if is_doubtful(own.len(), self.old.messages.len()) => others.append(&mut own),
+            Some(Vanished::Infer) | None => {}
         }
         (self.result.plan.removed, self.result.plan.doubtful) = (own.len(), others.len());
         for (entry, id) in own {
@@ -217,7 +275,8 @@ impl Matcher<'_> {
 
     fn finish(mut self) -> Matching {
         let matches = std::mem::take(&mut self.matches);
-        for (message, id) in self.old.messages.iter().zip(matches.into_iter().flatten()) {
+        let matches = self.old.messages.iter().zip(matches.into_iter().flatten());
+        for (place, (message, id)) in matches.enumerate() {
             let state = self.here.state(id);
             let origin = ImportOrigin {
                 message: id,
@@ -226,7 +285,9 @@ impl Matcher<'_> {
                 is_inbox: self.old.is_whole,
                 header: message.digest.map(MessageDigest::header),
             };
-            if !self.is_noted(message, id) {
+            // With a note, the next run would have no doubt.
+            let is_certain = self.result.plan.uncertain.binary_search(&place).is_err();
+            if is_certain && !self.is_noted(message, id) {
                 self.result.new_origins.push(origin);
             }
             if state == ImportState::Missing {

@@ -7,6 +7,7 @@
 //! Nothing is remembered between these calls. So any node can answer them, and a run that was
 //! interrupted is started again: it finds what is there, and continues.
 
+mod collisions;
 mod from_server;
 mod inventory;
 mod matching;
@@ -27,7 +28,7 @@ use cassmail_store::{
     put_import_origins, put_imported_messages, remove_import_origins, removed_imports,
 };
 
-use crate::administration::{AdminResult, Administration, Removal};
+use crate::administration::{AdminResult, Administration, AdministrationError, Removal};
 use crate::policy::quota::QuotaUsage;
 use crate::policy::retention::RetentionWorker;
 
@@ -36,7 +37,7 @@ use inventory::{Inventory, stored_header};
 pub use order::ImportOrder;
 pub(crate) use removals::{ListedImports, list_mailbox};
 pub use restore::{BackupMessage, RestoreOutcome, RestoreRequest};
-pub use source::{OldMailbox, OldMessage, Vanished, may_be_counter, server_source};
+pub use source::{OldMailbox, OldMessage, ReusedIds, Vanished, may_be_counter, server_source};
 pub(crate) use target::ImportTarget;
 pub use writer::ImportWriter;
 
@@ -64,6 +65,9 @@ pub struct ImportPlan {
     /// Messages that are not on the list either, but stayed: they are many, or came from another
     /// inbox.
     pub doubtful: usize,
+    /// The places of messages that count as removed, but may be new: their unique IDs may be
+    /// counters, and nothing else is known of the messages that were removed.
+    pub uncertain: Vec<usize>,
 }
 
 /// The state of a message of the old server in the mailbox here.
@@ -134,9 +138,10 @@ impl Importer {
         let store = &*self.administration.store;
         let (_, entries) = self.administration.contents(address).await?;
         let (imported, _) = self.note_imported(address, &entries).await?;
+        collisions::resolve(store, account, &imported).await?;
         let origins = import_origins(store, account).await?;
         let here = Inventory::new(store, account, &entries, imported, origins);
-        let found = matching::compare(&here, old, profile.awaits_import).await?;
+        let found = matching::compare(here, old, profile.awaits_import).await?;
         if !found.plan.unverified.is_empty() {
             return Ok(ImportPlan {
                 unverified: found.plan.unverified,
@@ -213,10 +218,14 @@ impl Importer {
     }
 
     /// Counts what is there after all messages were sent, and opens the mailbox if that is wanted.
+    /// Fails if another import has given the same unique IDs to other messages meanwhile.
     pub async fn end(&self, address: &Address, opening: Opening) -> AdminResult<ImportReport> {
         let (quota_usage, entries) = self.administration.contents(address).await?;
-        let (_, imported) = self.note_imported(address, &entries).await?;
+        let (all, imported) = self.note_imported(address, &entries).await?;
         let (account, mut profile, _) = self.administration.account(address).await?;
+        if collisions::resolve(&*self.administration.store, account, &all).await? > 0 {
+            return Err(AdministrationError::ConcurrentImport(address.clone()));
+        }
         self.note_headers(account, &entries).await?;
         if profile.awaits_import && opening == Opening::Now {
             profile.awaits_import = false;

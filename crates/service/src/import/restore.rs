@@ -22,6 +22,8 @@ pub struct RestoreRequest {
     pub ids: Vec<MessageId>,
     /// Whether messages are restored that were restored before, and removed since then.
     pub again: bool,
+    /// Whether the mail of a removed account with the same address is wanted.
+    pub from_removed_account: bool,
     /// Whether nothing is changed.
     pub is_dry_run: bool,
 }
@@ -57,7 +59,7 @@ impl Importer {
         backup: &dyn Store,
         request: &RestoreRequest,
     ) -> AdminResult<Vec<BackupMessage>> {
-        let account = self.account_in(backup, address).await?;
+        let account = self.account_in(backup, address, request).await?;
         let saved = selected(list_mailbox(backup, account).await?, &request.ids)?;
         let (_, entries) = self.administration.contents(address).await?;
         let (imported, _) = self.note_imported(address, &entries).await?;
@@ -89,18 +91,30 @@ impl Importer {
         Ok(messages)
     }
 
-    /// The account in the backup: the same one under any address, or else the one that had its
-    /// address before it was removed and created again.
-    async fn account_in(&self, backup: &dyn Store, address: &Address) -> AdminResult<AccountId> {
+    /// The account in the backup: the same one under any address, or else, on request, a
+    /// removed one that had its address. That may have been another person.
+    async fn account_in(
+        &self,
+        backup: &dyn Store,
+        address: &Address,
+        request: &RestoreRequest,
+    ) -> AdminResult<AccountId> {
         let (account, profile, _) = self.administration.account(address).await?;
         if backup.account(account).await?.is_some() {
             return Ok(account);
         }
-        match backup.resolve(profile.address).await? {
-            Some(AddressEntry::Account { id, .. }) => Ok(id),
-            _ => Err(AdministrationError::NotInBackup(format!(
-                "account {address}"
-            ))),
+        let Some(AddressEntry::Account { id, .. }) = backup.resolve(profile.address).await? else {
+            let what = format!("account {address}");
+            return Err(AdministrationError::NotInBackup(what));
+        };
+        let address = address.clone();
+        match self.administration.store.account(id).await? {
+            Some((now, _)) => Err(AdministrationError::RenamedSinceBackup(
+                address,
+                now.address,
+            )),
+            None if request.from_removed_account => Ok(id),
+            None => Err(AdministrationError::RemovedSinceBackup(address)),
         }
     }
 

@@ -20,6 +20,8 @@ pub struct OldMailbox {
     pub offers_digests: bool,
     /// What an administrator has decided about messages that the list does not have.
     pub vanished: Option<Vanished>,
+    /// What an administrator has decided about messages that a plan calls uncertain.
+    pub reused_ids: Option<ReusedIds>,
 }
 
 /// A message of a source.
@@ -43,6 +45,19 @@ pub enum Vanished {
     Keep,
     /// They are removed, also if they are many or came from another inbox.
     Remove,
+    /// For a login, which cannot ask. An inbox that shares a long unique ID with this one counts as
+    /// the same, such as the Maildir of a server. Messages of all others stay.
+    Infer,
+}
+
+/// What happens to a message whose unique ID may be a counter, and was that of a removed message of
+/// which nothing else is known.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReusedIds {
+    /// It is another message, and gets a new unique ID.
+    Import,
+    /// It is the one that was removed.
+    Skip,
 }
 
 /// The digits of the largest 32-bit number.

@@ -15,7 +15,7 @@ use crate::administration::{AdminResult, AdministrationError};
 use crate::clock::Clock;
 use crate::import::{
     ImportOrder, ImportPlan, ImportSink, ImportState, ImportWriter, Importer, OldMailbox,
-    OldMessage, Opening,
+    OldMessage, Opening, ReusedIds, Vanished,
 };
 
 /// The mailbox of one account while a session fetches its mail.
@@ -49,6 +49,8 @@ struct RunningImport {
     commits: JoinSet<AdminResult<()>>,
     /// Messages that the old server does not give, or that differ from one that is here.
     left_out: u64,
+    /// Messages that were removed here, since the old server no longer has them.
+    removed: usize,
 }
 
 /// Why no more mail can be stored.
@@ -124,6 +126,7 @@ impl FetchedMail {
                     tracing::info!(
                         event = event::MAILBOX_FETCHED, user = %address,
                         messages = report.imported, left_out = running.left_out,
+                        removed = running.removed,
                         "mail fetched from the old server"
                     );
                     FetchEnd::Complete
@@ -152,6 +155,8 @@ impl ImportSink for FetchedMail {
             source: self.source.clone(),
             messages: unique_ids.iter().cloned().map(OldMessage::from).collect(),
             is_whole: true,
+            vanished: Some(Vanished::Infer),
+            reused_ids: Some(ReusedIds::Skip),
             ..OldMailbox::default()
         };
         if !self.account.is_closed {
@@ -169,6 +174,14 @@ impl ImportSink for FetchedMail {
         };
         // Only now it cannot change any more.
         let plan = self.importer.begin(address, &old).await?;
+        if plan.doubtful > 0 {
+            // Its owner must not wait for an administrator who knows nothing of it.
+            tracing::warn!(
+                event = event::MAILBOX_FETCHED, user = %address, kept = plan.doubtful,
+                "imported messages stay although the old server does not have them: they are \
+                 many, or may have come from elsewhere"
+            );
+        }
         for (&place, unique_id) in &plan.renamed {
             unique_ids[place] = unique_id.clone();
         }
@@ -183,6 +196,7 @@ impl ImportSink for FetchedMail {
             message: None,
             commits: JoinSet::new(),
             left_out: 0,
+            removed: plan.removed,
         }));
         Ok(missing(&plan))
     }

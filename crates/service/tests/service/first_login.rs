@@ -467,3 +467,32 @@ async fn scram_is_not_offered_while_a_domain_has_an_old_server() {
     set_old_server(&node, None).await;
     assert!(node.pop3_service.can_offer_scram());
 }
+
+#[tokio::test]
+async fn the_first_login_removes_only_what_came_from_the_files_of_the_same_mailbox() {
+    use cassmail_service::{Importer, OldMailbox};
+    for (shared, is_whole, is_removed) in [
+        ("0000000100000010", true, true),
+        ("0000000100000010", false, false),
+        ("1", true, false),
+    ] {
+        let node = node_with(&ScriptedServer::with(&[shared])).await;
+        let importer = Importer::new(node.administration.clone(), node.retention_worker.clone());
+        let ann = address(ANN);
+        let ids: [cassmail_mail::Uidl; 2] = [shared, "gone"].map(|id| id.parse().unwrap());
+        let files = OldMailbox {
+            source: "files".to_owned(),
+            messages: ids.iter().cloned().map(Into::into).collect(),
+            is_whole,
+            ..OldMailbox::default()
+        };
+        importer.begin(&ann, &files).await.unwrap();
+        for id in ids {
+            let time = cassmail_mail::UnixTime::from_micros(1_600_000_000_000_000);
+            let mut message = importer.message(&ann, id, time).await.unwrap();
+            message.write("A: 1\r\n\r\n".into()).await.unwrap();
+            importer.commit(message).await.unwrap();
+        }
+        assert_eq!(listed(&node).await.len(), 2 - usize::from(is_removed));
+    }
+}

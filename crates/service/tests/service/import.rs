@@ -6,7 +6,7 @@ use std::time::Duration;
 use cassmail_mail::{Uidl, UnixTime};
 use cassmail_service::{
     ImportOrder, ImportPlan, ImportState, Importer, MaildropLock, NewPassword, OldMailbox, Opening,
-    RetentionMode,
+    RetentionMode, ReusedIds,
 };
 use cassmail_store::copy::{CopyOptions, Progress, copy};
 use cassmail_store::{
@@ -369,4 +369,80 @@ async fn the_trace_has_one_event_for_each_run() {
         event.kind,
         EventKind::Imported { messages: 2, .. }
     ));
+}
+
+/// A source whose only message has the unique ID 1, and the text of that message.
+fn source_of(year: u64, is_whole: bool) -> (OldMailbox, String) {
+    let text = format!("Subject: {year}\r\n\r\ntext\r\n");
+    let mut source = old(&["1"]);
+    (source.source, source.is_whole) = (year.to_string(), is_whole);
+    source.messages[0].digest = Some(cassmail_service::MessageDigest::of(text.as_bytes()));
+    (source, text)
+}
+
+/// As on two nodes, both find the unique ID free.
+#[tokio::test]
+async fn of_two_imports_at_once_one_fails_and_a_repetition_adds_what_is_missing() {
+    for (is_whole, apart) in [(false, 1), (false, 0), (true, 1)] {
+        let (node, importer) = with_ann(TestNode::build().await).await;
+        let (ann, store) = (address(ANN), &*node.store);
+        let account = node.directory.account(&ann).await.unwrap().unwrap();
+        let sources = [2019, 2020].map(|year| source_of(year, is_whole));
+        let mut origins = Vec::new();
+        for (source, _) in &sources {
+            importer.begin(&ann, source).await.unwrap();
+            origins.extend(
+                cassmail_store::import_origins(store, account)
+                    .await
+                    .unwrap(),
+            );
+            cassmail_store::remove_import_origins(store, account, &origins)
+                .await
+                .unwrap();
+        }
+        cassmail_store::put_import_origins(store, account, &origins)
+            .await
+            .unwrap();
+        let mut has_failed = false;
+        for ((_, text), time) in sources.iter().zip([NOW - 9, NOW - 9 + apart]) {
+            let message = importer.message(&ann, "1".parse().unwrap(), seconds(time));
+            let mut message = message.await.unwrap();
+            message.write(text.clone().into()).await.unwrap();
+            has_failed |= importer.commit(message).await.is_err();
+            has_failed |= importer.end(&ann, Opening::Now).await.is_err();
+        }
+        assert!(has_failed);
+        let first = importer.begin(&ann, &sources[0].0).await.unwrap();
+        assert_eq!(first.messages, [ImportState::Listed(seconds(NOW - 9))]);
+        let second = import_from(&importer, &sources[1].0).await;
+        assert_eq!(second.messages, [ImportState::Missing]);
+        importer.end(&ann, Opening::Now).await.unwrap();
+        assert_eq!(listed(&node).await.len(), 2);
+    }
+}
+
+/// Versions up to 0730511 noted no headers.
+#[tokio::test]
+async fn a_counter_of_an_unknown_removed_message_is_uncertain_until_that_is_decided() {
+    for decision in [ReusedIds::Import, ReusedIds::Skip] {
+        let (node, importer) = with_ann(TestNode::build().await).await;
+        add(&importer, &"1".parse().unwrap(), seconds(NOW - 9)).await;
+        let (ann, administration) = (address(ANN), &node.administration);
+        let first = administration.messages(&ann, None, 1).await.unwrap()[0].id;
+        administration
+            .remove_messages(&ann, vec![first])
+            .await
+            .unwrap();
+        let (mut source, _) = source_of(2020, false);
+        for (reused_ids, uncertain) in [(None, 1), (None, 1), (Some(decision), 0), (None, 0)] {
+            source.reused_ids = reused_ids;
+            assert_eq!(
+                import_from(&importer, &source).await.uncertain.len(),
+                uncertain
+            );
+        }
+        importer.end(&ann, Opening::Now).await.unwrap();
+        let is_imported = listed(&node).await == ["1-2"];
+        assert_eq!(is_imported, decision == ReusedIds::Import);
+    }
 }

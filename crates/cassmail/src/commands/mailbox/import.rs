@@ -1,5 +1,6 @@
 //! `mailbox import`: imports mailboxes of another server with their unique IDs.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::anyhow;
@@ -16,7 +17,7 @@ use super::old_server::OldServer;
 use super::run::{Destination, MailboxImport};
 use super::selection::addresses;
 use super::upload::UploadConnections;
-use crate::cli::ImportArgs;
+use crate::cli::{ImportArgs, Vanished};
 use crate::exit::{Failure, Outcome};
 
 /// Mailboxes that are imported at the same time. Many providers limit connections. Files are read
@@ -70,6 +71,7 @@ pub(super) async fn import(client: &Client, args: &ImportArgs) -> Outcome {
             connections,
             address,
             vanished: args.vanished,
+            reused_ids: args.reused_ids,
         };
         let imported = match &run.source {
             Source::Server(server) => run.import_from_server(server, destination).await,
@@ -89,7 +91,7 @@ impl Run<'_> {
     async fn import_files(
         &self,
         source: &FileSource<'_>,
-        destination: Destination<'_>,
+        mut destination: Destination<'_>,
     ) -> Imported {
         let listing = self.listing.lock().await;
         // Without any room, the list would only wait in memory.
@@ -107,16 +109,29 @@ impl Run<'_> {
         let _permits = permits.await;
         drop(listing);
         let mut plan = destination.plan(&list, true).await?;
+        let mut unreadable = BTreeMap::new();
+        // For each message of the list, its place among the files.
+        let mut places: Vec<_> = (0..list.messages.len()).collect();
         if !plan.unverified.is_empty() {
             for place in plan.unverified {
-                let message = files.open(place).map_err(Failure::failed)?;
-                list.messages[place].digest = Some(message.header_digest());
+                let message = &mut list.messages[place];
+                match files.open(place) {
+                    Ok(file) => message.digest = Some(file.header_digest()),
+                    Err(error) => {
+                        unreadable.insert(place, (message.unique_id.clone(), error.to_string()));
+                        // The list is no longer complete.
+                        destination.vanished = Some(Vanished::Keep);
+                    }
+                }
             }
+            let readable = places.into_iter().zip(list.messages);
+            let readable = readable.filter(|(place, _)| !unreadable.contains_key(place));
+            (places, list.messages) = readable.unzip();
             plan = destination.plan(&list, false).await?;
         }
         let mut import = MailboxImport::begin(destination, list, plan)?;
         for place in import.missing() {
-            match files.open(place) {
+            match files.open(places[place]) {
                 Ok(message) => {
                     let received_at = message.receipt_time();
                     import.add(place, received_at, message.into_body()).await?;
@@ -124,9 +139,10 @@ impl Run<'_> {
                 Err(error) => import.leave_out(place, error.to_string()),
             }
         }
-        let mut summary = import.end(self.is_final).await?;
-        summary.totals.read += left_out;
-        summary.totals.left_out += left_out;
+        let mut summary = import.end(self.is_final && unreadable.is_empty()).await?;
+        summary.totals.read += left_out + unreadable.len();
+        summary.totals.left_out += left_out + unreadable.len();
+        summary.failed.extend(unreadable.into_values());
         Ok((summary, remarks))
     }
 

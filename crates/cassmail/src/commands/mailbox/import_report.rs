@@ -49,7 +49,9 @@ impl<'a> Report<'a> {
         self.removed += summary.removed;
         self.octets += summary.report.octets;
         self.closed += u64::from(!summary.report.is_open);
-        let is_complete = summary.failed.is_empty() && summary.totals.is_balanced();
+        let is_complete = summary.failed.is_empty()
+            && summary.uncertain.is_empty()
+            && summary.totals.is_balanced();
         let stays_closed = self.args.is_final && !summary.report.is_open;
         self.failures += u64::from(!is_complete || stays_closed);
         for (unique_id, why) in &summary.failed {
@@ -147,6 +149,14 @@ fn attention(address: &str, summary: &ImportSummary) -> Vec<String> {
              source; the mailbox stays closed until you decide: add --vanished remove or \
              --vanished keep",
             messages(summary.doubtful)
+        ));
+    }
+    if let Some(first) = summary.uncertain.first() {
+        lines.push(format!(
+            "{} left out with the unique ID of a message that was removed here, for example \
+             {first}; if this source was imported before, add --reused-ids skip, otherwise \
+             --reused-ids import",
+            messages(summary.uncertain.len())
         ));
     }
     let is_full = |quota: &cassmail_admin::api::quota::QuotaUsageInfo| quota.fullness == "full";

@@ -20,6 +20,7 @@ pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
         folder: std::path::absolute(&args.from).map_err(Failure::failed)?,
         ids: args.ids,
         again: args.again,
+        from_removed_account: args.from_removed_account,
         dry_run: args.dry_run,
     });
     let List(saved) = client.ask(&RESTORE, [], request).await.map_err(refused)?;

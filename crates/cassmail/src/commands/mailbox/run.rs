@@ -4,14 +4,14 @@ use axum::Json;
 use axum::body::Body;
 use cassmail_admin::api::imports::{
     BEGIN, END, ImportEnd, ImportPlanInfo, ImportReportInfo, ImportStateInfo, OldMailboxInfo,
-    OldMessageInfo, VanishedInfo,
+    OldMessageInfo, ReusedIdsInfo, VanishedInfo,
 };
 use cassmail_formats::MessageDigest;
 use cassmail_mail::{Uidl, UnixTime};
 use cassmail_service::ImportOrder;
 
 use super::upload::{MailboxUploads, UploadConnections};
-use crate::cli::Vanished;
+use crate::cli::{ReusedIds, Vanished};
 use crate::commands::api::refused;
 use crate::exit::{Failure, Outcome};
 
@@ -36,6 +36,7 @@ pub(super) struct Destination<'c> {
     pub(super) connections: &'c UploadConnections<'c>,
     pub(super) address: &'c str,
     pub(super) vanished: Option<Vanished>,
+    pub(super) reused_ids: Option<ReusedIds>,
 }
 
 /// An import that has begun.
@@ -68,6 +69,8 @@ pub(super) struct ImportSummary {
     pub(super) removed: usize,
     /// Messages that the old server does not have either, but that were not removed.
     pub(super) doubtful: usize,
+    /// The unique IDs of messages that were left out, since they may have been removed here.
+    pub(super) uncertain: Vec<Uidl>,
     /// Imported messages that were here with another unique ID before.
     pub(super) replaced: usize,
     /// The unique IDs of messages whose own belongs to another message here.
@@ -147,6 +150,10 @@ impl Destination<'_> {
                 Vanished::Keep => VanishedInfo::Keep,
                 Vanished::Remove => VanishedInfo::Remove,
             }),
+            reused_ids: self.reused_ids.map(|reused| match reused {
+                ReusedIds::Import => ReusedIdsInfo::Import,
+                ReusedIds::Skip => ReusedIdsInfo::Skip,
+            }),
         };
         let plan = self
             .connections
@@ -224,7 +231,12 @@ impl<'c> MailboxImport<'c> {
             totals.present += usize::from(matches!(state, ImportStateInfo::Listed(_)));
             totals.removed_here += usize::from(*state == ImportStateInfo::Removed);
         }
-        let opens = opens && failed.is_empty() && totals.is_balanced() && self.plan.doubtful == 0;
+        let uncertain = self.plan.uncertain.iter();
+        let uncertain: Vec<_> = uncertain.map(|&at| self.unique_ids[at].clone()).collect();
+        totals.removed_here -= uncertain.len();
+        totals.left_out += uncertain.len();
+        let opens =
+            opens && totals.left_out == 0 && totals.is_balanced() && self.plan.doubtful == 0;
         let Destination {
             connections,
             address,
@@ -237,6 +249,7 @@ impl<'c> MailboxImport<'c> {
             totals,
             removed: self.plan.removed,
             doubtful: self.plan.doubtful,
+            uncertain,
             replaced: self.plan.replaced.unwrap_or_default(),
             renamed: self.plan.renamed.into_values().collect(),
             failed,

@@ -179,3 +179,34 @@ fn mail_that_was_delivered_here_is_no_difference_to_the_old_server() {
     old.add("two");
     compare().says(1, "1 mailbox differs");
 }
+
+#[test]
+fn the_unique_ids_of_a_wrong_path_are_free_for_the_right_one() {
+    for is_asked in [false, true] {
+        let ann = Move::new(IN_MEMORY);
+        let wrong = ann.maildir("ben", 17, &[(1, letter("for Ben"))]);
+        ann.import(&["--maildir", &wrong, "--uidl-format=%u"])
+            .done();
+        let right = ann.maildir("ann", 16, &numbered(1..=1));
+        let last = ["--maildir", &right, "--uidl-format=%u", "--final"];
+        if is_asked {
+            ann.import(&last).says(1, "add --vanished remove");
+        }
+        ann.import(&[&last[..], &["--vanished=remove"]].concat())
+            .done();
+        assert_eq!(ann.field("uidl"), ["1"]);
+        assert!(ann.texts()[0].starts_with("Subject: 1"));
+    }
+}
+
+#[test]
+fn an_unreadable_file_with_a_known_unique_id_does_not_stop_the_others() {
+    let ann = Move::new(IN_MEMORY);
+    ann.import(&["--mbox", &ann.mbox("in", &[("1", letter(1))])])
+        .done();
+    let maildir = ann.maildir("ann", 16, &[(1, "BZh".to_owned()), (2, letter(2))]);
+    let result = ann.import(&["--maildir", &maildir, "--uidl-format=%u", "--final"]);
+    result.says(1, "2 messages read: 1 imported, 1 left out");
+    result.says(1, "cassmail mailbox open");
+    assert_eq!(ann.sorted_unique_ids(), ["1", "2"]);
+}

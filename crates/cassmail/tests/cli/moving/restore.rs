@@ -63,8 +63,29 @@ fn an_account_that_was_created_again_gets_the_mail_of_the_removed_one() {
         .run(&["account", "remove", &ann.address, "--yes"])
         .done();
     crate::directory::add(&ann.server, &ann.address);
-    ann.mailbox("restore", &["--from", &backup]).done();
+    ann.mailbox("restore", &["--from", &backup])
+        .says(1, "add --from-removed-account");
+    assert!(ann.list().is_empty());
+    ann.mailbox("restore", &["--from", &backup, "--from-removed-account"])
+        .done();
     assert_eq!(ann.texts(), texts);
+}
+
+#[test]
+fn the_mail_of_a_renamed_account_is_not_given_to_the_next_owner_of_its_address() {
+    let ann = Move::new(SERVED);
+    ann.import(&["--mbox", &ann.mbox("in", &[("a", letter("a"))])])
+        .done();
+    let backup = ann.path("backup");
+    ann.server.run(&["store", "backup", &backup]).done();
+    ann.server
+        .run(&["account", "rename", &ann.address, "anne@here.example"])
+        .done();
+    ann.server.run(&["alias", "remove", &ann.address]).done();
+    crate::directory::add(&ann.server, &ann.address);
+    ann.mailbox("restore", &["--from", &backup, "--from-removed-account"])
+        .says(1, "the account that is now anne@here.example");
+    assert!(ann.list().is_empty());
 }
 
 #[test]
@@ -74,5 +95,5 @@ fn a_folder_that_is_no_backup_is_refused_and_not_changed() {
         .says(69, "finds no backup in");
     assert!(!ann.server.path("none").exists());
     ann.mailbox("restore", &["--from", &ann.path("data")])
-        .says(69, "in use");
+        .says(69, "in use, as a data folder or by another restore");
 }
