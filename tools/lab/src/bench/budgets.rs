@@ -433,6 +433,14 @@ pub(super) const MOVE_FILES: Budget = Budget {
     half_way: None,
     decimals: 0,
 };
+pub(super) const MOVE_EXPORT: Budget = Budget {
+    what: "messages of 1 KiB exported to a thousand Maildirs, per second",
+    unit: "",
+    bound: Bound::MoreThan,
+    wanted: 3000.0,
+    half_way: None,
+    decimals: 0,
+};
 pub(super) const MOVE_FROM_SERVER: Budget = Budget {
     what: "the same by POP3 from Dovecot, eight mailboxes at a time",
     unit: "",

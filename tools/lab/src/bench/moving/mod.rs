@@ -87,6 +87,7 @@ struct MoveResults {
     during: Vec<ImportRun>,
     /// Imports that find nothing new.
     again: Vec<ImportRun>,
+    exported_per_second: f64,
     /// Deliveries without an import, and during some.
     deliveries: [Load; 2],
 }
@@ -228,6 +229,7 @@ impl Bench<'_> {
             from_server,
             during,
             again,
+            exported_per_second: self.export("known.example", known)?,
             deliveries,
         })
     }
@@ -308,6 +310,28 @@ impl Bench<'_> {
         ImportRun::measure(what, self.place, target, source, expected)
     }
 
+    /// Exports the mailboxes of a domain as Maildirs; returns the messages per second.
+    fn export(&self, domain: &str, mailboxes: OldMailboxes) -> Result<f64> {
+        say("export");
+        let maildir = self
+            .place
+            .folder("export")?
+            .join("%n")
+            .display()
+            .to_string();
+        let begin = clock::now();
+        self.cassmail.run(&[
+            "mailbox",
+            "export",
+            "--domain",
+            domain,
+            "--maildir",
+            &maildir,
+        ])?;
+        let seconds = clock::now().duration_since(begin).as_secs_f64();
+        Ok(f64::from(mailboxes.all_messages()) / seconds)
+    }
+
     /// Opens each mailbox once, since a server in use has an index of its mail.
     fn warm_up(&self, old_server: &OldServerPeer) -> Result<()> {
         for mailboxes in [self.size.full, self.size.known] {
@@ -363,6 +387,7 @@ impl MoveResults {
                 budgets::MOVE_DELIVERIES,
                 Some(p99(during) / p99(without).max(1e-3)),
             ),
+            line(budgets::MOVE_EXPORT, Some(self.exported_per_second)),
             line(budgets::MOVE_ACCOUNTS, Some(self.accounts.as_secs_f64())),
             line(
                 budgets::MOVE_LOGIN,
