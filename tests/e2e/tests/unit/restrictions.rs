@@ -87,9 +87,14 @@ pub(crate) fn script(unit: &Unit) -> String {
     mounted.extend(writable.into_iter().map(|folder| (folder.clone(), folder)));
     lines.push("writable=' '".to_owned());
     for (from, folder) in mounted {
-        lines.push(format!(
-            "mount --bind {from} {folder}; writable=\"$writable{folder} \""
-        ));
+        let bind = |from: &str, folder: &str| {
+            format!("mount --bind {from} {folder}; writable=\"$writable{folder} \"")
+        };
+        // systemd.exec(5): a path with a minus is ignored if it does not exist.
+        lines.push(match folder.strip_prefix('-') {
+            Some(folder) => format!("if [ -e {folder} ]; then {}; fi", bind(folder, folder)),
+            None => bind(&from, &folder),
+        });
     }
     lines.extend(taken);
     lines.extend(last);
