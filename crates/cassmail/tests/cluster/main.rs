@@ -8,6 +8,7 @@ mod clock;
 #[expect(dead_code, reason = "every copy here is of a whole store")]
 mod contents;
 mod copy;
+mod daily_jobs;
 mod keyspace;
 mod quota;
 #[path = "../e2e/upgrade/released.rs"]

@@ -1,0 +1,66 @@
+//! What an administrator changes on one node takes effect on another one.
+
+use std::thread;
+use std::time::Duration;
+
+use cassmail_e2e::{Configuration, Conversation, Deadline, Maildrop, PASSWORD, Port, Server};
+
+const BOB: &str = "bob@here.example";
+
+/// Repeats a check until it succeeds. The other node has caches, and checks logins periodically.
+fn wait_until(what: &str, mut is_true: impl FnMut() -> bool) {
+    let deadline = Deadline::after(Duration::from_mins(3));
+    while !is_true() {
+        assert!(!deadline.passed(), "{what}");
+        thread::sleep(Duration::from_millis(500));
+    }
+}
+
+/// The reply to a stranger's message.
+fn offer(node: &Server, recipient: &str) -> String {
+    let mut conversation = Conversation::open(node.port(Port::Mx)).expect("a greeting");
+    let offered = conversation.offer_to(recipient, b"Subject: x\r\n\r\nx\r\n");
+    offered.unwrap_or_else(|refused| refused.to_string())
+}
+
+#[test]
+fn settings_and_withdrawn_logins_reach_the_other_node() {
+    let configuration = Configuration::default();
+    let first = Server::configured_with(&configuration, "");
+    let run = |command: &str| {
+        first
+            .command(&command.split(' ').collect::<Vec<_>>(), "")
+            .well()
+    };
+    run("domain add here.example");
+    let accounts = format!("{BOB},{PASSWORD}\nann@here.example,{PASSWORD}\n");
+    first.administer(&["account", "import", "-"], &accounts);
+    run("account forward ann@here.example bob@here.example");
+    run("account sending-limits bob@here.example --messages-per-hour 5");
+    run("alias add staff@here.example bob@here.example --senders logged-in");
+    let second = first
+        .next_to(&configuration, "")
+        .expect("the store is on a cluster");
+
+    assert!(offer(&second, "staff@here.example").contains("550 5.7.2 "));
+    assert!(offer(&second, "ann@here.example").starts_with("250 "));
+    let usage = String::from_utf8(run("domain list --usage").stdout).expect("text");
+    assert!(
+        usage.contains("2 accounts and 1 alias\t1 message,"),
+        "{usage}"
+    );
+
+    for command in [
+        "session end bob@here.example",
+        "domain disable here.example",
+    ] {
+        let mut session = Maildrop::open_under_tls(second.port(Port::Pop3s), BOB).expect("a login");
+        assert_eq!(session.sizes().expect("a listing").len(), 1);
+        run(command);
+        wait_until(command, || session.sizes().is_err());
+    }
+    wait_until("mail is rejected", || {
+        offer(&second, BOB).contains("550 5.2.1 ")
+    });
+    run("domain remove here.example --with-accounts");
+}
