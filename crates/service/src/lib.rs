@@ -66,7 +66,7 @@ pub use header::{HeaderScan, SeenFields};
 pub use import::{
     BackupMessage, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter,
     Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ReusedIds,
-    ServerImport, Vanished, may_be_counter, server_source, unique_ids,
+    ServerDigests, ServerImport, Vanished, Verification, may_be_counter, server_source, unique_ids,
 };
 pub use login::oauth::{JwksError, OAuthOptions, OAuthTokens};
 pub use login::password::{

@@ -107,8 +107,8 @@ pub struct ImportPlanInfo {
     /// their places in the list, from 0.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub renamed: BTreeMap<usize, String>,
-    /// The places of messages whose unique ID is known from elsewhere. If there are any, nothing
-    /// was changed: begin again with their digests.
+    /// The places of messages whose unique ID may belong to another one here. If there are any,
+    /// nothing was changed: begin again with their digests.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unverified: Vec<usize>,
     /// The places of messages that count as removed, but may be others with the same short unique

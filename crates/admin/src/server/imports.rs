@@ -93,6 +93,7 @@ fn old_mailbox(sent: OldMailboxInfo) -> ApiResult<OldMailbox> {
         messages: messages.collect::<ApiResult<_>>()?,
         is_whole: sent.is_whole,
         offers_digests: sent.offers_digests,
+        trusts_own_counters: false,
         vanished: sent.vanished.map(|vanished| match vanished {
             VanishedInfo::Keep => Vanished::Keep,
             VanishedInfo::Remove => Vanished::Remove,

@@ -3,7 +3,8 @@
 //! A unique ID is not enough for that: two sources may use the same one for different messages, and
 //! one source may change them with an option. So a message is looked for
 //!
-//! 1. among those that came from the same source, by its key there;
+//! 1. among those that came from the same source, by its key there. If that may be a counter,
+//!    the headers have to be the same, too;
 //! 2. if it is in an archive, among those of all archives, by its digest;
 //! 3. by its unique ID. If that belongs to another message, it gets a number: `ID-2`, `ID-3`.
 
@@ -86,10 +87,14 @@ async fn compare_once(
         taken: HashSet::new(),
         result: Matching::default(),
     };
-    matcher.match_unchanged();
-    matcher.match_by_key(|origin| origin.source == source);
+    matcher.match_unchanged().await?;
+    matcher
+        .match_by_key(|origin| origin.source == source)
+        .await?;
     if !old.is_whole {
-        matcher.match_by_key(|origin| !origin.is_inbox && origin.header.is_some());
+        matcher
+            .match_by_key(|origin| !origin.is_inbox && origin.header.is_some())
+            .await?;
     }
     for place in 0..old.messages.len() {
         if matcher.matches[place].is_none() {
@@ -116,17 +121,19 @@ impl Matcher<'_> {
     }
 
     /// Matches the messages that came from this source with the unique ID that they have now.
-    fn match_unchanged(&mut self) {
+    async fn match_unchanged(&mut self) -> StoreResult<()> {
         for (place, message) in self.old.messages.iter().enumerate() {
             let id = ImportDigest::of(&message.unique_id);
-            if self.here.knows(id) && self.is_noted(message, id) && !self.taken.contains(&id) {
+            if self.here.knows(id) && self.is_noted(message, id) && self.fits_key(place, id).await?
+            {
                 self.assign(place, id);
             }
         }
+        Ok(())
     }
 
     /// Matches messages with those origins that have their key, whatever their unique IDs are.
-    fn match_by_key(&mut self, counts: impl Fn(&ImportOrigin) -> bool) {
+    async fn match_by_key(&mut self, counts: impl Fn(&ImportOrigin) -> bool) -> StoreResult<()> {
         let mut by_key: HashMap<_, Vec<_>> = HashMap::new();
         for origin in self.here.origins() {
             let is_free = !self.taken.contains(&origin.message);
@@ -139,17 +146,44 @@ impl Matcher<'_> {
             let Some(candidates) = candidates.filter(|_| self.matches[place].is_none()) else {
                 continue;
             };
-            let mut candidates = std::iter::from_fn(|| candidates.pop());
-            let Some(id) = candidates.find(|id| !self.taken.contains(id)) else {
-                continue;
-            };
-            match self.here.entry(id) {
-                Some(entry) if self.may_correct(entry, id, message) => {
-                    self.withdraw(entry, id);
-                    self.result.plan.replaced += 1;
+            while let Some(id) = candidates.pop() {
+                if !self.fits_key(place, id).await? {
+                    continue;
                 }
-                _ => self.assign(place, id),
+                match self.here.entry(id) {
+                    Some(entry) if self.may_correct(entry, id, message) => {
+                        self.withdraw(entry, id);
+                        self.result.plan.replaced += 1;
+                    }
+                    _ => self.assign(place, id),
+                }
+                break;
             }
+        }
+        Ok(())
+    }
+
+    /// Whether the message at this place is the one that was noted with its key. A server may give
+    /// a counter to another message later.
+    async fn fits_key(&mut self, place: usize, id: ImportDigest) -> StoreResult<bool> {
+        let message = &self.old.messages[place];
+        if self.taken.contains(&id) {
+            return Ok(false);
+        }
+        if self.old.trusts_own_counters || !self.old.has_counter_as_key(message) {
+            return Ok(true);
+        }
+        self.ask_for_digest(place);
+        self.may_be_same(message, id).await
+    }
+
+    /// Asks for the digest of a message, if it has none. The long unique IDs of a server are
+    /// trusted: a mailbox that was imported from its files would be downloaded again.
+    fn ask_for_digest(&mut self, place: usize) {
+        let message = &self.old.messages[place];
+        let is_trusted = message.file_name.is_none() && !may_be_counter(&message.unique_id);
+        if self.old.offers_digests && message.digest.is_none() && !is_trusted {
+            self.result.plan.unverified.push(place);
         }
     }
 
@@ -177,11 +211,10 @@ impl Matcher<'_> {
         for number in 2.. {
             let id = ImportDigest::of(&unique_id);
             if self.try_assign(place, &unique_id).await? {
-                let plan = &mut self.result.plan;
-                if !here.knows(id) && unique_id != message.unique_id {
-                    plan.renamed.insert(place, unique_id);
-                } else if here.knows(id) && message.digest.is_none() && self.old.offers_digests {
-                    plan.unverified.push(place);
+                if here.knows(id) {
+                    self.ask_for_digest(place);
+                } else if unique_id != message.unique_id {
+                    self.result.plan.renamed.insert(place, unique_id);
                 }
                 break;
             }
@@ -274,6 +307,7 @@ impl Matcher<'_> {
     }
 
     fn finish(mut self) -> Matching {
+        self.result.plan.unverified.sort_unstable();
         let matches = std::mem::take(&mut self.matches);
         let matches = self.old.messages.iter().zip(matches.into_iter().flatten());
         for (place, (message, id)) in matches.enumerate() {
@@ -287,7 +321,8 @@ impl Matcher<'_> {
             };
             // With a note, the next run would have no doubt.
             let is_certain = self.result.plan.uncertain.binary_search(&place).is_err();
-            if is_certain && !self.is_noted(message, id) {
+            // The note of an interrupted run may have the header of another message.
+            if is_certain && (state == ImportState::Missing || !self.is_noted(message, id)) {
                 self.result.new_origins.push(origin);
             }
             if state == ImportState::Missing {

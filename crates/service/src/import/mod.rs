@@ -16,6 +16,7 @@ mod removals;
 mod restore;
 mod source;
 mod target;
+mod verification;
 mod writer;
 
 use std::collections::{BTreeMap, HashMap};
@@ -39,6 +40,7 @@ pub(crate) use removals::{ListedImports, list_mailbox};
 pub use restore::{BackupMessage, RestoreOutcome, RestoreRequest};
 pub use source::{OldMailbox, OldMessage, ReusedIds, Vanished, may_be_counter, server_source};
 pub(crate) use target::ImportTarget;
+pub use verification::{ServerDigests, Verification};
 pub use writer::ImportWriter;
 
 /// Imports the mail of other servers into mailboxes.
@@ -55,7 +57,7 @@ pub struct ImportPlan {
     pub messages: Vec<ImportState>,
     /// The places of missing messages whose unique ID belongs to another one, with their new IDs.
     pub renamed: BTreeMap<usize, Uidl>,
-    /// The places of messages whose unique ID is known here from elsewhere. If there are any,
+    /// The places of messages whose unique ID may belong to another one here. If there are any,
     /// nothing was changed: begin again, with their digests.
     pub unverified: Vec<usize>,
     /// Messages that were removed here, since they are no longer on the list.

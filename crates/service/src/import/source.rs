@@ -18,6 +18,9 @@ pub struct OldMailbox {
     /// Whether the caller can begin again with the digests that a plan asks for. Otherwise a
     /// message without a digest is taken for the one that has its unique ID here.
     pub offers_digests: bool,
+    /// Whether a unique ID that may be a counter is trusted if it came from this source. That is
+    /// for frequent runs, which cannot read all messages each time.
+    pub trusts_own_counters: bool,
     /// What an administrator has decided about messages that the list does not have.
     pub vanished: Option<Vanished>,
     /// What an administrator has decided about messages that a plan calls uncertain.
@@ -85,6 +88,11 @@ impl From<Uidl> for OldMessage {
 }
 
 impl OldMailbox {
+    /// Whether this source may give the key of a message to another one later.
+    pub(super) fn has_counter_as_key(&self, message: &OldMessage) -> bool {
+        self.is_whole && message.file_name.is_none() && may_be_counter(&message.unique_id)
+    }
+
     /// What tells a message from the others of this source.
     pub(super) fn key(&self, message: &OldMessage) -> ImportDigest {
         match (message.file_name, message.digest) {

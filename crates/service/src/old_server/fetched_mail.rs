@@ -15,7 +15,7 @@ use crate::administration::{AdminResult, AdministrationError};
 use crate::clock::Clock;
 use crate::import::{
     ImportOrder, ImportPlan, ImportSink, ImportState, ImportWriter, Importer, OldMailbox,
-    OldMessage, Opening, ReusedIds, Vanished,
+    OldMessage, Opening, ReusedIds, ServerDigests, Vanished, Verification,
 };
 
 /// The mailbox of one account while a session fetches its mail.
@@ -27,6 +27,8 @@ pub struct FetchedMail {
     /// The name of the mailbox on the old server.
     source: String,
     progress: watch::Sender<FetchProgress>,
+    /// None in the first session.
+    digests: Option<ServerDigests>,
     state: FetchState,
 }
 
@@ -35,6 +37,8 @@ enum FetchState {
     LoggingIn,
     /// There is nothing to do here: everything is here, or another process imports it.
     Ended(FetchEnd),
+    /// Short unique IDs may belong to other messages here. A second session imports.
+    Verifying(Box<Verification>),
     Importing(Box<RunningImport>),
 }
 
@@ -99,8 +103,49 @@ impl FetchedMail {
             account,
             source,
             progress,
+            digests: None,
             state: FetchState::LoggingIn,
         }
+    }
+
+    /// Prepares a second session, if the first one has only computed digests.
+    pub(super) fn prepare_second_session(&mut self) -> bool {
+        let FetchState::Verifying(verification) = &mut self.state else {
+            return false;
+        };
+        self.digests = Some(std::mem::take(&mut **verification).finish());
+        self.state = FetchState::LoggingIn;
+        true
+    }
+
+    /// The list of the old server without the messages that it has refused in the first session,
+    /// and the places of the others.
+    fn list(&self, unique_ids: &[Uidl]) -> (OldMailbox, Vec<usize>) {
+        let digests = self.digests.as_ref();
+        let is_refused = |id| digests.is_some_and(|all| all.refused.contains_key(id));
+        let places = (0..unique_ids.len()).filter(|&place| !is_refused(&unique_ids[place]));
+        let places: Vec<_> = places.collect();
+        let messages = places.iter().map(|&place| OldMessage {
+            digest: digests
+                .and_then(|all| all.found.get(&unique_ids[place]))
+                .copied(),
+            ..unique_ids[place].clone().into()
+        });
+        let is_complete = places.len() == unique_ids.len();
+        let old = OldMailbox {
+            source: self.source.clone(),
+            messages: messages.collect(),
+            is_whole: true,
+            offers_digests: digests.is_none(),
+            trusts_own_counters: !self.account.is_closed,
+            vanished: Some(if is_complete {
+                Vanished::Infer
+            } else {
+                Vanished::Keep
+            }),
+            reused_ids: Some(ReusedIds::Skip),
+        };
+        (old, places)
     }
 
     /// Ends the import after the session, which may have failed. The mailbox is opened if
@@ -110,7 +155,9 @@ impl FetchedMail {
         let mut running = match self.state {
             FetchState::Importing(running) => running,
             FetchState::Ended(end) => return session.err().unwrap_or(end),
-            FetchState::LoggingIn => return session.err().unwrap_or_else(no_list),
+            FetchState::LoggingIn | FetchState::Verifying(_) => {
+                return session.err().unwrap_or_else(no_list);
+            }
         };
         let stored = running.store_all().await;
         let address = &self.account.address;
@@ -146,22 +193,16 @@ impl ImportSink for FetchedMail {
     /// sees an incomplete list.
     async fn begin(&mut self, mut unique_ids: Vec<Uidl>) -> Result<Vec<usize>, FetchError> {
         let address = &self.account.address;
-        if self.account.is_closed {
+        if self.account.is_closed && self.digests.is_none() {
             self.importer.close(address).await?;
         }
         self.progress
             .send_modify(|progress| progress.is_logged_in = true);
-        let old = OldMailbox {
-            source: self.source.clone(),
-            messages: unique_ids.iter().cloned().map(OldMessage::from).collect(),
-            is_whole: true,
-            vanished: Some(Vanished::Infer),
-            reused_ids: Some(ReusedIds::Skip),
-            ..OldMailbox::default()
-        };
+        let (old, places) = self.list(&unique_ids);
+        let left_out = (unique_ids.len() - places.len()) as u64;
         if !self.account.is_closed {
             let plan = self.importer.begin(address, &old).await?;
-            if missing(&plan).is_empty() {
+            if missing(&plan).is_empty() && plan.unverified.is_empty() && left_out == 0 {
                 self.state = FetchState::Ended(FetchEnd::Complete);
                 return Ok(Vec::new());
             }
@@ -174,6 +215,11 @@ impl ImportSink for FetchedMail {
         };
         // Only now it cannot change any more.
         let plan = self.importer.begin(address, &old).await?;
+        if !plan.unverified.is_empty() {
+            lease.release().await;
+            self.state = FetchState::Verifying(Box::new(Verification::new(unique_ids)));
+            return Ok(plan.unverified);
+        }
         if plan.doubtful > 0 {
             // Its owner must not wait for an administrator who knows nothing of it.
             tracing::warn!(
@@ -183,22 +229,24 @@ impl ImportSink for FetchedMail {
             );
         }
         for (&place, unique_id) in &plan.renamed {
-            unique_ids[place] = unique_id.clone();
+            unique_ids[places[place]] = unique_id.clone();
         }
-        let times = plan.messages.iter().map(|state| match state {
-            ImportState::Listed(received_at) => Some(*received_at),
-            ImportState::Missing | ImportState::Removed => None,
-        });
+        let mut times = vec![None; unique_ids.len()];
+        for (&place, state) in places.iter().zip(&plan.messages) {
+            if let ImportState::Listed(received_at) = state {
+                times[place] = Some(*received_at);
+            }
+        }
         self.state = FetchState::Importing(Box::new(RunningImport {
             lease,
-            order: ImportOrder::new(times.collect(), self.clock.wall()),
+            order: ImportOrder::new(times, self.clock.wall()),
             unique_ids,
             message: None,
             commits: JoinSet::new(),
-            left_out: 0,
+            left_out,
             removed: plan.removed,
         }));
-        Ok(missing(&plan))
+        Ok(missing(&plan).into_iter().map(|at| places[at]).collect())
     }
 
     async fn begin_message(
@@ -218,7 +266,9 @@ impl ImportSink for FetchedMail {
     }
 
     async fn write(&mut self, piece: Bytes) -> Result<(), FetchError> {
-        if let FetchState::Importing(running) = &mut self.state {
+        if let FetchState::Verifying(verification) = &mut self.state {
+            verification.feed(&piece);
+        } else if let FetchState::Importing(running) = &mut self.state {
             if !running.lease.renew().await? {
                 return Err(FetchError::LeaseLost);
             }
@@ -235,9 +285,13 @@ impl ImportSink for FetchedMail {
 
     async fn end_message(
         &mut self,
-        _place: usize,
+        place: usize,
         result: Result<(), String>,
     ) -> Result<(), FetchError> {
+        if let FetchState::Verifying(verification) = &mut self.state {
+            verification.end_message(place, result);
+            return Ok(());
+        }
         let FetchState::Importing(running) = &mut self.state else {
             return Ok(());
         };

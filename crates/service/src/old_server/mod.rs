@@ -364,17 +364,23 @@ impl OldMailboxes {
             master: None,
             password,
         };
-        let mail = FetchedMail::new(
+        let mut mail = FetchedMail::new(
             self,
             account,
             server_source(server, &user),
             progress.clone(),
         );
-        let session = servers.run(server, login, ServerImport::new(mail));
-        let (handler, result) = session.await;
+        let (stored, result) = loop {
+            let session = servers.run(server, login.clone(), ServerImport::new(mail));
+            let (handler, result) = session.await;
+            let stored;
+            (mail, stored) = handler.into_sink();
+            if result.is_err() || stored.is_err() || !mail.prepare_second_session() {
+                break (stored, result);
+            }
+        };
         let failure = result.as_ref().err();
         self.refused.record(digest, failure, self.clock.now());
-        let (mail, stored) = handler.into_sink();
         let end = match (stored, result) {
             (Err(error), _) => Err(FetchEnd::Failed(error.to_string())),
             (Ok(()), Err(failure)) if is_wrong_login(&failure) => Err(FetchEnd::WrongLogin),

@@ -5,10 +5,11 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cassmail_mail::AccountId;
+use cassmail_mail::{AccountId, Uidl, UnixTime};
 use cassmail_pop3::client::{Failure, Login, Options, Session, TlsUse};
 use cassmail_service::{
-    AccountRequest, FetchHandler, NewPassword, OldServerSession, OldServers, ServerUrl,
+    AccountRequest, FetchHandler, Importer, NewPassword, OldMailbox, OldServerSession, OldServers,
+    ServerUrl,
 };
 use cassmail_store::{AccountState, Quota};
 use cassmail_wire::{CloseReason, Handler as _, Moment, ProtocolSession as _, Rate, Step};
@@ -468,31 +469,62 @@ async fn scram_is_not_offered_while_a_domain_has_an_old_server() {
     assert!(node.pop3_service.can_offer_scram());
 }
 
+/// Imports files for ann. The first message is the one that a server has at its first place.
+async fn import_files(node: &TestNode, unique_ids: &[&str], is_whole: bool) {
+    let importer = Importer::new(node.administration.clone(), node.retention_worker.clone());
+    let ann = address(ANN);
+    let ids: Vec<Uidl> = unique_ids.iter().map(|id| id.parse().unwrap()).collect();
+    let files = OldMailbox {
+        source: "files".to_owned(),
+        messages: ids.iter().cloned().map(Into::into).collect(),
+        is_whole,
+        ..OldMailbox::default()
+    };
+    importer.begin(&ann, &files).await.unwrap();
+    for (place, id) in (0..).zip(ids) {
+        let text =
+            format!("Received: by old; Mon, 2 Nov 2020 08:01:00 +0000\r\nSubject: {id}\r\n\r\n");
+        let time = UnixTime::from_micros(1_600_000_000_000_000 + place);
+        let mut message = importer.message(&ann, id, time).await.unwrap();
+        message.write(text.into()).await.unwrap();
+        importer.commit(message).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_login_does_not_trust_the_counters_of_another_source() {
+    for is_refused_first in [false, true] {
+        let server = ScriptedServer::with(&["1", "2", "3"]);
+        let node = node_with(&server).await;
+        import_files(&node, &["1", "2", "3"], false).await;
+        if is_refused_first {
+            server.fail_at("RETR", Fault::Say("-ERR not now\r\n"));
+            assert_eq!(listed(&node).await, ["1", "2", "3"]);
+            server.recover();
+            node.advance(Duration::from_mins(2));
+        }
+        let expected = ["1", "2", "3", "2-2", "3-2"];
+        assert_eq!(listed(&node).await, expected);
+        let read = server.count("RETR");
+        node.advance(Duration::from_mins(2));
+        assert_eq!(listed(&node).await, expected);
+        assert_eq!(
+            server.count("RETR"),
+            read,
+            "a later login reads nothing again"
+        );
+    }
+}
+
 #[tokio::test]
 async fn the_first_login_removes_only_what_came_from_the_files_of_the_same_mailbox() {
-    use cassmail_service::{Importer, OldMailbox};
     for (shared, is_whole, is_removed) in [
         ("0000000100000010", true, true),
         ("0000000100000010", false, false),
         ("1", true, false),
     ] {
         let node = node_with(&ScriptedServer::with(&[shared])).await;
-        let importer = Importer::new(node.administration.clone(), node.retention_worker.clone());
-        let ann = address(ANN);
-        let ids: [cassmail_mail::Uidl; 2] = [shared, "gone"].map(|id| id.parse().unwrap());
-        let files = OldMailbox {
-            source: "files".to_owned(),
-            messages: ids.iter().cloned().map(Into::into).collect(),
-            is_whole,
-            ..OldMailbox::default()
-        };
-        importer.begin(&ann, &files).await.unwrap();
-        for id in ids {
-            let time = cassmail_mail::UnixTime::from_micros(1_600_000_000_000_000);
-            let mut message = importer.message(&ann, id, time).await.unwrap();
-            message.write("A: 1\r\n\r\n".into()).await.unwrap();
-            importer.commit(message).await.unwrap();
-        }
+        import_files(&node, &[shared, "gone"], is_whole).await;
         assert_eq!(listed(&node).await.len(), 2 - usize::from(is_removed));
     }
 }

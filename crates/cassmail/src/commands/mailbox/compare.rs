@@ -1,47 +1,132 @@
 //! `mailbox compare`: compares mailboxes with those of a running old server.
 
 use std::collections::HashSet;
+use std::convert::Infallible;
 
 use anyhow::anyhow;
+use bytes::Bytes;
 use cassmail_admin::Client;
-use cassmail_admin::api::mailboxes::MessageInfo;
-use cassmail_service::unique_ids;
+use cassmail_admin::api::mailboxes::{MessageInfo, SHOW_RAW};
+use cassmail_formats::Digester;
+use cassmail_mail::{Uidl, UnixTime};
+use cassmail_service::{ImportSink, ServerDigests, ServerImport, Verification, may_be_counter};
 
-use super::from_server::ServerListing;
+use super::from_server::all_digests;
 use super::listing;
 use super::old_server::OldServer;
 use super::selection::addresses;
 use crate::cli::CompareArgs;
+use crate::commands::api::refused;
 use crate::exit::{Failure, Outcome};
 use crate::print;
+
+/// Keeps the list of a mailbox, and reads the messages whose unique IDs may be counters.
+#[derive(Default)]
+struct OldContents {
+    unique_ids: Vec<String>,
+    verification: Verification,
+}
+
+impl ImportSink for OldContents {
+    type Failure = Infallible;
+
+    async fn begin(&mut self, unique_ids: Vec<Uidl>) -> Result<Vec<usize>, Infallible> {
+        let counters = (0..unique_ids.len()).filter(|&place| may_be_counter(&unique_ids[place]));
+        let counters = counters.collect();
+        self.unique_ids = unique_ids.iter().map(ToString::to_string).collect();
+        self.verification = Verification::new(unique_ids);
+        Ok(counters)
+    }
+
+    async fn begin_message(&mut self, _: usize, _: Option<UnixTime>) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    async fn write(&mut self, piece: Bytes) -> Result<(), Infallible> {
+        self.verification.feed(&piece);
+        Ok(())
+    }
+
+    async fn end_message(
+        &mut self,
+        place: usize,
+        result: Result<(), String>,
+    ) -> Result<(), Infallible> {
+        self.verification.end_message(place, result);
+        Ok(())
+    }
+}
 
 /// Compares the unique IDs and the order of all selected mailboxes.
 pub(super) async fn compare(client: &Client, args: &CompareArgs) -> Outcome {
     let is_one = args.selection.address.is_some();
     let server = OldServer::find(&args.server, &args.login, is_one).await?;
-    let mut different = 0_u64;
+    let (mut different, mut unread) = (0_u64, 0_u64);
     for address in addresses(client, &args.selection).await? {
-        let line = match server.open(&address, ServerListing::default).await {
-            Ok(ServerListing(messages)) => {
-                let there = unique_ids(&messages).0;
-                let there: Vec<_> = there.iter().map(ToString::to_string).collect();
-                compare_imported(&there, listing::messages(client, &address).await?)
+        let text = match read(&server, &address).await {
+            Ok((unique_ids, digests)) => {
+                let here = listing::messages(client, &address).await?;
+                let other = first_other_message(client, &address, &here, &digests).await?;
+                let line = compare_imported(&unique_ids, here).and_then(|same| match other {
+                    Some(id) => Err(format!(
+                        "the unique ID {id} belongs to another message here"
+                    )),
+                    None => Ok(same),
+                });
+                different += u64::from(line.is_err());
+                line.unwrap_or_else(|difference| difference)
             }
-            Err(failure) => Err(failure.text),
+            Err(reason) => {
+                unread += 1;
+                reason
+            }
         };
-        match line {
-            Ok(text) => print::data(format!("{address}: {text}")),
-            Err(text) => {
-                different += 1;
-                print::data(format!("{address}: {text}"));
-            }
-        }
+        print::data(format!("{address}: {text}"));
     }
-    if different == 0 {
+    let mut problems = Vec::new();
+    if different > 0 {
+        let mailboxes = print::count(different, "mailbox differs", "mailboxes differ");
+        problems.push(format!("{mailboxes} from the old server"));
+    }
+    if unread > 0 {
+        let mailboxes = print::count(unread, "mailbox", "mailboxes");
+        problems.push(format!("failed to read {mailboxes} on the old server"));
+    }
+    if problems.is_empty() {
         return Ok(());
     }
-    let mailboxes = print::count(different, "mailbox differs", "mailboxes differ");
-    Err(Failure::failed(anyhow!("{mailboxes} from the old server")))
+    Err(Failure::failed(anyhow!(problems.join("; "))))
+}
+
+/// The unique IDs of a mailbox on the old server, and the digests for the short ones.
+async fn read(server: &OldServer, address: &str) -> Result<(Vec<String>, ServerDigests), String> {
+    let session = server.open(address, || ServerImport::new(OldContents::default()));
+    let (contents, Ok(())) = session.await.map_err(|failure| failure.text)?.into_sink();
+    let digests = all_digests(contents.verification).map_err(|failure| failure.reason())?;
+    Ok((contents.unique_ids, digests))
+}
+
+/// The first unique ID whose message has another header on the old server.
+async fn first_other_message(
+    client: &Client,
+    address: &str,
+    here: &[MessageInfo],
+    there: &ServerDigests,
+) -> Outcome<Option<Uidl>> {
+    for message in here {
+        let unique_id = message.uidl.parse::<Uidl>().map_err(Failure::unavailable)?;
+        let Some(digest) = there.found.get(&unique_id) else {
+            continue;
+        };
+        let mut digester = Box::<Digester>::default();
+        let feed = |piece: &[u8]| digester.feed(piece);
+        let fetched = client.fetch(&SHOW_RAW, [address, &message.id], &(), feed);
+        fetched.await.map_err(refused)?;
+        if digester.finish().header() != digest.header() {
+            return Ok(Some(unique_id));
+        }
+    }
+    Ok(None)
 }
 
 /// Compares without the mail that was delivered here, which has its ID as its unique ID.

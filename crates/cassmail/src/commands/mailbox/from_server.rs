@@ -1,49 +1,35 @@
 //! Sends the messages of a running POP3 server to the API while they arrive.
 
-use std::collections::HashMap;
 use std::io;
 
 use axum::body::Body;
 use bytes::Bytes;
-use cassmail_formats::{Digester, MessageDigest};
 use cassmail_mail::{Uidl, UnixTime};
 use cassmail_pop3::client::{Answer, ListedMessage, Note, Question, Session};
-use cassmail_service::{ImportSink, may_be_counter};
+use cassmail_service::{ImportSink, ServerDigests, Verification};
 use cassmail_wire::{CloseReason, Handler};
 use futures_util::stream;
 use tokio::sync::mpsc;
 
 use super::run::{Destination, ImportSummary, MailboxImport, SourceList, SourceMessage};
-use crate::exit::Failure;
+use crate::exit::{Failure, Outcome};
 
 /// Pieces that wait between the two servers. When they are full, the old one has to wait.
 const PIECES: usize = 4;
 
-/// The digests of messages of the old server, by their unique IDs.
-pub(super) type Digests = HashMap<Uidl, MessageDigest>;
-
 /// Sends messages as the bodies of requests.
 ///
-/// If short unique IDs are known here from elsewhere, a first session only computes the digests of
-/// these messages, and a second one imports. Long ones are trusted: they are unique, and a mailbox
-/// that was imported from its files would be downloaded again.
+/// If short unique IDs are known here, a first session only computes the digests of these messages,
+/// and a second one imports.
 pub(super) struct UploadSink<'c> {
     destination: Destination<'c>,
     source: String,
     /// None in the first session.
-    digests: Option<&'c Digests>,
-    verification: Option<Box<Verification>>,
+    digests: Option<&'c ServerDigests>,
+    verification: Option<Verification>,
     import: Option<MailboxImport<'c>>,
     /// The message that is arriving. The receiver is gone if the server has refused it.
     message: Option<mpsc::Sender<BodyPart>>,
-}
-
-/// A session that computes digests.
-#[derive(Default)]
-struct Verification {
-    unique_ids: Vec<Uidl>,
-    digester: Digester,
-    digests: Digests,
 }
 
 /// A part of a message that is passed on. If the connection is lost, there is no end, and nothing
@@ -65,11 +51,22 @@ fn body_of(receiver: mpsc::Receiver<BodyPart>) -> Body {
     }))
 }
 
+/// The result of a verification; fails if the old server has refused a message.
+pub(super) fn all_digests(verification: Verification) -> Outcome<ServerDigests> {
+    let digests = verification.finish();
+    match digests.refused.first_key_value() {
+        Some((unique_id, reply)) => Err(Failure::failed(anyhow::anyhow!(
+            "message {unique_id}: the old server refuses it: {reply}"
+        ))),
+        None => Ok(digests),
+    }
+}
+
 impl<'c> UploadSink<'c> {
     pub(super) fn new(
         destination: Destination<'c>,
         source: String,
-        digests: Option<&'c Digests>,
+        digests: Option<&'c ServerDigests>,
     ) -> Self {
         Self {
             destination,
@@ -82,8 +79,8 @@ impl<'c> UploadSink<'c> {
     }
 
     /// The digests for a second session, if this one has only computed them.
-    pub(super) fn take_digests(&mut self) -> Option<Digests> {
-        self.verification.take().map(|done| done.digests)
+    pub(super) fn take_digests(&mut self) -> Outcome<Option<ServerDigests>> {
+        self.verification.take().map(all_digests).transpose()
     }
 
     /// Ends the import after the session.
@@ -102,23 +99,18 @@ impl ImportSink for UploadSink<'_> {
 
     async fn begin(&mut self, unique_ids: Vec<Uidl>) -> Result<Vec<usize>, Failure> {
         let messages = unique_ids.into_iter().map(|unique_id| SourceMessage {
-            digest: self.digests.and_then(|all| all.get(&unique_id)).copied(),
+            digest: self
+                .digests
+                .and_then(|all| all.found.get(&unique_id))
+                .copied(),
             ..SourceMessage::from(unique_id)
         });
         let list = SourceList::inbox(self.source.clone(), messages.collect());
-        let mut plan = self.destination.plan(&list, self.digests.is_none()).await?;
+        let plan = self.destination.plan(&list, self.digests.is_none()).await?;
         if !plan.unverified.is_empty() {
-            let mut places = plan.unverified;
-            places.retain(|&place| may_be_counter(&list.messages[place].unique_id));
-            if !places.is_empty() {
-                let unique_ids = list.messages.into_iter().map(|message| message.unique_id);
-                self.verification = Some(Box::new(Verification {
-                    unique_ids: unique_ids.collect(),
-                    ..Verification::default()
-                }));
-                return Ok(places);
-            }
-            plan = self.destination.plan(&list, false).await?;
+            let unique_ids = list.messages.into_iter().map(|message| message.unique_id);
+            self.verification = Some(Verification::new(unique_ids.collect()));
+            return Ok(plan.unverified);
         }
         let import = MailboxImport::begin(self.destination, list, plan)?;
         let missing = import.missing();
@@ -142,7 +134,7 @@ impl ImportSink for UploadSink<'_> {
     /// An error is in the answer to the upload.
     async fn write(&mut self, piece: Bytes) -> Result<(), Failure> {
         if let Some(verification) = &mut self.verification {
-            verification.digester.feed(&piece);
+            verification.feed(&piece);
         } else if let Some(message) = &self.message {
             let _ = message.send(BodyPart::Piece(piece)).await;
         }
@@ -155,13 +147,7 @@ impl ImportSink for UploadSink<'_> {
         result: Result<(), String>,
     ) -> Result<(), Failure> {
         if let Some(verification) = &mut self.verification {
-            let unique_id = verification.unique_ids[place].clone();
-            if let Err(reply) = result {
-                let text = format!("message {unique_id}: the old server refuses it: {reply}");
-                return Err(Failure::failed(anyhow::anyhow!(text)));
-            }
-            let digest = std::mem::take(&mut verification.digester).finish();
-            verification.digests.insert(unique_id, digest);
+            verification.end_message(place, result);
             return Ok(());
         }
         match (self.message.take(), result, &mut self.import) {

@@ -5,13 +5,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::anyhow;
 use cassmail_admin::Client;
-use cassmail_service::ServerImport;
+use cassmail_service::{ServerDigests, ServerImport};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, Semaphore};
 
 use super::file_source::FileSource;
 use super::files::{FileMailbox, changed_ids};
-use super::from_server::{Digests, UploadSink};
+use super::from_server::UploadSink;
 use super::import_report::{Imported, Report};
 use super::old_server::OldServer;
 use super::run::{Destination, MailboxImport};
@@ -152,7 +152,7 @@ impl Run<'_> {
         destination: Destination<'_>,
     ) -> Imported {
         let (mut sink, remarks) = self.session(server, destination, None).await?;
-        let Some(digests) = sink.take_digests() else {
+        let Some(digests) = sink.take_digests()? else {
             return Ok((sink.end(self.is_final).await?, remarks));
         };
         let (sink, remarks) = self.session(server, destination, Some(&digests)).await?;
@@ -164,7 +164,7 @@ impl Run<'_> {
         &self,
         server: &OldServer,
         destination: Destination<'c>,
-        digests: Option<&'c Digests>,
+        digests: Option<&'c ServerDigests>,
     ) -> Outcome<(UploadSink<'c>, Vec<String>)> {
         if self.wrong_logins.load(Ordering::Relaxed) >= MOST_WRONG_LOGINS {
             let text = "not tried, since the old server has refused too many logins before";

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use super::{ANN, Move, SEPARATOR, letter};
 use crate::directory::{IN_MEMORY, SERVED};
 use crate::mailbox::{deliver, mx};
-use crate::old_server::OldServer;
+use crate::old_server::{Fault, OldServer};
 
 fn numbered(uids: std::ops::RangeInclusive<usize>) -> Vec<(usize, String)> {
     uids.map(|uid| (uid, letter(uid))).collect()
@@ -209,4 +209,68 @@ fn an_unreadable_file_with_a_known_unique_id_does_not_stop_the_others() {
     result.says(1, "2 messages read: 1 imported, 1 left out");
     result.says(1, "cassmail mailbox open");
     assert_eq!(ann.sorted_unique_ids(), ["1", "2"]);
+}
+
+/// Gives the old server these subjects, with the unique IDs 1, 2 and so on.
+fn count_anew(old: &OldServer, subjects: &str) {
+    let text = |subject| letter(subject).replace('\n', "\r\n");
+    let messages = (1..).zip(subjects.chars());
+    old.set(
+        messages
+            .map(|(id, subject): (u32, _)| (id.to_string(), text(subject)))
+            .collect(),
+    );
+}
+
+/// The subjects of one letter each, in the order of the mailbox.
+fn subjects(account: &Move) -> String {
+    let texts = account.texts();
+    texts
+        .iter()
+        .map(|text| &text["Subject: ".len()..][..1])
+        .collect()
+}
+
+#[test]
+fn a_counter_that_the_same_server_has_given_to_another_message_is_noticed() {
+    for (before, after) in [("A", "B"), ("ABC", "BCD"), ("ABC", "ABC")] {
+        let (ann, old) = (Move::new(IN_MEMORY), OldServer::start(&[]));
+        count_anew(&old, before);
+        ann.import_from(&old, &[]).done();
+        count_anew(&old, after);
+        let compare = || ann.mailbox("compare", &["--with", &old.url(), "--password-stdin"]);
+        let is_other = compare().stdout.contains("ID 1 belongs to another message");
+        assert_eq!(is_other, before != after);
+        ann.import_from(&old, &["--final"]).done();
+        assert_eq!(subjects(&ann), after);
+        compare().done();
+    }
+}
+
+#[test]
+fn an_open_mailbox_gets_each_message_with_a_reused_counter_once() {
+    let (ann, old) = (Move::new(IN_MEMORY), OldServer::start(&[]));
+    count_anew(&old, "A");
+    ann.import_from(&old, &["--final"]).done();
+    ann.mailbox("remove", &[&ann.field("id")[0]]).done();
+    for subject in ["A", "B", "B", "C", "B", "C"] {
+        count_anew(&old, subject);
+        ann.import_from(&old, &[]).done();
+    }
+    assert_eq!(subjects(&ann), "BC");
+    assert_eq!(ann.field("uidl"), ["1-2", "1-3"]);
+}
+
+#[test]
+fn a_mailbox_that_cannot_be_read_is_not_called_different() {
+    let (ann, old) = (Move::new(IN_MEMORY), OldServer::start(&[]));
+    old.fail_at("PASS", Fault::Say("-ERR [AUTH] no\r\n"));
+    let result = ann.mailbox("compare", &["--with", &old.url(), "--password-stdin"]);
+    assert_eq!(result.code, Some(1));
+    assert!(
+        result
+            .stderr
+            .ends_with(": failed to read 1 mailbox on the old server\n"),
+        "{result:?}"
+    );
 }
