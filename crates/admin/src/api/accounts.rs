@@ -105,6 +105,9 @@ pub struct AccountInfo {
     /// fetched yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_import: bool,
+    /// Its address on the old server, if it was renamed during its move.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub old_login: Option<String>,
     /// The scheme of a password hash from another server, until the next login replaces it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub old_hash: Option<String>,

@@ -58,6 +58,7 @@ impl AccountInfo {
             used,
             fullness,
             awaits_import: line.awaits_import,
+            old_login: line.old_login.as_ref().map(ToString::to_string),
             old_hash: line.old_hash.map(str::to_owned),
             logins_disabled: line.logins_disabled,
             forward_to: forward_to.map(ToString::to_string).collect(),

@@ -101,6 +101,8 @@ pub struct AccountLine {
     pub quota_usage: Option<QuotaUsage>,
     /// Whether its mailbox is still imported from another server.
     pub awaits_import: bool,
+    /// Its address on the old server, if it was renamed during its move.
+    pub old_login: Option<Address>,
     /// The scheme of its password hash, if that is from another server: the next login replaces it.
     pub old_hash: Option<&'static str>,
     /// Whether its logins are refused, although it receives mail.
@@ -120,6 +122,7 @@ impl AccountLine {
             quota: profile.quota,
             quota_usage: None,
             awaits_import: profile.awaits_import,
+            old_login: profile.old_login,
             old_hash: old_scheme(credentials),
             logins_disabled: profile.logins_disabled,
             forwarding: profile.forwarding,

@@ -14,7 +14,7 @@ use cassmail_service::{ImportSink, ServerDigests, ServerImport, Verification, ma
 use super::from_server::all_digests;
 use super::listing;
 use super::old_server::OldServer;
-use super::selection::addresses;
+use super::selection::{MovingAccount, moving_accounts};
 use crate::cli::CompareArgs;
 use crate::commands::api::refused;
 use crate::exit::{Failure, Outcome};
@@ -62,11 +62,12 @@ pub(super) async fn compare(client: &Client, args: &CompareArgs) -> Outcome {
     let is_one = args.selection.address.is_some();
     let server = OldServer::find(&args.server, &args.login, is_one).await?;
     let (mut different, mut unread) = (0_u64, 0_u64);
-    for address in addresses(client, &args.selection).await? {
-        let text = match read(&server, &address).await {
+    for account in moving_accounts(client, &args.selection).await? {
+        let address = &account.address;
+        let text = match read(&server, &account).await {
             Ok((unique_ids, digests)) => {
-                let here = listing::messages(client, &address).await?;
-                let other = first_other_message(client, &address, &here, &digests).await?;
+                let here = listing::messages(client, address).await?;
+                let other = first_other_message(client, address, &here, &digests).await?;
                 let line = compare_imported(&unique_ids, here).and_then(|same| match other {
                     Some(id) => Err(format!(
                         "the unique ID {id} belongs to another message here"
@@ -99,8 +100,11 @@ pub(super) async fn compare(client: &Client, args: &CompareArgs) -> Outcome {
 }
 
 /// The unique IDs of a mailbox on the old server, and the digests for the short ones.
-async fn read(server: &OldServer, address: &str) -> Result<(Vec<String>, ServerDigests), String> {
-    let session = server.open(address, || ServerImport::new(OldContents::default()));
+async fn read(
+    server: &OldServer,
+    account: &MovingAccount,
+) -> Result<(Vec<String>, ServerDigests), String> {
+    let session = server.open(account, || ServerImport::new(OldContents::default()));
     let (contents, Ok(())) = session.await.map_err(|failure| failure.text)?.into_sink();
     let digests = all_digests(contents.verification).map_err(|failure| failure.reason())?;
     Ok((contents.unique_ids, digests))

@@ -14,7 +14,7 @@ use super::from_server::ServerListing;
 use super::maildir::{self, NewFiles, NoMaildir};
 use super::mbox::{self, Deleted};
 use super::old_server::OldServer;
-use super::selection::{check_path, filled_path};
+use super::selection::{MovingAccount, check_path, filled_path};
 use crate::cli::ImportArgs;
 use crate::exit::{Failure, Outcome};
 use crate::print;
@@ -42,7 +42,7 @@ const KNOWN_FORMATS: [&str; 7] = ["%08Xu%08Xv", "%v-%u", "%v.%u", "%u", "%f", "%
 
 impl<'a> FileSource<'a> {
     /// The source that the command line names. With `--like`, it is compared with the old server.
-    pub(super) async fn find(args: &'a ImportArgs, addresses: &[String]) -> Outcome<Self> {
+    pub(super) async fn find(args: &'a ImportArgs, accounts: &[MovingAccount]) -> Outcome<Self> {
         let files = match (&args.maildir, &args.folder, &args.mbox) {
             (Some(path), Some(folder), _) => Files::Folder(path, folder),
             (Some(path), None, _) => Files::Maildir(path),
@@ -66,21 +66,27 @@ impl<'a> FileSource<'a> {
             },
         };
         if let Some(url) = &args.like {
-            source.compare(url, args, addresses).await?;
+            source.compare(url, args, accounts).await?;
         }
         Ok(source)
     }
 
     /// Finds the messages of an account.
-    pub(super) fn mailbox(&self, address: &str) -> Outcome<FileMailbox> {
+    pub(super) fn mailbox(&self, account: &MovingAccount) -> Outcome<FileMailbox> {
+        let MovingAccount {
+            address,
+            old_address,
+        } = account;
         let mailbox = match self.files {
             Files::Maildir(path) => {
                 let format = self.format.clone().unwrap_or_default();
-                maildir::read_inbox(&filled_path(path, address)?, &format, self.new_files)
+                maildir::read_inbox(&filled_path(path, old_address)?, &format, self.new_files)
             }
-            Files::Folder(path, name) => maildir::read_folder(&filled_path(path, address)?, name),
+            Files::Folder(path, name) => {
+                maildir::read_folder(&filled_path(path, old_address)?, name)
+            }
             Files::Mbox(path) => mbox::read(
-                &filled_path(path, address)?,
+                &filled_path(path, old_address)?,
                 self.format.as_ref(),
                 self.deleted,
             ),
@@ -104,11 +110,12 @@ impl<'a> FileSource<'a> {
         &mut self,
         url: &ServerUrl,
         args: &ImportArgs,
-        addresses: &[String],
+        accounts: &[MovingAccount],
     ) -> Outcome {
         let server = OldServer::find(url, &args.login, args.selection.address.is_some()).await?;
-        for address in addresses {
-            let listed = server.open(address, ServerListing::default).await;
+        for account in accounts {
+            let address = &account.address;
+            let listed = server.open(account, ServerListing::default).await;
             let ServerListing(messages) = listed
                 .map_err(|failure| Failure::failed(anyhow!("{address}: {}", failure.text)))?;
             let there: HashSet<_> = unique_ids(&messages).0.into_iter().collect();
@@ -118,7 +125,7 @@ impl<'a> FileSource<'a> {
             let mut best = (0, "");
             for format in KNOWN_FORMATS {
                 self.format = Some(format.parse().map_err(Failure::software)?);
-                let here = self.mailbox(address)?.list.messages;
+                let here = self.mailbox(account)?.list.messages;
                 let same = here
                     .iter()
                     .filter(|one| there.contains(&one.unique_id))

@@ -15,7 +15,7 @@ use super::from_server::UploadSink;
 use super::import_report::{Imported, Report};
 use super::old_server::OldServer;
 use super::run::{Destination, MailboxImport};
-use super::selection::addresses;
+use super::selection::{MovingAccount, moving_accounts};
 use super::upload::UploadConnections;
 use crate::cli::{ImportArgs, Vanished};
 use crate::exit::{Failure, Outcome};
@@ -51,11 +51,11 @@ struct Run<'a> {
 
 /// Imports the selected mailboxes. Those that fail are named, all others are imported.
 pub(super) async fn import(client: &Client, args: &ImportArgs) -> Outcome {
-    let addresses = addresses(client, &args.selection).await?;
+    let accounts = moving_accounts(client, &args.selection).await?;
     let is_one = args.selection.address.is_some();
     let source = match &args.from {
         Some(url) => Source::Server(Box::new(OldServer::find(url, &args.login, is_one).await?)),
-        None => Source::Files(FileSource::find(args, &addresses).await?),
+        None => Source::Files(FileSource::find(args, &accounts).await?),
     };
     let run = &Run {
         source,
@@ -66,7 +66,8 @@ pub(super) async fn import(client: &Client, args: &ImportArgs) -> Outcome {
     };
     let parallel = args.login.parallel.map_or(PARALLEL, usize::from);
     let connections = &UploadConnections::new(client, parallel);
-    let imports = addresses.iter().map(|address| async move {
+    let imports = accounts.iter().map(|account| async move {
+        let address = &account.address;
         let destination = Destination {
             connections,
             address,
@@ -74,8 +75,8 @@ pub(super) async fn import(client: &Client, args: &ImportArgs) -> Outcome {
             reused_ids: args.reused_ids,
         };
         let imported = match &run.source {
-            Source::Server(server) => run.import_from_server(server, destination).await,
-            Source::Files(files) => run.import_files(files, destination).await,
+            Source::Server(server) => run.import_from_server(server, account, destination).await,
+            Source::Files(files) => run.import_files(files, account, destination).await,
         };
         (address, imported)
     });
@@ -84,13 +85,14 @@ pub(super) async fn import(client: &Client, args: &ImportArgs) -> Outcome {
     while let Some((address, imported)) = imports.next().await {
         report.add(address, imported);
     }
-    report.end(addresses.len())
+    report.end(accounts.len())
 }
 
 impl Run<'_> {
     async fn import_files(
         &self,
         source: &FileSource<'_>,
+        account: &MovingAccount,
         mut destination: Destination<'_>,
     ) -> Imported {
         let listing = self.listing.lock().await;
@@ -101,7 +103,7 @@ impl Run<'_> {
             files,
             left_out,
             remarks,
-        } = source.mailbox(destination.address)?;
+        } = source.mailbox(account)?;
         let size = u32::try_from(list.messages.len()).unwrap_or(u32::MAX);
         let permits = self
             .listed_messages
@@ -149,13 +151,16 @@ impl Run<'_> {
     async fn import_from_server(
         &self,
         server: &OldServer,
+        account: &MovingAccount,
         destination: Destination<'_>,
     ) -> Imported {
-        let (mut sink, remarks) = self.session(server, destination, None).await?;
+        let (mut sink, remarks) = self.session(server, account, destination, None).await?;
         let Some(digests) = sink.take_digests()? else {
             return Ok((sink.end(self.is_final).await?, remarks));
         };
-        let (sink, remarks) = self.session(server, destination, Some(&digests)).await?;
+        let (sink, remarks) = self
+            .session(server, account, destination, Some(&digests))
+            .await?;
         Ok((sink.end(self.is_final).await?, remarks))
     }
 
@@ -163,6 +168,7 @@ impl Run<'_> {
     async fn session<'c>(
         &self,
         server: &OldServer,
+        account: &MovingAccount,
         destination: Destination<'c>,
         digests: Option<&'c ServerDigests>,
     ) -> Outcome<(UploadSink<'c>, Vec<String>)> {
@@ -170,15 +176,14 @@ impl Run<'_> {
             let text = "not tried, since the old server has refused too many logins before";
             return Err(Failure::failed(anyhow!(text)));
         }
-        let address = destination.address;
         let handler = || {
             ServerImport::new(UploadSink::new(
                 destination,
-                server.source(address),
+                server.source(account),
                 digests,
             ))
         };
-        let import = server.open(address, handler).await.map_err(|failure| {
+        let import = server.open(account, handler).await.map_err(|failure| {
             let wrong = usize::from(failure.is_wrong_login);
             self.wrong_logins.fetch_add(wrong, Ordering::Relaxed);
             Failure::failed(anyhow!(failure.text))

@@ -15,7 +15,7 @@ use cassmail_pop3::client::{
 use cassmail_wire::Handler;
 
 use super::fingerprint::Fingerprint;
-use super::selection::filled;
+use super::selection::{MovingAccount, filled};
 use crate::cli::OldServerArgs;
 use crate::commands::import::PasswordTable;
 use crate::commands::password::PasswordSource;
@@ -99,18 +99,19 @@ impl OldServer {
     /// A mailbox that is in use is tried again, up to ten minutes.
     pub(super) async fn open<H>(
         &self,
-        address: &str,
+        account: &MovingAccount,
         handler: impl Fn() -> H,
     ) -> Result<H, MailboxFailure>
     where
         H: Handler<Session = Session>,
     {
-        let login = self.login(address)?;
+        let login = self.login(account)?;
         for _ in 1..TRIES {
             match self.try_to_open(&login, handler()).await {
                 Err(failure) if failure.kind == FailureKind::TryLater => {
                     print::remark(format!(
-                        "{address}: {}; next attempt in {} seconds",
+                        "{}: {}; next attempt in {} seconds",
+                        account.address,
                         failure.text,
                         PAUSE.as_secs()
                     ));
@@ -124,20 +125,24 @@ impl OldServer {
     }
 
     /// The name of the mailbox of an account as a source.
-    pub(super) fn source(&self, address: &str) -> String {
-        cassmail_service::server_source(&self.url, &self.user_of(address))
+    pub(super) fn source(&self, account: &MovingAccount) -> String {
+        cassmail_service::server_source(&self.url, &self.user_of(account))
     }
 
-    fn user_of(&self, address: &str) -> String {
-        filled(self.user.as_deref().unwrap_or("%u"), address)
+    fn user_of(&self, account: &MovingAccount) -> String {
+        filled(self.user.as_deref().unwrap_or("%u"), &account.old_address)
     }
 
-    fn login(&self, address: &str) -> Result<Login, MailboxFailure> {
-        let user = self.user_of(address);
+    fn login(&self, account: &MovingAccount) -> Result<Login, MailboxFailure> {
+        let user = self.user_of(account);
         let (master, password) = match &self.logins {
             Logins::Master { name, password } => (Some(name.clone()), Some(password)),
             Logins::Own(password) => (None, Some(password)),
-            Logins::Table(passwords) => (None, passwords.get(address)),
+            Logins::Table(passwords) => {
+                // A table that is used with `--user` may have the new address.
+                let of_new = || passwords.get(&account.address);
+                (None, passwords.get(&account.old_address).or_else(of_new))
+            }
         };
         let password = password.ok_or_else(|| MailboxFailure {
             text: "no password in the table of --passwords".to_owned(),

@@ -5,10 +5,41 @@ use std::path::{Path, PathBuf};
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::{DomainPage, accounts};
+use serde_json::Value;
 
 use crate::cli::MailboxSelection;
 use crate::commands::api::{call, some, text};
 use crate::exit::{Failure, Outcome};
+
+/// An account whose mail comes from elsewhere.
+pub(super) struct MovingAccount {
+    pub(super) address: String,
+    /// Its address on the old server, where a new one may belong to another person.
+    pub(super) old_address: String,
+}
+
+impl MovingAccount {
+    fn new(address: &str, account: &Value) -> Self {
+        Self {
+            address: address.to_owned(),
+            old_address: account["old_login"].as_str().unwrap_or(address).to_owned(),
+        }
+    }
+}
+
+/// The selected accounts, with their addresses on the old server.
+pub(super) async fn moving_accounts(
+    client: &Client,
+    selection: &MailboxSelection,
+) -> Outcome<Vec<MovingAccount>> {
+    if let Some(address) = &selection.address {
+        let account = call(client, &accounts::SHOW, [address], &()).await?;
+        return Ok(vec![MovingAccount::new(address, &account)]);
+    }
+    let found = accounts_of_domain(client, selection).await?;
+    let moving = |account: &Value| MovingAccount::new(text(&account["address"]), account);
+    Ok(found.iter().map(moving).collect())
+}
 
 /// The addresses of the selected accounts.
 pub(super) async fn addresses(
@@ -18,6 +49,12 @@ pub(super) async fn addresses(
     if let Some(address) = &selection.address {
         return Ok(vec![address.clone()]);
     }
+    let found = accounts_of_domain(client, selection).await?;
+    let address = |account: &Value| text(&account["address"]).to_owned();
+    Ok(found.iter().map(address).collect())
+}
+
+async fn accounts_of_domain(client: &Client, selection: &MailboxSelection) -> Outcome<Vec<Value>> {
     let domain = selection.domain.as_deref().unwrap_or_default();
     let page = async |after| {
         let range = Query(DomainPage {
@@ -32,10 +69,7 @@ pub(super) async fn addresses(
         let text = format!("{domain} has no accounts; create them first: cassmail account import");
         return Err(Failure::failed(anyhow::anyhow!(text)));
     }
-    let addresses = found
-        .iter()
-        .map(|account| text(&account["address"]).to_owned());
-    Ok(addresses.collect())
+    Ok(found)
 }
 
 /// Fills the variables of a name: `%u` is the address, `%n` its part before the @, and `%d` its

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use super::{ANN, Move, SEPARATOR, letter};
 use crate::directory::{IN_MEMORY, SERVED};
 use crate::mailbox::{deliver, mx};
-use crate::old_server::{Fault, OldServer};
+use crate::old_server::{Fault, OLD_PASSWORD, OldServer};
 
 fn numbered(uids: std::ops::RangeInclusive<usize>) -> Vec<(usize, String)> {
     uids.map(|uid| (uid, letter(uid))).collect()
@@ -273,4 +273,38 @@ fn a_mailbox_that_cannot_be_read_is_not_called_different() {
             .ends_with(": failed to read 1 mailbox on the old server\n"),
         "{result:?}"
     );
+}
+
+#[test]
+fn a_renamed_account_has_its_old_name_at_the_source_of_an_import() {
+    for (rename, address) in [
+        (
+            ["account", "rename", ANN, "anne@here.example"],
+            "anne@here.example",
+        ),
+        (
+            ["domain", "rename", "here.example", "new.example"],
+            "ann@new.example",
+        ),
+    ] {
+        let (mut ann, old) = (Move::new(IN_MEMORY), OldServer::start(&["a"]));
+        ann.server.run(&rename).done();
+        ann.address = address.to_owned();
+        let url = old.url();
+        for name in [ANN, address] {
+            let table = ann.write("passwords.csv", format!("{name},{OLD_PASSWORD}\n"));
+            ann.import(&["--from", &url, "--passwords", &table]).done();
+        }
+        let (_, domain) = address.split_once('@').unwrap();
+        let all = ["mailbox", "compare", "--domain", domain, "--with", &url];
+        ann.server
+            .run(&[&all[..], &["--passwords", &ann.path("passwords.csv")]].concat());
+        assert_eq!(old.users(), [ANN; 4]);
+
+        ann.mbox("here.example/ann", &[("b", letter("b"))]);
+        ann.import(&["--mbox", &ann.path("%d/%n")]).done();
+        assert_eq!(ann.sorted_unique_ids(), ["a", "b"]);
+        ann.mailbox("export", &["--mbox", &ann.path("%u")]).done();
+        assert!(ann.server.path(address).exists());
+    }
 }
