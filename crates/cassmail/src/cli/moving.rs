@@ -61,8 +61,8 @@ pub(crate) struct ImportArgs {
         conflicts_with = "is_final"
     )]
     pub(crate) folder: Option<String>,
-    /// A file in the format mbox, also with gzip, a pipe, or such a folder of Apple Mail; its path
-    /// can have the same variables
+    /// A file in the format mbox, also with gzip, such a folder of Apple Mail, or - for standard
+    /// input; its path can have the same variables
     #[arg(long, value_name = "FILE")]
     pub(crate) mbox: Option<PathBuf>,
     /// Also import messages that the mbox marks as deleted, trash or spam

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader};
+use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -67,9 +68,11 @@ pub(super) fn read(
     Ok(mailbox)
 }
 
-/// Opens the file, or the one in a folder of Apple Mail. What cannot be read twice is copied to a
-/// temporary file, which has no name.
-fn open(path: &Path) -> anyhow::Result<File> {
+/// Opens the file, the one in a folder of Apple Mail, or standard input for `-`.
+fn open_as_it_is(path: &Path) -> anyhow::Result<File> {
+    if path.as_os_str() == "-" {
+        return Ok(io::stdin().as_fd().try_clone_to_owned()?.into());
+    }
     let of_apple_mail = path.join("mbox");
     let path = match (path.is_dir(), of_apple_mail.is_file()) {
         (false, _) => path,
@@ -81,7 +84,12 @@ fn open(path: &Path) -> anyhow::Result<File> {
             ));
         }
     };
-    let mut file = BufReader::new(File::open(path)?);
+    Ok(File::open(path)?)
+}
+
+/// Opens an mbox. What cannot be read twice is copied to a temporary file, which has no name.
+fn open(path: &Path) -> anyhow::Result<File> {
+    let mut file = BufReader::new(open_as_it_is(path)?);
     let is_gzip = file.fill_buf()?.starts_with(b"\x1f\x8b");
     if !is_gzip && file.get_ref().metadata()?.is_file() {
         return Ok(file.into_inner());

@@ -146,7 +146,9 @@ fn an_mbox_is_read_from_gzip_a_pipe_and_a_folder_of_apple_mail() {
     ann.import(&["--mbox", &ann.path("INBOX.mbox")]).done();
     let words = ["mailbox", "import", ANN, "--mbox", "/dev/stdin"];
     ann.server.run_with(&words, &file("pipe")).done();
-    assert_eq!(ann.sorted_unique_ids(), ["apple", "gzip", "pipe"]);
+    let words = ["mailbox", "import", ANN, "--mbox", "-"];
+    ann.server.run_with(&words, &file("stdin")).done();
+    assert_eq!(ann.sorted_unique_ids(), ["apple", "gzip", "pipe", "stdin"]);
     ann.import(&["--mbox", &ann.path("")])
         .says(1, "or use --maildir");
 }
