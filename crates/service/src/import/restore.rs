@@ -1,7 +1,7 @@
 //! Restores messages of a backup into a mailbox that is in use.
 //!
 //! A restored message is imported as new mail. Its unique ID is a new one, so that mail programs
-//! fetch it, and is derived from its ID in the backup, so that a repetition finds it.
+//! fetch it, and is derived from the previous one, so that a restore from any backup finds it.
 
 use std::collections::HashSet;
 
@@ -164,9 +164,14 @@ fn decide(
 ) -> (RestoreOutcome, Uidl) {
     let (mut unique_id, mut restorations) = (entry.uidl(), 0_u64);
     while !listed.contains(&unique_id) {
+        // Only what all copies of the message have in common counts: not its ID or time.
         let next = MessageId::of_origin(
-            entry.id.minted_at(),
-            &[b"restored", &entry.id.to_key(), &restorations.to_be_bytes()],
+            UnixTime::from_micros(0),
+            &[
+                b"restored",
+                &entry.size.to_be_bytes(),
+                unique_id.as_str().as_bytes(),
+            ],
         );
         unique_id = Uidl::of(next);
         if !imported.contains(&ImportDigest::of(&unique_id)) {

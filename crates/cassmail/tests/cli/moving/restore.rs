@@ -2,6 +2,7 @@
 
 use super::{Move, letter};
 use crate::directory::{ALONE, SERVED};
+use crate::mailbox::{deliver, mx};
 
 #[test]
 fn removed_messages_are_restored_once_with_new_unique_ids() {
@@ -96,4 +97,20 @@ fn a_folder_that_is_no_backup_is_refused_and_not_changed() {
     assert!(!ann.server.path("none").exists());
     ann.mailbox("restore", &["--from", &ann.path("data")])
         .says(69, "in use, as a data folder or by another restore");
+}
+
+#[test]
+fn a_message_is_restored_once_from_backups_before_and_after_its_restore() {
+    let mut bob = Move::new(SERVED);
+    bob.address = "bob@here.example".to_owned();
+    deliver(mx(&mut bob.server), "new");
+    let (texts, backups) = (bob.texts(), ["monday", "tuesday"].map(|day| bob.path(day)));
+    for backup in &backups {
+        bob.server.run(&["store", "backup", backup]).done();
+        bob.mailbox("remove", &[&bob.field("id")[0]]).done();
+        bob.mailbox("restore", &["--from", backup]).done();
+    }
+    bob.mailbox("restore", &["--from", &backups[0], "--again"])
+        .done();
+    assert_eq!(bob.texts(), texts);
 }
