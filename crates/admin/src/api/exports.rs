@@ -129,6 +129,50 @@ impl ExportReader {
 mod tests {
     use super::*;
 
+    /// The events with the number of bytes before each, the bytes, and whether all was readable.
+    fn read<'a>(
+        mut pieces: impl Iterator<Item = &'a [u8]>,
+    ) -> (Vec<(usize, ExportEvent)>, Vec<u8>, bool) {
+        let (mut reader, mut events, mut data) = (ExportReader::default(), vec![], vec![]);
+        let mut take = |part: ExportPart<'_>| match part {
+            ExportPart::Data(bytes) => data.extend_from_slice(bytes),
+            ExportPart::Event(event) => events.push((data.len(), event)),
+        };
+        let is_readable = pieces.all(|piece| reader.feed(piece, &mut take).is_ok());
+        (events, data, is_readable)
+    }
+
+    #[test]
+    fn random_streams_are_read_alike_wherever_they_are_damaged_and_cut() {
+        let mut state = 1_u64;
+        let mut below = |limit: usize| {
+            state = state
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1);
+            usize::try_from(state >> 33).unwrap() % limit
+        };
+        for _ in 0..2000 {
+            let (mut stream, mut events, mut data) = (vec![], vec![], vec![]);
+            for _ in 0..=below(4) {
+                let length = below(40);
+                let bytes: Vec<_> = (0..length).map(|_| below(256).to_le_bytes()[0]).collect();
+                ExportEvent::Data { length }.write(&mut stream);
+                stream.extend(&bytes);
+                data.extend(bytes);
+                ExportEvent::MessageEnd.write(&mut stream);
+                events.push((data.len(), ExportEvent::MessageEnd));
+            }
+            assert_eq!(read(stream.chunks(1 + below(50))), (events, data, true));
+            for _ in 0..below(4) {
+                let place = below(stream.len());
+                stream[place] = below(256).to_le_bytes()[0];
+            }
+            stream.truncate(1 + below(stream.len()));
+            let whole = read(stream.chunks(stream.len()));
+            assert_eq!(read(stream.chunks(1 + below(50))), whole, "{stream:?}");
+        }
+    }
+
     #[test]
     fn an_export_may_be_cut_anywhere() {
         let stream = b"{\"event\":\"data\",\"length\":3}\n{\n}{\"event\":\"message_end\"}\n";
