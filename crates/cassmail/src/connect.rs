@@ -37,16 +37,27 @@ pub(crate) fn with_client(
     target: &Target,
     work: impl AsyncFnOnce(&Client) -> Outcome,
 ) -> Outcome {
+    with_client_and_settings(runtime, target, async |client, _| work(client).await)
+}
+
+/// Like [`with_client`], for commands that also need the settings.
+pub(crate) fn with_client_and_settings(
+    runtime: &Runtime,
+    target: &Target,
+    work: impl AsyncFnOnce(&Client, &Settings) -> Outcome,
+) -> Outcome {
     with_client_of(MissingFolder::Refuse, runtime, target, work)
 }
 
-/// The same, but creates a missing data folder, for commands that add the first data to a store.
+/// Like [`with_client`], but creates a missing data folder, for commands that add the first data.
 pub(crate) fn with_client_of_new(
     runtime: &Runtime,
     target: &Target,
     work: impl AsyncFnOnce(&Client) -> Outcome,
 ) -> Outcome {
-    with_client_of(MissingFolder::Create, runtime, target, work)
+    with_client_of(MissingFolder::Create, runtime, target, async |client, _| {
+        work(client).await
+    })
 }
 
 /// What to do about a missing data folder.
@@ -60,7 +71,7 @@ fn with_client_of(
     missing_folder: MissingFolder,
     runtime: &Runtime,
     target: &Target,
-    work: impl AsyncFnOnce(&Client) -> Outcome,
+    work: impl AsyncFnOnce(&Client, &Settings) -> Outcome,
 ) -> Outcome {
     let source = Source::read(target)?;
     let connection = Arc::new(StoreConnection {
@@ -77,7 +88,7 @@ fn with_client_of(
             }
             client => client,
         };
-        let done = work(&client).await;
+        let done = work(&client, &connection.settings).await;
         let closed = connection.close().await;
         done?;
         closed

@@ -112,8 +112,8 @@ fn run(cli: Cli) -> Outcome {
             if matches!(command, cli::MailboxCommand::Import(_)) {
                 lower_priority(IMPORT_NICENESS);
             }
-            connect::with_client(&runtime()?, &target, async |client| {
-                commands::mailbox::run(client, command).await
+            connect::with_client_and_settings(&runtime()?, &target, async |client, settings| {
+                commands::mailbox::run(client, settings, command).await
             })
         }
         Command::Admin(cli::AdminCommand::Scopes) => {

@@ -27,6 +27,7 @@ use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::imports::{self, ImportEnd};
 use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageRemoval};
+use cassmail_config::Settings;
 use serde_json::{Value, json};
 
 use super::api::{call, items, refused, text};
@@ -39,7 +40,7 @@ use crate::print;
 const PAGE: usize = 10_000;
 
 /// Runs a `mailbox` command.
-pub(crate) async fn run(client: &Client, command: MailboxCommand) -> Outcome {
+pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCommand) -> Outcome {
     match command {
         MailboxCommand::Show { address, json } => show(client, &address, json).await,
         MailboxCommand::List {
@@ -75,8 +76,8 @@ pub(crate) async fn run(client: &Client, command: MailboxCommand) -> Outcome {
             print::remark(format!("{messages} removed"));
             Ok(())
         }
-        MailboxCommand::Import(args) => import::import(client, &args).await,
-        MailboxCommand::Compare(args) => compare::compare(client, &args).await,
+        MailboxCommand::Import(args) => import::import(client, settings, &args).await,
+        MailboxCommand::Compare(args) => compare::compare(client, settings, &args).await,
         MailboxCommand::Open { address } => {
             let end = Json(ImportEnd { opens: true });
             call(client, &imports::END, [&address], &end).await?;

@@ -1,6 +1,7 @@
 //! `domain set --old-server`: first logins are checked on another server, and import the mailbox.
 
 use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt as _;
 
 use crate::old_server::{Fault, OLD_PASSWORD, OldServer};
 use crate::run::{ServerFolder, talk};
@@ -147,4 +148,51 @@ fn a_renamed_user_is_checked_under_the_name_that_the_old_server_knows() {
     let answers = moving.log_in("annabel", OLD_PASSWORD);
     assert!(answers.contains("\r\n1 b\r\n2 a\r\n.\r\n"), "{answers}");
     assert_eq!(old.users(), ["ann@here.example"]);
+}
+
+#[test]
+fn an_old_server_may_have_a_certificate_of_the_configured_authorities() {
+    let files = tempfile::tempdir().unwrap();
+    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let [certificate, key] = ["certificate", "key"].map(|name| files.path().join(name));
+    std::fs::write(&certificate, made.cert.pem()).unwrap();
+    std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
+    std::fs::set_permissions(&key, std::fs::Permissions::from_mode(0o600)).unwrap();
+    let (certificate, key) = (certificate.display(), key.display());
+    let with_ann = |settings: &str, password: &str| {
+        let server = ServerFolder::running(&format!("{MEMORY}{settings}"));
+        server.run(&["domain", "add", "here.example"]).done();
+        let import = ["account", "import", "-", "--await-import"];
+        server
+            .run_with(&import, &format!("ann@here.example,{password}\n"))
+            .done();
+        server
+    };
+    let pop3s = WITH_POP3.replace("role = \"pop3\"", "role = \"pop3s\"");
+    let settings = format!("{pop3s}[tls]\ncertificate = '{certificate}'\nkey = '{key}'\n");
+    let mut old = with_ann(&settings, OLD_PASSWORD);
+    old.run(&["mailbox", "open", "ann@here.example"]).done();
+    let url = format!("pop3s://{}", pop3_address(&mut old));
+
+    let mut new = with_ann(
+        &format!("{WITH_POP3}[tls]\nca_certificates = '{certificate}'\n"),
+        "",
+    );
+    for (command, option) in [("import", "--from"), ("compare", "--with")] {
+        let words = [
+            "mailbox",
+            command,
+            "ann@here.example",
+            option,
+            &url,
+            "--password-stdin",
+        ];
+        assert_eq!(old.run_with(&words, OLD_PASSWORD).code, Some(1));
+        new.run_with(&words, OLD_PASSWORD).done();
+    }
+    new.run(&["domain", "set", "here.example", "--old-server", &url])
+        .done();
+    let pop3 = pop3_address(&mut new);
+    let answers = MovingServer { server: new, pop3 }.log_in("ann", OLD_PASSWORD);
+    assert!(!answers.contains("-ERR"), "{answers}");
 }

@@ -7,6 +7,7 @@ use anyhow::anyhow;
 use bytes::Bytes;
 use cassmail_admin::Client;
 use cassmail_admin::api::mailboxes::{MessageInfo, SHOW_RAW};
+use cassmail_config::Settings;
 use cassmail_formats::Digester;
 use cassmail_mail::{Uidl, UnixTime};
 use cassmail_service::{ImportSink, ServerDigests, ServerImport, Verification, may_be_counter};
@@ -58,9 +59,9 @@ impl ImportSink for OldContents {
 }
 
 /// Compares the unique IDs and the order of all selected mailboxes.
-pub(super) async fn compare(client: &Client, args: &CompareArgs) -> Outcome {
+pub(super) async fn compare(client: &Client, settings: &Settings, args: &CompareArgs) -> Outcome {
     let is_one = args.selection.address.is_some();
-    let server = OldServer::find(&args.server, &args.login, is_one).await?;
+    let server = OldServer::find(&args.server, &args.login, settings, is_one).await?;
     let (mut different, mut unread) = (0_u64, 0_u64);
     for account in moving_accounts(client, &args.selection).await? {
         let address = &account.address;

@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 
 use anyhow::anyhow;
+use cassmail_config::Settings;
 use cassmail_formats::UidlFormat;
 use cassmail_pop3::client::ServerUrl;
 use cassmail_service::unique_ids;
@@ -42,7 +43,11 @@ const KNOWN_FORMATS: [&str; 7] = ["%08Xu%08Xv", "%v-%u", "%v.%u", "%u", "%f", "%
 
 impl<'a> FileSource<'a> {
     /// The source that the command line names. With `--like`, it is compared with the old server.
-    pub(super) async fn find(args: &'a ImportArgs, accounts: &[MovingAccount]) -> Outcome<Self> {
+    pub(super) async fn find(
+        args: &'a ImportArgs,
+        settings: &Settings,
+        accounts: &[MovingAccount],
+    ) -> Outcome<Self> {
         let files = match (&args.maildir, &args.folder, &args.mbox) {
             (Some(path), Some(folder), _) => Files::Folder(path, folder),
             (Some(path), None, _) => Files::Maildir(path),
@@ -66,7 +71,7 @@ impl<'a> FileSource<'a> {
             },
         };
         if let Some(url) = &args.like {
-            source.compare(url, args, accounts).await?;
+            source.compare(url, args, settings, accounts).await?;
         }
         Ok(source)
     }
@@ -110,9 +115,11 @@ impl<'a> FileSource<'a> {
         &mut self,
         url: &ServerUrl,
         args: &ImportArgs,
+        settings: &Settings,
         accounts: &[MovingAccount],
     ) -> Outcome {
-        let server = OldServer::find(url, &args.login, args.selection.address.is_some()).await?;
+        let server =
+            OldServer::find(url, &args.login, settings, args.selection.address.is_some()).await?;
         for account in accounts {
             let address = &account.address;
             let listed = server.open(account, ServerListing::default).await;

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::anyhow;
 use cassmail_admin::Client;
+use cassmail_config::Settings;
 use cassmail_service::{ServerDigests, ServerImport};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, Semaphore};
@@ -50,12 +51,14 @@ struct Run<'a> {
 }
 
 /// Imports the selected mailboxes. Those that fail are named, all others are imported.
-pub(super) async fn import(client: &Client, args: &ImportArgs) -> Outcome {
+pub(super) async fn import(client: &Client, settings: &Settings, args: &ImportArgs) -> Outcome {
     let accounts = moving_accounts(client, &args.selection).await?;
     let is_one = args.selection.address.is_some();
     let source = match &args.from {
-        Some(url) => Source::Server(Box::new(OldServer::find(url, &args.login, is_one).await?)),
-        None => Source::Files(FileSource::find(args, &accounts).await?),
+        Some(url) => Source::Server(Box::new(
+            OldServer::find(url, &args.login, settings, is_one).await?,
+        )),
+        None => Source::Files(FileSource::find(args, settings, &accounts).await?),
     };
     let run = &Run {
         source,

@@ -4,6 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use cassmail_config::Settings;
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver, Resolver as _};
 use cassmail_mail::Secret;
 use cassmail_net::{
@@ -21,7 +22,7 @@ use crate::commands::import::PasswordTable;
 use crate::commands::password::PasswordSource;
 use crate::exit::{Failure, Outcome};
 use crate::pop3_client::run_session;
-use crate::print;
+use crate::{outbound, print};
 
 /// How long the old server may take for an answer.
 const TIMEOUT: Duration = Duration::from_mins(5);
@@ -65,15 +66,16 @@ pub(super) struct MailboxFailure {
 impl OldServer {
     /// Finds the server, and asks for the password if one is needed. `is_one` is true if the
     /// command is about a single account.
-    pub(super) async fn find(url: &ServerUrl, args: &OldServerArgs, is_one: bool) -> Outcome<Self> {
+    pub(super) async fn find(
+        url: &ServerUrl,
+        args: &OldServerArgs,
+        settings: &Settings,
+        is_one: bool,
+    ) -> Outcome<Self> {
         let logins = logins(args, is_one)?;
         let shutdown = Shutdown::default();
         let clock = Clock::system();
-        let authorities = match args.fingerprint {
-            Some(Fingerprint(digest)) => Authorities::Fingerprint(digest),
-            None => Authorities::System,
-        };
-        let tls = TlsClient::new(&authorities, &clock).map_err(Failure::configuration)?;
+        let tls = tls(args, settings, &clock)?;
         let context = DriverContext {
             clock,
             timeouts: Timeouts::default(),
@@ -197,6 +199,23 @@ impl From<SessionFailure> for MailboxFailure {
             text: failure.text,
         }
     }
+}
+
+/// TLS that accepts the certificate of `--fingerprint`, or else those that the service accepts.
+fn tls(args: &OldServerArgs, settings: &Settings, clock: &Clock) -> Outcome<TlsClient> {
+    let trusting =
+        |authorities| TlsClient::new(&authorities, clock).map_err(Failure::configuration);
+    if let Some(Fingerprint(digest)) = args.fingerprint {
+        return trusting(Authorities::Fingerprint(digest));
+    }
+    // Perhaps only the service may read that file, and the old server does not need it.
+    outbound::tls(settings, clock).or_else(|failure| {
+        print::remark(format!(
+            "warning: tls.ca_certificates is ignored: {}",
+            failure.reason()
+        ));
+        trusting(Authorities::System)
+    })
 }
 
 /// A command that prints the fingerprint of the certificate, from the same address as the import.
