@@ -177,5 +177,8 @@ impl Drop for Draft {
         if !self.name.is_empty() {
             let _ = unlinkat(&self.folder.handle, &self.name, AtFlags::empty());
         }
+        // Closing is not enough: a process that another thread is just starting has the files, too.
+        let _ = self.folder.handle.unlock();
+        let _ = self.file.unlock();
     }
 }

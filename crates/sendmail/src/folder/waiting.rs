@@ -22,6 +22,13 @@ pub struct WaitingMessage {
     text_position: u64,
 }
 
+impl Drop for WaitingMessage {
+    /// Closing is not enough: a process that another thread is just starting has the file, too.
+    fn drop(&mut self) {
+        let _ = self.file.unlock();
+    }
+}
+
 /// Reads the text of a message. In place of its end there is an error if the file has changed.
 struct Text<'m> {
     message: &'m WaitingMessage,
