@@ -17,6 +17,8 @@ for scheme in $schemes; do
 done > hashes
 cassmail account import hashes
 cassmail account export - > /etc/dovecot/people
+# Dovecot looks at the file at most once a second, and delays a failure for longer.
+doveadm auth test SSHA@clinic.example 'open sesame' || true
 for scheme in $schemes; do
     doveadm auth test $scheme@clinic.example 'open sesame'
 done
