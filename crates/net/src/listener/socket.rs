@@ -150,7 +150,10 @@ mod tests {
     async fn a_stale_socket_is_replaced() {
         let folder = tempfile::tempdir().unwrap();
         let socket = at(&folder);
-        drop(std::os::unix::net::UnixListener::bind(&socket.path).unwrap());
+        // It never listens: a process that another test starts could keep it open until exec.
+        let stale = Socket::new(Domain::UNIX, Type::STREAM, None).unwrap();
+        stale.bind(&SockAddr::unix(&socket.path).unwrap()).unwrap();
+        drop(stale);
         assert!(socket.path.exists(), "the file stays behind");
         let (listener, _file) = bind("lmtp", &socket).unwrap();
         let _client = UnixStream::connect(&socket.path).unwrap();

@@ -142,9 +142,23 @@ async fn connections_are_served_counted_and_forgotten() {
     assert_eq!(counts.count(quit), 1);
 }
 
+/// Waits until connections to `address` are refused. A process that another test starts has a copy
+/// of the listening socket from fork to exec, and nothing announces that the copy is closed.
+async fn wait_until_closed(address: SocketAddr) {
+    for _ in 0..3000 {
+        if TcpStream::connect(address).await.is_err() {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    panic!("{address} still accepts connections");
+}
+
 #[tokio::test]
 async fn stopping_finishes_an_answer_in_progress_and_says_goodbye() {
-    let test = ServerTest::clear();
+    // On 127.0.0.1, another test could get the port once it is free.
+    let own_address = SocketAddr::from(([127, 0, 25, 1], 0));
+    let test = ServerTest::of(Limits::default(), ListenerSpec::new("toy", &[own_address]));
     let mut waiting = test.greeted().await;
     let mut asking = test.greeted().await;
     asking.write_all(b"ECHO a\r\nASK gate\r\n").await.unwrap();
@@ -154,7 +168,7 @@ async fn stopping_finishes_an_answer_in_progress_and_says_goodbye() {
     let talk = async {
         assert_eq!(rest(&mut waiting).await, "stopping\r\n");
         drop(waiting);
-        assert!(TcpStream::connect(address).await.is_err());
+        wait_until_closed(address).await;
         gate.add_permits(1);
         assert_eq!(rest(&mut asking).await, "GATE\r\nstopping\r\n");
         drop(asking);
