@@ -1,11 +1,12 @@
 //! Counts accepted, refused and fetched mail of this process for each minute of the last hour.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_service::Clock;
 use cassmail_telemetry::{Duty, Label as _, Metrics, Outcome, Protocol};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::api::nodes::Minute;
@@ -51,7 +52,7 @@ impl Traffic {
 
     /// Reads the counters once; call it every minute.
     pub fn sample(&self, metrics: &Metrics) {
-        let mut samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.0.lock();
         samples.push_back(Totals::of(metrics));
         while samples.len() > MINUTES + 1 {
             samples.pop_front();
@@ -60,7 +61,7 @@ impl Traffic {
 
     /// The counts of all complete minutes, the oldest first.
     pub(crate) fn minutes(&self) -> Vec<Minute> {
-        let samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let samples = self.0.lock();
         let pairs = samples.iter().zip(samples.iter().skip(1));
         pairs.map(|(from, until)| until.since(from)).collect()
     }

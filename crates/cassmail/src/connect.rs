@@ -4,7 +4,7 @@
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -14,6 +14,7 @@ use cassmail_net::Clock;
 use cassmail_service::Services;
 use cassmail_store_embedded::OpenError;
 use cassmail_telemetry::Metrics;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::net::UnixStream;
 use tokio::runtime::Runtime;
@@ -24,11 +25,11 @@ use crate::cli::Target;
 use crate::cluster::MissingSchema;
 use crate::exit::{Failure, Outcome};
 use crate::helper::{self, Helper, HelperError};
-use crate::outbound::Passwords;
-use crate::settings::Source;
+use crate::outbound::{self, Passwords};
+use crate::print;
+use crate::settings::{self, Source};
 use crate::store_owner::{self, StoreOwner};
-use crate::wiring::OpenStore;
-use crate::{outbound, print, settings, wiring};
+use crate::wiring::{self, OpenStore};
 
 /// Calls `work` with a client of the selected service or store. The store has to exist: a new one
 /// in place of the right one would look healthy, and be empty.
@@ -196,7 +197,7 @@ impl StoreConnection {
             None => Ok(()),
             Some(Opened::Here(local)) => local.close().await,
             Some(Opened::InHelper(_, helper)) => {
-                let helper = helper.lock().unwrap_or_else(PoisonError::into_inner).take();
+                let helper = helper.lock().take();
                 helper.map_or(Ok(()), Helper::close)
             }
         }

@@ -2,8 +2,8 @@
 
 use std::fmt;
 use std::str::FromStr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use uuid::Uuid;
 
@@ -206,13 +206,13 @@ impl IdMinter {
 
     /// The node that creates the IDs.
     pub fn node(&self) -> NodeId {
-        self.minted().node
+        self.0.lock().node
     }
 
     /// Continues under another node ID. This process may be a copy of one that still runs
     /// elsewhere, and two processes must never create the same ID. IDs continue to increase.
     pub fn renew(&self, node: NodeId) {
-        self.minted().node = node;
+        self.0.lock().node = node;
     }
 
     /// Creates an ID for `now`, or one tick after the last ID if the clock has not moved on.
@@ -221,7 +221,7 @@ impl IdMinter {
             .as_micros()
             .saturating_mul(10)
             .saturating_add(GREGORIAN_TO_UNIX);
-        let mut minted = self.minted();
+        let mut minted = self.0.lock();
         if minted.last.saturating_sub(ticks) > SET_BACK {
             *minted = MinterState {
                 node: minted.node.with_next_clock_sequence(),
@@ -233,10 +233,6 @@ impl IdMinter {
             time: minted.last & 0x0FFF_FFFF_FFFF_FFFF,
             rest: minted.node.0,
         }
-    }
-
-    fn minted(&self) -> MutexGuard<'_, MinterState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

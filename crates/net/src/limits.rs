@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_telemetry::Limit;
 use cassmail_wire::{ConnectionRefusal, Load, Moment, Rate, Source, Standing, TokenBucket};
+use parking_lot::Mutex;
 
 use crate::budget::Budget;
 use crate::network::{Network, network_of};
@@ -121,7 +122,7 @@ impl ListenerLimiter {
     }
 
     fn enter(&self, source: Source, now: Moment) -> Result<(), Limit> {
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         if !source.is_exempt() {
             if state.open >= self.most {
                 return Err(Limit::ConnectionsPerListener);
@@ -135,7 +136,7 @@ impl ListenerLimiter {
     }
 
     fn leave(&self) {
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         state.open = state.open.saturating_sub(1);
     }
 }
@@ -159,7 +160,7 @@ impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         self.listener.leave();
         self.limiter.budget.close_one();
-        if let Some(state) = locked(&self.limiter.sources).get_mut(&self.source) {
+        if let Some(state) = self.limiter.sources.lock().get_mut(&self.source) {
             state.open = state.open.saturating_sub(1);
         }
     }
@@ -223,7 +224,7 @@ impl ConnectionLimiter {
         source: Source,
         now: Moment,
     ) -> Result<ConnectionPermit, RefusedConnection> {
-        let mut sources = locked(&self.sources);
+        let mut sources = self.sources.lock();
         make_room(&mut sources, self.limits.remembered, now);
         let state = sources.entry(source).or_default();
         match self.judge(state, source, listener, now) {
@@ -307,11 +308,6 @@ impl SourceState {
             unlogged: std::mem::take(&mut self.unlogged),
         }
     }
-}
-
-/// The counts are consistent after each statement, so a panic elsewhere does not spoil them.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -451,7 +447,7 @@ mod tests {
         for number in 0..2000 {
             let address = IpAddr::V4(Ipv4Addr::from_bits(number));
             drop(limiter.admit(&listener, address, START).unwrap());
-            assert!(locked(&limiter.sources).len() <= 1000);
+            assert!(limiter.sources.lock().len() <= 1000);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::future::{pending, ready};
 use std::pin::{Pin, pin};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,6 +10,7 @@ use cassmail_wire::{
     Acceptor, CloseReason, ConnectionRefusal, Handler, InputLine, Lines, Load, Moment, Peer,
     ProtocolSession, Step, TlsParameters,
 };
+use parking_lot::Mutex;
 use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::io::{AsyncReadExt as _, DuplexStream};
 use tokio::sync::Semaphore;
@@ -216,11 +217,11 @@ pub(crate) struct CallLog(Arc<Mutex<Vec<String>>>);
 
 impl CallLog {
     pub(crate) fn entries(&self) -> Vec<String> {
-        self.0.lock().unwrap().clone()
+        self.0.lock().clone()
     }
 
     fn write(&self, entry: String) {
-        self.0.lock().unwrap().push(entry);
+        self.0.lock().push(entry);
     }
 }
 

@@ -5,11 +5,11 @@
 //! each time, and the store refuses or drops mail for an account that was removed.
 
 use std::hash::Hash;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cassmail_mail::Address;
 use cassmail_wire::Moment;
+use parking_lot::Mutex;
 
 use crate::lru::LruMap;
 
@@ -134,7 +134,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     }
 
     fn with<T>(&self, step: impl FnOnce(&mut State<V, K>) -> T) -> T {
-        step(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.state.lock())
     }
 }
 

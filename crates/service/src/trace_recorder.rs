@@ -5,7 +5,7 @@
 //! and counted; so are refusals above a number per second, so that no client can fill the trace
 //! with them.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, IdMinter, MessageId, UnixTime};
@@ -14,6 +14,7 @@ use cassmail_store::{
 };
 use cassmail_telemetry::{Metrics, TraceFate, chain, event};
 use cassmail_wire::{Moment, Peer};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::clock::Clock;
@@ -118,7 +119,7 @@ impl TraceRecorder {
 
     /// Records an event of a session or, without a peer, of the service itself. Never waits.
     pub(crate) fn record(&self, peer: Option<&Peer>, kind: EventKind) {
-        let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pending = self.pending.lock();
         let octets = weight(&kind);
         let is_refusal = matches!(kind, EventKind::Refused(_));
         let is_over = pending.octets.saturating_add(octets) > MOST
@@ -200,14 +201,14 @@ impl TraceRecorder {
     }
 
     fn take(&self) -> Option<Arc<[TraceEvent]>> {
-        let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pending = self.pending.lock();
         pending.octets = 0;
         let events = std::mem::take(&mut pending.events);
         (!events.is_empty()).then(|| events.into())
     }
 
     fn pending(&self) -> usize {
-        let pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+        let pending = self.pending.lock();
         pending.events.len()
     }
 

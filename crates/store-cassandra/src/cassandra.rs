@@ -2,11 +2,12 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{IdMinter, MessageId, NodeId, UnixTime};
 use cassmail_store::{Health, Queue, Store, StoreError, StoreResult, Work};
+use parking_lot::Mutex;
 
 use crate::cluster::connection::Connection;
 use crate::cluster::driver::Driver;
@@ -245,7 +246,7 @@ impl Core {
 
     /// An id for a body.
     pub(crate) fn mint(&self) -> MessageId {
-        let minter = self.minter.lock().unwrap_or_else(PoisonError::into_inner);
+        let minter = self.minter.lock();
         minter.mint(self.clock().now())
     }
 
@@ -253,7 +254,7 @@ impl Core {
     /// before no longer count as fresh.
     pub(crate) fn renew_minters(&self, random: u64, messages: NodeId) {
         let minter = IdMinter::new(NodeId::from_random(random));
-        *self.minter.lock().unwrap_or_else(PoisonError::into_inner) = minter;
+        *self.minter.lock() = minter;
         self.current_buckets
             .mint_with(IdMinter::new(NodeId::from_random(!random)));
         if let Some(minter) = &self.minted_by {

@@ -3,12 +3,13 @@
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 
 use cassmail_mail::{MessageId, UnixTime};
 use cassmail_store::{Health, Queue, Store, StoreError, Work};
+use parking_lot::Mutex;
 
 use crate::disk::{Ballast, Disk, FolderDisk};
 use crate::folder::{Folder, Lock};
@@ -86,7 +87,7 @@ impl Embedded {
         self.shared.set_state(State::Closing);
         self.shared.write_queue.end(CloseMode::Abrupt);
         self.trace_log.close();
-        match std::mem::replace(&mut *self.lock_writer(), WriterState::Ended) {
+        match std::mem::replace(&mut *self.writer.lock(), WriterState::Ended) {
             // A writer that panicked has released everything, too.
             WriterState::Thread(thread) => drop(thread.join()),
             #[cfg(test)]
@@ -114,10 +115,6 @@ impl Embedded {
     pub fn stop_maintenance(&self) {
         self.shared.stop_maintenance();
     }
-
-    fn lock_writer(&self) -> std::sync::MutexGuard<'_, WriterState> {
-        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 #[cfg(test)]
@@ -135,7 +132,7 @@ impl Embedded {
     /// Lets the writer process all waiting requests as one group.
     pub(crate) fn run_writer(&self) {
         let input = self.shared.write_queue.take();
-        let mut state = self.lock_writer();
+        let mut state = self.writer.lock();
         let WriterState::Inline(writer) = &mut *state else {
             return;
         };
@@ -150,7 +147,7 @@ impl Embedded {
     pub(crate) fn maintain(&self) -> crate::writer::MoreWork {
         self.shared.write_queue.ask_for_maintenance();
         self.run_writer();
-        match &*self.lock_writer() {
+        match &*self.writer.lock() {
             WriterState::Inline(writer) => writer.more(),
             _ => crate::writer::MoreWork::No,
         }

@@ -6,10 +6,11 @@
 //! published until it ends ([`RunningCount`]).
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cassmail_mail::AccountId;
 use cassmail_store::{StoreResult, Usage, Work};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::Embedded;
 use crate::listing_cache::Coverage;
@@ -92,7 +93,7 @@ impl UsageTable {
     }
 
     fn lock(&self) -> MutexGuard<'_, TableState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -9,8 +9,9 @@
 //! an older program would misread: until then, an older program can be installed again.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 use crate::OpenError;
@@ -71,7 +72,7 @@ impl FormatFile {
     }
 
     pub(crate) fn format(&self) -> Format {
-        *self.lock()
+        *self.format.lock()
     }
 
     /// The folder for backups that are made before a new format.
@@ -86,7 +87,7 @@ impl FormatFile {
 
     /// Raises the number if it is lower. Durable when it returns. Blocks for the disk.
     pub(crate) fn raise(&self, to: Format) -> Result<(), OpenError> {
-        let mut format = self.lock();
+        let mut format = self.format.lock();
         if *format < to {
             if let Some(folder) = &self.folder {
                 folder.raise_format(to)?;
@@ -94,9 +95,5 @@ impl FormatFile {
             *format = to;
         }
         Ok(())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Format> {
-        self.format.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -10,9 +10,10 @@
 //! only if no change was reported since before it took its snapshot ([`ListingCache::remember`]).
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cassmail_mail::{AccountId, MaildropEntry, MessageId};
+use parking_lot::{Mutex, MutexGuard};
 
 /// Number of maildrops in the cache; at the limit, all are forgotten at once.
 const MAILDROPS: usize = 50_000;
@@ -116,7 +117,7 @@ impl ListingCache {
     }
 
     fn lock(&self) -> MutexGuard<'_, CacheState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -1,7 +1,9 @@
 //! A cache of the segment files that were read last, kept open.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::disk::{Disk, SegmentFile, SegmentNumber};
 use crate::segment::StoreId;
@@ -34,7 +36,7 @@ impl SegmentCache {
             return Ok(file);
         }
         let file = self.disk.open(number)?;
-        let mut open = self.lock();
+        let mut open = self.open.lock();
         if open.len() >= self.most {
             open.remove(0);
         }
@@ -43,7 +45,7 @@ impl SegmentCache {
     }
 
     fn used_again(&self, number: SegmentNumber) -> Option<Arc<dyn SegmentFile>> {
-        let mut open = self.lock();
+        let mut open = self.open.lock();
         let at = open.iter().rposition(|(other, _)| *other == number)?;
         if let Some(behind) = open.get_mut(at..) {
             behind.rotate_left(1);
@@ -53,10 +55,6 @@ impl SegmentCache {
 
     /// Drops the cached file, since the segment is about to be removed.
     pub(crate) fn forget(&self, number: SegmentNumber) {
-        self.lock().retain(|(other, _)| *other != number);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<Open>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open.lock().retain(|(other, _)| *other != number);
     }
 }

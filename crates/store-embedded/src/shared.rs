@@ -1,11 +1,12 @@
 //! The shared state of the store: the published snapshot, the write queue, the health.
 
 use std::error::Error;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use cassmail_store::{ErrorKind, Health, Reason, StoreError, StoreResult};
+use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
 use crate::background::in_background;
@@ -92,7 +93,7 @@ impl Shared {
     /// The last state that is safe on disk.
     pub(crate) fn snapshot(&self, verb: Verb) -> StoreResult<Arc<dyn Snapshot>> {
         let published = self.published.lock();
-        let published = published.unwrap_or_else(PoisonError::into_inner).clone();
+        let published = published.clone();
         match *self.state.borrow() {
             State::Closing | State::Closed => Err(closing(verb)),
             // The published state was safe before the failure, and still is.
@@ -102,10 +103,7 @@ impl Shared {
 
     /// Publishes a state that is safe on disk; none releases the last one.
     pub(crate) fn publish(&self, snapshot: Option<Arc<dyn Snapshot>>) {
-        let mut published = self
-            .published
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut published = self.published.lock();
         *published = snapshot;
     }
 

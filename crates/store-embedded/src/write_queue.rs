@@ -1,9 +1,10 @@
 //! The write queue: all callers put requests in, the writer takes all of them at once.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::writer::Request;
@@ -103,7 +104,7 @@ impl WriteQueue {
         let permits = u32::try_from(octets).unwrap_or(u32::MAX);
         let room = Arc::clone(&self.room).acquire_many_owned(permits).await;
         let room = room.map_err(|_| QueueClosed)?;
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         if waiting.end.is_some() {
             return Err(QueueClosed);
         }
@@ -120,7 +121,7 @@ impl WriteQueue {
 
     /// Asks for a step of maintenance with the next batch.
     pub(crate) fn ask_for_maintenance(&self) {
-        self.lock().maintenance_is_due = true;
+        self.waiting.lock().maintenance_is_due = true;
         self.changed.notify_all();
     }
 
@@ -128,7 +129,7 @@ impl WriteQueue {
     /// dropped, so that their callers get an error. A later orderly end does not undo an abrupt
     /// one.
     pub(crate) fn end(&self, how: CloseMode) {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         if waiting.end != Some(CloseMode::Abrupt) {
             waiting.end = Some(how);
         }
@@ -145,7 +146,7 @@ impl WriteQueue {
     /// Takes all waiting requests, perhaps none.
     #[cfg(test)]
     pub(crate) fn take(&self) -> WriterInput {
-        Self::take_from(&mut self.lock())
+        Self::take_from(&mut self.waiting.lock())
     }
 
     /// Takes all waiting requests; blocks until there is work.
@@ -159,12 +160,12 @@ impl WriteQueue {
     }
 
     fn wait_for_any(&self) -> MutexGuard<'_, QueuedRequests> {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         waiting.wakes_for = Some(Urgency::Soon);
         let is_idle =
             |queued: &mut QueuedRequests| queued.requests.is_empty() && !queued.is_urgent();
-        let waiting = self.changed.wait_while(waiting, is_idle);
-        waiting.unwrap_or_else(PoisonError::into_inner)
+        self.changed.wait_while(&mut waiting, is_idle);
+        waiting
     }
 
     /// Waits for something urgent, at most this long.
@@ -175,8 +176,8 @@ impl WriteQueue {
     ) -> MutexGuard<'q, QueuedRequests> {
         waiting.wakes_for = Some(Urgency::Now);
         let can_wait = |queued: &mut QueuedRequests| !queued.is_urgent();
-        let waited = self.changed.wait_timeout_while(waiting, longest, can_wait);
-        waited.unwrap_or_else(PoisonError::into_inner).0
+        self.changed.wait_while_for(&mut waiting, can_wait, longest);
+        waiting
     }
 
     /// The number of the batch that the writer works on; none while it waits.
@@ -194,10 +195,6 @@ impl WriteQueue {
             end: taken.end,
             _room: taken.room,
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, QueuedRequests> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -224,7 +221,7 @@ mod tests {
     }
 
     fn until_asleep(write_queue: &WriteQueue, wakes_for: Urgency) {
-        while write_queue.lock().wakes_for != Some(wakes_for) {
+        while write_queue.waiting.lock().wakes_for != Some(wakes_for) {
             std::thread::yield_now();
         }
     }
@@ -250,7 +247,7 @@ mod tests {
         put(&write_queue, Urgency::Soon).await;
         until_asleep(&write_queue, Urgency::Now);
         put(&write_queue, Urgency::Soon).await;
-        assert_eq!(write_queue.lock().wakes_for, Some(Urgency::Now));
+        assert_eq!(write_queue.waiting.lock().wakes_for, Some(Urgency::Now));
         put(&write_queue, Urgency::Now).await;
         assert_eq!(writer.join().unwrap(), 3);
     }

@@ -5,7 +5,7 @@ mod queue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,6 +13,7 @@ use cassmail_mail::{
     AccountId, Address, Delivery, Domain, LocalPart, MaildropEntry, MessageId, Removed, Stored,
     UnixTime,
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
@@ -246,7 +247,7 @@ impl Script {
     }
 
     fn state(&self) -> MutexGuard<'_, ScriptState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::ops::Bound;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -20,6 +20,7 @@ use cassmail_mail::{
     AccountId, Address, Delivery, Domain, EntryId, LocalPart, MaildropEntry, MessageId,
     RemoteDelivery, Removed, Stored, Uidl, UnixTime,
 };
+use parking_lot::Mutex;
 
 use crate::{
     Accounts, AddressEntry, AddressFilter, Adoption, Audit, AuditRecord, AuditSpan, BodyReader,
@@ -181,7 +182,7 @@ impl StoreHandle {
     }
 
     fn with<T>(&self, step: impl FnOnce(&mut StoredData) -> T) -> T {
-        step(&mut self.data.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.data.lock())
     }
 
     /// Takes the lock, so that a step is either done or refused.

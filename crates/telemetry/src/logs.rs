@@ -11,15 +11,16 @@
 //! leave them out; this module cannot recognize them.
 
 use std::io::{self, Write};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use parking_lot::{Condvar, Mutex};
 use tracing_subscriber::filter::{LevelFilter, ParseError, Targets};
-use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::fmt::{self, MakeWriter};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
-use tracing_subscriber::{Layer, Registry, fmt, reload};
+use tracing_subscriber::{Layer, Registry, reload};
 
 use crate::kind::Counter;
 
@@ -211,7 +212,7 @@ impl Buffer {
 
     /// Appends a line, or counts it as dropped if the buffer is full.
     fn append(&self, line: &[u8]) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.phase != Phase::Open || state.lines.len() + line.len() > self.room {
             drop(state);
             self.dropped.inc();
@@ -238,38 +239,30 @@ impl Buffer {
             }
         }
         let _ = output.flush();
-        self.lock().phase = Phase::Ended;
+        self.state.lock().phase = Phase::Ended;
         self.changed.notify_all();
     }
 
     /// Waits for a line, then a moment for more of them, and takes them all.
     fn gather(&self, gathered: &mut Vec<u8>) -> Phase {
         let idle = |state: &mut State| state.lines.is_empty() && state.phase == Phase::Open;
-        let waited = self.changed.wait_while(self.lock(), idle);
-        let state = waited.unwrap_or_else(PoisonError::into_inner);
-        // Further lines do not wake this thread, since the buffer is not empty; the end does.
-        let waited = self
-            .changed
-            .wait_timeout_while(state, GATHER, |state| state.phase == Phase::Open);
-        let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
+        self.changed.wait_while(&mut state, idle);
+        // More lines do not wake this thread, since the buffer is not empty; the end does.
+        let is_open = |state: &mut State| state.phase == Phase::Open;
+        self.changed.wait_while_for(&mut state, is_open, GATHER);
         std::mem::swap(&mut state.lines, gathered);
         state.phase
     }
 
     /// Has the remaining lines written; returns whether that was done in time.
     fn end(&self, within: Duration) -> bool {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.phase = Phase::Ending;
         self.changed.notify_all();
         let is_writing = |state: &mut State| state.phase != Phase::Ended;
-        let waited = self.changed.wait_timeout_while(state, within, is_writing);
-        let (state, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        self.changed.wait_while_for(&mut state, is_writing, within);
         state.phase == Phase::Ended
-    }
-
-    /// A panic cannot leave the buffer inconsistent: each change is one call.
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -358,7 +351,7 @@ mod tests {
     }
 
     fn finish(buffer: &Buffer) -> String {
-        buffer.lock().phase = Phase::Ending;
+        buffer.state.lock().phase = Phase::Ending;
         let mut output = Vec::new();
         buffer.write_all_to(&mut output);
         String::from_utf8(output).unwrap()
@@ -414,7 +407,7 @@ mod tests {
         assert!(!buffer.end(Duration::from_millis(1)));
         drop(release);
         writer.join().unwrap();
-        assert!(buffer.end(Duration::ZERO) || buffer.lock().phase == Phase::Ending);
+        assert!(buffer.end(Duration::ZERO) || buffer.state.lock().phase == Phase::Ending);
     }
 
     #[test]

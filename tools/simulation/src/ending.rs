@@ -12,7 +12,6 @@ use cassmail_store::{Health, Queue, QueueEntry, Store as _};
 use cassmail_store_cassandra::scrub::Heal;
 
 use crate::checker::{Phase, QueueListing, Verdict, require};
-use crate::locked;
 use crate::plan::Plan;
 use crate::server::Server;
 use crate::work::poll::{PollStyle, poll};
@@ -170,7 +169,7 @@ fn deliver_all(world: &mut World, plan: &Plan) -> Verdict {
         .run
         .history
         .note("other servers accept all mail from now on");
-    locked(&world.run.remote_servers).accepts_all = true;
+    world.run.remote_servers.lock().accepts_all = true;
     let (began_at, mut pause) = (world.run.now(), Duration::from_secs(20));
     loop {
         change_queues(world, QueueAction::Release)?;

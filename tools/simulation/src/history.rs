@@ -2,14 +2,14 @@
 
 use std::fmt::{self, Display, Write as _};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
-use crate::locked;
 use crate::process::ProcessId;
 use crate::time::Timeline;
 
@@ -49,11 +49,11 @@ impl History {
 
     /// Says to which process the next events belong.
     pub(crate) fn set_running(&self, process: Option<ProcessId>) {
-        locked(&self.state).running = process;
+        self.state.lock().running = process;
     }
 
     pub(crate) fn running(&self) -> Option<ProcessId> {
-        locked(&self.state).running
+        self.state.lock().running
     }
 
     pub(crate) fn note(&self, event: impl Display) {
@@ -72,13 +72,13 @@ impl History {
 
     /// The lines and the hash.
     pub(crate) fn finish(&self) -> (Vec<String>, u64) {
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         (std::mem::take(&mut state.lines), state.hasher.finish())
     }
 
     fn hash(&self, event: &impl Hash) {
         let now = self.timeline.now();
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         (now, state.running, event).hash(&mut state.hasher);
     }
 
@@ -86,7 +86,7 @@ impl History {
         let now = Timestamp(self.timeline.now());
         let process = self.running().map(|id| id.to_string()).unwrap_or_default();
         let line = format!("{now} {process:<3} {event}");
-        locked(&self.state).lines.push(line);
+        self.state.lock().lines.push(line);
     }
 }
 

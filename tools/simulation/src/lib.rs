@@ -27,14 +27,7 @@ mod time;
 mod work;
 mod world;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 pub use checker::Violation;
 pub use history::Detail;
 pub use rare_events::RareEvent;
 pub use run::{RunOptions, RunResult, simulate};
-
-/// Locks a mutex, also after a panic: the run ends then, and its history is still wanted.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

@@ -1,14 +1,16 @@
 //! One run: what all its parts share, and its course from the seed to the result.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::cassandra::{Cluster, Outcome, Request};
 use crate::checker::{Checker, Verdict, Violation};
+use crate::ending;
 use crate::history::{Detail, History, HistoryLog};
 use crate::peers::{OldServer, RemoteServers};
 use crate::plan::{Plan, Trigger};
@@ -17,7 +19,6 @@ use crate::rare_events::{RareEvent, RequestWatch};
 use crate::time::Timeline;
 use crate::work::MAILBOXES;
 use crate::world::World;
-use crate::{ending, locked};
 
 /// Runs begin within a day after this time of day, in seconds since 1970.
 const EARLIEST_START: u64 = 1_800_000_000;
@@ -85,7 +86,7 @@ pub fn simulate(options: &RunOptions) -> RunResult {
 
     let (events, hash) = run.history.finish();
     history.extend(events);
-    let rare_events = locked(&run.request_watch).counts(&run);
+    let rare_events = run.request_watch.lock().counts(&run);
     RunResult {
         history,
         hash,
@@ -124,7 +125,9 @@ impl Run {
         std::panic::set_hook(Box::new(move |panic| {
             print(panic);
             let (rule, detail) = ("no task panics", panic.to_string().replace('\n', " "));
-            locked(&run.violation).get_or_insert(Violation { rule, detail });
+            run.violation
+                .lock()
+                .get_or_insert(Violation { rule, detail });
         }));
     }
 
@@ -136,10 +139,10 @@ impl Run {
             return;
         };
         if request.is_write {
-            locked(&self.triggers).push(Trigger::Write(statement));
+            self.triggers.lock().push(Trigger::Write(statement));
         }
         if request.outcome == Outcome::Done {
-            locked(&self.request_watch).succeeded(process, statement, now);
+            self.request_watch.lock().succeeded(process, statement, now);
         }
         self.check(|checker| checker.disturbances.requested(process, request, now));
     }
@@ -160,19 +163,19 @@ impl Run {
     }
 
     pub(crate) fn checker(&self) -> MutexGuard<'_, Checker> {
-        locked(&self.checker)
+        self.checker.lock()
     }
 
     /// Runs a check. If it fails, the run ends after this step.
     pub(crate) fn check(&self, check: impl FnOnce(&mut Checker) -> Verdict) {
         let verdict = check(&mut self.checker());
         if let Err(violation) = verdict {
-            locked(&self.violation).get_or_insert(violation);
+            self.violation.lock().get_or_insert(violation);
         }
     }
 
     /// Fails if a check has failed.
     pub(crate) fn verdict(&self) -> Verdict {
-        locked(&self.violation).clone().map_or(Ok(()), Err)
+        self.violation.lock().clone().map_or(Ok(()), Err)
     }
 }

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::OccupiedEntry;
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
 use cassmail_wire::Moment;
+use parking_lot::Mutex;
 
-use crate::locked;
 use crate::process::ProcessId;
 
 /// The true time of a run. It stands still while a process works, and jumps to the next timer.
@@ -40,7 +40,7 @@ impl Timeline {
 
     /// The time since the start of the run.
     pub(crate) fn now(&self) -> Duration {
-        locked(&self.state).now
+        self.state.lock().now
     }
 
     /// The true time of day.
@@ -52,7 +52,7 @@ impl Timeline {
     /// Fires the next timer that is due by `limit`, and returns its process. If there is none, the
     /// time advances to `limit`.
     pub(crate) fn fire_next(&self, limit: Duration) -> Option<ProcessId> {
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         let due = state.timers.first_entry().filter(|it| it.key().0 <= limit);
         let Some(((at, _), (process, waker))) = due.map(OccupiedEntry::remove_entry) else {
             state.now = state.now.max(limit);
@@ -66,7 +66,7 @@ impl Timeline {
 
     /// Lets time pass in which no process runs. Timers of that time fire late.
     pub(crate) fn skip(&self, duration: Duration) {
-        locked(&self.state).now += duration;
+        self.state.lock().now += duration;
     }
 }
 
@@ -93,7 +93,7 @@ impl ProcessClock {
 
     /// Resolves after `duration`, but at least a microsecond, so that a loop cannot stop the time.
     pub(crate) fn after(&self, duration: Duration) -> Sleep<'_> {
-        let mut state = locked(&self.timeline.state);
+        let mut state = self.timeline.state.lock();
         state.created_timers += 1;
         let end = state
             .now
@@ -129,7 +129,7 @@ impl Future for Sleep<'_> {
     type Output = ();
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let mut state = locked(&self.clock.timeline.state);
+        let mut state = self.clock.timeline.state.lock();
         if state.now >= self.key.0 {
             return Poll::Ready(());
         }
@@ -142,7 +142,7 @@ impl Future for Sleep<'_> {
 impl Drop for Sleep<'_> {
     fn drop(&mut self) {
         // The waker is dropped after the lock is released: it may own a task with other timers.
-        let _timer = locked(&self.clock.timeline.state).timers.remove(&self.key);
+        let _timer = self.clock.timeline.state.lock().timers.remove(&self.key);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Messages that clients send to the server piece by piece.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -10,6 +10,7 @@ use axum::http::request::Parts;
 use bytes::Bytes;
 use cassmail_service::Clock;
 use http_body_util::BodyExt as _;
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -63,8 +64,7 @@ impl<T> Upload<T> {
     /// The message. It can be read once.
     pub(crate) fn pieces(&self) -> Result<Pieces, Problem> {
         let body = self.body.as_ref();
-        let pieces =
-            body.and_then(|body| body.0.lock().unwrap_or_else(PoisonError::into_inner).take());
+        let pieces = body.and_then(|body| body.0.lock().take());
         pieces
             .ok_or_else(|| Problem::new(StatusCode::BAD_REQUEST, "expected a message as the body"))
     }

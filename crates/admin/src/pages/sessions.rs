@@ -9,7 +9,7 @@
 //! send cookies by themselves, so changes have to come from a form of a page.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{HeaderMap, header};
@@ -18,6 +18,7 @@ use cassmail_service::{
 };
 use cassmail_store::AdminName;
 use cassmail_telemetry::{chain, event};
+use parking_lot::{Mutex, MutexGuard};
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 
@@ -180,7 +181,7 @@ impl Sessions {
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Digest, Session>> {
         // A panic cannot leave it half changed.
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open.lock()
     }
 }
 

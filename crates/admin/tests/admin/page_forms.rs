@@ -629,7 +629,7 @@ async fn a_node_is_drained_and_certificates_are_reloaded() {
         said,
         "Reloaded. Changed: log.level. Restart required for: nothing."
     );
-    assert_eq!(*api.server.reloads.lock().unwrap(), 1);
+    assert_eq!(*api.server.reloads.lock(), 1);
 }
 
 #[tokio::test]

@@ -57,10 +57,10 @@ async fn certificates_are_listed_and_reloaded() {
     assert_eq!(listed[0]["names"], json!(["mx.example"]));
     let reloaded = api.post("/v1/certificates/reload", &Value::Null).await;
     assert_eq!(reloaded.json()["changed"], json!(["log.level"]));
-    *api.server.is_wrong.lock().unwrap() = true;
+    *api.server.is_wrong.lock() = true;
     let refused = api.post("/v1/certificates/reload", &Value::Null).await;
     assert!(refused.problem(409).contains("cassmail.toml:3"));
-    assert_eq!(*api.server.reloads.lock().unwrap(), 2);
+    assert_eq!(*api.server.reloads.lock(), 2);
 }
 
 impl TestApi {

@@ -12,7 +12,7 @@ async fn a_backup_is_written_to_the_named_folder() {
     assert_eq!(done.status, 200);
     let report = json!({ "is_well": true, "lines": ["2 segments copied"] });
     assert_eq!(done.json(), report);
-    let backups = api.store_control.backups.lock().unwrap();
+    let backups = api.store_control.backups.lock();
     assert_eq!(*backups, [std::path::Path::new("/backup/today")]);
 }
 
@@ -24,7 +24,7 @@ async fn a_backup_to_a_relative_folder_is_refused() {
         api.post("/v1/store/backup", &relative).await.problem(422),
         "folder: expected an absolute path"
     );
-    assert!(api.store_control.backups.lock().unwrap().is_empty());
+    assert!(api.store_control.backups.lock().is_empty());
 }
 
 #[tokio::test]

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::path::Path;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::Router;
@@ -28,6 +28,7 @@ use cassmail_store::{FaultyStore, MemoryStore, Script, Store};
 use cassmail_telemetry::{ClusterFigures, Metrics};
 use cassmail_wire::{Moment, Rate};
 use http_body_util::BodyExt as _;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tower_service::Service as _;
 
@@ -75,7 +76,7 @@ pub(crate) struct FakeStoreControl {
 
 impl StoreControl for FakeStoreControl {
     fn backup(&self, folder: &Path) -> MaintenanceFuture<'_> {
-        self.backups.lock().unwrap().push(folder.to_owned());
+        self.backups.lock().push(folder.to_owned());
         let report = MaintenanceReport {
             is_well: true,
             lines: vec!["2 segments copied".to_owned()],
@@ -162,8 +163,8 @@ impl ServerControl for FakeServerControl {
     }
 
     fn reload(&self) -> ControlFuture<'_, ReloadResult> {
-        *self.reloads.lock().unwrap() += 1;
-        let told = if *self.is_wrong.lock().unwrap() {
+        *self.reloads.lock() += 1;
+        let told = if *self.is_wrong.lock() {
             Err("cassmail.toml:3: expected something else".to_owned())
         } else {
             Ok(ReloadResult {

@@ -3,8 +3,10 @@
 use std::collections::HashMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::Arc;
 use std::thread;
+
+use parking_lot::{Condvar, Mutex};
 
 /// A server with one mailbox, which any name opens with the right password.
 pub(crate) struct OldServer {
@@ -71,7 +73,7 @@ impl OldServer {
 
     /// Lets a message arrive.
     pub(crate) fn add(&self, unique_id: &str) {
-        let mut state = self.shared.state.lock().unwrap();
+        let mut state = self.shared.state.lock();
         // One minute after the other.
         let minute = state.messages.len();
         let text = format!(
@@ -83,22 +85,17 @@ impl OldServer {
 
     /// Replaces all messages, each with its unique ID and its text.
     pub(crate) fn set(&self, messages: Vec<(String, String)>) {
-        self.shared.state.lock().unwrap().messages = messages;
+        self.shared.state.lock().messages = messages;
     }
 
     /// Lets it fail at this command until [`OldServer::recover`].
     pub(crate) fn fail_at(&self, command: &'static str, fault: Fault) {
-        self.shared
-            .state
-            .lock()
-            .unwrap()
-            .faults
-            .insert(command, fault);
+        self.shared.state.lock().faults.insert(command, fault);
     }
 
     /// Lets it answer correctly again.
     pub(crate) fn recover(&self) {
-        self.shared.state.lock().unwrap().faults.clear();
+        self.shared.state.lock().faults.clear();
         self.shared.has_changed.notify_all();
     }
 
@@ -106,13 +103,13 @@ impl OldServer {
     pub(crate) fn wait_for(&self, command: &str) {
         let has_none =
             |state: &mut OldServerState| !state.commands.iter().any(|one| one == command);
-        let state = self.shared.state.lock().unwrap();
-        drop(self.shared.has_changed.wait_while(state, has_none).unwrap());
+        let mut state = self.shared.state.lock();
+        self.shared.has_changed.wait_while(&mut state, has_none);
     }
 
     /// How often it got this command.
     pub(crate) fn count(&self, command: &str) -> usize {
-        let state = self.shared.state.lock().unwrap();
+        let state = self.shared.state.lock();
         state
             .commands
             .iter()
@@ -122,7 +119,7 @@ impl OldServer {
 
     /// The names with which clients have logged in.
     pub(crate) fn users(&self) -> Vec<String> {
-        let state = self.shared.state.lock().unwrap();
+        let state = self.shared.state.lock();
         let users = state
             .commands
             .iter()
@@ -138,13 +135,13 @@ fn serve(client: &TcpStream, shared: &Shared) {
     send("+OK ready\r\n");
     for line in BufReader::new(client).lines().map_while(Result::ok) {
         let (command, argument) = line.split_once(' ').unwrap_or((&line, ""));
-        let mut state = shared.state.lock().unwrap();
+        let mut state = shared.state.lock();
         state
             .commands
             .push(if command == "USER" { &line } else { command }.to_owned());
         shared.has_changed.notify_all();
         while matches!(state.faults.get(command), Some(Fault::Hang)) {
-            state = shared.has_changed.wait(state).unwrap();
+            shared.has_changed.wait(&mut state);
         }
         let fault = state.faults.get(command).copied();
         let answer = answer(&state.messages, command, argument);

@@ -6,9 +6,12 @@
 use std::collections::HashSet;
 use std::io::{Read, Result, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::thread;
+
+use parking_lot::Mutex;
 
 const ERROR: u8 = 0x00;
 const PREPARE: u8 = 0x09;
@@ -79,27 +82,20 @@ impl Shared {
                 .body
                 .windows(LOG_INSERT.len())
                 .any(|part| part == LOG_INSERT),
-            EXECUTE => self
-                .log_inserts
-                .lock()
-                .unwrap()
-                .contains(short_bytes(&request.body)),
+            EXECUTE => self.log_inserts.lock().contains(short_bytes(&request.body)),
             _ => false,
         };
         if matters {
-            watched
-                .lock()
-                .unwrap()
-                .insert((request.stream(), request.opcode()));
+            watched.lock().insert((request.stream(), request.opcode()));
         }
     }
 
     fn answer(&self, response: &mut Frame, watched: &Watched) {
-        let answers = |opcode| watched.lock().unwrap().remove(&(response.stream(), opcode));
+        let answers = |opcode| watched.lock().remove(&(response.stream(), opcode));
         if answers(PREPARE) {
             // The ID follows the kind of the result.
             let id = short_bytes(&response.body[4..]).to_vec();
-            self.log_inserts.lock().unwrap().insert(id);
+            self.log_inserts.lock().insert(id);
         } else if answers(EXECUTE) && self.is_on.load(SeqCst) {
             self.timeouts.fetch_add(1, SeqCst);
             // No flags, since the new body has no warnings.

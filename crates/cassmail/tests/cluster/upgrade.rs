@@ -2,9 +2,9 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
 
 use cassmail_e2e::{Server, run, settings};
+use parking_lot::Mutex;
 
 use crate::released::{
     COMMAND_TIMEOUT, CONFIGURATION, SENDING, SETTINGS, compare, compare_sending_and_imports,
@@ -20,7 +20,7 @@ static KEYSPACE: Mutex<()> = Mutex::new(());
 /// On one node: an import reaches only the replicas of that node.
 #[test]
 fn the_cassandra_store_of_c6aedb4_opens_completely() {
-    let _alone = KEYSPACE.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = KEYSPACE.lock();
     let cluster = settings::cassandra();
     let released = folder("c6aedb4").join("cassandra");
     let password = settings::cassandra_password();
@@ -35,7 +35,7 @@ fn the_cassandra_store_of_c6aedb4_opens_completely() {
 
 #[test]
 fn the_cassandra_store_of_0730511_opens_completely_before_and_after_the_end_of_the_upgrade() {
-    let _alone = KEYSPACE.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = KEYSPACE.lock();
     let cluster = settings::cassandra();
     let released = folder("0730511").join("cassandra");
     let expected = read(&released.join("expected.json"));

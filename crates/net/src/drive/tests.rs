@@ -1,7 +1,8 @@
 use std::collections::VecDeque;
 use std::pin::{Pin, pin};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadBuf, duplex};
 
 use super::*;
@@ -39,7 +40,7 @@ impl AsyncWrite for Script {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let text = String::from_utf8(bytes.to_vec()).unwrap();
-        self.written.lock().unwrap().push(text);
+        self.written.lock().push(text);
         Poll::Ready(Ok(bytes.len()))
     }
 
@@ -103,7 +104,7 @@ impl DriverTest {
             written: Arc::clone(&written),
         };
         let outcome = self.drive(script).await;
-        let written = written.lock().unwrap().clone();
+        let written = written.lock().clone();
         (written, outcome.reason)
     }
 }

@@ -1,9 +1,9 @@
 use std::collections::VecDeque;
 use std::future::{pending, ready};
 use std::net::Ipv4Addr;
-use std::sync::Mutex;
 
 use cassmail_wire::{CertificateCheck, Load, TlsFailure};
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, oneshot};
@@ -393,7 +393,7 @@ impl ToyRequests {
     async fn ended(&self, number: usize) -> Vec<ConnectionEnd> {
         loop {
             let changed = self.changed.notified();
-            let ended = self.ended.lock().unwrap().clone();
+            let ended = self.ended.lock().clone();
             if ended.len() >= number {
                 return ended;
             }
@@ -407,9 +407,9 @@ impl ConnectionRequests for ToyRequests {
     type Handler = ToyHandler;
 
     async fn next(&self) -> Option<ConnectionRequest<Toy, ToyHandler>> {
-        let panics = std::mem::take(&mut *self.panics.lock().unwrap());
+        let panics = std::mem::take(&mut *self.panics.lock());
         assert!(!panics, "the requests were told to");
-        let next = self.waiting.lock().unwrap().pop_front();
+        let next = self.waiting.lock().pop_front();
         match next {
             Some(request) => Some(request),
             None => pending().await,
@@ -417,7 +417,7 @@ impl ConnectionRequests for ToyRequests {
     }
 
     async fn ended(&self, _: Toy, _: ToyHandler, end: ConnectionEnd) {
-        self.ended.lock().unwrap().push(end);
+        self.ended.lock().push(end);
         self.changed.notify_waiters();
     }
 }
@@ -500,9 +500,9 @@ async fn a_panic_of_the_requests_only_delays_the_next_one() {
     let listener = TcpListener::bind(LOOPBACK).await.unwrap();
     let handler = ToyHandler::new();
     let requests = ToyRequests::of([request(listener.local_addr().unwrap(), &handler)]);
-    *requests.panics.lock().unwrap() = true;
+    *requests.panics.lock() = true;
     let (time, _, _stop) = run(&requests);
-    while *requests.panics.lock().unwrap() {
+    while *requests.panics.lock() {
         tokio::task::yield_now().await;
     }
     time.advance(PAUSE_AFTER_PANIC);

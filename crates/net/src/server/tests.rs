@@ -3,9 +3,9 @@ mod over_a_socket;
 
 use std::io::{Read as _, Write as _};
 use std::net::Ipv4Addr;
-use std::sync::Mutex;
 
 use cassmail_wire::{CloseReason, ConnectionRefusal, TlsVersion};
+use parking_lot::Mutex;
 use rustls::HandshakeKind;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -25,13 +25,13 @@ struct Counts(Mutex<Vec<Event>>);
 
 impl Observer for Counts {
     fn observe(&self, event: Event) {
-        self.0.lock().unwrap().push(event);
+        self.0.lock().push(event);
     }
 }
 
 impl Counts {
     fn count(&self, counted: impl Fn(&Event) -> bool) -> usize {
-        let events = self.0.lock().unwrap();
+        let events = self.0.lock();
         events.iter().filter(|event| counted(event)).count()
     }
 }

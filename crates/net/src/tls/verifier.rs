@@ -1,14 +1,14 @@
 //! Verifies the certificates of servers.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
-
 use sha2::{Digest as _, Sha256};
 
 use super::certificates::read;
@@ -228,12 +228,12 @@ impl ObservedCertificate {
     /// Why the certificate would have been refused; none if it is good.
     pub(super) fn refusal(&self) -> Option<Error> {
         let refusal = self.refusal.lock();
-        refusal.unwrap_or_else(PoisonError::into_inner).clone()
+        refusal.clone()
     }
 
     fn note<T>(&self, verified: Result<T, Error>) {
         if let Err(error) = verified {
-            let mut refusal = self.refusal.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut refusal = self.refusal.lock();
             refusal.get_or_insert(error);
         }
     }

@@ -5,13 +5,13 @@
 //! of page faults. So the memory is kept while logins come, and freed when there was no hash for a
 //! while: most logins need none.
 
-use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::cpu_work::CpuWork;
@@ -87,23 +87,18 @@ impl HashPool {
 
 fn work(state: &PoolState) {
     loop {
-        let next = locked(&state.receiver).recv_timeout(state.kept_for);
+        let next = state.receiver.lock().recv_timeout(state.kept_for);
         match next {
             Ok(job) => {
-                let mut memory = locked(&state.spare).pop().unwrap_or_default();
+                let mut memory = state.spare.lock().pop().unwrap_or_default();
                 // The caller sees that there is no answer; the thread goes on with other jobs.
                 let _ = catch_unwind(AssertUnwindSafe(|| job(&mut memory)));
-                locked(&state.spare).push(memory);
+                state.spare.lock().push(memory);
             }
-            Err(RecvTimeoutError::Timeout) => locked(&state.spare).clear(),
+            Err(RecvTimeoutError::Timeout) => state.spare.lock().clear(),
             Err(RecvTimeoutError::Disconnected) => return,
         }
     }
-}
-
-/// The guarded data is consistent after each step, so it can be used after a panic elsewhere.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -2,11 +2,11 @@
 //! nodes do not share it, so a login through another one is accepted.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cassmail_mail::AccountId;
 use cassmail_wire::Moment;
+use parking_lot::Mutex;
 
 /// At most this many accounts are remembered. Then those whose delay is over are removed, and all
 /// if that does not help, so that no account has to wait.
@@ -29,14 +29,14 @@ impl LoginDelay {
 
     /// Whether the account still has to wait.
     pub(crate) fn has_to_wait(&self, account: AccountId, now: Moment) -> bool {
-        let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = self.last.lock();
         last.get(&account)
             .is_some_and(|last| !self.is_over(*last, now))
     }
 
     /// The account has logged in: its delay begins.
     pub(crate) fn begin(&self, account: AccountId, now: Moment) {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         if last.len() >= MOST {
             last.retain(|_, last| !self.is_over(*last, now));
         }
@@ -79,7 +79,7 @@ mod tests {
         for generation in 0..(MOST as u64 + 10) {
             login_delay.begin(account(generation), seconds(0));
         }
-        assert!(login_delay.last.lock().unwrap().len() <= MOST);
+        assert!(login_delay.last.lock().len() <= MOST);
         login_delay.begin(account(1), seconds(70));
         assert!(login_delay.has_to_wait(account(1), seconds(71)));
     }

@@ -4,8 +4,8 @@
 //! Nodes do not notify each other. Each one reads the accounts of its open sessions again.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use cassmail_mail::AccountId;
 use cassmail_store::{Credentials, Store, StoreResult};
 use futures_util::task::AtomicWaker;
 use futures_util::{StreamExt as _, stream};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::directory::Directory;
 
@@ -144,7 +145,7 @@ impl OpenLogins {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<LoginKey, Arc<LoginState>>> {
-        self.logins.lock().unwrap_or_else(PoisonError::into_inner)
+        self.logins.lock()
     }
 }
 

@@ -1,8 +1,8 @@
 //! Remembers passwords that were checked.
 
 use std::collections::HashSet;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 
 /// Remembers passwords that were checked, so that each login of a polling client costs
@@ -39,16 +39,13 @@ impl PasswordMemory {
 
     /// The comparison may take any time, since the digests include a secret key.
     pub(crate) fn contains(&self, digest: &[u8; 32]) -> bool {
-        self.digests
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .contains(digest)
+        self.digests.lock().contains(digest)
     }
 
     /// When the memory is full it is cleared. Then each password is verified once more; no login is
     /// refused.
     pub(crate) fn remember(&self, digest: [u8; 32]) {
-        let mut digests = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut digests = self.digests.lock();
         if digests.len() >= self.limit {
             digests.clear();
         }

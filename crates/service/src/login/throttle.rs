@@ -16,12 +16,12 @@
 //! All tables are bounded and exist only in this process. The caller passes the time.
 
 use std::net::IpAddr;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Secret};
 use cassmail_telemetry::Limit;
 use cassmail_wire::{Moment, Rate, Source, TokenBucket};
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 
 use crate::lru::LruMap;
@@ -455,7 +455,7 @@ impl LoginThrottle {
 
     /// The tables are consistent after each step, so they can be used after a panic elsewhere.
     fn with<T>(&self, step: impl FnOnce(&mut ThrottleTables) -> T) -> T {
-        step(&mut self.tables.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.tables.lock())
     }
 }
 

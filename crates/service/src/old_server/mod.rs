@@ -10,7 +10,7 @@ mod refusals;
 mod table;
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Secret};
@@ -18,6 +18,7 @@ use cassmail_pop3::client::{Failure, FailureKind, Login, ServerUrl};
 use cassmail_store::{Store, StoreError};
 use cassmail_telemetry::event;
 use cassmail_wire::Moment;
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 
 use crate::clock::Clock;
@@ -287,11 +288,7 @@ impl OldMailboxes {
     }
 
     fn last_end(&self, account: AccountId) -> Option<(FetchEnd, Moment)> {
-        self.locked_last().peek(&account).cloned().flatten()
-    }
-
-    fn locked_last(&self) -> MutexGuard<'_, LruMap<AccountId, Option<(FetchEnd, Moment)>>> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+        self.last.lock().peek(&account).cloned().flatten()
     }
 
     /// Waits until a fetch has come this far; none if that takes too long.
@@ -332,7 +329,7 @@ impl OldMailboxes {
             // A wrong password from any client says nothing about the account.
             if !is_guess {
                 let now = mailboxes.clock.now();
-                *mailboxes.locked_last().entry(&id) = Some((end.clone(), now));
+                *mailboxes.last.lock().entry(&id) = Some((end.clone(), now));
             }
             drop(running);
             progress.send_modify(|progress| progress.end = Some(end));

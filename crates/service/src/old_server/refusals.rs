@@ -2,12 +2,12 @@
 //! try it there each minute, until the server blocks the account or this machine.
 
 use std::hash::{BuildHasher as _, RandomState};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Secret};
 use cassmail_pop3::client::{Failure, FailureKind};
 use cassmail_wire::Moment;
+use parking_lot::Mutex;
 
 use crate::lru::LruMap;
 
@@ -50,14 +50,14 @@ impl RefusedLogins {
 
     /// How the old server has refused this login; none if it may be tried now.
     pub(super) fn recent(&self, login: LoginDigest, now: Moment) -> Option<Failure> {
-        let refusals = self.locked();
+        let refusals = self.refusals.lock();
         let refusal = refusals.peek(&login)?.as_ref()?;
         (now.since(refusal.at) < refusal.pause).then(|| refusal.failure.clone())
     }
 
     /// Records how the session of a login has ended.
     pub(super) fn record(&self, login: LoginDigest, failure: Option<&Failure>, now: Moment) {
-        let mut refusals = self.locked();
+        let mut refusals = self.refusals.lock();
         let last = refusals.find(&login).and_then(Option::take);
         let Some(failure) = failure.cloned() else {
             return;
@@ -75,9 +75,5 @@ impl RefusedLogins {
             at: now,
             pause,
         });
-    }
-
-    fn locked(&self) -> MutexGuard<'_, LruMap<LoginDigest, Option<Refusal>>> {
-        self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

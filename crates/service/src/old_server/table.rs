@@ -1,11 +1,11 @@
 //! The old servers of all domains, as this node knows them.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use cassmail_mail::Domain;
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{DomainEntry, Records as _, Store, StoreError};
+use parking_lot::Mutex;
 
 /// Kept in memory, so that logins to other domains read nothing for it. None until the list of
 /// domains could be read.
@@ -17,7 +17,7 @@ impl OldServerTable {
     pub(crate) async fn reload(&self, store: &dyn Store) -> Result<(), StoreError> {
         let domains = store.list_records::<DomainEntry>().await?.into_iter();
         let found = domains.filter_map(|entry| Some((entry.name.canonical(), server_of(&entry)?)));
-        *self.locked() = Some(found.collect());
+        *self.0.lock() = Some(found.collect());
         Ok(())
     }
 
@@ -28,7 +28,7 @@ impl OldServerTable {
         domain: &Domain,
         store: &dyn Store,
     ) -> Result<Option<ServerUrl>, StoreError> {
-        if let Some(table) = &*self.locked() {
+        if let Some(table) = &*self.0.lock() {
             return Ok(table.get(&domain.canonical()).cloned());
         }
         for name in domain.spellings() {
@@ -41,11 +41,7 @@ impl OldServerTable {
 
     /// Whether no domain is known to have one.
     pub(crate) fn is_empty(&self) -> bool {
-        self.locked().as_ref().is_none_or(HashMap::is_empty)
-    }
-
-    fn locked(&self) -> MutexGuard<'_, Option<HashMap<Domain, ServerUrl>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().as_ref().is_none_or(HashMap::is_empty)
     }
 }
 

@@ -1,7 +1,6 @@
 //! Counts the entries of the queue by destination and age, without reading them.
 
 use std::collections::HashMap;
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
@@ -95,16 +94,12 @@ impl Outbound {
             if let Err(error) = self.take_census().await {
                 queue_failed(&error);
             }
-            let took = self.last_census().took;
+            let took = self.census.lock().took;
             tokio::select! {
                 () = self.clock.sleep(EVERY.max(took * SHARE)) => {}
                 () = self.stopped() => {}
             }
         }
-    }
-
-    pub(super) fn last_census(&self) -> MutexGuard<'_, Census> {
-        self.census.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Counts all entries.
@@ -127,7 +122,7 @@ impl Outbound {
         }
         census.took = self.now().since(began);
         self.show(&census, now);
-        *self.last_census() = census;
+        *self.census.lock() = census;
         Ok(())
     }
 

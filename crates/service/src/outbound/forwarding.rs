@@ -1,6 +1,6 @@
 //! Mail that an alias forwards to other servers: as whom it is sent, and who gets its bounces.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Address, Domain, ReversePath};
@@ -10,6 +10,7 @@ use cassmail_store::{
     put_forwarding_keys,
 };
 use cassmail_wire::Moment;
+use parking_lot::Mutex;
 
 use super::provider::organization;
 use super::return_address::{restore, rewrite};
@@ -149,12 +150,12 @@ impl Forwarder {
 
     async fn keys(&self) -> StoreResult<Vec<ForwardingKey>> {
         let now = self.clock.now();
-        let known = self.known().clone();
+        let known = self.keys.lock().clone();
         if let Some((_, keys)) = known.filter(|(read_at, _)| now.since(*read_at) < KEPT) {
             return Ok(keys);
         }
         let keys = forwarding_keys(&*self.store).await?;
-        *self.known() = Some((now, keys.clone()));
+        *self.keys.lock() = Some((now, keys.clone()));
         Ok(keys)
     }
 
@@ -170,11 +171,7 @@ impl Forwarder {
             StoreError::caused(kind, "create a key for forwarded mail", error)
         })?;
         put_forwarding_keys(&*self.store, vec![key]).await?;
-        *self.known() = None;
+        *self.keys.lock() = None;
         self.keys().await
-    }
-
-    fn known(&self) -> MutexGuard<'_, Option<(Moment, Vec<ForwardingKey>)>> {
-        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -71,14 +71,15 @@ mod verdict;
 mod web_server;
 
 use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cassmail_mail::{Domain, EntryId, UnixTime};
 use cassmail_smtp::client::Session;
 use cassmail_store::{ErrorKind, Queue, Reason, SendingStops, Store, StoreError, StoreResult};
 use cassmail_wire::{ConnectionEnd, ConnectionRequest, ConnectionRequests, HttpsClient, Moment};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::clock::Clock;
@@ -369,7 +370,7 @@ impl Outbound {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn random(&self) -> u64 {

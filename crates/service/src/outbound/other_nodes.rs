@@ -2,7 +2,6 @@
 //! mail.
 
 use std::collections::HashMap;
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cassmail_store::{NodeNotes, OtherNotes, Queue, StoreResult};
@@ -133,22 +132,17 @@ impl Outbound {
             self.has_left_out.notify_one();
         }
         drop(state);
-        *self.other_nodes() = others;
+        *self.other_nodes.lock() = others;
     }
 
     /// Adds what waits on the other nodes.
     pub(super) fn add_other_nodes(&self, mut view: QueueView) -> QueueView {
-        let others = self.other_nodes();
+        let others = self.other_nodes.lock();
         for note in &others.notes {
             view.add(note.view.clone());
         }
         view.missing_nodes = others.missing;
         view.shorten();
         view
-    }
-
-    fn other_nodes(&self) -> MutexGuard<'_, OtherNodes> {
-        let others = self.other_nodes.lock();
-        others.unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,7 +1,6 @@
 //! Reads entries that are due from the store's queue.
 
 use std::collections::HashMap;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -98,7 +97,7 @@ impl Outbound {
     }
 
     fn note_front(&self, at: UnixTime) {
-        let mut front = self.front.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut front = self.front.lock();
         *front = Some(at);
     }
 
@@ -106,7 +105,7 @@ impl Outbound {
     /// sent, and perhaps a few entries from a time when the clock was wrong: they are found at the
     /// next reading from the beginning.
     pub(super) fn front(&self) -> Option<DuePosition> {
-        let front = *self.front.lock().unwrap_or_else(PoisonError::into_inner);
+        let front = *self.front.lock();
         let slack = u64::try_from(SLACK.as_micros()).unwrap_or(u64::MAX);
         let message = MessageId::from_key([0; 16]);
         Some(DuePosition {

@@ -108,7 +108,7 @@ impl Outbound {
     /// Shows which providers an administrator has paused, also those for which no mail waits, so
     /// that they are not forgotten.
     fn show_paused(&self, destinations: &mut Vec<DestinationLine>) {
-        let mut names = self.stops().paused_providers.clone();
+        let mut names = self.stops.lock().paused_providers.clone();
         names.sort_unstable();
         for to in names {
             let state = DestinationState::Paused {
@@ -131,10 +131,10 @@ impl Outbound {
 impl Outbound {
     /// The queue of this node, without what administrators have paused.
     pub(super) async fn view_of_node(&self) -> StoreResult<QueueView> {
-        if self.last_census().took <= QUICK {
+        if self.census.lock().took <= QUICK {
             self.take_census().await?;
         }
-        let census = self.last_census().clone();
+        let census = self.census.lock().clone();
         let mut groups = self.groups(&census);
         groups.sort_by_key(|group| Reverse(sum(group.waiting)));
         let rest = groups.split_off(groups.len().min(SHOWN));
@@ -195,7 +195,7 @@ impl Outbound {
 
     /// The providers that an administrator has paused.
     fn paused_names(&self) -> HashMap<u64, String> {
-        let stops = self.stops();
+        let stops = self.stops.lock();
         let names = stops.paused_providers.iter();
         names
             .map(|name| (provider_key(name), name.clone()))

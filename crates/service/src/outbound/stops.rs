@@ -4,7 +4,6 @@
 //! The store has it, and each process reads it once a minute. So it holds on all nodes, and
 //! decisions about a message need no request.
 
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cassmail_mail::{
@@ -56,7 +55,7 @@ impl Outbound {
         self.events.metrics.outbound_accounts_held.set(held);
         let paused = stops.paused_providers.iter();
         let paused = paused.map(|name| provider_key(name)).collect();
-        *self.stops() = stops;
+        *self.stops.lock() = stops;
         let message = MessageId::from_key([0; 16]);
         let from = DuePosition {
             at: self.time(),
@@ -67,11 +66,6 @@ impl Outbound {
             state.keep_due();
             self.has_left_out.notify_one();
         }
-    }
-
-    /// What this process knows of it.
-    pub(super) fn stops(&self) -> MutexGuard<'_, SendingStops> {
-        self.stops.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Changes it here and in the store.
@@ -90,7 +84,7 @@ impl Outbound {
 impl Outbound {
     /// Whether this account may not send.
     pub(crate) fn is_held(&self, account: AccountId) -> bool {
-        self.stops().holds(account)
+        self.stops.lock().holds(account)
     }
 
     /// The accounts that may not send, as the store has them.

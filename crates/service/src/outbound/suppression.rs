@@ -109,7 +109,7 @@ impl Outbound {
 
     /// Whether users cannot write to an address, since it does not exist.
     pub(crate) fn is_suppressed(&self, address: &Address) -> bool {
-        let (now, stops) = (self.time(), self.stops());
+        let (now, stops) = (self.time(), self.stops.lock());
         if stops.suppressed_recipients.is_empty() {
             return false;
         }

@@ -3,12 +3,13 @@
 
 use std::collections::HashMap;
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::Domain;
 use cassmail_store::{DomainEntry, Quota, Records as _, Retention, Store, StoreError};
 use cassmail_wire::Moment;
+use parking_lot::Mutex;
 
 use crate::clock::Clock;
 use crate::login::LoggedIn;
@@ -86,13 +87,13 @@ impl AccountPolicies {
     }
 
     fn cached(&self, name: &Domain, now: Moment) -> Option<DomainPolicy> {
-        let domains = self.domains.lock().unwrap_or_else(PoisonError::into_inner);
+        let domains = self.domains.lock();
         let (known, since) = domains.get(name)?;
         (now.since(*since) < CACHE_TTL).then_some(*known)
     }
 
     fn cache(&self, name: Domain, found: DomainPolicy, now: Moment) {
-        let mut domains = self.domains.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut domains = self.domains.lock();
         if domains.len() >= MOST {
             domains.clear();
         }

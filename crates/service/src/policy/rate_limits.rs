@@ -1,12 +1,11 @@
 //! Rate limits of messages and recipients: by source, and by account after a login. The caller
 //! passes the time; the tables are bounded.
 
-use std::sync::{Mutex, PoisonError};
-
 use cassmail_mail::Address;
 use cassmail_store::{Bound, SendingLimits};
 use cassmail_telemetry::Limit;
 use cassmail_wire::{Moment, Rate, Source, TokenBucket};
+use parking_lot::Mutex;
 
 use crate::lru::LruMap;
 
@@ -197,7 +196,7 @@ impl RateLimits {
     /// Applies changed limits of an account to what it has used. A bucket holds a time, not a
     /// number, so a raised limit would otherwise not help at once.
     fn update_limits(&self, account: &SendingAccount, now: Moment) {
-        let mut tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tables = self.tables.lock();
         let buckets = tables.accounts.entry(&account.address);
         let old_limits = std::mem::replace(&mut buckets.limits, account.limits);
         if old_limits == account.limits {
@@ -279,7 +278,7 @@ impl RateLimits {
 
     /// Counts a message that a return address passes on to this original sender.
     pub(crate) fn returned_message(&self, original: &Address, now: Moment) -> Result<(), Limit> {
-        let mut tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tables = self.tables.lock();
         // The signature of a return address does not depend on case.
         let key = original
             .with_local(original.local().to_lowercase())
@@ -299,7 +298,7 @@ impl RateLimits {
         counted: Counted,
         is_allowed: impl FnOnce(&mut TokenBucket, &Rate) -> bool,
     ) -> Result<(), Limit> {
-        let mut tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tables = self.tables.lock();
         let (buckets, (rate, limit)) = match mail_source {
             MailSource::Exempt => return Ok(()),
             MailSource::Source(source) => (

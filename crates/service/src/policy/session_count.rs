@@ -1,9 +1,10 @@
 //! Counts the open sessions of each account.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cassmail_mail::AccountId;
+use parking_lot::Mutex;
 
 /// The number of sessions of each account in this process. It only has accounts with open sessions.
 #[derive(Debug, Default)]
@@ -19,7 +20,7 @@ pub(crate) struct SessionGuard {
 impl SessionCounter {
     /// Counts a session, if the account has fewer than `most`.
     pub(crate) fn begin(self: &Arc<Self>, account: AccountId, most: usize) -> Option<SessionGuard> {
-        let mut sessions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sessions = self.0.lock();
         let open = sessions.get(&account).copied().unwrap_or_default();
         if open >= most {
             return None;
@@ -33,13 +34,13 @@ impl SessionCounter {
 
     /// Whether an account has any session.
     pub(crate) fn has(&self, account: AccountId) -> bool {
-        let sessions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let sessions = self.0.lock();
         sessions.contains_key(&account)
     }
 
     /// The number of sessions of each account that has any.
     pub(crate) fn all(&self) -> Vec<(AccountId, usize)> {
-        let sessions = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let sessions = self.0.lock();
         sessions.iter().map(|(id, open)| (*id, *open)).collect()
     }
 }
@@ -47,7 +48,7 @@ impl SessionCounter {
 impl Drop for SessionGuard {
     fn drop(&mut self) {
         let sessions = &self.session_counter.0;
-        let mut sessions = sessions.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sessions = sessions.lock();
         if let Some(open) = sessions.get_mut(&self.account) {
             *open = open.saturating_sub(1);
             if *open == 0 {
@@ -80,6 +81,6 @@ mod tests {
     fn accounts_without_sessions_are_not_remembered() {
         let session_counter = Arc::new(SessionCounter::default());
         drop(session_counter.begin(AccountId::from_key([1; 16]), 1));
-        assert!(session_counter.0.lock().unwrap().is_empty());
+        assert!(session_counter.0.lock().is_empty());
     }
 }

@@ -7,10 +7,11 @@ mod client;
 
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, LocalPart};
 use cassmail_store::{Store, StoreResult, put_relay, relays};
+use parking_lot::Mutex;
 
 use crate::clock::Clock;
 use crate::directory::Directory;
@@ -169,10 +170,7 @@ impl Relays {
             Err(cache_age) => cache_age,
         };
         let read = self.read().await;
-        let mut last_read = self
-            .last_read
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut last_read = self.last_read.lock();
         match read {
             Ok(table) => {
                 self.cache.put(cache_age, &(), &table, true, now);

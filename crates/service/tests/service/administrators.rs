@@ -64,7 +64,7 @@ impl AdminTest {
     }
 
     fn pass(&self, time: Duration) {
-        *self.clock.turned.lock().unwrap() += time;
+        *self.clock.turned.lock() += time;
     }
 
     async fn check(&self, login: &AdminLoginAttempt) -> Result<Principal, &'static str> {
@@ -114,17 +114,14 @@ async fn every_refused_login_is_delayed() {
     let made = test.accounts.add(&owner, alice, secret, Rights::all());
     made.await.unwrap();
     assert!(test.check(&password("Alice", PASSWORD)).await.is_ok());
-    assert!(test.clock.slept.lock().unwrap().is_empty());
+    assert!(test.clock.slept.lock().is_empty());
     for login in [
         password("alice", "wrong"),
         password("unknown", PASSWORD),
         AdminLoginAttempt::Token(Secret::new("cassmail_aaaaaaaaaaaaaaaa_0".to_owned())),
     ] {
         assert!(test.check(&login).await.is_err());
-        assert!(
-            test.clock.slept.lock().unwrap().pop().is_some(),
-            "{login:?}"
-        );
+        assert!(test.clock.slept.lock().pop().is_some(), "{login:?}");
     }
 }
 

@@ -58,7 +58,7 @@ async fn run_for(node: &TestNode, time: Duration) -> u64 {
 }
 
 fn set_clock(node: &TestNode, wrong_by: SignedDuration) {
-    *node.clock.wrong_by.lock().unwrap() = wrong_by;
+    *node.clock.wrong_by.lock() = wrong_by;
 }
 
 async fn doubt(node: &TestNode) -> Option<ClockDoubt> {
@@ -301,7 +301,7 @@ async fn no_clock_error_removes_mail_before_the_shortest_time() {
                 3 => drop(run_for(&node, 3 * DAY).await),
                 _ => drop(run_for(&node, 5 * HOUR).await),
             }
-            let now = *node.clock.turned.lock().unwrap();
+            let now = *node.clock.turned.lock();
             let listed = ids(&node).await;
             came.retain(|id, &mut at| {
                 let is_there = listed.contains(id);

@@ -2,7 +2,7 @@
 //! mailbox.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Uidl, UnixTime};
@@ -13,6 +13,7 @@ use cassmail_service::{
 };
 use cassmail_store::{AccountState, Quota};
 use cassmail_wire::{CloseReason, Handler as _, Moment, ProtocolSession as _, Rate, Step};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::node::{PASSWORD, TestNode, address, let_others_work};
@@ -50,15 +51,15 @@ impl ScriptedServer {
     }
 
     fn add(&self, unique_id: &str) {
-        self.unique_ids.lock().unwrap().push(unique_id.to_owned());
+        self.unique_ids.lock().push(unique_id.to_owned());
     }
 
     fn fail_at(&self, command: &'static str, fault: Fault) {
-        self.faults.lock().unwrap().insert(command, fault);
+        self.faults.lock().insert(command, fault);
     }
 
     fn recover(&self) {
-        self.faults.lock().unwrap().clear();
+        self.faults.lock().clear();
     }
 
     /// Lets it answer what it did not answer before.
@@ -69,15 +70,15 @@ impl ScriptedServer {
     }
 
     fn count(&self, start: &str) -> usize {
-        let lines = self.lines.lock().unwrap();
+        let lines = self.lines.lock();
         lines.iter().filter(|line| line.starts_with(start)).count()
     }
 
     /// What it sends, and whether it closes the connection then.
     async fn answer(&self, line: &str) -> (String, bool) {
-        self.lines.lock().unwrap().push(line.to_owned());
+        self.lines.lock().push(line.to_owned());
         let (command, argument) = line.split_once(' ').unwrap_or((line, ""));
-        let fault = self.faults.lock().unwrap().get(command).copied();
+        let fault = self.faults.lock().get(command).copied();
         match fault {
             None => {}
             Some(Fault::Hang) => self.awake.notified().await,
@@ -88,7 +89,7 @@ impl ScriptedServer {
     }
 
     fn right_answer(&self, command: &str, argument: &str) -> String {
-        let unique_ids = self.unique_ids.lock().unwrap();
+        let unique_ids = self.unique_ids.lock();
         match command {
             "CAPA" => "+OK\r\nPIPELINING\r\n.\r\n".to_owned(),
             "PASS" if argument != PASSWORD => "-ERR [AUTH] no\r\n".to_owned(),
@@ -363,7 +364,7 @@ async fn a_server_that_hangs_delays_the_first_login_for_half_a_minute() {
     server.fail_at("PASS", Fault::Hang);
     let refused = log_in(&node, PASSWORD).await;
     assert!(refused.contains("-ERR [SYS/TEMP] "), "{refused}");
-    let slept = node.clock.slept.lock().unwrap().clone();
+    let slept = node.clock.slept.lock().clone();
     assert_eq!(slept.first(), Some(&Duration::from_secs(30)));
     server.wake().await;
     assert_eq!(listed(&node).await, ["a"]);
@@ -376,7 +377,7 @@ async fn an_import_that_takes_long_goes_on_after_the_login() {
     server.fail_at("RETR", Fault::Hang);
     let refused = log_in(&node, PASSWORD).await;
     assert!(refused.contains("-ERR [SYS/TEMP] "), "{refused}");
-    let slept = node.clock.slept.lock().unwrap().clone();
+    let slept = node.clock.slept.lock().clone();
     let pauses = slept.iter().filter(|slept| slept.as_secs() <= 1);
     assert_eq!(pauses.sum::<Duration>(), Duration::from_secs(45));
     server.wake().await;

@@ -321,7 +321,7 @@ async fn nothing_can_be_fetched_before_the_import_has_ended() {
     let input = format!("USER {ANN}\r\nPASS {PASSWORD}\r\nSTAT\r\nQUIT\r\n");
     let answers = node.pop3(input.as_bytes()).await;
     assert!(answers.contains("-ERR [SYS/TEMP] "), "{answers}");
-    let waited: Duration = node.clock.slept.lock().unwrap().iter().sum();
+    let waited: Duration = node.clock.slept.lock().iter().sum();
     assert_eq!(waited, Duration::from_secs(45));
     let delivered = node.deliver(&[ANN], "Subject: new\r\n\r\n").await;
     assert!(delivered.contains("\r\n250 2.0.0 "), "{delivered}");

@@ -150,7 +150,7 @@ async fn a_refusal_takes_the_same_time_for_every_reason() {
         });
         // Repeating a wrong password is no new guess; another password is one, and has a longer
         // delay.
-        let slept = node.clock.slept.lock().unwrap().clone();
+        let slept = node.clock.slept.lock().clone();
         let second = Duration::from_secs(1);
         assert_eq!(slept[..2], [second; 2], "{user}");
         let later = second + Duration::from_secs(9).mul_f64(1.0 / 99.0);

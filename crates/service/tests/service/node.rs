@@ -3,8 +3,8 @@
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -22,6 +22,7 @@ use cassmail_wire::{
     TlsParameters, TlsVersion,
 };
 use jiff::SignedDuration;
+use parking_lot::Mutex;
 
 /// The password of all accounts.
 pub(crate) const PASSWORD: &str = "open sesame";
@@ -52,30 +53,30 @@ impl StillClock {
 
     /// Moves the clock forward.
     pub(crate) fn advance(&self, by: Duration) {
-        *self.turned.lock().unwrap() += by;
+        *self.turned.lock() += by;
         let sleepers = self.sleepers.iter();
-        let sleepers = sleepers.flat_map(|all| std::mem::take(&mut *all.lock().unwrap()));
+        let sleepers = sleepers.flat_map(|all| std::mem::take(&mut *all.lock()));
         sleepers.for_each(Waker::wake);
     }
 }
 
 impl Clock for StillClock {
     fn now(&self) -> Moment {
-        let mut turned = self.turned.lock().unwrap();
-        *turned += *self.pace.lock().unwrap();
+        let mut turned = self.turned.lock();
+        *turned += *self.pace.lock();
         Moment::default().after(*turned)
     }
 
     fn wall(&self) -> UnixTime {
-        let turned = SignedDuration::try_from(*self.turned.lock().unwrap()).unwrap();
-        let since = turned + *self.wrong_by.lock().unwrap();
+        let turned = SignedDuration::try_from(*self.turned.lock()).unwrap();
+        let since = turned + *self.wrong_by.lock();
         let micros = 1_700_000_000_000_000 + since.as_micros();
         UnixTime::from_micros(u64::try_from(micros).unwrap())
     }
 
     fn sleep(&self, duration: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         let Some(sleepers) = &self.sleepers else {
-            self.slept.lock().unwrap().push(duration);
+            self.slept.lock().push(duration);
             return Box::pin(let_others_work());
         };
         let end = self.now().after(duration);
@@ -83,7 +84,7 @@ impl Clock for StillClock {
             if self.now() >= end {
                 return Poll::Ready(());
             }
-            sleepers.lock().unwrap().push(context.waker().clone());
+            sleepers.lock().push(context.waker().clone());
             Poll::Pending
         }))
     }
@@ -224,7 +225,7 @@ impl TestNode {
     /// `wrong_by`.
     pub(crate) async fn restarted(&self, off: Duration, wrong_by: SignedDuration) -> Self {
         let clock = StillClock {
-            turned: Mutex::new(*self.clock.turned.lock().unwrap() + off),
+            turned: Mutex::new(*self.clock.turned.lock() + off),
             wrong_by: Mutex::new(wrong_by),
             ..StillClock::default()
         };

@@ -92,7 +92,7 @@ async fn a_token_is_refused_for_other_accounts() {
     assert_eq!(wrong("no address at all", "bob").await, another);
     assert_eq!(wrong("", "unknown").await, "no such account");
     assert_eq!(wrong("", "dave").await, "account is disabled");
-    let slept = test.node.clock.slept.lock().unwrap().clone();
+    let slept = test.node.clock.slept.lock().clone();
     assert!(slept.len() == 4 && slept.iter().all(|slept| *slept >= Duration::from_secs(1)));
 }
 
@@ -122,7 +122,7 @@ async fn the_same_wrong_token_counts_once() {
     for text in ["a.b.c", "a.b.c", "a.b.d"] {
         try_out(text).await;
     }
-    let slept = test.node.clock.slept.lock().unwrap().clone();
+    let slept = test.node.clock.slept.lock().clone();
     assert_eq!(slept[0], slept[1], "the same again is no new guess");
     assert!(slept[2] > slept[1], "another one is");
 }

@@ -143,12 +143,12 @@ async fn a_refusal_comes_at_the_same_time_whatever_the_check_took() {
     let node = TestNode::build().await;
     import(&node, ERIN, SHA).await;
     let step = Duration::from_millis(30);
-    *node.clock.pace.lock().unwrap() = step;
+    *node.clock.pace.lock() = step;
     for person in [ERIN, "bob@here.example", "unknown@here.example"] {
-        let begun_at = *node.clock.turned.lock().unwrap() + step;
+        let begun_at = *node.clock.turned.lock() + step;
         assert!(log_in(&node, person, "guess").await.is_err());
-        let worked = node.clock.turned.lock().unwrap().saturating_sub(begun_at);
-        let slept = node.clock.slept.lock().unwrap().pop().unwrap();
+        let worked = node.clock.turned.lock().saturating_sub(begun_at);
+        let slept = node.clock.slept.lock().pop().unwrap();
         assert!(worked > step, "{person}");
         assert_eq!((worked + slept).as_secs(), 1, "{person}");
         assert!(

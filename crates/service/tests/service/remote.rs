@@ -232,10 +232,10 @@ async fn without_an_answer_of_the_dns_a_recipient_is_accepted_after_two_seconds(
         options.smtp.remote_recipients = Some(check);
     });
     let node = node.await;
-    node.clock.slept.lock().unwrap().clear();
+    node.clock.slept.lock().clear();
     let answers = submit(&node, &["ann@far.example", "ben@far.example"], MESSAGE).await;
     assert!(is_stored(&answers), "{answers}");
-    assert_eq!(*node.clock.slept.lock().unwrap(), [Duration::from_secs(2)]);
+    assert_eq!(*node.clock.slept.lock(), [Duration::from_secs(2)]);
 }
 
 /// RFC 6409 6.1.

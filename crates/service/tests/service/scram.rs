@@ -78,7 +78,7 @@ async fn users_log_in_by_scram_with_and_without_their_domain() {
     for user in ["bob", BOB, "BOB@here.example"] {
         assert_eq!(scram(&node, user, PASSWORD).await, "in", "{user}");
     }
-    assert!(node.clock.slept.lock().unwrap().is_empty());
+    assert!(node.clock.slept.lock().is_empty());
 }
 
 #[tokio::test]
@@ -97,7 +97,7 @@ async fn wrong_proofs_take_the_same_time_for_every_reason() {
     assert_eq!(scram(&node, "bob", "guess").await, "wrong password");
     assert_eq!(scram(&node, "unknown", PASSWORD).await, "no such account");
     assert_eq!(scram(&node, "dave", PASSWORD).await, "account is disabled");
-    let slept = node.clock.slept.lock().unwrap().clone();
+    let slept = node.clock.slept.lock().clone();
     assert_eq!(slept.len(), 3);
     assert!(slept.iter().all(|slept| *slept >= Duration::from_secs(1)));
 }

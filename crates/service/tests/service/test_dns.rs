@@ -1,7 +1,6 @@
 //! A DNS that tests change.
 
 use std::net::IpAddr;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -10,6 +9,7 @@ use cassmail_dns::{
     LookupError, MailHost, ProofCheck, ProofError, Resolver,
 };
 use cassmail_mail::Domain;
+use parking_lot::Mutex;
 
 /// Answers from a table of records.
 #[derive(Default)]
@@ -22,13 +22,13 @@ pub(crate) struct TestDns {
 impl TestDns {
     /// Adds lines such as `here.example TXT v=spf1 -all`.
     pub(crate) fn add(&self, lines: &str) {
-        let mut table = self.table.lock().unwrap();
+        let mut table = self.table.lock();
         table.extend([lines, "\n"]);
     }
 
     /// Removes all records of a name.
     pub(crate) fn remove(&self, name: &str) {
-        let mut table = self.table.lock().unwrap();
+        let mut table = self.table.lock();
         let is_other = |line: &&str| line.split_whitespace().next() != Some(name);
         let others = table.lines().filter(is_other);
         *table = others.map(|line| line.to_owned() + "\n").collect();
@@ -44,7 +44,7 @@ impl TestDns {
                 keep: Duration::ZERO,
             };
         }
-        let table = self.table.lock().unwrap().clone();
+        let table = self.table.lock().clone();
         let all = AllowedNetworks::only(|_| true);
         let resolver = DnsResolver::from_table(&table, all, DnsLimits::default());
         question(resolver.unwrap()).await

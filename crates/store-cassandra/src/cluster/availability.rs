@@ -6,8 +6,9 @@
 //! that there are requests. On an idle node all of them may be for one partition without a quorum,
 //! so the node also reads random partitions while requests fail.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 /// Requests have to fail for this long before Cassandra counts as silent.
 const LONG: Duration = Duration::from_secs(5);
@@ -79,7 +80,7 @@ impl Availability {
     }
 
     fn with<T>(&self, step: impl FnOnce(&mut Option<Failing>) -> T) -> T {
-        step(&mut self.failing.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.failing.lock())
     }
 }
 

@@ -11,8 +11,10 @@
 //! others acknowledge through a coordinator, whether cassmail reaches this one or not.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::cluster::node_query::{QueryError, grant};
 use crate::cluster::session::CqlSession;
@@ -69,14 +71,14 @@ impl CommitLogs {
     }
 
     fn all(&self, sync: SyncMode) -> Vec<String> {
-        let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let nodes = self.nodes.lock();
         let those = nodes.iter().filter(|(_, found)| **found == sync);
         those.map(|(node, _)| node.clone()).collect()
     }
 
     /// Stores the new answers, and returns the previous ones.
     fn replace(&self, found: BTreeMap<String, SyncMode>) -> BTreeMap<String, SyncMode> {
-        let mut nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut nodes = self.nodes.lock();
         std::mem::replace(&mut nodes, found)
     }
 

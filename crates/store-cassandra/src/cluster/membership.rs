@@ -5,11 +5,12 @@
 //! whose last written beat began more than 45 seconds ago is *fenced*: it sends no mail to other
 //! servers and does no work for others, since they begin to do its work after 90 seconds.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::NodeId;
 use cassmail_store::{StoreResult, Timeout};
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::cassandra::Core;
@@ -154,7 +155,7 @@ impl Membership {
     }
 
     fn with<T>(&self, step: impl FnOnce(&mut State) -> T) -> T {
-        step(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.state.lock())
     }
 }
 

@@ -9,8 +9,9 @@
 //! back, while probes check whether all data centers are back. A change whose own partition has no
 //! quorum in one data center, while others succeed, falls back alone after as many timeouts.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::cluster::backoff::Backoff;
 use crate::cluster::session::CqlChange;
@@ -280,7 +281,7 @@ impl Breaker {
     }
 
     fn with<T>(&self, step: impl FnOnce(&mut State) -> T) -> T {
-        step(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.state.lock())
     }
 }
 

@@ -1,12 +1,13 @@
 //! Reads bodies frame by frame, and deletes their chunks when no reader needs them.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, Address, MessageId};
 use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreResult, Work};
 use futures_util::future::try_join;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use xxhash_rust::xxh3::Xxh3;
@@ -491,8 +492,8 @@ impl BodyPins {
 }
 
 impl ReaderCounts {
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<MessageId, usize>> {
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> parking_lot::MutexGuard<'_, HashMap<MessageId, usize>> {
+        self.counts.lock()
     }
 }
 

@@ -15,11 +15,12 @@
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, RangeInclusive};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, MessageId};
 use cassmail_store::StoreResult;
+use parking_lot::Mutex;
 
 use crate::cassandra::Core;
 use crate::cluster::profiles::Profile;
@@ -218,7 +219,7 @@ impl BucketRetirement {
     }
 
     fn with<T>(&self, step: impl FnOnce(&mut Candidates) -> T) -> T {
-        step(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.0.lock())
     }
 }
 

@@ -8,13 +8,13 @@
 //! writer that takes long lists it again after the row.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex as Lock, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, IdMinter, MessageId, NodeId, UnixTime};
 use cassmail_store::StoreResult;
+use parking_lot::Mutex;
 use scylla::value::CqlTimeuuid;
-use tokio::sync::Mutex;
 
 use crate::cassandra::Core;
 use crate::cluster::profiles::Profile;
@@ -63,15 +63,15 @@ pub(crate) struct ChosenBucket {
 
 /// The buckets that this process writes to, one for each account that gets mail.
 pub(crate) struct CurrentBuckets {
-    slots: Lock<HashMap<AccountId, Slot>>,
+    slots: Mutex<HashMap<AccountId, Slot>>,
     pub(crate) rotation: BucketRotation,
     /// Separate, so that message IDs do not follow the fast clock of another node.
-    minter: Lock<IdMinter>,
+    minter: Mutex<IdMinter>,
     most: usize,
 }
 
 /// Locked while the directory is read or a bucket is opened, so that this is done once.
-type Slot = Arc<Mutex<Option<ChosenBucket>>>;
+type Slot = Arc<tokio::sync::Mutex<Option<ChosenBucket>>>;
 
 impl BucketDirectory {
     /// The directory of an account that lives.
@@ -89,15 +89,15 @@ impl BucketDirectory {
 impl CurrentBuckets {
     pub(crate) fn new(node: NodeId, most: usize, rotation: BucketRotation) -> Self {
         Self {
-            slots: Lock::default(),
+            slots: Mutex::default(),
             rotation,
-            minter: Lock::new(IdMinter::new(node)),
+            minter: Mutex::new(IdMinter::new(node)),
             most,
         }
     }
 
     fn slot(&self, account: AccountId) -> Slot {
-        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = self.slots.lock();
         if slots.len() >= self.most && !slots.contains_key(&account) {
             // Slots in use stay; the other writers read their directory again.
             slots.retain(|_, slot| Arc::strong_count(slot) > 1);
@@ -106,17 +106,17 @@ impl CurrentBuckets {
     }
 
     pub(crate) fn forget(&self, account: AccountId) {
-        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = self.slots.lock();
         slots.remove(&account);
     }
 
     pub(crate) fn mint_with(&self, minter: IdMinter) {
-        *self.minter.lock().unwrap_or_else(PoisonError::into_inner) = minter;
+        *self.minter.lock() = minter;
     }
 
     /// An ID of now, or above `below` if that is later.
     pub(crate) fn mint_above(&self, below: Option<MessageId>, now: UnixTime) -> MessageId {
-        let minter = self.minter.lock().unwrap_or_else(PoisonError::into_inner);
+        let minter = self.minter.lock();
         let minted = minter.mint(now);
         match below {
             Some(below) if minted <= below => {

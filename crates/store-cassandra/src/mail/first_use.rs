@@ -5,9 +5,9 @@
 //! process minted and sees for the first time has never been used, and needs none.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use cassmail_mail::{IdMinter, MessageId, NodeId, UnixTime};
+use parking_lot::Mutex;
 
 /// At most this many IDs are remembered; older ones may have been used.
 const MOST: usize = 16 * 1024;
@@ -40,19 +40,15 @@ impl FirstUse {
     /// This process may be a copy: what it minted so far may have been used, like the IDs of
     /// others, and from now on it mints as a new node, whose IDs are unused.
     pub(crate) fn renew(&self, minted_by: Option<NodeId>) {
-        *self.lock() = UsedIds {
+        *self.0.lock() = UsedIds {
             minted_by: minted_by.map(|node| end_of(one_of(node))),
             ..UsedIds::default()
         };
     }
 
-    fn lock(&self) -> MutexGuard<'_, UsedIds> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Remembers that an id is used from now on, and says whether it may have been before.
     pub(crate) fn record(&self, id: MessageId) -> IdUse {
-        let mut known = self.lock();
+        let mut known = self.0.lock();
         let is_of_others = known.minted_by != Some(end_of(id));
         let may_be_known = is_of_others || known.floor.is_some_and(|floor| id <= floor);
         if may_be_known || !known.ids.insert(id) {

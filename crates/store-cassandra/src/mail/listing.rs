@@ -1,10 +1,11 @@
 //! Lists mailboxes, and remembers where listed messages are.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl};
 use cassmail_store::StoreResult;
+use parking_lot::Mutex;
 use scylla::value::CqlTimeuuid;
 
 use crate::cassandra::Core;
@@ -356,7 +357,7 @@ impl LocationCache {
     }
 
     fn with<T>(&self, step: impl FnOnce(&mut CachedMailboxes) -> T) -> T {
-        step(&mut self.cached.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.cached.lock())
     }
 }
 

@@ -1,9 +1,10 @@
 //! Locks each message while it is written: the same message may come twice at once.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cassmail_mail::MessageId;
+use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 #[derive(Default)]
@@ -28,8 +29,8 @@ impl MessageLocks {
         }
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<MessageId, Arc<tokio::sync::Mutex<()>>>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> parking_lot::MutexGuard<'_, HashMap<MessageId, Arc<tokio::sync::Mutex<()>>>> {
+        self.waiting.lock()
     }
 }
 

@@ -5,10 +5,10 @@
 //! beat.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
 
 use cassmail_mail::MessageId;
 use cassmail_store::StoreResult;
+use parking_lot::Mutex;
 
 use crate::cassandra::Core;
 use crate::cluster::heartbeats::Heartbeat;
@@ -73,7 +73,7 @@ impl OpenRecords {
     }
 
     fn with<T>(&self, step: impl FnOnce(&mut State) -> T) -> T {
-        step(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.0.lock())
     }
 }
 

@@ -6,12 +6,13 @@
 //! owner whose mailbox is unavailable holds up no other owner.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::MessageId;
 use cassmail_store::{StoreResult, Timeout};
 use futures_util::future::join;
+use parking_lot::Mutex;
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
@@ -46,13 +47,9 @@ const SECOND_SWEEP_DELAY: Duration = Duration::from_hours(1);
 pub(crate) struct SweptNodes(Mutex<BTreeMap<(Uuid, i64), Duration>>);
 
 impl SweptNodes {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<(Uuid, i64), Duration>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Forgets all other nodes, and returns those of these that have to be swept now.
     fn select_due(&self, mut dead: Vec<Heartbeat>, now: Duration) -> Vec<Heartbeat> {
-        let mut swept = self.lock();
+        let mut swept = self.0.lock();
         let keys: BTreeSet<_> = dead.iter().map(|last| (last.node, last.beat)).collect();
         swept.retain(|key, _| keys.contains(key));
         dead.retain(|last| {
@@ -64,7 +61,7 @@ impl SweptNodes {
 
     /// Takes note of a sweep; returns whether the node was swept before, long enough ago.
     fn note(&self, dead: &Heartbeat, now: Duration) -> bool {
-        let before = self.lock().insert((dead.node, dead.beat), now);
+        let before = self.0.lock().insert((dead.node, dead.beat), now);
         before.is_some_and(|before| now.saturating_sub(before) > SECOND_SWEEP_DELAY)
     }
 }

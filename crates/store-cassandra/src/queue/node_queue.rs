@@ -1,10 +1,11 @@
 //! What this node knows about mail for other servers, and how a message moves between its parts.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cassmail_mail::MessageId;
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::cluster::membership::NodeSlot;
@@ -126,15 +127,11 @@ impl NodeQueue {
 
     /// The slot of the mark that this process has written as `node`.
     pub(super) fn mark_of(&self, node: Uuid) -> Option<i64> {
-        let mark = self.mark().filter(|mark| mark.node == node);
+        let mark = self.mark.lock().filter(|mark| mark.node == node);
         mark.map(|mark| mark.slot)
     }
 
     pub(super) fn set_mark(&self, mark: NodeSlot) {
-        *self.mark() = Some(mark);
-    }
-
-    fn mark(&self) -> MutexGuard<'_, Option<NodeSlot>> {
-        self.mark.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.mark.lock() = Some(mark);
     }
 }

@@ -4,10 +4,10 @@
 //! log before each attempt anyway.
 
 use std::ops::RangeInclusive;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use cassmail_mail::MessageId;
 use cassmail_store::StoreResult;
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::cassandra::Core;
@@ -35,23 +35,19 @@ impl ReadNotices {
     /// The minutes up to this one whose notices were not read yet. There are none for a node that
     /// has just started.
     fn unread(&self, minute: i64) -> RangeInclusive<i64> {
-        let last = *self.lock().get_or_insert(minute);
+        let last = *self.0.lock().get_or_insert(minute);
         last.max(minute.saturating_sub(MAX_UNREAD))
             .saturating_add(1)..=minute
     }
 
     /// The notices up to this minute were read.
     fn note(&self, minute: i64) {
-        *self.lock() = Some(minute);
+        *self.0.lock() = Some(minute);
     }
 
     /// This process continues as another node, whose clock may be anywhere.
     pub(super) fn clear(&self) {
-        *self.lock() = None;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<i64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock() = None;
     }
 }
 

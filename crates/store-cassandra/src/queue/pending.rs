@@ -5,10 +5,11 @@
 //! pending message keeps the slot of its due row, so that a successor finds it, too.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::MessageId;
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::queue::waiting::SlotHold;
@@ -40,7 +41,7 @@ pub(super) struct Claim {
 
 impl PendingMessages {
     fn with<T>(&self, step: impl FnOnce(&mut BTreeMap<MessageId, PendingMessage>) -> T) -> T {
-        step(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.0.lock())
     }
 
     /// Makes a message pending if it is not, and changes what is known about it.

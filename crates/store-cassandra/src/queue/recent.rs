@@ -5,10 +5,11 @@
 //! to record the next attempt. Texts are not here: the sender of new messages has them.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::MessageId;
+use parking_lot::Mutex;
 
 use crate::queue::log::MessageLog;
 
@@ -45,7 +46,7 @@ impl RecentMessage {
 
 impl RecentMessages {
     fn with<T>(&self, step: impl FnOnce(&mut State) -> T) -> T {
-        step(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.0.lock())
     }
 
     pub(crate) fn get(&self, id: MessageId) -> Option<RecentMessage> {

@@ -5,12 +5,13 @@
 //! serving nodes of a data center that have the highest role divide the ring among them. The walk
 //! also renews old messages (`renewal.rs`), in every role.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cassmail_mail::{MessageId, UnixTime};
 use cassmail_store::StoreResult;
+use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
 
 use crate::cassandra::Core;
@@ -82,8 +83,7 @@ pub(crate) struct QueueFindings {
 
 impl QueueFindings {
     pub(crate) fn last_pass(&self) -> MutexGuard<'_, PassFindings> {
-        let last_pass = self.last_pass.lock();
-        last_pass.unwrap_or_else(PoisonError::into_inner)
+        self.last_pass.lock()
     }
 
     /// How many stranded messages this node has taken over.

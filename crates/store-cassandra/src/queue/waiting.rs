@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, RangeInclusive};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cassmail_mail::{EntryId, MessageId, QueueHint, UnixTime};
 use cassmail_store::{DueEntry, DuePosition, QueueEntry};
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::cluster::membership::NodeSlot;
@@ -57,7 +58,7 @@ pub(crate) struct SlotHold {
 
 impl WaitingEntries {
     fn with<T>(&self, step: impl FnOnce(&mut State) -> T) -> T {
-        step(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        step(&mut self.0.lock())
     }
 
     /// The entries that are due by `until`, in order, after `after`.

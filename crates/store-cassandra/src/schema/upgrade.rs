@@ -1,11 +1,12 @@
 //! What a running process knows about an upgrade: whether older programs may still use the store.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use cassmail_store::StoreResult;
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::cassandra::Core;
@@ -64,7 +65,7 @@ impl Core {
             return;
         }
         let seen = self.upgrade.older_nodes.lock();
-        let mut seen = seen.unwrap_or_else(PoisonError::into_inner);
+        let mut seen = seen;
         for last in beats.iter().filter(|last| seen.is_news(last)) {
             tracing::error!(
                 event = crate::MAINTAINED,

@@ -2,11 +2,11 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use cassmail_mail::UnixTime;
 use cassmail_store_cassandra::Clock;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// The real time, and how far it was turned forward; the wall clock may be turned further.
@@ -31,13 +31,13 @@ impl Default for ManualClock {
 
 impl ManualClock {
     pub(crate) fn advance(&self, by: Duration) {
-        *self.both.lock().unwrap_or_else(PoisonError::into_inner) += by;
+        *self.both.lock() += by;
         self.changed.notify_waiters();
     }
 
     /// Turns only the wall clock.
     pub(crate) fn advance_wall(&self, by: Duration) {
-        *self.wall.lock().unwrap_or_else(PoisonError::into_inner) += by;
+        *self.wall.lock() += by;
     }
 
     /// The real time since the start, as if the clock had not been turned.
@@ -46,7 +46,7 @@ impl ManualClock {
     }
 
     fn turned(&self) -> Duration {
-        *self.both.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.both.lock()
     }
 }
 
@@ -54,7 +54,7 @@ impl Clock for ManualClock {
     #[expect(clippy::disallowed_methods, reason = "this is the clock")]
     fn now(&self) -> UnixTime {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-        let wall = *self.wall.lock().unwrap_or_else(PoisonError::into_inner);
+        let wall = *self.wall.lock();
         let since = since.expect("after 1970") + self.turned() + wall;
         UnixTime::from_micros(u64::try_from(since.as_micros()).expect("fits"))
     }

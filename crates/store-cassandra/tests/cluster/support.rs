@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,6 +14,7 @@ use cassmail_store::{Accounts, Credentials, Maildrops, NewAccount, Timeout};
 use cassmail_store_cassandra::{
     Cassandra, Clock as _, Options, QueueDuty, QueueRole, Replication, init,
 };
+use parking_lot::Mutex;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -125,7 +126,7 @@ fn version_row(key: &str, version: usize) -> String {
 
 impl Keyspace {
     pub(crate) async fn empty() -> Self {
-        let idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let idle = IDLE.lock().pop();
         if let Some(name) = idle {
             let keyspace = Self { name };
             // Requests of the last test that are still under way arrive first.
@@ -255,7 +256,7 @@ fn inverted(octets: Vec<u8>) -> Vec<u8> {
 impl Drop for Keyspace {
     fn drop(&mut self) {
         let name = std::mem::take(&mut self.name);
-        let mut idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = IDLE.lock();
         idle.push(name);
     }
 }

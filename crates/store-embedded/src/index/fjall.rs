@@ -8,21 +8,21 @@
 
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use fjall::config::PartitioningPolicy;
 use fjall::{Database, DatabaseBuilder, Keyspace, KeyspaceCreateOptions, PersistMode, Readable};
 use lsm_tree::{AbstractTree as _, Guard as _};
-
-use crate::OpenError;
-use crate::disk::create_private_folder;
+use parking_lot::Mutex;
 
 use super::{
     Index, IndexError, IndexRow, RowChange, RowIterator, RowVisitor, Snapshot, Space,
     behind_prefix, journal,
 };
+use crate::OpenError;
+use crate::disk::create_private_folder;
 
 const MIB: u64 = 1024 * 1024;
 
@@ -213,9 +213,7 @@ impl Index for FjallIndex {
             is_flushed,
         } = *self;
         drop(rows);
-        let readers = last_reader
-            .into_inner()
-            .unwrap_or_else(PoisonError::into_inner);
+        let readers = last_reader.into_inner();
         let _all_senders_are_gone = readers.recv();
         drop(database);
         if is_flushed.into_inner()

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::{Index, IndexError, IndexRow, RowChange, RowIterator, RowVisitor, Snapshot, Space};
 use crate::disk::{Completed, Draw, World, injected};
@@ -107,7 +109,7 @@ impl Index for SimulatedIndex {
         let whole = state.begin_operation().map_err(failed)?;
         let is_kept = whole == Completed::Yes || state.random().chance(2);
         if is_kept {
-            let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut rows = self.rows.lock();
             change(Arc::make_mut(&mut rows), &batch);
             state.journal.0.push((batch, BatchState::Unsynced));
         }
@@ -135,7 +137,7 @@ impl Index for SimulatedIndex {
     }
 
     fn snapshot(&self) -> Arc<dyn Snapshot> {
-        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let rows = self.rows.lock();
         Arc::new(SimulatedSnapshot {
             rows: Arc::clone(&rows),
         })

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
 use cassmail_store::{EventId, Search, TraceEvent, pack};
+use parking_lot::Mutex;
 
 use super::file::{self, Block, HeadFile, SealedFile, TraceFile};
 use crate::disk::create_private_folder;
@@ -53,7 +53,7 @@ impl TraceLog {
     /// As [`TraceLog::close`], but only if the files were never opened; returns whether this was
     /// so.
     pub(crate) fn close_unseen(&self) -> bool {
-        let mut state = self.files.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.files.lock();
         let is_unseen = matches!(*state, State::Unseen);
         if is_unseen {
             *state = State::Closed;
@@ -63,7 +63,7 @@ impl TraceLog {
 
     /// Syncs the newest file. After this, every read and write fails.
     pub(crate) fn close(&self) {
-        let mut state = self.files.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.files.lock();
         let before = std::mem::replace(&mut *state, State::Closed);
         if let State::Open(Files {
             head: Some((_, head)),
@@ -94,7 +94,7 @@ impl TraceLog {
 
     /// After an error the files are opened again by the next call.
     fn with<T>(&self, work: impl FnOnce(&mut Files) -> io::Result<T>) -> io::Result<T> {
-        let mut state = self.files.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.files.lock();
         if let State::Unseen = *state {
             *state = State::Open(Files::look(&self.folder)?);
         }

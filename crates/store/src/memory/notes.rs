@@ -1,6 +1,8 @@
 //! The notes of nodes whose stores are in memory.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::MemoryStore;
 use crate::{NodeNotes, OtherNotes, Work};
@@ -22,19 +24,15 @@ impl NotePlace {
         })
     }
 
-    fn notes(&self) -> MutexGuard<'_, Vec<Option<Vec<u8>>>> {
-        self.all.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn put(&self, note: Vec<u8>) {
-        if let Some(own) = self.notes().get_mut(self.node) {
+        if let Some(own) = self.all.lock().get_mut(self.node) {
             *own = Some(note);
         }
     }
 
     fn others(&self) -> OtherNotes {
         let mut others = OtherNotes::default();
-        for (node, note) in self.notes().iter().enumerate() {
+        for (node, note) in self.all.lock().iter().enumerate() {
             match note {
                 _ if node == self.node => {}
                 Some(note) => others.notes.push(note.clone()),

@@ -51,7 +51,7 @@ mod storage;
 mod term;
 mod time;
 
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock};
 
 use cassmail_mail::UnixTime;
 use cassmail_store_cassandra::Clock;
@@ -63,6 +63,7 @@ use fault::Faults;
 pub use fault::{Failure, Fault};
 use mutation::Mutation;
 pub use network::NodeState;
+use parking_lot::{Mutex, MutexGuard};
 use query::Query;
 pub use ring::Layout;
 use scan::Scan;
@@ -216,7 +217,7 @@ impl Cluster {
     /// Calls `observer` for each request when it is sent, in place of the previous observer. It may
     /// call the cluster and its clients.
     pub fn observe(&self, observer: impl Fn(&Request) + Send + Sync + 'static) {
-        *lock(&self.0.observer) = Some(Arc::new(observer));
+        *self.0.observer.lock() = Some(Arc::new(observer));
     }
 
     /// How often rare things have happened so far.
@@ -262,19 +263,15 @@ impl Cluster {
     /// The state, after all that has happened until now.
     fn state(&self) -> MutexGuard<'_, State> {
         let now = (self.0.true_time)().into();
-        let mut state = lock(&self.0.state);
+        let mut state = self.0.state.lock();
         state.catch_up(now);
         state
     }
 
     fn notify(&self, request: &Request) {
-        let observer = lock(&self.0.observer).clone();
+        let observer = self.0.observer.lock().clone();
         if let Some(observer) = observer {
             observer(request);
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

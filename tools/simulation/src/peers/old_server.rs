@@ -8,7 +8,6 @@ use cassmail_pop3::client::{Failure, Login, Options, Session, TlsUse};
 use cassmail_service::{FetchHandler, OldServerSession, OldServers, ServerUrl};
 use cassmail_wire::{Handler as _, ProtocolSession as _, Step};
 
-use crate::locked;
 use crate::server::Launch;
 
 /// The mailbox on the old server.
@@ -86,7 +85,7 @@ impl OldServerConnections {
             let mut output = Vec::new();
             let step = session.next(&mut output);
             for line in String::from_utf8_lossy(&output).lines() {
-                let (reply, delay) = locked(&run.old_server).reply(line);
+                let (reply, delay) = run.old_server.lock().reply(line);
                 clock.after(delay).await;
                 session.receive(reply.as_bytes());
             }

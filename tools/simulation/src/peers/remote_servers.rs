@@ -12,7 +12,6 @@ use cassmail_wire::{
 };
 
 use crate::checker::Transfer;
-use crate::locked;
 use crate::plan::Trigger;
 use crate::server::Server;
 
@@ -209,7 +208,7 @@ impl<'a> Connection<'a> {
 
     fn receive_recipient(&mut self, recipient: &str) -> &'static str {
         let run = self.client.run();
-        let treatment = locked(&run.remote_servers).treatment(recipient);
+        let treatment = run.remote_servers.lock().treatment(recipient);
         match treatment {
             Treatment::Greylist | Treatment::Defer => {
                 run.history

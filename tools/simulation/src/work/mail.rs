@@ -13,7 +13,6 @@ use cassmail_smtp::server::{Note, Options, Session};
 use super::dialogue::{Dialogue, peer};
 use super::{MOVING_MAILBOX, PASSWORD};
 use crate::checker::Message;
-use crate::locked;
 use crate::peers::{REMOTE_DOMAINS, Treatment};
 use crate::random::Random;
 use crate::run::Run;
@@ -69,7 +68,9 @@ pub(super) fn deliver_to_old_server(run: &Run, random: &mut Random) {
         run.checker()
             .mailboxes
             .expect_import(MOVING_MAILBOX, &message);
-        locked(&run.old_server).add(message.subject, message.text, delay);
+        run.old_server
+            .lock()
+            .add(message.subject, message.text, delay);
     }
 }
 

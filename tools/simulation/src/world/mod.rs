@@ -5,13 +5,13 @@ mod machine;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::AccountId;
+use parking_lot::Mutex;
 
 use crate::checker::{Verdict, Violation, require};
-use crate::locked;
 use crate::plan::{Plan, PlannedFault, Settings};
 use crate::run::Run;
 use crate::server::Server;
@@ -154,10 +154,10 @@ impl World {
         let (task, slot) = (task(Arc::clone(server)), Arc::clone(&result));
         self.spawn(server, async move {
             let value = task.await;
-            *locked(&slot) = Some(value);
+            *slot.lock() = Some(value);
         });
-        self.pass_until(TIMEOUT, |_| locked(&result).is_some())?;
-        let value = locked(&result).take();
+        self.pass_until(TIMEOUT, |_| result.lock().is_some())?;
+        let value = result.lock().take();
         value.ok_or_else(|| command_failed(&"it has not ended"))
     }
 
@@ -246,7 +246,7 @@ impl World {
         if running.progress.has_exited.get().is_some() {
             self.end_process(machine);
         }
-        let triggers = std::mem::take(&mut *locked(&self.run.triggers));
+        let triggers = std::mem::take(&mut *self.run.triggers.lock());
         let is_due = |(_, fault): &(usize, PlannedFault)| {
             fault.after.is_some_and(|it| triggers.contains(&it))
         };

@@ -1,12 +1,13 @@
 //! What the model does in outages that are too long or too large for a test on a real cluster.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_simulation::cassandra::{
     Client, Cql, CqlValue, Failure, Fault, Layout, NodeState, Outcome, Request,
 };
 use cassmail_store_cassandra::connection::{Paging, Profile};
+use parking_lot::Mutex;
 use scylla::value::{MaybeUnset, Row};
 
 use crate::support::{TWO_BY_FOUR, TestCluster};
@@ -152,7 +153,7 @@ async fn history(seed: u64) -> Vec<Request> {
     let cluster = TestCluster::new(seed, TWO_BY_FOUR);
     let requests = Arc::new(Mutex::new(Vec::new()));
     let observed = Arc::clone(&requests);
-    let observe = move |request: &Request| observed.lock().expect("a lock").push(*request);
+    let observe = move |request: &Request| observed.lock().push(*request);
     cluster.model.observe(observe);
     cluster
         .model
@@ -163,7 +164,7 @@ async fn history(seed: u64) -> Vec<Request> {
         put(&client, &key).await;
         has(&client, Profile::Read, &key).await;
     }
-    requests.lock().expect("a lock").clone()
+    requests.lock().clone()
 }
 
 #[tokio::test]

@@ -1,12 +1,13 @@
 //! Virtual time for tests in one runtime: it jumps ahead whenever all tasks wait.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
 use cassmail_store_cassandra::Clock;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 /// The true time at the start of a test: December 2026.
@@ -56,7 +57,7 @@ impl VirtualClock {
             let Some(timers) = timers.upgrade() else {
                 return;
             };
-            let mut timers = timers.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut timers = timers.lock();
             while let Some(((end, _), sleeper)) = timers.sleepers.pop_first() {
                 if sleeper.send(()).is_ok() {
                     timers.elapsed = end;
@@ -64,10 +65,6 @@ impl VirtualClock {
                 }
             }
         }
-    }
-
-    fn timers(&self) -> MutexGuard<'_, Timers> {
-        self.timers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -78,14 +75,14 @@ impl Clock for VirtualClock {
     }
 
     fn elapsed(&self) -> Duration {
-        self.timers().elapsed
+        self.timers.lock().elapsed
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let (sleeper, woken) = oneshot::channel();
             {
-                let mut timers = self.timers();
+                let mut timers = self.timers.lock();
                 timers.sleeps += 1;
                 let key = (timers.elapsed.saturating_add(duration), timers.sleeps);
                 timers.sleepers.insert(key, sleeper);

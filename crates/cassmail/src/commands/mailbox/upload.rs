@@ -1,11 +1,12 @@
 //! Sends messages to the server, several at once, over connections that all mailboxes share.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use axum::body::Body;
 use cassmail_admin::api::imports::{ADD, ImportedMessageInfo};
 use cassmail_admin::{Client, ClientError, Uploads};
 use cassmail_mail::{Uidl, UnixTime};
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{JoinError, JoinSet};
 
@@ -61,7 +62,7 @@ impl<'c> UploadConnections<'c> {
 
     /// A connection that no message uses, and that the server has not closed meanwhile.
     fn idle(&self) -> Option<Uploads> {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.idle.lock();
         idle.retain(Uploads::is_open);
         idle.pop()
     }
@@ -70,7 +71,7 @@ impl<'c> UploadConnections<'c> {
 impl Connection {
     /// Keeps it for the next message.
     fn keep(self) {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.idle.lock();
         idle.push(self.uploads);
     }
 }

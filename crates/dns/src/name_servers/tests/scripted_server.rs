@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use hickory_resolver::proto::op::{Message, OpCode, ResponseCode};
 use hickory_resolver::proto::rr::rdata::SOA;
 use hickory_resolver::proto::rr::{Name, RData, Record};
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::task::JoinSet;
@@ -53,7 +54,7 @@ impl ScriptedServer {
 
     /// The questions so far, as `name type`. A slow machine may ask repeatedly.
     pub(super) fn asked(&self) -> BTreeSet<String> {
-        self.asked.lock().unwrap().clone()
+        self.asked.lock().clone()
     }
 }
 
@@ -107,7 +108,7 @@ fn respond(
     let question = Message::from_vec(question).unwrap();
     let query = question.queries[0].clone();
     let text = format!("{} {}", query.name(), query.query_type());
-    asked.lock().unwrap().insert(text.clone());
+    asked.lock().insert(text.clone());
     let mut response = Message::response(question.id, OpCode::Query);
     response.metadata.recursion_available = true;
     response.add_query(query);

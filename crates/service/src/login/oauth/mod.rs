@@ -12,10 +12,11 @@ mod jwks;
 mod jws;
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Secret, UnixTime};
+use parking_lot::Mutex;
 
 use claims::Claims;
 pub use jwks::JwksError;
@@ -66,7 +67,7 @@ impl OAuthTokens {
     /// No key that signs tokens is in it.
     pub fn replace_keys(&self, jwks: &[u8]) -> Result<(), JwksError> {
         let keys = Arc::new(KeySet::parse(jwks)?);
-        *self.keys.lock().unwrap_or_else(PoisonError::into_inner) = keys;
+        *self.keys.lock() = keys;
         Ok(())
     }
 
@@ -80,7 +81,7 @@ impl OAuthTokens {
     /// # Errors
     /// Why the token is not accepted, for the operator alone.
     pub fn owner(&self, token: &Secret, now: UnixTime) -> Result<String, &'static str> {
-        let keys = Arc::clone(&self.keys.lock().unwrap_or_else(PoisonError::into_inner));
+        let keys = Arc::clone(&self.keys.lock());
         let payload = jws::verified_payload(token.expose(), &keys)?;
         let claims = Claims::parse(&payload).ok_or("the claims of the token cannot be read")?;
         claims.check(&self.options, now)?;

@@ -1,9 +1,10 @@
 //! Lets each domain have one job at a time in a queue that all domains share.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use cassmail_mail::Domain;
+use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 /// A lock for each domain that has a job.
@@ -17,7 +18,7 @@ impl DomainTurns {
     }
 
     fn lock_of(&self, domain: &Domain) -> Arc<tokio::sync::Mutex<()>> {
-        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = self.0.lock();
         locks.retain(|_, lock| lock.strong_count() > 0);
         locks
             .get(domain)

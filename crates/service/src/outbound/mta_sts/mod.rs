@@ -7,14 +7,15 @@
 mod policy;
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cassmail_dns::{LookupError, Resolver};
 use cassmail_mail::{Domain, UnixTime};
 use cassmail_store::{Store, StoreResult, StoredStsPolicy, change_sts_policies, sts_policies};
 use cassmail_wire::{HttpsClient, HttpsError, HttpsRequest, Moment};
+use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use self::policy::{StsMode, policy_id};
@@ -231,18 +232,14 @@ impl StsPolicies {
     }
 
     fn known(&self, domain: &Domain) -> SharedDomain {
-        let mut domains = self.domains();
+        let mut domains = self.domains.lock();
         let with_policy = domains.with_policy.peek(domain).cloned();
         with_policy.unwrap_or_else(|| Arc::clone(domains.recent.entry(domain)))
     }
 
     /// Remembers a domain among those that have a policy.
     fn keep_policy(&self, domain: &Domain, known: &SharedDomain) {
-        *self.domains().with_policy.entry(domain) = Arc::clone(known);
-    }
-
-    fn domains(&self) -> MutexGuard<'_, KnownDomains> {
-        self.domains.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.domains.lock().with_policy.entry(domain) = Arc::clone(known);
     }
 
     /// Asks the domain for its policy if that may have changed, or has expired (RFC 8461 5.1).
@@ -385,7 +382,7 @@ impl StsPolicies {
     }
 
     fn all(&self) -> Vec<(Domain, SharedDomain)> {
-        let domains = self.domains();
+        let domains = self.domains.lock();
         let all = domains.with_policy.iter();
         all.map(|(domain, known)| (domain.clone(), Arc::clone(known)))
             .collect()

@@ -27,25 +27,25 @@ struct Outside {
 
 impl Outside {
     fn pass(&self, time: Duration) {
-        *self.now.lock().unwrap() += time;
+        *self.now.lock() += time;
     }
 
     fn publish(&self, media_type: &'static str, text: &'static str) {
-        *self.file.lock().unwrap() = Some((media_type, text));
+        *self.file.lock() = Some((media_type, text));
     }
 
     fn requests(&self) -> usize {
-        *self.requests.lock().unwrap()
+        *self.requests.lock()
     }
 }
 
 impl Clock for Outside {
     fn now(&self) -> Moment {
-        Moment::default().after(*self.now.lock().unwrap())
+        Moment::default().after(*self.now.lock())
     }
 
     fn wall(&self) -> UnixTime {
-        later(UnixTime::from_micros(1), *self.now.lock().unwrap())
+        later(UnixTime::from_micros(1), *self.now.lock())
     }
 
     fn sleep(&self, _: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
@@ -55,8 +55,8 @@ impl Clock for Outside {
 
 impl HttpsClient for Outside {
     fn get(&self, _: HttpsRequest) -> HttpsExchange<'_, HttpsFile> {
-        *self.requests.lock().unwrap() += 1;
-        let file = *self.file.lock().unwrap();
+        *self.requests.lock() += 1;
+        let file = *self.file.lock();
         let file = file.map(|(media_type, text)| HttpsFile {
             media_type: media_type.to_owned(),
             content: Bytes::from_static(text.as_bytes()),

@@ -11,7 +11,7 @@ mod domain_keys;
 mod unsigned_text;
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -26,6 +26,7 @@ use cassmail_telemetry::{Metrics, chain, event};
 use cassmail_wire::Moment;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinError;
 
@@ -186,7 +187,7 @@ impl MailSigner {
     /// The key that signs for a domain now.
     async fn signing_key(&self, domain: &Domain) -> SigningResult<Option<DomainKey>> {
         let now = self.clock.now();
-        let known = self.domains().entry(domain).clone();
+        let known = self.domains.lock().entry(domain).clone();
         let was_checked = known
             .checked_at
             .is_some_and(|at| now.since(at) < RETRIED_EVERY);
@@ -197,14 +198,14 @@ impl MailSigner {
         let published = keys.signing().cloned();
         if published.is_some() || keys.usable.is_empty() {
             // The rest is for the background: whether the record is still there, or a first key.
-            let mut domains = self.domains();
+            let mut domains = self.domains.lock();
             let known = domains.entry(domain);
             (known.signing, known.checked_at) = (published.clone(), None);
             self.has_work.notify_one();
             return Ok(published);
         }
         // Further messages do not wait, even if there is no answer.
-        self.domains().entry(domain).checked_at = Some(now);
+        self.domains.lock().entry(domain).checked_at = Some(now);
         let look_up = async {
             let keys = self.look_up(domain, keys).await?;
             self.advise(domain, &keys);
@@ -237,7 +238,7 @@ impl MailSigner {
             checked_at.is_none_or(|at| now.since(at) >= CHECKED_EVERY)
         };
         let due: Vec<Domain> = {
-            let domains = self.domains();
+            let domains = self.domains.lock();
             let due = domains.iter().filter(|(_, known)| is_due(known));
             due.map(|(domain, _)| domain.clone()).collect()
         };
@@ -248,7 +249,7 @@ impl MailSigner {
         stream::iter(due)
             .for_each_concurrent(CHECKED_AT_ONCE, check)
             .await;
-        let domains = self.domains();
+        let domains = self.domains.lock();
         let unreadable = domains.iter().filter(|(_, known)| known.is_unreadable);
         let count = i64::try_from(unreadable.count()).unwrap_or(i64::MAX);
         self.metrics.outbound_keys_unreadable.set(count);
@@ -336,7 +337,7 @@ impl MailSigner {
             self.note_appeared(domain, &mut keys).await?;
         }
         keys.keep_one_for_each_name();
-        if let Some(known) = self.domains().find(domain) {
+        if let Some(known) = self.domains.lock().find(domain) {
             known.signing = keys.signing().cloned();
             known.checked_at = Some(self.clock.now());
             known.is_unreadable = known.signing.is_none() && keys.unreadable.is_some();
@@ -377,7 +378,7 @@ impl MailSigner {
             return;
         }
         let now = self.clock.now();
-        let mut domains = self.domains();
+        let mut domains = self.domains.lock();
         let advised_at = &mut domains.entry(domain).advised_at;
         if advised_at.is_some_and(|at| now.since(at) < ADVISED_EVERY) {
             return;
@@ -393,10 +394,6 @@ impl MailSigner {
 
     pub(crate) fn resolver(&self) -> &dyn Resolver {
         &*self.options.resolver
-    }
-
-    fn domains(&self) -> MutexGuard<'_, LruMap<Domain, KnownDomain>> {
-        self.domains.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -14,7 +14,7 @@ mod report;
 mod sending;
 mod sessions;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_dns::{LookupError, Resolver};
@@ -22,8 +22,8 @@ use cassmail_mail::{Domain, UnixTime};
 use cassmail_store::{
     ErrorKind, Reason, Store, StoreError, StoreResult, TlsDay, add_tls_sessions, tls_sessions,
 };
-use futures_util::StreamExt as _;
-use futures_util::stream;
+use futures_util::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
 use self::sessions::{NewSessions, beginning, day_of};
@@ -93,26 +93,19 @@ impl TlsReports {
         failure: Option<SessionFailure>,
     ) {
         let today = self.today();
-        let known = self.asked().peek(&domain.canonical()).copied().flatten();
+        let known = self
+            .asked
+            .lock()
+            .peek(&domain.canonical())
+            .copied()
+            .flatten();
         if known != Some((today, false)) {
-            self.new_sessions().count(today, domain, policy, failure);
+            self.new.lock().count(today, domain, policy, failure);
         }
     }
 
     fn today(&self) -> u64 {
         day_of(self.clock.wall())
-    }
-
-    fn new_sessions(&self) -> MutexGuard<'_, NewSessions> {
-        self.new.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn asked(&self) -> MutexGuard<'_, LruMap<Domain, Option<(u64, bool)>>> {
-        self.asked.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn failed(&self) -> MutexGuard<'_, LruMap<Domain, Backoff>> {
-        self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -121,21 +114,21 @@ impl TlsReports {
     /// Adds to the new counts what the DNS knows, so that they can be saved.
     async fn complete(&self) {
         self.forget_unwanted().await;
-        if self.new_sessions().is_empty() {
+        if self.new.lock().is_empty() {
             return;
         }
         // Other servers know this one by these addresses.
         if let Ok(addresses) = self.resolver.addresses(&self.hostname).await.result {
-            self.new_sessions().set_sender(&addresses);
+            self.new.lock().set_sender(&addresses);
         }
     }
 
     /// Forgets the counts of domains that want no reports. Those are most.
     async fn forget_unwanted(&self) {
         let today = self.today();
-        let domains = self.new_sessions().domains();
+        let domains = self.new.lock().domains();
         let ask = async |domain: Domain| {
-            let known = self.asked().peek(&domain).copied().flatten();
+            let known = self.asked.lock().peek(&domain).copied().flatten();
             let wants_reports = match known {
                 Some((day, wants_reports)) if day == today => wants_reports,
                 _ => match self.record(&domain).await {
@@ -144,9 +137,9 @@ impl TlsReports {
                     Err(_) => return,
                 },
             };
-            *self.asked().entry(&domain) = Some((today, wants_reports));
+            *self.asked.lock().entry(&domain) = Some((today, wants_reports));
             if !wants_reports {
-                self.new_sessions().forget(&domain);
+                self.new.lock().forget(&domain);
             }
         };
         stream::iter(domains)
@@ -168,14 +161,14 @@ impl TlsReports {
 
     /// Adds the new counts to those of the store.
     async fn save(&self) {
-        let new = std::mem::take(&mut *self.new_sessions());
+        let new = std::mem::take(&mut *self.new.lock());
         if new.is_empty() {
             return;
         }
         let saved = self.add(new.days()).await;
         if let Err(error) = saved {
             queue_failed(&error);
-            self.new_sessions().put_back(new);
+            self.new.lock().put_back(new);
         }
     }
 
@@ -194,7 +187,7 @@ impl TlsReports {
         let (now, wall) = (self.clock.now(), self.clock.wall());
         let yesterday = day_of(wall).saturating_sub(1);
         let mut days = tls_sessions(&*self.store).await?;
-        let failed = self.failed();
+        let failed = self.failed.lock();
         days.retain(|one| {
             let pauses = failed.peek(&one.domain);
             let pauses = pauses.is_some_and(|backoff| backoff.is_pausing(now));
@@ -206,7 +199,7 @@ impl TlsReports {
 
     /// Notes that a domain needs no further report of a day.
     async fn finish(&self, day: &TlsDay) -> StoreResult<()> {
-        *self.failed().entry(&day.domain) = Backoff::default();
+        *self.failed.lock().entry(&day.domain) = Backoff::default();
         let reported = TlsDay {
             day: day.day,
             domain: day.domain.clone(),
@@ -218,7 +211,7 @@ impl TlsReports {
 
     /// Lets a report wait that could not be sent. Returns whether the domain got its last one.
     fn put_off(&self, day: &TlsDay) -> bool {
-        let mut failed = self.failed();
+        let mut failed = self.failed.lock();
         let backoff = failed.entry(&day.domain);
         let is_new = !backoff.has_failed();
         backoff.fail(self.clock.now());

@@ -23,17 +23,17 @@ struct TestClock(Mutex<Duration>);
 
 impl TestClock {
     fn pass(&self, hours: u64) {
-        *self.0.lock().unwrap() += Duration::from_hours(hours);
+        *self.0.lock() += Duration::from_hours(hours);
     }
 }
 
 impl Clock for TestClock {
     fn now(&self) -> Moment {
-        Moment::default().after(*self.0.lock().unwrap())
+        Moment::default().after(*self.0.lock())
     }
 
     fn wall(&self) -> UnixTime {
-        later(beginning(DAY), *self.0.lock().unwrap())
+        later(beginning(DAY), *self.0.lock())
     }
 
     fn sleep(&self, _: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {

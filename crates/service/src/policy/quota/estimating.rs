@@ -1,7 +1,6 @@
 //! Quotas in a store that several nodes share: the usage is estimated from notes and counts.
 
-use std::collections::HashMap;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cassmail_mail::AccountId;
 use cassmail_smtp::server::NoRoom;
@@ -85,17 +84,25 @@ impl Quotas {
     /// Writes the notes of this node, then reads those of all nodes.
     async fn exchange(&self, account: AccountId) -> StoreResult<()> {
         self.write(account).await?;
-        let asked = self.lock().get(&account).map(UsageEstimate::noted);
+        let asked = self
+            .estimates
+            .lock()
+            .get(&account)
+            .map(UsageEstimate::noted);
         let read = self.store.usage(account).await?;
         let now = self.clock.now();
-        if let (Some(asked), Some(estimate)) = (asked, self.lock().get_mut(&account)) {
+        if let (Some(asked), Some(estimate)) = (asked, self.estimates.lock().get_mut(&account)) {
             estimate.take(self.options.node, read, asked, now);
         }
         Ok(())
     }
 
     async fn write(&self, account: AccountId) -> StoreResult<()> {
-        let unsaved = self.lock().get(&account).map(UsageEstimate::unsaved);
+        let unsaved = self
+            .estimates
+            .lock()
+            .get(&account)
+            .map(UsageEstimate::unsaved);
         let unsaved = unsaved.unwrap_or_default();
         let Unsaved { delivered, counted } = unsaved.clone();
         if let Some(delivered) = delivered {
@@ -107,7 +114,7 @@ impl Quotas {
         if let Some(counted) = counted {
             self.store.put_counted(account, counted).await?;
         }
-        if let Some(estimate) = self.lock().get_mut(&account) {
+        if let Some(estimate) = self.estimates.lock().get_mut(&account) {
             estimate.written(&unsaved);
         }
         Ok(())
@@ -122,7 +129,7 @@ impl Quotas {
     }
 
     fn exchange_lock(&self, account: AccountId) -> Option<Arc<tokio::sync::Mutex<()>>> {
-        let all = self.lock();
+        let all = self.estimates.lock();
         all.get(&account)
             .map(|estimate| Arc::clone(&estimate.exchange_lock))
     }
@@ -134,7 +141,7 @@ impl Quotas {
         limits: QuotaLimits,
         step: impl FnOnce(&mut UsageEstimate) -> T,
     ) -> Option<T> {
-        let mut all = self.lock();
+        let mut all = self.estimates.lock();
         let most = self.options.remembered;
         let estimate = entry(&mut all, account, most, UsageEstimate::is_busy)?;
         estimate.limits = limits;
@@ -147,11 +154,11 @@ impl Quotas {
         let (own, now) = (self.options.node, self.clock.now());
         let cache_ttl = self.options.cache_ttl;
         let estimate = |estimate: &UsageEstimate| estimate.used_now(own, now, cache_ttl);
-        if let Some(used) = self.lock().get(&account).and_then(estimate) {
+        if let Some(used) = self.estimates.lock().get(&account).and_then(estimate) {
             return Ok(Some(used));
         }
         let mut notes = self.store.usage(account).await?;
-        if let Some(estimate) = self.lock().get(&account) {
+        if let Some(estimate) = self.estimates.lock().get(&account) {
             estimate.correct(&mut notes, own);
         }
         Ok(notes.estimate())
@@ -169,7 +176,7 @@ impl Quotas {
     /// Writes the notes that are missing in the store.
     pub(super) async fn flush_estimates(self: &Arc<Self>) {
         let unsaved: Vec<_> = {
-            let all = self.lock();
+            let all = self.estimates.lock();
             let unsaved = all.iter().filter(|(_, estimate)| estimate.has_unsaved());
             unsaved.map(|(account, _)| *account).collect()
         };
@@ -198,6 +205,7 @@ impl Quotas {
     /// yet.
     async fn save_notes(&self, account: AccountId) -> StoreResult<()> {
         let is_read = self
+            .estimates
             .lock()
             .get(&account)
             .is_some_and(UsageEstimate::is_read);
@@ -205,11 +213,5 @@ impl Quotas {
             self.exchange(account).await?;
         }
         self.write(account).await
-    }
-
-    pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<AccountId, UsageEstimate>> {
-        self.estimates
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,9 +3,6 @@
 //! The store is asked for each message, and answers from memory. This node adds the messages that
 //! are being stored. It notes one thing: since when a mailbox has been full.
 
-use std::collections::HashMap;
-use std::sync::{MutexGuard, PoisonError};
-
 use cassmail_mail::AccountId;
 use cassmail_smtp::server::NoRoom;
 use cassmail_store::{MailboxCount, StoreResult, Usage, Work};
@@ -133,14 +130,15 @@ impl Quotas {
         let is_near = |mailbox: &ExactMailbox| mailbox.fullness() != Fullness::Ample;
         for account in self.exact_accounts(is_near) {
             let before = self
-                .lock_exact()
+                .exact
+                .lock()
                 .get(&account)
                 .map(|mailbox| mailbox.stored);
             let Some(exact) = self.store.exact_usage(account) else {
                 continue;
             };
             let exact = exact.await?;
-            if let Some(mailbox) = self.lock_exact().get_mut(&account) {
+            if let Some(mailbox) = self.exact.lock().get_mut(&account) {
                 mailbox.look(exact, before.unwrap_or_default());
             }
         }
@@ -152,7 +150,8 @@ impl Quotas {
 
     async fn note_full_since(&self, account: AccountId) -> StoreResult<()> {
         let known = self
-            .lock_exact()
+            .exact
+            .lock()
             .get(&account)
             .map(|mailbox| (mailbox.used, mailbox.full_since));
         let Some((usage, full_since)) = known else {
@@ -167,14 +166,14 @@ impl Quotas {
             seen: notes.delivered,
         };
         self.store.put_counted(account, counted).await?;
-        if let Some(mailbox) = self.lock_exact().get_mut(&account) {
+        if let Some(mailbox) = self.exact.lock().get_mut(&account) {
             mailbox.noted_full_since = full_since;
         }
         Ok(())
     }
 
     fn exact_accounts(&self, which: impl Fn(&ExactMailbox) -> bool) -> Vec<AccountId> {
-        let all = self.lock_exact();
+        let all = self.exact.lock();
         let found = all.iter().filter(|(_, mailbox)| which(mailbox));
         found.map(|(account, _)| *account).collect()
     }
@@ -186,15 +185,11 @@ impl Quotas {
         limits: QuotaLimits,
         step: impl FnOnce(&mut ExactMailbox) -> T,
     ) -> Option<T> {
-        let mut all = self.lock_exact();
+        let mut all = self.exact.lock();
         let most = self.options.remembered;
         let mailbox = entry(&mut all, account, most, ExactMailbox::is_busy)?;
         mailbox.limits = limits;
         Some(step(mailbox))
-    }
-
-    pub(super) fn lock_exact(&self) -> MutexGuard<'_, HashMap<AccountId, ExactMailbox>> {
-        self.exact.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -22,13 +22,14 @@ mod recount;
 mod rule;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, MaildropEntry, MessageId};
 use cassmail_smtp::server::NoRoom;
 use cassmail_store::{CountingNode, ErrorKind, Quota, Store, StoreError, StoreResult, Usage};
 use cassmail_telemetry::{Metrics, Outcome, chain, event};
+use parking_lot::Mutex;
 
 use crate::clock::Clock;
 pub(crate) use estimate::CountBasis;
@@ -226,7 +227,7 @@ impl Quotas {
 
     /// The basis of a listing that begins now.
     pub(crate) fn before_listing(&self, account: AccountId) -> CountBasis {
-        let all = self.lock();
+        let all = self.estimates.lock();
         let estimate = all.get(&account);
         estimate.map_or_else(CountBasis::default, |estimate| {
             estimate.basis(self.options.node)
@@ -263,7 +264,7 @@ impl Quotas {
         outcome: Outcome,
     ) {
         if outcome == Outcome::Failed {
-            if let Some(estimate) = self.lock().get_mut(&listed_sizes.account) {
+            if let Some(estimate) = self.estimates.lock().get_mut(&listed_sizes.account) {
                 estimate.invalidate();
             }
             return;
@@ -362,9 +363,9 @@ impl Quotas {
 
     /// Runs `step` on what is known of a mailbox, if there is something.
     fn with_reserved(&self, account: AccountId, step: impl FnOnce(&mut dyn ReservedRoom)) {
-        if let Some(mailbox) = self.lock_exact().get_mut(&account) {
+        if let Some(mailbox) = self.exact.lock().get_mut(&account) {
             step(mailbox);
-        } else if let Some(estimate) = self.lock().get_mut(&account) {
+        } else if let Some(estimate) = self.estimates.lock().get_mut(&account) {
             step(estimate);
         }
     }
@@ -377,10 +378,10 @@ impl Quotas {
     /// Updates the metrics of full and nearly full mailboxes, as far as this node knows them.
     fn update_metrics(&self) {
         let own = self.options.node;
-        let estimates = self.lock();
+        let estimates = self.estimates.lock();
         let mut known: Vec<_> = estimates.values().map(|one| one.fullness(own)).collect();
         drop(estimates);
-        known.extend(self.lock_exact().values().map(ExactMailbox::fullness));
+        known.extend(self.exact.lock().values().map(ExactMailbox::fullness));
         let count = |wanted| known.iter().filter(|&&one| one == wanted).count();
         self.metrics
             .quota_fullness(count(Fullness::Nearly), count(Fullness::Full));

@@ -5,13 +5,14 @@
 //! the steady clock from then on. Nodes of a cluster share the note. Before there is one, the store
 //! tells when it was written to last.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
 use cassmail_store::{RecordKind, Store, StoreError};
 use cassmail_telemetry::{Metrics, chain, event};
 use cassmail_wire::Moment;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::lease;
@@ -99,7 +100,7 @@ impl TrustedClock {
 
     /// The time by what is known: that of the clock, unless it is doubted.
     pub(crate) fn time(&self) -> UnixTime {
-        match &mut *self.known() {
+        match &mut *self.known.lock() {
             Some(known) => {
                 self.compare(known);
                 known.note.timeline.time()
@@ -133,7 +134,7 @@ impl TrustedClock {
     /// stays for the shortest time, measured without the time that was in doubt.
     pub async fn confirm(&self) -> Result<ClockCheck, StoreError> {
         let checked = self.check().await?;
-        let known = self.known().clone();
+        let known = self.known.lock().clone();
         let Some(mut known) = known.filter(|known| known.doubt.is_some()) else {
             return Ok(checked);
         };
@@ -144,16 +145,12 @@ impl TrustedClock {
         known.note.confirmed = known.note.confirmed.saturating_add(1);
         self.put(&known.note).await?;
         self.report(&known);
-        *self.known() = Some(known.clone());
+        *self.known.lock() = Some(known.clone());
         Ok(self.checked(&known))
     }
 
     fn clocks(&self) -> (Moment, UnixTime) {
         (self.clock.now(), self.clock.wall())
-    }
-
-    fn known(&self) -> MutexGuard<'_, Option<ClockState>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn put(&self, note: &ClockNote) -> Result<(), StoreError> {
@@ -182,7 +179,7 @@ impl TrustedClock {
     }
 
     fn compare_with(&self, noted: ClockNote) -> ClockState {
-        let mut slot = self.known();
+        let mut slot = self.known.lock();
         let mut known = match slot.take() {
             Some(known) if known.note.confirmed >= noted.confirmed => known,
             // A clock was confirmed on another node.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use cassmail_service::{Clock as _, OutboundHandler};
 use cassmail_smtp::client::Session;
@@ -10,6 +10,7 @@ use cassmail_wire::{
     CertificateCheck, CloseReason, ConnectFailure, ConnectionEnd, Handler, ProtocolSession, Step,
     TlsFailure, TlsParameters,
 };
+use parking_lot::Mutex;
 
 use crate::node::{StillClock, tls};
 
@@ -57,7 +58,7 @@ impl RemoteServers {
     /// (`.`), or to the connection (the address). With an address and a space in front, a command
     /// means only that server; `second MAIL` means each MAIL after the first of a connection.
     pub(crate) fn set(&self, what: &str, behaviour: Option<Behaviour>) {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         match behaviour {
             Some(behaviour) => drop(state.rules.insert(what.to_owned(), behaviour)),
             None => drop(state.rules.remove(what)),
@@ -66,12 +67,12 @@ impl RemoteServers {
 
     /// Lets servers that offer STARTTLS support it.
     pub(crate) fn set_certificate(&self, certificate: ServerCertificate) {
-        self.state.lock().unwrap().certificate = Some(certificate);
+        self.state.lock().certificate = Some(certificate);
     }
 
     /// Why the client refuses TLS, or the server does.
     fn tls_error(&self, check: &CertificateCheck) -> Option<(TlsFailure, &'static str)> {
-        match (self.state.lock().unwrap().certificate, check) {
+        match (self.state.lock().certificate, check) {
             (None, _) => Some((TlsFailure::Handshake, "no common TLS version")),
             (Some(ServerCertificate::Expired), CertificateCheck::Authorities) => {
                 Some((TlsFailure::Expired, "the certificate expired"))
@@ -82,7 +83,7 @@ impl RemoteServers {
 
     /// The result of a handshake that has not failed.
     fn handshake(&self, check: &CertificateCheck) -> TlsParameters {
-        let certificate = self.state.lock().unwrap().certificate;
+        let certificate = self.state.lock().certificate;
         let is_expired = certificate == Some(ServerCertificate::Expired);
         let flaw = (TlsFailure::Expired, "the certificate expired".to_owned());
         TlsParameters {
@@ -93,7 +94,7 @@ impl RemoteServers {
 
     /// Lets an address answer or not.
     pub(crate) fn set_down(&self, address: &str, is_down: bool) {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         state.down.retain(|other| other != address);
         if is_down {
             state.down.push(address.to_owned());
@@ -102,34 +103,34 @@ impl RemoteServers {
 
     /// How often a recipient has got a message.
     pub(crate) fn copies(&self, recipient: &str) -> usize {
-        let state = self.state.lock().unwrap();
+        let state = self.state.lock();
         state.inbox.iter().filter(|(to, _)| to == recipient).count()
     }
 
     /// The last MAIL command.
     pub(crate) fn last_mail(&self) -> String {
-        self.state.lock().unwrap().last_mail.clone()
+        self.state.lock().last_mail.clone()
     }
 
     /// The text of the last message.
     pub(crate) fn last_text(&self) -> String {
-        let state = self.state.lock().unwrap();
+        let state = self.state.lock();
         state.inbox.last().map(|(_, text)| text.clone()).unwrap()
     }
 
     /// The addresses to which connections were opened so far.
     pub(crate) fn connections(&self) -> Vec<String> {
-        let state = self.state.lock().unwrap();
+        let state = self.state.lock();
         state.connections.iter().map(ToString::to_string).collect()
     }
 
     /// The texts that were received so far, each counted once for all its recipients.
     pub(crate) fn messages(&self) -> usize {
-        self.state.lock().unwrap().messages
+        self.state.lock().messages
     }
 
     fn behaviour(&self, what: &str) -> Option<Behaviour> {
-        self.state.lock().unwrap().rules.get(what).copied()
+        self.state.lock().rules.get(what).copied()
     }
 
     /// Opens a connection and drives its session, as `net` does.
@@ -141,7 +142,7 @@ impl RemoteServers {
         clock: Arc<StillClock>,
     ) -> (Session, OutboundHandler, ConnectionEnd) {
         let is_down = {
-            let mut state = self.state.lock().unwrap();
+            let mut state = self.state.lock();
             state.connections.push(to);
             state.down.contains(&to.ip().to_string())
         };
@@ -282,7 +283,7 @@ impl Conversation {
             }
             "MAIL" => {
                 self.recipients.clear();
-                command.clone_into(&mut self.servers.state.lock().unwrap().last_mail);
+                command.clone_into(&mut self.servers.state.lock().last_mail);
                 self.transactions += 1;
                 let is_limited = self.servers.behaviour("second MAIL").is_some();
                 let what = if is_limited && self.transactions > 1 {
@@ -323,7 +324,7 @@ impl Conversation {
         self.is_in_text = false;
         let reply = self.reply(".", "250 2.0.0 queued as 7");
         if reply.is_empty() || reply.starts_with('2') {
-            let mut state = self.servers.state.lock().unwrap();
+            let mut state = self.servers.state.lock();
             let recipients = std::mem::take(&mut self.recipients);
             let copies = recipients.into_iter().map(|to| (to, text.to_owned()));
             state.inbox.extend(copies);

@@ -15,7 +15,7 @@ const POLICY: &str = "version: STSv1\nmode: enforce\nmx: mx.strict.example\nmax_
 /// A world in which the policy of `strict.example` can be fetched.
 async fn with_policy(policy: &'static str) -> World {
     let world = World::new().await;
-    *world.web.file.lock().unwrap() = Some(policy);
+    *world.web.file.lock() = Some(policy);
     world
 }
 
@@ -66,7 +66,7 @@ async fn a_policy_is_fetched_once_from_the_web_server_of_its_domain() {
         world.send(&[EVE, ANN]).await;
     }
     world.settle();
-    let requests = world.web.requests.lock().unwrap().clone();
+    let requests = world.web.requests.lock().clone();
     assert_eq!(requests.len(), 1);
     assert_eq!(requests[0].host, "mta-sts.strict.example");
     assert_eq!(requests[0].path, "/.well-known/mta-sts.txt");
@@ -88,7 +88,7 @@ async fn a_policy_holds_after_a_restart_and_while_it_cannot_be_fetched() {
     let mut world = with_policy(POLICY).await;
     world.send(&[EVE]).await;
     world.pass(HOUR, MINUTE);
-    *world.web.file.lock().unwrap() = None;
+    *world.web.file.lock() = None;
     let mut world = world.crash(|_| {});
     world.pass(20 * HOUR, 10 * MINUTE);
     assert_eq!(world.servers.copies(EVE), 0);

@@ -119,19 +119,19 @@ async fn a_domain_gets_one_signed_report_by_mail_on_the_next_day_even_if_its_tls
 #[tokio::test]
 async fn a_report_to_a_web_server_is_repeated_until_the_server_has_it() {
     let mut world = world().await;
-    *world.web.file.lock().unwrap() = Some(TESTING);
+    *world.web.file.lock() = Some(TESTING);
     send(&mut world, MODY).await;
     world.servers.set_certificate(ServerCertificate::Expired);
     send(&mut world, MODY).await;
     assert_eq!(world.servers.copies(MODY), 2);
     world.pass(HOUR, 10 * MINUTE);
-    *world.web.file.lock().unwrap() = None;
+    *world.web.file.lock() = None;
     world.pass(6 * HOUR, 10 * MINUTE);
-    let tries = world.web.posts.lock().unwrap().len();
+    let tries = world.web.posts.lock().len();
     assert!((2..20).contains(&tries), "{tries}");
-    *world.web.file.lock().unwrap() = Some(TESTING);
+    *world.web.file.lock() = Some(TESTING);
     world.pass(10 * HOUR, 10 * MINUTE);
-    let posts = world.web.posts.lock().unwrap().clone();
+    let posts = world.web.posts.lock().clone();
     assert_eq!(posts.len(), tries + 1);
     let ((first, sent), (last, file)) = (&posts[0], &posts[tries]);
     assert_eq!((first, sent), (last, file), "a repetition is the same");
@@ -155,7 +155,7 @@ async fn a_report_to_a_web_server_is_repeated_until_the_server_has_it() {
 #[tokio::test]
 async fn the_counts_of_a_day_survive_restarts_and_are_added_up_over_nodes() {
     let mut one = world().await;
-    *one.web.file.lock().unwrap() = Some(TESTING);
+    *one.web.file.lock() = Some(TESTING);
     send(&mut one, MODY).await;
     one.pass(12 * MINUTE, MINUTE);
     let mut one = one.crash(|_| {});
@@ -166,7 +166,7 @@ async fn the_counts_of_a_day_survive_restarts_and_are_added_up_over_nodes() {
         one.pass(10 * MINUTE, 10 * MINUTE);
         other.settle();
     }
-    let posts = one.web.posts.lock().unwrap();
+    let posts = one.web.posts.lock();
     let [(_, file)] = &posts[..] else {
         panic!("{posts:?}");
     };
@@ -176,8 +176,8 @@ async fn the_counts_of_a_day_survive_restarts_and_are_added_up_over_nodes() {
 #[tokio::test]
 async fn there_are_no_reports_if_they_are_off() {
     let mut world = world().await.crash(|options| options.tls_reports = false);
-    *world.web.file.lock().unwrap() = Some(TESTING);
+    *world.web.file.lock() = Some(TESTING);
     send(&mut world, MODY).await;
     world.pass(12 * HOUR, 10 * MINUTE);
-    assert_eq!(world.web.posts.lock().unwrap().len(), 0);
+    assert_eq!(world.web.posts.lock().len(), 0);
 }

@@ -3,8 +3,8 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
@@ -29,6 +29,7 @@ use cassmail_wire::{
 };
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::remote_servers::RemoteServers;
@@ -106,8 +107,8 @@ pub(crate) struct TestWeb {
 
 impl HttpsClient for TestWeb {
     fn get(&self, request: HttpsRequest) -> HttpsExchange<'_, HttpsFile> {
-        self.requests.lock().unwrap().push(request);
-        let file = *self.file.lock().unwrap();
+        self.requests.lock().push(request);
+        let file = *self.file.lock();
         let file = file.map(|text| HttpsFile {
             media_type: "text/plain; charset=utf-8".to_owned(),
             content: Bytes::from_static(text.as_bytes()),
@@ -116,8 +117,8 @@ impl HttpsClient for TestWeb {
     }
 
     fn post(&self, request: HttpsRequest, file: HttpsFile) -> HttpsExchange<'_, ()> {
-        self.posts.lock().unwrap().push((request, file));
-        let answers = self.file.lock().unwrap().is_some();
+        self.posts.lock().push((request, file));
+        let answers = self.file.lock().is_some();
         let answer = answers.then_some(()).ok_or(HttpsError::TimedOut);
         Box::pin(std::future::ready(answer))
     }

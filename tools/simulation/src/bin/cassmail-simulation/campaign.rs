@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError, mpsc};
+use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use parking_lot::Mutex;
 
 use crate::reduction::reduce_and_show;
 use crate::say;
@@ -102,7 +103,7 @@ impl Campaign {
 
     fn run_all(&self, seeds: impl Iterator<Item = u64> + Send) -> Result<Results> {
         let (began_at, seeds) = (real_time(), Mutex::new(Some(seeds)));
-        let remaining = || seeds.lock().unwrap_or_else(PoisonError::into_inner);
+        let remaining = || seeds.lock();
         let is_in_time = |_: &u64| {
             self.time_limit
                 .is_none_or(|limit| began_at.elapsed() < limit)
