@@ -7,8 +7,8 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use cassmail_config::{Dane, OutboundMode, SecretError, Settings};
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
-use cassmail_mail::Secret;
-use cassmail_net::{Authorities, Clock, Network, TlsClient, WebClient};
+use cassmail_mail::{Network, Secret};
+use cassmail_net::{Authorities, Clock, TlsClient, WebClient};
 use cassmail_service::{
     DomainRoute, OutboundOptions, OutboundSetup, RecipientCheck, SigningOptions, Smarthost,
     SmarthostLogin, SmarthostTls, StoreSecret, TokenSource,

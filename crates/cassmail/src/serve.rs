@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use cassmail_admin::ReloadResult;
 use cassmail_config::{Listener, Loaded, LogFormat, OutboundMode, Role, Settings, StoreKind};
+use cassmail_mail::Network;
 use cassmail_net::{
-    Certificates, Clock, Inherited, Network, Server, ServerOptions, Shutdown, ShutdownStage,
-    WebClient,
+    Certificates, Clock, Inherited, Server, ServerOptions, Shutdown, ShutdownStage, WebClient,
 };
 use cassmail_store::{Health, Store};
 use cassmail_telemetry::{Metrics, chain, event, logs, panics};
@@ -17,17 +17,16 @@ use crate::admin_ports::{AdminPorts, AppContext};
 use crate::cli::{ServeArgs, Target};
 use crate::cluster::MissingSchema;
 use crate::dev::{self, Folder, Ports};
-use crate::domain_advice;
 use crate::exit::{Failure, Outcome};
 use crate::listeners::listen;
-use crate::outbound::Passwords;
+use crate::outbound::{self, Passwords};
 use crate::pickup::{self, PickupThread};
 use crate::process_control::{ProcessControl, ReloadRequests};
 use crate::reload::{Reloadable, Reloader, watch_certificates};
-use crate::settings::Override;
+use crate::settings::{self, Override};
 use crate::signals::{SignalAction, Signals};
 use crate::wiring::{self, OpenStore};
-use crate::{connect, old_servers, outbound, settings};
+use crate::{connect, domain_advice, old_servers};
 
 /// After the store has failed, sessions may send their last replies for this long.
 const LAST_REPLIES: Duration = Duration::from_secs(1);

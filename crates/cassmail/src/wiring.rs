@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use cassmail_config::{BareNewline, Listener, LocalPartCase, Role, Settings, StoreKind};
-use cassmail_mail::{Domain, IdMinter, NodeId};
-use cassmail_net::{CertificateFiles, Clock, Network, ServerOptions, UnixSocket};
+use cassmail_mail::{Domain, IdMinter, Network, NodeId};
+use cassmail_net::{CertificateFiles, Clock, ServerOptions, UnixSocket};
 use cassmail_service::{
     CacheTtl, CpuWork, Days, DirectoryOptions, FullForLong, LoginOptions, MaildropLock,
     OAuthOptions, OAuthTokens, OutboundSetup, PasswordOptions, Pop3Options, Proxies, QuotaLimits,

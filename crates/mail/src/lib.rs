@@ -27,6 +27,7 @@ mod entry;
 mod envelope;
 mod hex;
 mod id;
+mod network;
 mod priority;
 mod queue;
 mod receipt;
@@ -46,6 +47,7 @@ pub use entry::{MaildropEntry, SurrogateSize, delivered_to_length, delivered_to_
 pub use envelope::{Delivery, Owner, ReversePath};
 pub use hex::hex;
 pub use id::{AccountId, IdMinter, MessageId, MessageIdError, NodeId};
+pub use network::{Network, NetworkError};
 pub use priority::Priority;
 pub use queue::{EntryId, EntryIdError, QueueHint, QueuePart, RemoteDelivery};
 pub use receipt::{Removed, Stored};

@@ -33,7 +33,6 @@ mod inherited;
 mod limits;
 mod link;
 mod listener;
-mod network;
 mod observer;
 mod outgoing;
 pub mod proxy;
@@ -55,7 +54,6 @@ pub use link::Traffic;
 pub use listener::{
     ListenAddress, ListenError, ListenerSpec, PortOwner, PortUse, TlsUse, UnixSocket,
 };
-pub use network::{Network, NetworkError};
 pub use observer::{Event, NoObserver, Observer};
 pub use outgoing::Connector;
 pub use server::{Server, ServerOptions, ShutdownReport, raise_open_files};

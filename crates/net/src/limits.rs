@@ -5,12 +5,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::Network;
 use cassmail_telemetry::Limit;
 use cassmail_wire::{ConnectionRefusal, Load, Moment, Rate, Source, Standing, TokenBucket};
 use parking_lot::Mutex;
 
 use crate::budget::Budget;
-use crate::network::{Network, network_of};
 
 /// Limits on the connections of the process.
 #[derive(Debug, Clone)]
@@ -58,7 +58,7 @@ impl Limits {
         };
         let is_exempt = self.exempt.iter().any(|network| network.contains(address));
         Source {
-            network: network_of(address, prefix),
+            network: Network::new(address, prefix).map_or(address, |network| network.bounds()[0]),
             standing: if is_exempt {
                 Standing::Exempt
             } else {

@@ -26,7 +26,6 @@ mod import;
 mod login;
 mod lookup_cache;
 mod lru;
-mod network;
 mod old_server;
 mod outbound;
 mod pickup;

@@ -67,7 +67,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "cassmail-net",
-        &["wire", "telemetry"],
+        &["mail", "wire", "telemetry"],
         &["fjall", "scylla", "toml", "axum"],
     ),
     (

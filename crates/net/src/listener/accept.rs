@@ -6,6 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::Network;
 use cassmail_telemetry::{Label as _, event};
 use cassmail_wire::{
     Acceptor, CloseReason, ConnectionRefusal, Moment, Peer, SessionId, TlsParameters,
@@ -19,7 +20,6 @@ use crate::clock::{Clock, Timer};
 use crate::drive::{ConnectionOutcome, Driver, DriverContext, Side};
 use crate::limits::{ConnectionLimiter, ConnectionPermit, ListenerLimiter, Log, RefusedConnection};
 use crate::link::{Link, Traffic};
-use crate::network::Network;
 use crate::observer::{Event, Observer};
 use crate::proxy::{self, ParseProgress, ProxyAddresses, ProxyError};
 use crate::server::SessionIds;

@@ -17,8 +17,9 @@ pub use port_owner::{PortOwner, PortUse};
 pub use socket::UnixSocket;
 pub(crate) use socket::bind as bind_socket;
 
+use cassmail_mail::Network;
+
 use crate::inherited::InheritedSocket;
-use crate::network::Network;
 use crate::observer::{NoObserver, Observer};
 use crate::tls::TlsService;
 

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, MessageId, UnixTime};
+use cassmail_mail::{AccountId, Address, MessageId, Network, UnixTime};
 use cassmail_store::{
     AddressEntry, EventId, EventKind, ResolvedRecipient, Search, Store, StoreResult, TraceEvent,
     TraceKey, TraceQuery,
@@ -15,7 +15,6 @@ use cassmail_store::{
 
 use crate::clock::Clock;
 use crate::directory::Directory;
-use crate::network::is_within;
 
 /// Events per read.
 const PAGE: usize = 200;
@@ -82,10 +81,7 @@ pub struct MessageLocation {
 
 /// A network that is small enough to be searched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SourceRange {
-    network: IpAddr,
-    prefix: u32,
-}
+pub struct SourceRange(Network);
 
 /// The text is not such a network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -98,33 +94,22 @@ impl FromStr for SourceRange {
     type Err = SourceRangeError;
 
     fn from_str(text: &str) -> Result<Self, SourceRangeError> {
-        let (address, prefix) = match text.split_once('/') {
-            Some((address, prefix)) => (address, Some(prefix)),
-            None => (text, None),
-        };
-        let network: IpAddr = address.parse().map_err(|_| SourceRangeError)?;
-        let (least, most) = match network {
-            IpAddr::V4(_) => (24, 32),
-            IpAddr::V6(_) => (64, 128),
-        };
-        let prefix = prefix.map_or(Ok(most), str::parse);
-        let prefix = prefix.map_err(|_| SourceRangeError)?;
-        if !(least..=most).contains(&prefix) {
-            return Err(SourceRangeError);
-        }
-        Ok(Self { network, prefix })
+        let network: Network = text.parse().map_err(|_| SourceRangeError)?;
+        let min_prefix = if network.address().is_ipv4() { 24 } else { 64 };
+        let is_small = network.prefix() >= min_prefix;
+        is_small.then_some(Self(network)).ok_or(SourceRangeError)
     }
 }
 
 impl fmt::Display for SourceRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.network, self.prefix)
+        self.0.fmt(f)
     }
 }
 
 impl SourceRange {
     fn contains(&self, address: IpAddr) -> bool {
-        is_within(address, self.network, self.prefix)
+        self.0.contains(address)
     }
 }
 
@@ -264,7 +249,9 @@ impl TraceSearch {
             let keys = self.keys_of(Some(address)).await?;
             return Ok(keys.into_iter().map(Some).collect());
         }
-        let source = criteria.source.map(|range| TraceKey::source(range.network));
+        let source = criteria
+            .source
+            .map(|range| TraceKey::source(range.0.address()));
         Ok(vec![source])
     }
 

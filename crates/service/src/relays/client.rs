@@ -1,18 +1,16 @@
 //! Relay clients: networks of devices, and users of the machine.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::Ipv6Addr;
 use std::str::FromStr;
 
-use cassmail_mail::LocalPart;
-
-use crate::network::is_within;
+use cassmail_mail::{LocalPart, Network};
 
 /// The shortest prefix of an IPv4 network: that of 10.0.0.0/8. More would be an open relay.
-const MIN_IPV4_PREFIX: u32 = 8;
+const MIN_IPV4_PREFIX: u8 = 8;
 
 /// The shortest prefix of an IPv6 network: that of a site.
-const MIN_IPV6_PREFIX: u32 = 48;
+const MIN_IPV6_PREFIX: u8 = 48;
 
 /// The first 32 bits of IPv6 addresses that stand for IPv4 addresses: mapped and compatible ones,
 /// and those of NAT64. A small network of them is the whole IPv4 internet.
@@ -32,10 +30,7 @@ pub enum RelayClient {
 
 /// A network that is small enough to relay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RelayNetwork {
-    first: IpAddr,
-    prefix: u32,
-}
+pub struct RelayNetwork(pub(super) Network);
 
 /// The name of a user of the machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,7 +44,7 @@ pub enum RelayClientError {
     NoNetwork,
     /// The network has a shorter prefix than this one.
     #[error("too large, strangers could relay; expected a prefix of at least /{0}")]
-    TooLarge(u32),
+    TooLarge(u8),
     /// An IPv6 network that stands for IPv4 addresses.
     #[error("these IPv6 addresses stand for IPv4 addresses; name the IPv4 network instead")]
     EmbeddedIpv4,
@@ -80,69 +75,36 @@ impl RelayClient {
     }
 }
 
-impl RelayNetwork {
-    pub(super) fn contains(&self, address: IpAddr) -> bool {
-        is_within(address, self.first, self.prefix)
-    }
-
-    pub(super) fn prefix(&self) -> u32 {
-        self.prefix
-    }
-
-    /// The first and the last address.
-    pub(super) fn bounds(&self) -> [IpAddr; 2] {
-        match self.first {
-            IpAddr::V4(address) => {
-                let (bits, hosts) = (address.to_bits(), u32::MAX.unbounded_shr(self.prefix));
-                [bits & !hosts, bits | hosts].map(|bits| Ipv4Addr::from_bits(bits).into())
-            }
-            IpAddr::V6(address) => {
-                let (bits, hosts) = (address.to_bits(), u128::MAX.unbounded_shr(self.prefix));
-                [bits & !hosts, bits | hosts].map(|bits| Ipv6Addr::from_bits(bits).into())
-            }
-        }
-    }
-}
-
 impl FromStr for RelayNetwork {
     type Err = RelayClientError;
 
     fn from_str(text: &str) -> Result<Self, RelayClientError> {
-        let (address, prefix) = match text.split_once('/') {
-            Some((address, prefix)) => (address, Some(prefix)),
-            None => (text, None),
+        let given: Network = text.parse().map_err(|_| RelayClientError::NoNetwork)?;
+        let [first, _] = given.bounds();
+        let min_prefix = if first.is_ipv4() {
+            MIN_IPV4_PREFIX
+        } else {
+            MIN_IPV6_PREFIX
         };
-        let address: IpAddr = address.parse().map_err(|_| RelayClientError::NoNetwork)?;
-        let (shortest, longest) = match address {
-            IpAddr::V4(_) => (MIN_IPV4_PREFIX, 32),
-            IpAddr::V6(_) => (MIN_IPV6_PREFIX, 128),
-        };
-        let prefix = prefix.map_or(Some(longest), |prefix| prefix.parse().ok());
-        let prefix = prefix.filter(|prefix| *prefix <= longest);
-        let prefix = prefix.ok_or(RelayClientError::NoNetwork)?;
-        if prefix < shortest {
-            return Err(RelayClientError::TooLarge(shortest));
+        if given.prefix() < min_prefix {
+            return Err(RelayClientError::TooLarge(min_prefix));
         }
-        let [first, _] = Self {
-            first: address,
-            prefix,
-        }
-        .bounds();
-        let is_embedded = |range: &Ipv6Addr| is_within(first, (*range).into(), 32);
-        if !first.is_loopback() && EMBEDDED_IPV4.iter().any(is_embedded) {
+        let mut embedded = EMBEDDED_IPV4
+            .iter()
+            .filter_map(|&at| Network::new(at.into(), 32));
+        if !first.is_loopback() && embedded.any(|network| network.contains(first)) {
             return Err(RelayClientError::EmbeddedIpv4);
         }
-        let network = Self { first, prefix };
-        if first != address {
-            return Err(RelayClientError::HostBits(network));
+        match Network::new(first, given.prefix()) {
+            Some(whole) if whole != given => Err(RelayClientError::HostBits(Self(whole))),
+            _ => Ok(Self(given)),
         }
-        Ok(network)
     }
 }
 
 impl fmt::Display for RelayNetwork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.first, self.prefix)
+        self.0.fmt(f)
     }
 }
 

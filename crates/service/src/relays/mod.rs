@@ -105,10 +105,12 @@ impl Relays {
         }
         let table = self.table().await?;
         let networks = table.iter().filter_map(|(client, account)| match client {
-            RelayClient::Network(network) if network.contains(address) => Some((network, *account)),
+            RelayClient::Network(network) if network.0.contains(address) => {
+                Some((network, *account))
+            }
             _ => None,
         });
-        match networks.max_by_key(|(network, _)| network.prefix()) {
+        match networks.max_by_key(|(network, _)| network.0.prefix()) {
             Some((_, account)) => self.account(account).await,
             None => Ok(None),
         }
@@ -130,7 +132,7 @@ impl Relays {
 
     /// Whether a network begins and ends with the address of a proxy.
     pub(crate) fn is_of_proxies(&self, network: RelayNetwork) -> bool {
-        network.bounds().into_iter().all(&*self.proxies.0)
+        network.0.bounds().into_iter().all(&*self.proxies.0)
     }
 
     /// Reads an account; none if it was removed.

@@ -1,7 +1,8 @@
 //! Connections from addresses that have to send a PROXY header.
 
+use cassmail_mail::Network;
+
 use super::*;
-use crate::network::Network;
 
 const HEADER: &[u8] = b"PROXY TCP4 192.0.2.7 192.0.2.1 5000 25\r\n";
 

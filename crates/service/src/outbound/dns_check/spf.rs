@@ -6,9 +6,7 @@
 use std::net::IpAddr;
 
 use cassmail_dns::{DnsFailure, LookupError, Resolver};
-use cassmail_mail::Domain;
-
-use crate::network::is_within;
+use cassmail_mail::{Domain, Network};
 
 /// At most this many terms of a record and of those that it includes may need the DNS (RFC 7208
 /// 4.6.4).
@@ -70,7 +68,7 @@ pub(super) async fn may_allow_others(
     record: &str,
     own: &[IpAddr],
 ) -> Result<bool, SpfError> {
-    let has_others = |address: IpAddr, prefix: u32| {
+    let has_others = |address: IpAddr, prefix: u8| {
         prefix < if address.is_ipv4() { 32 } else { 128 } || !own.contains(&address)
     };
     let (mut is_redirected, mut lookups) = (false, 0);
@@ -82,8 +80,8 @@ pub(super) async fn may_allow_others(
         } else if !term.passes {
             // It allows no server.
         } else if term.is("ip4") || term.is("ip6") {
-            let (network, prefix) = term.network()?;
-            if has_others(network, prefix) {
+            let network = term.network()?;
+            if has_others(network.address(), network.prefix()) {
                 return Ok(true);
             }
         } else if term.is("a") || term.is("mx") {
@@ -152,24 +150,15 @@ impl<'t> Term<'t> {
     }
 
     /// The network of `ip4` and `ip6`.
-    fn network(&self) -> Result<(IpAddr, u32), SpfError> {
-        let (address, prefix) = match self.value.split_once('/') {
-            Some((address, prefix)) => (address, Some(prefix)),
-            None => (self.value, None),
-        };
-        let address: IpAddr = address.parse().map_err(|_| self.invalid())?;
-        let all = if address.is_ipv4() { 32 } else { 128 };
-        let prefix = prefix.map_or(Ok(all), str::parse);
-        let prefix = prefix.map_err(|_| self.invalid())?;
-        let is_right = address.is_ipv4() == self.is("ip4") && prefix <= all;
-        is_right
-            .then_some((address, prefix))
-            .ok_or_else(|| self.invalid())
+    fn network(&self) -> Result<Network, SpfError> {
+        let network = self.value.parse::<Network>().ok();
+        let network = network.filter(|network| network.address().is_ipv4() == self.is("ip4"));
+        network.ok_or_else(|| self.invalid())
     }
 
     /// The domain of `a` and `mx`, and the bits that have to be the same for an address of this
     /// family: `mx:example.org/24//64` (RFC 7208 5.6).
-    fn hosts(&self, own: &Domain, is_ipv4: bool) -> Result<(Domain, u32), SpfError> {
+    fn hosts(&self, own: &Domain, is_ipv4: bool) -> Result<(Domain, u8), SpfError> {
         let (name, prefixes) = match self.value.find('/') {
             Some(at) => self.value.split_at(at),
             None => (self.value, ""),
@@ -217,8 +206,7 @@ impl Evaluation<'_> {
             return Ok(true);
         }
         if term.is("ip4") || term.is("ip6") {
-            let (network, prefix) = term.network()?;
-            return Ok(is_within(address, network, prefix));
+            return Ok(term.network()?.contains(address));
         }
         if term.is("include") {
             return self.passes_elsewhere(term.domain(term.value)?).await;
@@ -232,7 +220,8 @@ impl Evaluation<'_> {
         count_lookup(&mut self.lookups)?;
         let (name, prefix) = term.hosts(domain, address.is_ipv4())?;
         let hosts = addresses(self.resolver, term, &name).await?;
-        Ok(hosts.iter().any(|host| is_within(address, *host, prefix)))
+        let mut networks = hosts.iter().filter_map(|&host| Network::new(host, prefix));
+        Ok(networks.any(|network| network.contains(address)))
     }
 
     /// The answer of the record of another domain.

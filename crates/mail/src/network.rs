@@ -24,31 +24,45 @@ impl Network {
         },
     ];
 
-    /// Whether the network contains the address.
+    /// The addresses that have the first `prefix` bits of `address`; none if it has fewer bits.
+    pub fn new(address: IpAddr, prefix: u8) -> Option<Self> {
+        (prefix <= bits_of(address)).then_some(Self { address, prefix })
+    }
+
+    /// The address as it was given, which may have host bits.
+    pub fn address(&self) -> IpAddr {
+        self.address
+    }
+
+    /// The number of leading bits that all addresses of the network share.
+    pub fn prefix(&self) -> u8 {
+        self.prefix
+    }
+
+    /// Whether the network contains the address. IPv4 and IPv6 have no address in common.
     pub fn contains(&self, address: IpAddr) -> bool {
-        self.address.is_ipv4() == address.is_ipv4()
-            && masked(address, self.prefix) == masked(self.address, self.prefix)
+        let [first, last] = self.bounds();
+        (first..=last).contains(&address)
+    }
+
+    /// The first and the last address.
+    pub fn bounds(&self) -> [IpAddr; 2] {
+        let prefix = u32::from(self.prefix);
+        match self.address {
+            IpAddr::V4(address) => {
+                let (bits, hosts) = (address.to_bits(), u32::MAX.unbounded_shr(prefix));
+                [bits & !hosts, bits | hosts].map(|bits| Ipv4Addr::from_bits(bits).into())
+            }
+            IpAddr::V6(address) => {
+                let (bits, hosts) = (address.to_bits(), u128::MAX.unbounded_shr(prefix));
+                [bits & !hosts, bits | hosts].map(|bits| Ipv6Addr::from_bits(bits).into())
+            }
+        }
     }
 }
 
-/// The leading bits of the address, the others zero.
-fn masked(address: IpAddr, prefix: u8) -> u128 {
-    let (bits, length) = match address {
-        IpAddr::V4(address) => (u128::from(address.to_bits()), 32),
-        IpAddr::V6(address) => (address.to_bits(), 128),
-    };
-    let dropped = u32::saturating_sub(length, u32::from(prefix));
-    let kept = bits.checked_shr(dropped).unwrap_or(0);
-    kept.checked_shl(dropped).unwrap_or(0)
-}
-
-/// The network of an address: its first `prefix` bits, the others zero.
-pub(crate) fn network_of(address: IpAddr, prefix: u8) -> IpAddr {
-    let bits = masked(address, prefix);
-    match address {
-        IpAddr::V4(_) => Ipv4Addr::from_bits(u32::try_from(bits).unwrap_or(u32::MAX)).into(),
-        IpAddr::V6(_) => Ipv6Addr::from_bits(bits).into(),
-    }
+fn bits_of(address: IpAddr) -> u8 {
+    if address.is_ipv4() { 32 } else { 128 }
 }
 
 impl FromStr for Network {
@@ -61,15 +75,8 @@ impl FromStr for Network {
             None => (text, None),
         };
         let address: IpAddr = address.parse().map_err(|_| error())?;
-        let longest = if address.is_ipv4() { 32 } else { 128 };
-        let prefix = match prefix {
-            Some(prefix) => prefix.parse().map_err(|_| error())?,
-            None => longest,
-        };
-        if prefix > longest {
-            return Err(error());
-        }
-        Ok(Self { address, prefix })
+        let prefix = prefix.map_or(Ok(bits_of(address)), str::parse);
+        Self::new(address, prefix.map_err(|_| error())?).ok_or_else(error)
     }
 }
 
@@ -108,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn the_network_of_an_address_is_its_leading_bits() {
+    fn a_network_begins_with_the_leading_bits_of_its_address() {
         for (address, prefix, network) in [
             ("192.0.2.7", 32, "192.0.2.7"),
             ("192.0.2.7", 24, "192.0.2.0"),
@@ -117,7 +124,8 @@ mod tests {
             ("2001:db8:0:1:2::3", 56, "2001:db8::"),
             ("2001:db8:0:1:2::3", 128, "2001:db8:0:1:2::3"),
         ] {
-            assert_eq!(network_of(ip(address), prefix), ip(network));
+            let [first, _] = Network::new(ip(address), prefix).unwrap().bounds();
+            assert_eq!(first, ip(network));
         }
     }
 }
