@@ -61,6 +61,24 @@ impl<'a> Decoder<'a> {
         std::str::from_utf8(self.bytes()?).ok()
     }
 
+    /// A byte that says whether a value follows, and that value.
+    pub fn option<T>(&mut self, value: impl Fn(&mut Self) -> Option<T>) -> Option<Option<T>> {
+        match self.u8()? {
+            0 => Some(None),
+            1 => value(self).map(Some),
+            _ => None,
+        }
+    }
+
+    /// Values after their number. Does not allocate in advance, since the number may be wrong.
+    pub fn list<T>(&mut self, value: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+        let mut list = Vec::new();
+        for _ in 0..self.varint()? {
+            list.push(value(self)?);
+        }
+        Some(list)
+    }
+
     /// Whether no bytes are left.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

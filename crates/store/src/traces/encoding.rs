@@ -13,12 +13,14 @@
 
 use std::net::IpAddr;
 
-use cassmail_mail::{AccountId, Address, MessageId, ReversePath, UnixTime};
+use cassmail_mail::{AccountId, MessageId, UnixTime};
 
 use super::{
     AcceptedMessage, EventId, EventKind, MailboxMessage, RefusedCommand, RejectReason,
     RemoteAttempt, RemovedBy, ResolvedRecipient, SenderNotice, SmtpDetails, TraceEvent,
 };
+use crate::encoding::queue::{put_address, put_path, take_address, take_path};
+use crate::encoding::{Decoder, octets, put_text, put_varint};
 
 const VERSION: u8 = 1;
 
@@ -72,9 +74,8 @@ pub fn pack(events: &[TraceEvent]) -> Vec<Page> {
 pub fn unpack(octets: &[u8]) -> Option<Vec<TraceEvent>> {
     let mut decoder = Decoder(octets);
     let mut events = Vec::new();
-    while !decoder.0.is_empty() {
-        let length = decoder.length()?;
-        events.extend(decode(decoder.slice(length)?));
+    while !decoder.is_empty() {
+        events.extend(decode(decoder.bytes()?));
     }
     Some(events)
 }
@@ -94,7 +95,7 @@ impl Page {
 
     fn put(&mut self, event: &TraceEvent) {
         let record = encode(event);
-        put_varint(&mut self.octets, as_u64(record.len()));
+        put_varint(&mut self.octets, octets(record.len()));
         self.octets.extend_from_slice(&record);
         self.events += 1;
         self.oldest = self.oldest.min(event.id);
@@ -238,54 +239,21 @@ fn put_option<T: ?Sized>(out: &mut Vec<u8>, some: Option<&T>, put: impl Fn(&mut 
 }
 
 fn put_list<T>(out: &mut Vec<u8>, list: &[T], put: impl Fn(&mut Vec<u8>, &T)) {
-    put_varint(out, as_u64(list.len()));
+    put_varint(out, octets(list.len()));
     for one in list {
         put(out, one);
     }
 }
 
-fn put_address(out: &mut Vec<u8>, address: &Address) {
-    put_text(out, &address.to_string());
-}
-
-/// The null path is an empty text, which is not a valid address.
-fn put_path(out: &mut Vec<u8>, path: &ReversePath) {
-    match path {
-        ReversePath::Null => put_text(out, ""),
-        ReversePath::Mailbox(address) => put_address(out, address),
-    }
-}
-
-fn put_text(out: &mut Vec<u8>, text: &str) {
-    put_varint(out, as_u64(text.len()));
-    out.extend_from_slice(text.as_bytes());
-}
-
-/// Seven bits per byte, the lowest first; the top bit is set if more bytes follow.
-fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    loop {
-        let [low, ..] = value.to_le_bytes();
-        value >>= 7;
-        if value == 0 {
-            return out.push(low & 0x7f);
-        }
-        out.push(low | 0x80);
-    }
-}
-
-fn as_u64(length: usize) -> u64 {
-    u64::try_from(length).unwrap_or(u64::MAX)
-}
-
 /// Decodes a record; none if it is of another version or kind, or damaged.
 fn decode(record: &[u8]) -> Option<TraceEvent> {
-    let mut decoder = Decoder(record);
+    let decoder = &mut Decoder(record);
     if decoder.u8()? != VERSION {
         return None;
     }
     let kind = decoder.u8()?;
-    let id = EventId(decoder.id()?);
-    let node = decoder.text()?;
+    let id = EventId(take_id(decoder)?);
+    let node = take_text(decoder)?;
     let session = decoder.option(|decoder| decoder.array().map(u64::from_be_bytes))?;
     let source = match decoder.u8()? {
         0 => None,
@@ -294,30 +262,30 @@ fn decode(record: &[u8]) -> Option<TraceEvent> {
         _ => return None,
     };
     let kind = match kind {
-        ACCEPTED => EventKind::Accepted(Box::new(accepted_message(&mut decoder)?)),
-        REFUSED => EventKind::Refused(Box::new(refusal(&mut decoder)?)),
+        ACCEPTED => EventKind::Accepted(Box::new(accepted_message(decoder)?)),
+        REFUSED => EventKind::Refused(Box::new(refusal(decoder)?)),
         RETRIEVED => EventKind::Retrieved {
             of: MailboxMessage {
-                message: decoder.id()?,
-                account: decoder.account()?,
-                user: decoder.address()?,
+                message: take_id(decoder)?,
+                account: take_account(decoder)?,
+                user: take_address(decoder)?,
             },
             octets: decoder.varint()?,
         },
-        REMOVED => removal(&mut decoder)?,
-        SENT => EventKind::Sent(Box::new(remote_attempt(&mut decoder)?)),
-        DEFERRED => EventKind::Deferred(Box::new(remote_attempt(&mut decoder)?)),
-        FAILED => EventKind::Failed(Box::new(remote_attempt(&mut decoder)?)),
+        REMOVED => removal(decoder)?,
+        SENT => EventKind::Sent(Box::new(remote_attempt(decoder)?)),
+        DEFERRED => EventKind::Deferred(Box::new(remote_attempt(decoder)?)),
+        FAILED => EventKind::Failed(Box::new(remote_attempt(decoder)?)),
         NOTIFIED => EventKind::Notified(Box::new(SenderNotice {
-            message: decoder.id()?,
-            report: decoder.id()?,
-            reverse_path: decoder.path()?,
-            recipients: decoder.list(Decoder::address)?,
+            message: take_id(decoder)?,
+            report: take_id(decoder)?,
+            reverse_path: take_path(decoder)?,
+            recipients: decoder.list(take_address)?,
         })),
         IMPORTED => EventKind::Imported {
             messages: decoder.varint()?,
-            account: decoder.account()?,
-            user: decoder.address()?,
+            account: take_account(decoder)?,
+            user: take_address(decoder)?,
         },
         _ => return None,
     };
@@ -332,27 +300,27 @@ fn decode(record: &[u8]) -> Option<TraceEvent> {
 
 fn accepted_message(decoder: &mut Decoder<'_>) -> Option<AcceptedMessage> {
     let mut accepted = AcceptedMessage {
-        message: decoder.id()?,
+        message: take_id(decoder)?,
         smtp_details: SmtpDetails {
-            helo: decoder.text()?,
-            with: decoder.text()?,
-            tls: decoder.option(Decoder::text)?,
+            helo: take_text(decoder)?,
+            with: take_text(decoder)?,
+            tls: decoder.option(take_text)?,
         },
-        user: decoder.option(Decoder::address)?,
-        reverse_path: decoder.path()?,
+        user: decoder.option(take_address)?,
+        reverse_path: take_path(decoder)?,
         size: decoder.varint()?,
-        header_id: decoder.option(Decoder::text)?,
+        header_id: decoder.option(take_text)?,
         recipients: decoder.list(|decoder| {
             Some(ResolvedRecipient {
-                named: decoder.option(Decoder::address)?,
-                accounts: decoder.list(Decoder::account)?,
+                named: decoder.option(take_address)?,
+                accounts: decoder.list(take_account)?,
                 copies: Vec::new(),
             })
         })?,
     };
-    if !decoder.0.is_empty() {
+    if !decoder.is_empty() {
         for recipient in &mut accepted.recipients {
-            recipient.copies = decoder.list(Decoder::account)?;
+            recipient.copies = decoder.list(take_account)?;
         }
     }
     Some(accepted)
@@ -365,14 +333,14 @@ fn refusal(decoder: &mut Decoder<'_>) -> Option<RefusedCommand> {
         .find(|reason| reason.number() == number);
     Some(RefusedCommand {
         reason: reason.copied().unwrap_or(RejectReason::Other),
-        command: decoder.text()?,
-        message: decoder.option(Decoder::id)?,
-        user: decoder.option(Decoder::address)?,
-        reverse_path: decoder.option(Decoder::path)?,
-        recipients: decoder.list(Decoder::address)?,
-        about: decoder.option(Decoder::text)?,
-        recipient: decoder.option(Decoder::address)?,
-        reply: decoder.text()?,
+        command: take_text(decoder)?,
+        message: decoder.option(take_id)?,
+        user: decoder.option(take_address)?,
+        reverse_path: decoder.option(take_path)?,
+        recipients: decoder.list(take_address)?,
+        about: decoder.option(take_text)?,
+        recipient: decoder.option(take_address)?,
+        reply: take_text(decoder)?,
     })
 }
 
@@ -385,110 +353,38 @@ fn removal(decoder: &mut Decoder<'_>) -> Option<EventKind> {
     };
     Some(EventKind::Removed {
         by,
-        account: decoder.account()?,
-        user: decoder.address()?,
-        messages: decoder.list(Decoder::id)?,
+        account: take_account(decoder)?,
+        user: take_address(decoder)?,
+        messages: decoder.list(take_id)?,
     })
 }
 
 fn remote_attempt(decoder: &mut Decoder<'_>) -> Option<RemoteAttempt> {
     Some(RemoteAttempt {
-        message: decoder.id()?,
-        reverse_path: decoder.path()?,
-        recipients: decoder.list(Decoder::address)?,
-        server: decoder.text()?,
-        reply: decoder.text()?,
+        message: take_id(decoder)?,
+        reverse_path: take_path(decoder)?,
+        recipients: decoder.list(take_address)?,
+        server: take_text(decoder)?,
+        reply: take_text(decoder)?,
         next_at: decoder.option(|decoder| decoder.varint().map(UnixTime::from_micros))?,
     })
 }
 
-/// The bytes that are left. Each method removes its value from the front, or returns none.
-struct Decoder<'a>(&'a [u8]);
+fn take_text(decoder: &mut Decoder<'_>) -> Option<String> {
+    decoder.text().map(str::to_owned)
+}
 
-impl<'a> Decoder<'a> {
-    fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
-        let (first, rest) = self.0.split_first_chunk::<N>()?;
-        self.0 = rest;
-        Some(*first)
-    }
+fn take_id(decoder: &mut Decoder<'_>) -> Option<MessageId> {
+    decoder.array().map(MessageId::from_key)
+}
 
-    fn u8(&mut self) -> Option<u8> {
-        self.array::<1>().map(|[octet]| octet)
-    }
-
-    fn slice(&mut self, length: usize) -> Option<&'a [u8]> {
-        let (first, rest) = self.0.split_at_checked(length)?;
-        self.0 = rest;
-        Some(first)
-    }
-
-    fn varint(&mut self) -> Option<u64> {
-        let mut value = 0;
-        for shift in (0..64).step_by(7) {
-            let octet = self.u8()?;
-            value |= u64::from(octet & 0x7f) << shift;
-            if octet & 0x80 == 0 {
-                return Some(value);
-            }
-        }
-        None
-    }
-
-    fn length(&mut self) -> Option<usize> {
-        usize::try_from(self.varint()?).ok()
-    }
-
-    fn text(&mut self) -> Option<String> {
-        let length = self.length()?;
-        let text = std::str::from_utf8(self.slice(length)?).ok()?;
-        Some(text.to_owned())
-    }
-
-    fn id(&mut self) -> Option<MessageId> {
-        self.array().map(MessageId::from_key)
-    }
-
-    fn account(&mut self) -> Option<AccountId> {
-        self.array().map(AccountId::from_key)
-    }
-
-    fn address(&mut self) -> Option<Address> {
-        self.text()?.parse().ok()
-    }
-
-    fn path(&mut self) -> Option<ReversePath> {
-        let text = self.text()?;
-        if text.is_empty() {
-            return Some(ReversePath::Null);
-        }
-        text.parse().ok().map(ReversePath::Mailbox)
-    }
-
-    #[expect(
-        clippy::option_option,
-        reason = "the outer one says whether it could be read, as everywhere here"
-    )]
-    fn option<T>(&mut self, some: impl Fn(&mut Self) -> Option<T>) -> Option<Option<T>> {
-        match self.u8()? {
-            0 => Some(None),
-            1 => some(self).map(Some),
-            _ => None,
-        }
-    }
-
-    /// Does not allocate in advance, since the number may be wrong.
-    fn list<T>(&mut self, one: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
-        let mut list = Vec::new();
-        for _ in 0..self.length()? {
-            list.push(one(self)?);
-        }
-        Some(list)
-    }
+fn take_account(decoder: &mut Decoder<'_>) -> Option<AccountId> {
+    decoder.array().map(AccountId::from_key)
 }
 
 #[cfg(test)]
 mod tests {
-    use cassmail_mail::{IdMinter, NodeId};
+    use cassmail_mail::{Address, IdMinter, NodeId, ReversePath};
 
     use super::*;
 
