@@ -1,21 +1,15 @@
 //! A random order that can be reproduced.
 
+use cassmail_mail::Random;
+
 /// Puts items into an order that `random` determines (Fisher and Yates).
 pub(crate) fn shuffle<T>(items: &mut [T], mut random: u64) {
     for last in (1..items.len()).rev() {
-        random = next(random);
+        random = Random::new(random).next_u64();
         let count = u64::try_from(last).unwrap_or(u64::MAX).saturating_add(1);
         let other = random.checked_rem(count).unwrap_or(0);
         items.swap(last, usize::try_from(other).unwrap_or(0));
     }
-}
-
-/// The next number of a generator (SplitMix64, with its output as the next state).
-fn next(state: u64) -> u64 {
-    let mut mixed = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
 }
 
 #[cfg(test)]

@@ -30,6 +30,7 @@ mod id;
 mod network;
 mod priority;
 mod queue;
+mod random;
 mod receipt;
 mod reject_reason;
 mod remote;
@@ -50,6 +51,7 @@ pub use id::{AccountId, IdMinter, MessageId, MessageIdError, NodeId};
 pub use network::{Network, NetworkError};
 pub use priority::Priority;
 pub use queue::{EntryId, EntryIdError, QueueHint, QueuePart, RemoteDelivery};
+pub use random::Random;
 pub use receipt::{Removed, Stored};
 pub use reject_reason::RejectReason;
 pub use remote::{

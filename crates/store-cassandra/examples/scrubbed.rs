@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime,
+    AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
 };
 use cassmail_store::{Accounts as _, Credentials, Maildrops as _, NewAccount, Store as _, Timeout};
 use cassmail_store_cassandra::scrub::{self, Count, Scrub, ScrubEnd};
@@ -162,18 +162,11 @@ impl FilledServer {
         let made = (0..accounts).map(|number| store.create_account(new(number)));
         let made = stream::iter(made).buffered(AT_ONCE);
         let made: Vec<_> = made.map(|made| made.expect("an account")).collect().await;
-        let mut state = 0x9e37_79b9_7f4a_7c15_u64;
-        let random = std::iter::repeat_with(move || {
-            state ^= state << 13;
-            state ^= state >> 7;
-            state ^= state << 17;
-            state.to_le_bytes()
-        });
         Self {
             store,
             minter: IdMinter::new(node),
             accounts: made,
-            noise: random.flatten().take(LARGE).collect(),
+            noise: Random::new(1).bytes(LARGE).into(),
         }
     }
 

@@ -5,9 +5,10 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Arc, Mutex, Once, PoisonError};
 use std::time::{Duration, Instant};
 
+use cassmail_mail::Random;
+
 use crate::corpus::seeds;
 use crate::mutation::mutated;
-use crate::random::Random;
 use crate::targets::Target;
 
 /// The duration and the seed of a run.

@@ -15,7 +15,7 @@
 mod corpus;
 mod driver;
 mod mutation;
-mod random;
+mod pieces;
 mod targets;
 
 pub use corpus::seeds;

@@ -1,6 +1,6 @@
 //! Mutates seeds into inputs that no author of a test would write.
 
-use crate::random::Random;
+use cassmail_mail::Random;
 
 /// Bytes of an input, at most; longer ones would be too slow.
 const LONGEST: usize = 4096;
@@ -21,7 +21,7 @@ const NUMBERS: [&[u8]; 10] = [
 
 /// Changes a seed in one to eight places.
 pub(crate) fn mutated(random: &mut Random, corpus: &[Vec<u8>], words: &[&[u8]]) -> Vec<u8> {
-    let mut input = random.pick(corpus).cloned().unwrap_or_default();
+    let mut input = random.choose(corpus).cloned().unwrap_or_default();
     for _ in 0..=random.below(8) {
         change(random, &mut input, corpus, words);
     }
@@ -82,7 +82,7 @@ fn repeat(random: &mut Random, input: &mut Vec<u8>) {
 }
 
 fn splice(random: &mut Random, input: &mut Vec<u8>, corpus: &[Vec<u8>]) {
-    let Some(other) = random.pick(corpus) else {
+    let Some(other) = random.choose(corpus) else {
         return;
     };
     let piece = other[range(random, other.len())].to_vec();
@@ -100,7 +100,7 @@ fn swap_lines(random: &mut Random, input: &mut Vec<u8>) {
 }
 
 fn insert(random: &mut Random, input: &mut Vec<u8>, words: &[&[u8]]) {
-    if let Some(word) = random.pick(words) {
+    if let Some(word) = random.choose(words) {
         let at = random.below(input.len() + 1);
         input.splice(at..at, word.iter().copied());
     }

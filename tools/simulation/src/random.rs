@@ -3,36 +3,32 @@
 use std::ops::Range;
 use std::time::Duration;
 
-/// A stream of random numbers (SplitMix64).
+/// A stream of random numbers, with the choices that histories need.
 #[derive(Debug, Clone)]
-pub(crate) struct Random(u64);
+pub(crate) struct Random(cassmail_mail::Random);
 
 impl Random {
     pub(crate) fn new(seed: u64) -> Self {
-        Self(seed)
+        Self(cassmail_mail::Random::new(seed))
     }
 
     /// Another stream. How much of it is used changes nothing in this one.
     pub(crate) fn fork(&mut self) -> Self {
-        Self(self.next())
+        Self::new(self.next())
     }
 
     pub(crate) fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+        self.0.next_u64()
     }
 
     /// A number from 0 to `end`, without `end`.
     pub(crate) fn below(&mut self, end: usize) -> usize {
-        usize::try_from(self.next() % end.max(1) as u64).unwrap_or_default()
+        self.0.below(end)
     }
 
     /// A number from `first` to `last`, with both.
     pub(crate) fn between(&mut self, first: usize, last: usize) -> usize {
-        first + self.below(last - first + 1)
+        self.0.between(first, last)
     }
 
     pub(crate) fn percent(&mut self, chance: u8) -> bool {

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Address, Delivery, MessageId, Owner, ReversePath};
+use cassmail_mail::{AccountId, Address, Delivery, MessageId, Owner, Random, ReversePath};
 use cassmail_store::Timeout;
 
 /// Longer than any operation takes in a test.
@@ -34,14 +34,7 @@ pub(crate) fn text(octets: usize) -> Bytes {
 
 /// A mail of `octets` bytes that does not compress; each `seed` creates another one.
 pub(crate) fn noise(octets: usize, seed: u64) -> Bytes {
-    let mut state = seed | 1;
-    let mut noise = HELLO.to_vec();
-    while noise.len() < octets {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        noise.extend_from_slice(&state.to_le_bytes());
-    }
+    let mut noise = [HELLO, &Random::new(seed).bytes(octets)].concat();
     noise.truncate(octets);
     noise.into()
 }

@@ -144,13 +144,8 @@ mod tests {
 
     #[test]
     fn random_streams_are_read_alike_wherever_they_are_damaged_and_cut() {
-        let mut state = 1_u64;
-        let mut below = |limit: usize| {
-            state = state
-                .wrapping_mul(6_364_136_223_846_793_005)
-                .wrapping_add(1);
-            usize::try_from(state >> 33).unwrap() % limit
-        };
+        let mut random = cassmail_mail::Random::new(1);
+        let mut below = |limit| random.below(limit);
         for _ in 0..2000 {
             let (mut stream, mut events, mut data) = (vec![], vec![], vec![]);
             for _ in 0..=below(4) {

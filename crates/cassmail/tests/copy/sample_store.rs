@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime,
+    AccountId, Address, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
 };
 use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy};
 use cassmail_store::{
@@ -210,12 +210,5 @@ pub(crate) fn text(n: usize) -> Bytes {
 
 /// Octets that do not compress.
 fn noise(octets: usize) -> Bytes {
-    let mut state = 0x9e37_79b9_7f4a_7c15_u64;
-    let random = std::iter::repeat_with(move || {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        state.to_le_bytes()
-    });
-    random.flatten().take(octets).collect()
+    Random::new(1).bytes(octets).into()
 }

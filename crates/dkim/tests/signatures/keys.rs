@@ -5,7 +5,7 @@ use std::fmt::Error;
 use std::sync::OnceLock;
 
 use cassmail_dkim::{KeyError, KeyName, Signer, SigningKey};
-use cassmail_mail::UnixTime;
+use cassmail_mail::{Random, UnixTime};
 use rsa::PrivateKey;
 use rsa::pkcs8::EncodePrivateKey as _;
 use rsa::rand_core::{TryCryptoRng, TryRng};
@@ -20,13 +20,18 @@ pub(crate) struct Key {
 pub(crate) fn both() -> [&'static Key; 2] {
     static RSA: OnceLock<Key> = OnceLock::new();
     // With this number, two primes are found quickly.
-    let rsa = || key("rsa", SigningKey::create_rsa(&mut Random(1)).unwrap());
+    let rsa = || {
+        key(
+            "rsa",
+            SigningKey::create_rsa(&mut SeededRng(Random::new(1))).unwrap(),
+        )
+    };
     [RSA.get_or_init(rsa), ed25519()]
 }
 
 pub(crate) fn ed25519() -> &'static Key {
     static ED25519: OnceLock<Key> = OnceLock::new();
-    let ed25519 = || SigningKey::create_ed25519(&mut Random(1)).unwrap();
+    let ed25519 = || SigningKey::create_ed25519(&mut SeededRng(Random::new(1))).unwrap();
     ED25519.get_or_init(|| key("ed25519", ed25519()))
 }
 
@@ -47,41 +52,27 @@ impl Key {
     }
 }
 
-/// Random numbers that are the same each time (SplitMix64).
-pub(crate) struct Random(pub(crate) u64);
+/// Creates the same keys each time.
+struct SeededRng(Random);
 
-impl Random {
-    pub(crate) fn number(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
-
-    pub(crate) fn below(&mut self, bound: usize) -> usize {
-        usize::try_from(self.number() >> 33).unwrap() % bound
-    }
-}
-
-impl TryRng for Random {
+impl TryRng for SeededRng {
     type Error = Infallible;
 
     fn try_next_u32(&mut self) -> Result<u32, Infallible> {
-        Ok(u32::try_from(self.number() >> 32).unwrap())
+        Ok(u32::try_from(self.0.next_u64() >> 32).unwrap())
     }
 
     fn try_next_u64(&mut self) -> Result<u64, Infallible> {
-        Ok(self.number())
+        Ok(self.0.next_u64())
     }
 
     fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
-        bytes.fill_with(|| self.number().to_be_bytes()[0]);
+        bytes.fill_with(|| self.0.next_u64().to_be_bytes()[0]);
         Ok(())
     }
 }
 
-impl TryCryptoRng for Random {}
+impl TryCryptoRng for SeededRng {}
 
 /// A source of random numbers that has failed.
 struct Broken;
@@ -140,7 +131,7 @@ fn without_random_numbers_there_is_no_key() {
 /// RFC 8301 3.2.
 #[test]
 fn short_keys_and_other_bytes_are_refused() {
-    let short = PrivateKey::new(&mut Random(1), 1024).unwrap();
+    let short = PrivateKey::new(&mut SeededRng(Random::new(1)), 1024).unwrap();
     let short = short.to_pkcs8_der().unwrap();
     let half = &ed25519().key.as_pkcs8()[..30];
     for bytes in [short.as_bytes(), half, b"x", b""] {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::keys::Random;
+use cassmail_mail::Random;
 
 /// A message and its name.
 pub(crate) struct Message {
@@ -39,7 +39,7 @@ fn has_from(message: &[u8]) -> bool {
 
 /// Messages that consist mostly of white space and line ends.
 pub(crate) fn random() -> Vec<Message> {
-    let mut random = Random(7);
+    let mut random = Random::new(7);
     let mut text = |words: &[&str]| -> String {
         let length = random.below(30);
         (0..length)

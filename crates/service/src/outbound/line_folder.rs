@@ -99,8 +99,9 @@ fn is_space(byte: u8) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use cassmail_mail::Random;
+
     use super::*;
-    use crate::outbound::testing::TestRandom;
 
     fn folded(text: String) -> String {
         String::from_utf8(LineFolder::fold(text.into()).into()).unwrap()
@@ -120,13 +121,13 @@ mod tests {
 
     #[test]
     fn any_text_in_any_pieces_keeps_its_words_and_gets_short_lines() {
-        let mut random = TestRandom(1);
+        let mut random = Random::new(1);
         for _ in 0..200 {
             let mut text = String::new();
-            for _ in 0..random.below(12) {
-                let part = ["x", "\u{20ac}", " ", "a b", "\r\n"][random.index(5)];
+            for _ in 0..random.below_u64(12) {
+                let part = ["x", "\u{20ac}", " ", "a b", "\r\n"][random.below(5)];
                 let most = if part == "\r\n" { 3 } else { 1100 };
-                text.push_str(&part.repeat(random.index(most)));
+                text.push_str(&part.repeat(random.below(most)));
             }
             let whole = folded(text.clone());
             assert!(whole.lines().all(|line| line.len() <= MAX_LINE));
@@ -137,7 +138,7 @@ mod tests {
                 (words(&text), empty_lines(&text))
             );
             let (mut folder, mut written) = (LineFolder::default(), Vec::new());
-            for piece in text.as_bytes().chunks(1 + random.index(1500)) {
+            for piece in text.as_bytes().chunks(1 + random.below(1500)) {
                 written.extend(folder.feed(Bytes::copy_from_slice(piece)));
             }
             written.extend(folder.finish());

@@ -75,7 +75,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use cassmail_mail::{Domain, EntryId, UnixTime};
+use cassmail_mail::{Domain, EntryId, Random, UnixTime};
 use cassmail_smtp::client::Session;
 use cassmail_store::{ErrorKind, Queue, Reason, SendingStops, Store, StoreError, StoreResult};
 use cassmail_wire::{ConnectionEnd, ConnectionRequest, ConnectionRequests, HttpsClient, Moment};
@@ -180,6 +180,7 @@ struct State {
     unknown: UnknownRecipients,
     new_messages: NewMessages,
     next_entries: NextEntries,
+    /// Spreads retries, and chooses between equal servers.
     random: Random,
     errands: VecDeque<Errand>,
     put_off: VecDeque<PutOff>,
@@ -187,19 +188,6 @@ struct State {
     activities: HashMap<ConnectionId, Activity>,
     /// Idle connections that wait for entries.
     idle: HashMap<ConnectionId, oneshot::Sender<Vec<EntryId>>>,
-}
-
-/// Numbers that spread retries and choose between equal servers (SplitMix64).
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
 }
 
 impl Outbound {
@@ -241,7 +229,7 @@ impl Outbound {
                 unknown: UnknownRecipients::new(REMEMBERED),
                 new_messages: NewMessages::default(),
                 next_entries: NextEntries::new(),
-                random: Random(random),
+                random: Random::new(random),
                 errands: VecDeque::new(),
                 put_off: VecDeque::new(),
                 activities: HashMap::new(),
@@ -374,7 +362,7 @@ impl Outbound {
     }
 
     fn random(&self) -> u64 {
-        self.state().random.next()
+        self.state().random.next_u64()
     }
 
     fn now(&self) -> Moment {

@@ -86,20 +86,3 @@ impl Clock for FixedClock {
         Box::pin(std::future::pending())
     }
 }
-
-/// Numbers that look random, and are the same each time.
-pub(super) struct TestRandom(pub(super) u64);
-
-impl TestRandom {
-    pub(super) fn index(&mut self, length: usize) -> usize {
-        usize::try_from(self.below(length as u64)).unwrap()
-    }
-
-    pub(super) fn below(&mut self, end: u64) -> u64 {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1);
-        (self.0 >> 33) % end
-    }
-}

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cassmail_mail::MessageId;
+use cassmail_mail::{MessageId, Random};
 use cassmail_service::{ClockDoubt, PassReport, RetentionMode};
 use cassmail_store::RecordKind;
 use jiff::SignedDuration;
@@ -257,40 +257,26 @@ async fn the_last_pass_is_shown_from_the_start_on() {
     assert_eq!(shown(&node), 0);
 }
 
-/// Random numbers that are the same each time.
-struct TestRandom(u64);
-
-impl TestRandom {
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1);
-        (self.0 >> 33) % end
-    }
-
-    fn one_of<T: Copy>(&mut self, some: &[T]) -> T {
-        some[usize::try_from(self.below(some.len() as u64)).unwrap()]
-    }
-}
-
 #[tokio::test]
 async fn no_clock_error_removes_mail_before_the_shortest_time() {
     const ERRORS: [i64; 10] = [0, 0, 0, 1, -1, 24 * 5, -24 * 5, 24 * 400, -24 * 400, 24 * 6];
     let mut removed = 0;
     for seed in 0..15 {
-        let mut random = TestRandom(seed);
+        let mut random = Random::new(seed);
         let mut node = retaining(RetentionMode::Remove).await;
         node.retention_worker.trusted_clock().check().await.unwrap();
         let mut came = BTreeMap::new();
         for step in 0..60 {
-            match random.below(8) {
+            match random.below_u64(8) {
                 0 => {
-                    let off = HOUR * u32::try_from(random.below(24 * 10)).unwrap();
-                    let wrong_by = SignedDuration::from_hours(random.one_of(&ERRORS));
+                    let off = HOUR * u32::try_from(random.below_u64(24 * 10)).unwrap();
+                    let wrong_by = SignedDuration::from_hours(*random.choose(&ERRORS).unwrap());
                     node = node.restarted(off, wrong_by).await;
                 }
-                1 => set_clock(&node, SignedDuration::from_hours(random.one_of(&ERRORS))),
+                1 => set_clock(
+                    &node,
+                    SignedDuration::from_hours(*random.choose(&ERRORS).unwrap()),
+                ),
                 2 => drop(
                     node.retention_worker
                         .trusted_clock()

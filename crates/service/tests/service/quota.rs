@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::Address;
+use cassmail_mail::{Address, Random};
 use cassmail_service::{Fullness, MaildropLock, QuotaChange, Receiver, Resolution};
 use cassmail_store::{
     At, Bound, ErrorKind, FaultyStore, InjectedFault, MemoryStore, Reason, Script, Store, Usage,
@@ -428,14 +428,11 @@ async fn four_nodes_that_deliver_at_once_exceed_the_limit_by_a_bounded_number() 
 /// Delivers through random nodes until all of them refuse. Some nodes get far more mail than
 /// others, and all begin without figures.
 async fn race(nodes: &[&TestNode], seed: u64, most: u64) -> u64 {
-    let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
+    let mut random = Random::new(seed);
     let mut taken = 0;
     let mut refused = vec![false; nodes.len()];
     for _ in 0..most * 40 + 200 {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        let bias = usize::try_from(state % 16).unwrap();
+        let bias = random.below(16);
         let node = if bias < nodes.len() {
             bias
         } else {

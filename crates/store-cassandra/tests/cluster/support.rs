@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime,
+    AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
 };
 use cassmail_store::{Accounts, Credentials, Maildrops, NewAccount, Timeout};
 use cassmail_store_cassandra::{
@@ -371,12 +371,5 @@ pub(crate) async fn deliver(
 
 /// Bytes that do not compress.
 pub(crate) fn noise(octets: usize) -> Bytes {
-    let mut state = 0x9e37_79b9_7f4a_7c15_u64;
-    let random = std::iter::repeat_with(move || {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        state.to_le_bytes()
-    });
-    random.flatten().take(octets).collect()
+    Random::new(1).bytes(octets).into()
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub(crate) use ballast::Ballast;
 pub(crate) use real::{FolderDisk, create_private_folder, open_file, sync_folder};
 #[cfg(test)]
-pub(crate) use simulated::{Completed, DiskFault, Draw, SimulatedDisk, World, injected};
+pub(crate) use simulated::{Completed, DiskFault, SimulatedDisk, World, injected};
 
 /// The number of a segment; its file is named after it. Numbers only grow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

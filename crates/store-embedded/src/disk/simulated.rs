@@ -6,6 +6,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use cassmail_mail::Random;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{Disk, SegmentFile, SegmentNumber};
@@ -20,7 +21,7 @@ pub(crate) struct World(Arc<Mutex<State>>);
 
 #[derive(Debug)]
 pub(crate) struct State {
-    random: u64,
+    random: Random,
     /// The number of operations so far that change data or make it durable.
     operations: u64,
     fault: Option<DiskFault>,
@@ -56,7 +57,7 @@ pub(crate) struct SimulatedContents {
 impl World {
     pub(crate) fn new(seed: u64) -> Self {
         Self(Arc::new(Mutex::new(State {
-            random: seed.wrapping_mul(2).wrapping_add(1),
+            random: Random::new(seed),
             operations: 0,
             fault: None,
             is_down: false,
@@ -85,14 +86,14 @@ impl World {
         state.is_down = false;
         state.fault = None;
         for (number, file) in std::mem::take(&mut state.removed) {
-            if state.random.chance(2) {
+            if state.random.once_in(2) {
                 state.files.entry(number).or_insert(file);
             }
         }
         let random = &mut state.random;
         state
             .files
-            .retain(|_, file| file.name_is_durable || random.chance(2));
+            .retain(|_, file| file.name_is_durable || random.once_in(2));
         for file in state.files.values_mut() {
             file.lose_power(random);
         }
@@ -139,7 +140,7 @@ impl State {
         self.is_down
     }
 
-    pub(crate) fn random(&mut self) -> &mut u64 {
+    pub(crate) fn random(&mut self) -> &mut Random {
         &mut self.random
     }
 
@@ -182,14 +183,14 @@ impl SimulatedContents {
     }
 
     /// Keeps random pages of the data that was not synced, and of one of them only a part.
-    fn lose_power(&mut self, random: &mut u64) {
+    fn lose_power(&mut self, random: &mut Random) {
         self.durable.resize(self.now.len(), 0);
         for (offset, bytes) in self.unsynced.drain(..) {
             let tear = random.between(0, bytes.len());
             let odds = random.between(1, 4);
             for (number, page) in bytes.chunks(PAGE).enumerate() {
                 let at = number.wrapping_mul(PAGE);
-                if !random.chance(odds) {
+                if !random.once_in(odds) {
                     continue;
                 }
                 let is_torn = (at..at.wrapping_add(page.len())).contains(&tear);
@@ -243,7 +244,7 @@ impl Disk for SimulatedDisk {
             return Err(io::ErrorKind::StorageFull.into());
         }
         let room = usize::try_from(size).map_err(io::Error::other)?;
-        if whole == Completed::Yes || state.random.chance(2) {
+        if whole == Completed::Yes || state.random.once_in(2) {
             let file = SimulatedContents {
                 now: vec![0; room],
                 ..SimulatedContents::default()
@@ -272,7 +273,7 @@ impl Disk for SimulatedDisk {
 
     fn remove(&self, number: SegmentNumber) -> io::Result<()> {
         let mut state = self.world.state();
-        if state.begin_operation()? == Completed::No && state.random.chance(2) {
+        if state.begin_operation()? == Completed::No && state.random.once_in(2) {
             return Err(injected());
         }
         let file = state.files.remove(&number);
@@ -383,32 +384,5 @@ impl SegmentFile for SimulatedFile {
             return Ok(());
         }
         Err(injected())
-    }
-}
-
-/// Draws numbers from a xorshift generator: random enough for tests, and the same on every machine.
-pub(crate) trait Draw {
-    /// The next number.
-    fn draw(&mut self) -> u64;
-
-    /// A number from `low` to `high`, both included.
-    fn between(&mut self, low: usize, high: usize) -> usize {
-        let span = high.saturating_sub(low).saturating_add(1);
-        let drawn = usize::try_from(self.draw() >> 33).unwrap_or_default();
-        low.saturating_add(drawn.checked_rem(span).unwrap_or_default())
-    }
-
-    /// True in one of `one_in` cases.
-    fn chance(&mut self, one_in: usize) -> bool {
-        self.between(1, one_in) == 1
-    }
-}
-
-impl Draw for u64 {
-    fn draw(&mut self) -> u64 {
-        *self ^= *self << 13;
-        *self ^= *self >> 7;
-        *self ^= *self << 17;
-        self.wrapping_mul(0x2545_F491_4F6C_DD1D)
     }
 }

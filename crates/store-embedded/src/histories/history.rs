@@ -5,7 +5,7 @@ use std::fmt;
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, EntryId, MessageId};
+use cassmail_mail::{AccountId, EntryId, MessageId, Random};
 use cassmail_store::{
     Accounts, AddressEntry, Maildrops, MessageWriter, StoreResult, Usage, Usages,
 };
@@ -14,7 +14,7 @@ use super::ledger::{Certainty, Ledger, Place};
 use super::machine::{
     SEGMENT, SimulatedMachine, TIMEOUT, Verb, address, attempt, delivery, drive, submit,
 };
-use crate::disk::{DiskFault, Draw};
+use crate::disk::DiskFault;
 
 /// Accounts that always exist; `guest` is created and removed.
 const RESIDENTS: [&str; 3] = ["alice", "bob", "carol"];
@@ -67,7 +67,7 @@ impl fmt::Display for HistoryTotals {
 
 pub(super) struct History {
     machine: SimulatedMachine,
-    random: u64,
+    random: Random,
     ledger: Ledger,
     residents: Vec<AccountId>,
     guest: Guest,
@@ -141,7 +141,7 @@ impl History {
         let residents = RESIDENTS.map(|name| machine.create_account(name)).to_vec();
         Self {
             machine,
-            random: seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1,
+            random: Random::new(!seed),
             ledger: Ledger::default(),
             residents,
             guest: Guest {
@@ -155,8 +155,8 @@ impl History {
 
     /// Runs the store from one start to the next.
     fn live(&mut self) {
-        let is_to_fail = self.random.chance(3);
-        let is_to_stop = !is_to_fail && self.random.chance(2);
+        let is_to_fail = self.random.once_in(3);
+        let is_to_stop = !is_to_fail && self.random.once_in(2);
         let now = self.machine.world.operations();
         let at = now + self.random.between(1, 120) as u64;
         let fault = match (is_to_fail, is_to_stop) {
@@ -165,7 +165,7 @@ impl History {
             _ => None,
         };
         self.machine.world.set_fault(fault);
-        let is_tight = self.random.chance(6);
+        let is_tight = self.random.once_in(6);
         self.machine.world.state().capacity = is_tight.then_some(8 * SEGMENT);
         for _ in 0..self.random.between(3, 14) {
             self.step();
@@ -234,7 +234,7 @@ impl History {
         }
         self.totals.crashes += 1;
         // Other programs may have filled the disk, except for the reserved space.
-        let is_full = self.random.chance(3);
+        let is_full = self.random.once_in(3);
         let mut state = self.machine.world.state();
         state.capacity = is_full.then_some(state.used() + SEGMENT);
     }
@@ -249,7 +249,7 @@ impl History {
             self.totals.crashes += 1;
             match opened {
                 Ok(()) => self.machine.crash(),
-                Err(_) if self.random.chance(2) => self.machine.world.start_process_again(),
+                Err(_) if self.random.once_in(2) => self.machine.world.start_process_again(),
                 Err(_) => self.machine.world.lose_power(),
             }
         }
@@ -345,8 +345,8 @@ impl History {
     fn places(&mut self) -> Vec<Place> {
         let mailboxes = self.owners().into_iter().map(Place::Mailbox);
         let mut places: Vec<_> = mailboxes.collect();
-        if self.random.chance(3) {
-            if self.random.chance(2) {
+        if self.random.once_in(3) {
+            if self.random.once_in(2) {
                 places.clear();
             }
             places.extend([Place::Queue(0), Place::Queue(1)]);
@@ -359,12 +359,12 @@ impl History {
     fn body(&mut self, most: usize) -> Vec<u8> {
         let length = self.random.between(0, most);
         let mut body = vec![b'a'; length / 2];
-        body.resize_with(length, || self.random.draw().to_be_bytes()[0]);
+        body.resize_with(length, || self.random.next_u64().to_be_bytes()[0]);
         body
     }
 
     fn any_body(&mut self) -> Vec<u8> {
-        if self.random.chance(5) {
+        if self.random.once_in(5) {
             self.body(5000)
         } else {
             self.body(400)
@@ -390,7 +390,7 @@ impl History {
             .filter_map(|_| self.some_listed())
             .collect();
         let mut completions = self.ledger.queued();
-        completions.retain(|_| self.random.chance(3));
+        completions.retain(|_| self.random.once_in(3));
         let store = self.machine.store();
         let mut verbs: Vec<Verb<'_, CompletedOperation>> = Vec::new();
         for (places, body, id) in wanted {
@@ -455,12 +455,12 @@ impl History {
                 Ok(()) => body.extend_from_slice(&piece),
                 Err(_) => drop(writers.remove(at)),
             }
-            if self.random.chance(4) {
+            if self.random.once_in(4) {
                 self.machine.store().maintain();
             }
         }
         for (id, body, writer) in writers {
-            if self.random.chance(4) {
+            if self.random.once_in(4) {
                 continue;
             }
             let places = self.places();
@@ -475,7 +475,7 @@ impl History {
     fn defer_some(&mut self) {
         let store = self.machine.store();
         for id in self.ledger.queued() {
-            if self.random.chance(2) {
+            if self.random.once_in(2) {
                 // Whether it is recorded makes no difference to the ledger.
                 let _ = drive(store, attempt(store, id, false));
             }

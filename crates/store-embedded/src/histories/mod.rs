@@ -15,15 +15,16 @@ mod machine;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use history::{History, HistoryTotals};
-use ledger::Place;
-use machine::SimulatedMachine;
+use cassmail_mail::Random;
 
 use crate::check;
-use crate::disk::{DiskFault, Draw as _};
+use crate::disk::DiskFault;
 use crate::segment::PREAMBLE;
 use crate::testing::ObservedDisk;
 use crate::writer::MoreWork;
+use history::{History, HistoryTotals};
+use ledger::Place;
+use machine::SimulatedMachine;
 
 /// Number of histories in CI; the long run is `cargo lab bench crash`.
 const HISTORIES: u64 = 600;
@@ -70,10 +71,7 @@ fn a_failure_at_any_operation_keeps_all_acknowledged_mail() {
 
 /// Random bytes that do not compress.
 fn noise(length: usize, seed: u8) -> Vec<u8> {
-    let mut random = u64::from(seed) + 1;
-    let mut octets = Vec::new();
-    octets.resize_with(length, || random.draw().to_be_bytes()[0]);
-    octets
+    Random::new(seed.into()).bytes(length)
 }
 
 #[test]

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use cassmail_mail::Random;
 use parking_lot::Mutex;
 
 use super::{Index, IndexError, IndexRow, RowChange, RowIterator, RowVisitor, Snapshot, Space};
-use crate::disk::{Completed, Draw, World, injected};
+use crate::disk::{Completed, World, injected};
 
 type Rows = BTreeMap<(Space, Vec<u8>), Vec<u8>>;
 
@@ -49,7 +50,7 @@ impl SimulatedJournal {
     }
 
     /// Keeps a random prefix that has all batches on disk.
-    pub(crate) fn lose_power(&mut self, random: &mut u64) {
+    pub(crate) fn lose_power(&mut self, random: &mut Random) {
         let on_disk = |(_, state): &(_, BatchState)| *state == BatchState::OnDisk;
         let least = self.0.iter().rposition(on_disk).map_or(0, |last| last + 1);
         assert!(
@@ -107,7 +108,7 @@ impl Index for SimulatedIndex {
         let mut state = self.world.state();
         let failed = |error| IndexError::new("write to", error);
         let whole = state.begin_operation().map_err(failed)?;
-        let is_kept = whole == Completed::Yes || state.random().chance(2);
+        let is_kept = whole == Completed::Yes || state.random().once_in(2);
         if is_kept {
             let mut rows = self.rows.lock();
             change(Arc::make_mut(&mut rows), &batch);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime,
+    AccountId, Address, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
 };
 use cassmail_store::{
     Accounts as _, BodyReader, Credentials, Maildrops, NewAccount, Store as _, StoreResult, Timeout,
@@ -200,14 +200,7 @@ pub(crate) async fn drain(mut body: Box<dyn BodyReader>) -> StoreResult<Vec<u8>>
 
 /// Bytes that do not compress, created from a seed.
 pub(crate) fn noise(octets: usize, seed: u64) -> Bytes {
-    let mut state = seed | 1;
-    let words = std::iter::repeat_with(move || {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        state.to_le_bytes()
-    });
-    words.flatten().take(octets).collect()
+    Random::new(seed).bytes(octets).into()
 }
 
 /// The segments, the oldest first.

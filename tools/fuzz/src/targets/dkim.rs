@@ -4,11 +4,11 @@
 use std::sync::LazyLock;
 
 use cassmail_dkim::{KeyName, SignError, Signer, SigningKey};
-use cassmail_mail::UnixTime;
+use cassmail_mail::{Random, UnixTime};
 
 use super::Target;
 use crate::corpus::messages;
-use crate::random::Random;
+use crate::pieces::cut;
 
 pub(super) const SIGNATURES: Target = Target {
     name: "dkim-signatures",
@@ -63,7 +63,7 @@ fn keys() -> Vec<Vec<u8>> {
 fn sign(data: &[u8]) {
     let whole = signature(&[data]);
     let single: Vec<&[u8]> = data.chunks(1).collect();
-    let pieces = Random::new(data.len() as u64).cut(data);
+    let pieces = cut(&mut Random::new(data.len() as u64), data);
     for cut in [&single, &pieces] {
         assert_eq!(signature(cut), whole, "it depends on cuts");
     }

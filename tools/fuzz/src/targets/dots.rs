@@ -1,10 +1,11 @@
 //! Dot-stuffing: a stuffed message can be restored, and nothing but its end ends it.
 
+use cassmail_mail::Random;
 use cassmail_wire::{BareLf, Stuffer, TextFault, TextStep, Unstuffer};
 
 use super::Target;
 use crate::corpus::messages;
-use crate::random::Random;
+use crate::pieces::cut;
 
 pub(super) const TARGET: Target = Target {
     name: "dots",
@@ -27,14 +28,14 @@ fn run(data: &[u8]) {
     let mut random = Random::new(data.len() as u64);
     let stuffed = stuff(&[data]);
     assert_eq!(
-        stuff(&random.cut(data)),
+        stuff(&cut(&mut random, data)),
         stuffed,
         "what is written does not depend on cuts"
     );
     comes_back(data, &stuffed);
-    reads_the_same(data, &random.cut(data));
-    reads_the_same(&stuffed, &random.cut(&stuffed));
-    chunks_read_the_same(data, &random.cut(data));
+    reads_the_same(data, &cut(&mut random, data));
+    reads_the_same(&stuffed, &cut(&mut random, &stuffed));
+    chunks_read_the_same(data, &cut(&mut random, data));
 }
 
 fn stuff(pieces: &[&[u8]]) -> Vec<u8> {

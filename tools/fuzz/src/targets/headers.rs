@@ -2,12 +2,12 @@
 //! cut, and the message itself is not changed.
 
 use bytes::Bytes;
-use cassmail_mail::{MessageId, UnixTime};
+use cassmail_mail::{MessageId, Random, UnixTime};
 use cassmail_service::{HeaderCompletion, HeaderScan, SeenFields};
 
 use super::Target;
 use crate::corpus::messages;
-use crate::random::Random;
+use crate::pieces::cut;
 
 pub(super) const TARGET: Target = Target {
     name: "headers",
@@ -35,7 +35,7 @@ pub(super) const TARGET: Target = Target {
 fn run(data: &[u8]) {
     let whole = looked_at(&[data]);
     let single: Vec<&[u8]> = data.chunks(1).collect();
-    let pieces = Random::new(data.len() as u64).cut(data);
+    let pieces = cut(&mut Random::new(data.len() as u64), data);
     for cut in [&single, &pieces] {
         assert_eq!(looked_at(cut), whole, "what is seen depends on cuts");
         assert_eq!(

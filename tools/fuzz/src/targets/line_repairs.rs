@@ -2,11 +2,12 @@
 //! nothing but white space and a field name is added, and no long line is left.
 
 use bytes::Bytes;
+use cassmail_mail::Random;
 use cassmail_service::{HeaderEnd, LineFolder};
 
 use super::Target;
 use crate::corpus::messages;
-use crate::random::Random;
+use crate::pieces::cut;
 
 pub(super) const TARGET: Target = Target {
     name: "line-repairs",
@@ -29,7 +30,7 @@ pub(super) const TARGET: Target = Target {
 type Repair = fn(&[&[u8]]) -> Vec<u8>;
 
 fn run(data: &[u8]) {
-    let pieces = Random::new(data.len() as u64).cut(data);
+    let pieces = cut(&mut Random::new(data.len() as u64), data);
     for repair in [with_header_end as Repair, with_short_lines] {
         let repaired = repair(&[data]);
         assert_eq!(repair(&pieces), repaired, "it depends on cuts");

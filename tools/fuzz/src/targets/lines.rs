@@ -1,11 +1,12 @@
 //! Splitting input into lines of limited length: the same lines wherever the input is cut, and
 //! bounded memory.
 
+use cassmail_mail::Random;
 use cassmail_wire::{InputLine, Lines};
 
 use super::Target;
 use crate::corpus::messages;
-use crate::random::Random;
+use crate::pieces::cut;
 
 pub(super) const TARGET: Target = Target {
     name: "lines",
@@ -35,7 +36,7 @@ fn run(data: &[u8]) {
     let whole = lines_of(&[input], limit);
     let single: Vec<&[u8]> = input.chunks(1).collect();
     assert_eq!(lines_of(&single, limit), whole, "byte by byte");
-    let pieces = Random::new(data.len() as u64).cut(input);
+    let pieces = cut(&mut Random::new(data.len() as u64), input);
     assert_eq!(lines_of(&pieces, limit), whole, "in pieces");
     let ends = input.split(|&byte| byte == b'\n').count() - 1;
     assert_eq!(whole.len(), ends, "a line for each end of a line");

@@ -1,10 +1,12 @@
 //! LMTP sessions: in every state, with input cut anywhere, there is a reply for each recipient.
 
+use cassmail_mail::Random;
+
 use super::Target;
 use super::smtp::check_replies;
 use super::smtp_world::{opened, setting};
 use crate::corpus::transcripts;
-use crate::random::Random;
+use crate::pieces::cut;
 
 pub(super) const TARGET: Target = Target {
     name: "lmtp-session",
@@ -74,7 +76,7 @@ fn run(data: &[u8]) {
     let seed = u64::from(*random);
     let mut random = Random::new(seed ^ input.len() as u64);
     let single: Vec<&[u8]> = input.chunks(1).collect();
-    let cuts = [vec![input], single, random.cut(input)];
+    let cuts = [vec![input], single, cut(&mut random, input)];
     let [whole, single, cut] = cuts.map(|pieces| {
         let mut test_session = opened(settings, opening, seed);
         for piece in pieces {

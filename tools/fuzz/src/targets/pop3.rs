@@ -1,11 +1,13 @@
 //! POP3 sessions: for any input, in any state, cut anywhere, every line has one reply, messages are
 //! sent completely, and only QUIT removes them.
 
+use cassmail_mail::Random;
+
 use super::Target;
 use super::pop3_world::{MESSAGES, OPENINGS, Pop3World, begun, setting};
 use super::test_session::{TestSession, check_line, lines, shown};
 use crate::corpus::transcripts;
-use crate::random::Random;
+use crate::pieces;
 
 pub(super) const SESSION: Target = Target {
     name: "pop3-session",
@@ -105,7 +107,7 @@ fn run(data: &[u8]) {
     let (mut whole, mut cut) = (begin(), begin());
     whole.say(input);
     let mut random = Random::new(seed ^ input.len() as u64);
-    for piece in random.cut(input) {
+    for piece in pieces::cut(&mut random, input) {
         cut.say(piece);
     }
     let single = line_by_line(*settings, opening, seed, input);

@@ -3,14 +3,13 @@
 
 use std::time::Duration;
 
-use cassmail_mail::Secret;
+use cassmail_mail::{Random, Secret};
 use cassmail_pop3::client::{Answer, Login, Options, Question, Session, TlsUse};
 use cassmail_wire::{Moment, ProtocolSession};
 
 use super::Target;
 use super::test_session::{SessionState, TestSession, World, lines, shown, tls};
 use crate::corpus::client_transcripts;
-use crate::random::Random;
 
 pub(super) const TARGET: Target = Target {
     name: "pop3-client",

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_mail::{MaildropEntry, MessageId, Removed};
+use cassmail_mail::{MaildropEntry, MessageId, Random, Removed};
 use cassmail_pop3::{
     Answer, BodyRefusal, ClearTextLogin, Contents, LoginRefusal, MaildropRefusal, Options,
     Question, RemoveRefusal, Session, TlsOffer,
@@ -13,7 +13,6 @@ use cassmail_transcript::Accounts;
 use cassmail_wire::sasl::{BearerOffer, Proof};
 
 use super::test_session::{TestSession, World, check_attempt, login_success, peer, tls};
-use crate::random::Random;
 
 /// Commands before the input, so that it is tried in every state.
 pub(super) const OPENINGS: [&[u8]; 12] = [

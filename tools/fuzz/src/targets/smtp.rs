@@ -1,13 +1,14 @@
 //! SMTP sessions: for any input, in any state, cut anywhere, every command has one reply and
 //! nothing else is sent.
 
+use cassmail_mail::Random;
 use cassmail_smtp::Command;
 
 use super::Target;
 use super::smtp_world::{OPENINGS, SmtpWorld, begun, opened, options, setting};
 use super::test_session::{TestSession, check_line, lines, shown};
 use crate::corpus::transcripts;
-use crate::random::Random;
+use crate::pieces;
 
 pub(super) const SESSION: Target = Target {
     name: "smtp-session",
@@ -159,7 +160,7 @@ fn goes_the_same_way(settings: u8, opening: &[u8], seed: u64, input: &[u8]) {
     let mut cut = opened(settings, opening, seed);
     whole.say(input);
     let mut random = Random::new(seed ^ input.len() as u64);
-    for piece in random.cut(input) {
+    for piece in pieces::cut(&mut random, input) {
         cut.say(piece);
     }
     let single = ReplyCounter::said(settings, opening, seed, input);

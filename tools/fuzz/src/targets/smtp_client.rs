@@ -2,7 +2,9 @@
 //! results, and no message counts as sent before its final dot.
 
 use bytes::Bytes;
-use cassmail_mail::{Address, Needs, RecipientResult, ReversePath, Secret, SenderOptions, TlsNeed};
+use cassmail_mail::{
+    Address, Needs, Random, RecipientResult, ReversePath, Secret, SenderOptions, TlsNeed,
+};
 use cassmail_smtp::Command;
 use cassmail_smtp::client::{
     Answer, BodyError, Limits, Login, Options, Outcome, Permission, Question, Session, TlsUse,
@@ -14,7 +16,6 @@ use cassmail_wire::{Moment, ProtocolSession};
 use super::Target;
 use super::test_session::{SessionState, TestSession, World, lines, shown, tls};
 use crate::corpus::client_transcripts;
-use crate::random::Random;
 
 pub(super) const TARGET: Target = Target {
     name: "smtp-client",

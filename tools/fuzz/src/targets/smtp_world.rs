@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cassmail_mail::{MessageId, Stored};
+use cassmail_mail::{MessageId, Random, Stored};
 use cassmail_smtp::server::{
     Answer, AuthOffer, BeginRefusal, CommitRefusal, Committed, LateRefusal, Login, LoginRefusal,
     NoRoom, Options, Question, Recipient, RecipientRefusal, SenderRefusal, Session, StartTlsOffer,
@@ -13,7 +13,6 @@ use cassmail_wire::sasl::BearerOffer;
 
 use super::dots::is_clean;
 use super::test_session::{TestSession, World, check_attempt, login_success, peer, tls};
-use crate::random::Random;
 
 /// Commands before the input, so that it is tried in every state.
 pub(super) const OPENINGS: [&[u8]; 18] = [

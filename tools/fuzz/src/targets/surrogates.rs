@@ -1,11 +1,12 @@
 //! Surrogates of internationalized messages: the same wherever the message is cut, with an ASCII
 //! header, and the surrogate of a surrogate is the same.
 
+use cassmail_mail::Random;
 use cassmail_surrogate::Surrogate;
 
 use super::Target;
 use crate::corpus::messages;
-use crate::random::Random;
+use crate::pieces::cut;
 
 pub(super) const TARGET: Target = Target {
     name: "surrogates",
@@ -51,7 +52,7 @@ fn seeds() -> Vec<Vec<u8>> {
 fn run(data: &[u8]) {
     let whole = surrogate(&[data]);
     let single: Vec<&[u8]> = data.chunks(1).collect();
-    let pieces = Random::new(data.len() as u64).cut(data);
+    let pieces = cut(&mut Random::new(data.len() as u64), data);
     for cut in [&single, &pieces] {
         assert_eq!(surrogate(cut), whole, "it depends on cuts");
     }

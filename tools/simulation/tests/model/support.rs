@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime,
+    AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
 };
 use cassmail_simulation::cassandra::{Client, Cluster, Layout};
 use cassmail_store::{Accounts, Credentials, Maildrops, NewAccount, StoreResult, Timeout};
@@ -185,14 +185,5 @@ pub(crate) fn delivery(id: MessageId, accounts: &[AccountId]) -> Delivery {
 
 /// Bytes that do not compress.
 fn noise(bytes: usize) -> Bytes {
-    let mut state = 0x9e37_79b9_7f4a_7c15_u64;
-    let mut noise = Vec::new();
-    while noise.len() < bytes {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        noise.extend_from_slice(&state.to_le_bytes());
-    }
-    noise.truncate(bytes);
-    noise.into()
+    Random::new(1).bytes(bytes).into()
 }

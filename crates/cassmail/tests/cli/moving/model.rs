@@ -6,6 +6,8 @@
 
 use std::collections::BTreeSet;
 
+use cassmail_mail::Random;
+
 use super::Move;
 use crate::directory::SERVED;
 use crate::old_server::OldServer;
@@ -13,18 +15,6 @@ use crate::run::ServerProcess;
 
 const SEEDS: std::ops::Range<u64> = 0..4;
 const STEPS: usize = 40;
-
-/// Repeatable random numbers (SplitMix64).
-pub(super) struct Dice(pub(super) u64);
-
-impl Dice {
-    pub(super) fn below(&mut self, limit: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        usize::try_from((mixed ^ (mixed >> 31)) % limit as u64).unwrap()
-    }
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -71,7 +61,7 @@ struct World {
     old_server: OldServer,
     sources: [Source; SOURCES.len()],
     model: Model,
-    dice: Dice,
+    random: Random,
     next_message: usize,
     /// The seed and the steps so far.
     history: Vec<String>,
@@ -96,12 +86,12 @@ fn nothing_is_lost_nothing_is_there_twice_and_nothing_comes_back() {
             old_server: OldServer::start(&[]),
             sources: Default::default(),
             model: Model::default(),
-            dice: Dice(seed),
+            random: Random::new(seed),
             next_message: 0,
             history: vec![format!("seed {seed}")],
         };
         for step in 0..STEPS {
-            match world.dice.below(12) {
+            match world.random.below(12) {
                 0 | 1 => world.remove_one(),
                 2 => world.rename(step),
                 3 => world.export_and_import(step),
@@ -128,8 +118,8 @@ impl World {
 
     /// Lets mail arrive at a source and disappear from it. Archives may have the same message.
     fn change(&mut self, source: usize) {
-        for _ in 0..self.dice.below(4) {
-            let other = &self.sources[3 + self.dice.below(4)].messages;
+        for _ in 0..self.random.below(4) {
+            let other = &self.sources[3 + self.random.below(4)].messages;
             let shared = other.last().map(|(_, message)| *message);
             let shared =
                 shared.filter(|one| !is_inbox(source) && !self.sources[source].ever.contains(one));
@@ -140,7 +130,7 @@ impl World {
             messages.push((ever.len(), message));
         }
         let messages = &mut self.sources[source].messages;
-        messages.retain(|_| self.dice.below(5) > 0);
+        messages.retain(|_| self.random.below(5) > 0);
     }
 
     /// Writes a source as it is now, and returns the arguments that import it.
@@ -164,7 +154,7 @@ impl World {
             }
             Kind::Maildir => {
                 let path = account.maildir(&name, validity, &messages);
-                let format = ["%u", "%u", "%v-%u"][self.dice.below(3)];
+                let format = ["%u", "%u", "%v-%u"][self.random.below(3)];
                 format!("--maildir {path} --uidl-format {format}")
             }
             Kind::Mbox => format!(
@@ -189,7 +179,7 @@ impl World {
     }
 
     fn import(&mut self, may_open: bool) {
-        let source = self.dice.below(SOURCES.len());
+        let source = self.random.below(SOURCES.len());
         let mut words = self.prepare(source);
         let (offered, model) = (self.offered(source), &mut self.model);
         let mut is_doubtful = false;
@@ -198,7 +188,7 @@ impl World {
             let of_inboxes = self.sources[..3].iter().flat_map(|one| one.ever.clone());
             let unlisted = &unlisted & &of_inboxes.collect();
             let own = &unlisted & &self.sources[source].ever;
-            let decision = [None, None, Some("keep"), Some("remove")][self.dice.below(4)];
+            let decision = [None, None, Some("keep"), Some("remove")][self.random.below(4)];
             words.extend(decision.map(|decision| format!("--vanished={decision}")));
             is_doubtful = decision.is_none() && own != unlisted;
             match decision {
@@ -208,7 +198,7 @@ impl World {
             }
         }
         model.present.extend(offered);
-        let is_final = may_open && SOURCES[source] != Kind::Folder && self.dice.below(4) == 0;
+        let is_final = may_open && SOURCES[source] != Kind::Folder && self.random.below(4) == 0;
         words.extend(is_final.then(|| "--final".to_owned()));
         model.is_open |= is_final && !is_doubtful;
         let result = self
@@ -221,12 +211,12 @@ impl World {
 
     /// Kills an import of files after up to 70 ms.
     fn kill_an_import(&mut self) {
-        let source = 1 + self.dice.below(SOURCES.len() - 1);
+        let source = 1 + self.random.below(SOURCES.len() - 1);
         let words = self.prepare(source);
         let server = &self.account.server;
         let mut command = server.command(&["mailbox", "import", &self.account.address]);
         let mut import = ServerProcess::begin(command.args(words), &server.path("import.log"));
-        let mut pauses = 0..self.dice.below(8);
+        let mut pauses = 0..self.random.below(8);
         import.ended_or(|_| pauses.next().is_none());
         drop(import);
         // Requests that have begun end before the service does.
@@ -244,7 +234,7 @@ impl World {
 
     fn remove_one(&mut self) {
         let list = self.account.list();
-        let Some(one) = list.get(self.dice.below(1000) % list.len().max(1)) else {
+        let Some(one) = list.get(self.random.below(1000) % list.len().max(1)) else {
             return;
         };
         self.account

@@ -2,7 +2,8 @@
 
 use std::process::Command;
 
-use super::model::Dice;
+use cassmail_mail::Random;
+
 use super::{Move, SEPARATOR};
 use crate::directory::IN_MEMORY;
 use crate::run::run_with;
@@ -33,13 +34,13 @@ fn python_finds_the_same_messages_in_a_file_and_in_its_export() {
         " From x\n",
         "Fromage\n",
     ];
-    let (ann, mut dice, mut file) = (Move::new(IN_MEMORY), Dice(1), String::new());
+    let (ann, mut random, mut file) = (Move::new(IN_MEMORY), Random::new(1), String::new());
     for number in 0..60 {
         file.extend([
-            separators[dice.below(4)],
+            separators[random.below(4)],
             &format!("Subject: {number}\n\nx\n"),
         ]);
-        file.extend((0..dice.below(6)).map(|_| lines[dice.below(lines.len())]));
+        file.extend((0..random.below(6)).map(|_| lines[random.below(lines.len())]));
     }
     let path = ann.write("in", file);
     ann.import(&["--mbox", &path]).done();

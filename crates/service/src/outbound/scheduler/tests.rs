@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cassmail_mail::{MessageId, UnixTime};
+use cassmail_mail::{MessageId, Random, UnixTime};
 
 use super::*;
-use crate::outbound::testing::TestRandom;
 
 const LIMITS: SchedulerLimits = SchedulerLimits {
     connections: 12,
@@ -33,7 +32,7 @@ fn servers_of(destination: u64) -> Servers {
 /// A queue in the store, servers that take mail, and what is on its way.
 struct World {
     scheduler: Scheduler,
-    random: TestRandom,
+    random: Random,
     now: Moment,
     /// Entries that were neither sent nor given up.
     stored: BTreeMap<EntryId, DueEntry>,
@@ -55,7 +54,7 @@ impl World {
     fn new(seed: u64) -> Self {
         Self {
             scheduler: Scheduler::new(LIMITS),
-            random: TestRandom(seed),
+            random: Random::new(seed),
             now: Moment::default(),
             stored: BTreeMap::new(),
             due: BTreeSet::new(),
@@ -162,13 +161,13 @@ impl World {
 
     /// A connection gets its reply: mostly the message is accepted.
     fn reply(&mut self, refuses: u64) {
-        let nth = self.random.below(self.busy.len() as u64);
+        let nth = self.random.below_u64(self.busy.len() as u64);
         let nth = usize::try_from(nth).unwrap();
         let (&id, _) = self.busy.iter().nth(nth).unwrap();
         let entries = self.busy.remove(&id).unwrap();
         let destination = self.stored[&entries[0]].hint.destination;
         let provider = servers_of(destination).provider;
-        if self.random.below(100) < refuses {
+        if self.random.below_u64(100) < refuses {
             let reply = RemoteReply::new(421, None, "busy");
             self.scheduler.flow(provider).refuse(&reply, self.now);
             self.put_back(&entries);
@@ -217,11 +216,11 @@ fn no_limit_is_exceeded_and_no_entry_is_forgotten() {
     for seed in 0..10 {
         let mut world = World::new(seed);
         for _ in 0..300 {
-            let destination = 1 + world.random.below(DESTINATIONS);
-            match world.random.below(10) {
+            let destination = 1 + world.random.below_u64(DESTINATIONS);
+            match world.random.below_u64(10) {
                 0..6 => {
-                    let sender = world.random.below(5);
-                    let other = 1 + world.random.below(DESTINATIONS);
+                    let sender = world.random.below_u64(5);
+                    let other = 1 + world.random.below_u64(DESTINATIONS);
                     world.accept(sender, &[destination, other]);
                 }
                 6 => world.pass(Duration::from_secs(30)),
@@ -262,9 +261,9 @@ fn no_sender_waits_behind_more_than_one_message_of_each_other() {
         // For each waiting sender, the others that were served meanwhile.
         let mut served: BTreeMap<u64, BTreeSet<u64>> = BTreeMap::new();
         for _ in 0..500 {
-            if world.random.below(3) > 0 {
-                let sender = world.random.below(6);
-                let destination = 1 + world.random.below(3);
+            if world.random.below_u64(3) > 0 {
+                let sender = world.random.below_u64(6);
+                let destination = 1 + world.random.below_u64(3);
                 let room = world.scheduler.entries.len();
                 world.accept(sender, &[destination]);
                 if world.scheduler.entries.len() > room {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use cassmail_mail::ReversePath;
+use cassmail_mail::{Random, ReversePath};
 use cassmail_service::{MailQueue, QueueAction};
 use cassmail_store::{DomainAccess, Notify, QueueEntry, signing_keys};
 
@@ -52,16 +52,8 @@ const RECIPIENTS: [&str; 4] = [
     "team@shop.customer.example",
 ];
 
-struct Random(u64);
-
-impl Random {
-    fn pick<T: Copy>(&mut self, items: &[T]) -> T {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1);
-        items[usize::try_from(self.0 >> 33).unwrap() % items.len()]
-    }
+fn pick<T: Copy>(random: &mut Random, items: &[T]) -> T {
+    *random.choose(items).unwrap()
 }
 
 /// A message that a customer's user submits, or else a stranger sends to port 25.
@@ -84,11 +76,11 @@ impl Message {
     }
 
     fn random(random: &mut Random) -> Self {
-        let customer = random.pick(&[None, Some(CUSTOMERS[0]), Some(CUSTOMERS[1])]);
+        let customer = pick(random, &[None, Some(CUSTOMERS[0]), Some(CUSTOMERS[1])]);
         let own = customer.map_or("a@other.example".to_owned(), |own| format!("user@{own}"));
         let [sender, author, second] = [(); 3].map(|()| {
-            let any = random.pick(&NAMES);
-            random.pick(&[&own, &own, any]).to_owned()
+            let any = pick(random, &NAMES);
+            pick(random, &[&own, &own, any]).to_owned()
         });
         Self {
             customer,
@@ -97,7 +89,7 @@ impl Message {
                 .pick(&HEADERS)
                 .replace("{1}", &author)
                 .replace("{2}", &second),
-            recipients: [(); 3].map(|()| random.pick(&RECIPIENTS)).into(),
+            recipients: [(); 3].map(|()| pick(random, &RECIPIENTS)).into(),
         }
     }
 
@@ -225,7 +217,7 @@ async fn check_access(queue: &MailQueue, message: &Message, entry: &QueueEntry) 
 async fn no_one_can_send_as_sign_for_pause_see_or_cancel_what_is_anothers() {
     let mut world = Box::pin(two_customers()).await;
     let queue = MailQueue::new(world.outbound.clone());
-    let (mut random, mut checked, mut signed) = (Random(30), HashSet::new(), 0);
+    let (mut random, mut checked, mut signed) = (Random::new(30), HashSet::new(), 0);
     for _ in 0..300 {
         let message = Message::random(&mut random);
         message.send(&world.node).await;
@@ -237,7 +229,7 @@ async fn no_one_can_send_as_sign_for_pause_see_or_cancel_what_is_anothers() {
             }
         }
         let before = world.servers.copies(ANN);
-        Message::of_user(random.pick(&CUSTOMERS), ANN)
+        Message::of_user(pick(random, &CUSTOMERS), ANN)
             .send(&world.node)
             .await;
         world.settle();
