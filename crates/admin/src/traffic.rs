@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_service::Clock;
+use cassmail_mail::Clock;
 use cassmail_telemetry::{Duty, Label as _, Metrics, Outcome, Protocol};
 use parking_lot::Mutex;
 use tokio::sync::watch;

@@ -11,7 +11,7 @@ use cassmail_admin::{
     serve_socket,
 };
 use cassmail_config::Settings;
-use cassmail_net::{Certificates, Clock};
+use cassmail_net::{Certificates, ProcessClock};
 use cassmail_service::Services;
 use cassmail_telemetry::{Metrics, event};
 use tokio::runtime::Handle;
@@ -36,7 +36,7 @@ pub(crate) struct AppContext<'a> {
     pub(crate) opened: &'a OpenStore,
     pub(crate) metrics: &'a Arc<Metrics>,
     pub(crate) certificates: Option<&'a Certificates>,
-    pub(crate) clock: &'a Clock,
+    pub(crate) clock: &'a ProcessClock,
     pub(crate) process_control: &'a Arc<ProcessControl>,
 }
 

@@ -1,13 +1,10 @@
 //! Opens the store on Cassandra with the options of the configuration.
 
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use cassmail_config::Settings;
-use cassmail_mail::{IdMinter, UnixTime};
-use cassmail_net::Clock;
+use cassmail_mail::IdMinter;
+use cassmail_net::ProcessClock;
 use cassmail_store_cassandra::{
     Cassandra, CommitLog, Encryption, EncryptionFiles, Login, OpenError, Options, Replication, init,
 };
@@ -31,7 +28,7 @@ pub(crate) fn options(settings: &Settings, ids: Option<&Arc<IdMinter>>) -> Outco
             cassandra.contact_points.clone(),
             &*cassandra.local_datacenter,
             &*cassandra.keyspace,
-            Arc::new(StoreClock(Clock::system())),
+            Arc::new(ProcessClock::system()),
         )
     })
 }
@@ -116,22 +113,5 @@ pub(crate) fn not_open(error: OpenError) -> Failure {
         | OpenError::BadKeyspace(_)
         | OpenError::BadCenter(_) => Failure::configuration(error),
         _ => Failure::unavailable(error),
-    }
-}
-
-/// Implements the clock of the store with that of `cassmail-net`.
-pub(crate) struct StoreClock(pub(crate) Clock);
-
-impl cassmail_store_cassandra::Clock for StoreClock {
-    fn now(&self) -> UnixTime {
-        UnixTime::from_micros(self.0.wall_micros())
-    }
-
-    fn elapsed(&self) -> Duration {
-        self.0.now().since(cassmail_wire::Moment::default())
-    }
-
-    fn sleep(&self, duration: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
-        Box::pin(self.0.wait_until(self.0.now().after(duration)))
     }
 }

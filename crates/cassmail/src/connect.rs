@@ -10,7 +10,7 @@ use std::time::Duration;
 use axum::Router;
 use cassmail_admin::{AdminServices, Client, Monitoring, Succession, Successor, administration};
 use cassmail_config::{Settings, StoreKind};
-use cassmail_net::Clock;
+use cassmail_net::ProcessClock;
 use cassmail_service::Services;
 use cassmail_store_embedded::OpenError;
 use cassmail_telemetry::Metrics;
@@ -287,7 +287,7 @@ pub(crate) fn is_in_use(failure: &Failure) -> bool {
 fn local_api(settings: &Settings, opened: &OpenStore) -> Outcome<(Services, Router)> {
     let metrics = Arc::new(Metrics::new());
     let outbound = outbound::setup(settings, Passwords::LeaveOut, None)?;
-    let clock = Clock::system();
+    let clock = ProcessClock::system();
     let services = wiring::services(settings, opened, &clock, &metrics, None, outbound)?;
     let monitoring = Monitoring {
         store: Arc::clone(&opened.store),

@@ -6,7 +6,6 @@
 mod acceptors;
 mod admin_ports;
 mod cli;
-mod clock;
 mod cluster;
 mod commands;
 mod connect;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cassmail_config::Settings;
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver, Resolver as _};
-use cassmail_net::{Clock, Connector, Server};
+use cassmail_net::{Connector, ProcessClock, Server};
 use cassmail_pop3::client::{Failure as SessionFailure, FailureKind, Login, Options, ServerUrl};
 use cassmail_service::{FetchHandler, OldMailboxes, OldServerSession, OldServers};
 
@@ -57,7 +57,7 @@ pub(crate) fn connect(
     server: &Server,
     settings: &Settings,
     mailboxes: &OldMailboxes,
-    clock: &Clock,
+    clock: &ProcessClock,
 ) -> Outcome {
     let tls = tls(settings, clock)?;
     let name_servers = settings.dns.name_servers.clone();

@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use cassmail_config::{Dane, OutboundMode, SecretError, Settings};
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_mail::{Network, Secret};
-use cassmail_net::{Authorities, Clock, TlsClient, WebClient};
+use cassmail_net::{Authorities, ProcessClock, TlsClient, WebClient};
 use cassmail_service::{
     DomainRoute, OutboundOptions, OutboundSetup, RecipientCheck, SigningOptions, Smarthost,
     SmarthostLogin, SmarthostTls, StoreSecret, TokenSource,
@@ -28,7 +28,7 @@ pub(crate) enum Passwords {
 }
 
 /// TLS to other servers.
-pub(crate) fn tls(settings: &Settings, clock: &Clock) -> Outcome<TlsClient> {
+pub(crate) fn tls(settings: &Settings, clock: &ProcessClock) -> Outcome<TlsClient> {
     let authorities = match &settings.tls.ca_certificates {
         Some(file) => Authorities::File(file.clone()),
         None => Authorities::System,

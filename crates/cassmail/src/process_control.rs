@@ -1,7 +1,7 @@
 //! What the admin API asks of the running process: its certificates, and reloads.
 
 use cassmail_admin::{CertificateInfo, ControlFuture, ReloadResult, ServerControl};
-use cassmail_net::{Certificates, Clock};
+use cassmail_net::{Certificates, ProcessClock};
 use tokio::sync::{mpsc, oneshot};
 
 /// Requests to reload, each with the channel for its answer.
@@ -10,13 +10,16 @@ pub(crate) type ReloadRequests = mpsc::Receiver<oneshot::Sender<Result<ReloadRes
 /// The running service.
 pub(crate) struct ProcessControl {
     certificates: Option<Certificates>,
-    clock: Clock,
+    clock: ProcessClock,
     reloads: mpsc::Sender<oneshot::Sender<Result<ReloadResult, String>>>,
 }
 
 impl ProcessControl {
     /// Creates the service, and the receiver for its reload requests.
-    pub(crate) fn new(certificates: Option<Certificates>, clock: &Clock) -> (Self, ReloadRequests) {
+    pub(crate) fn new(
+        certificates: Option<Certificates>,
+        clock: &ProcessClock,
+    ) -> (Self, ReloadRequests) {
         let (reloads, asked) = mpsc::channel(1);
         let control = Self {
             certificates,

@@ -218,7 +218,7 @@ impl Reloader {
 fn report_certificates(certificates: &Certificates, hostname: &str, metrics: &Metrics) {
     let ends = certificates.expiries().into_iter().map(|expiry| expiry.0);
     metrics.certificates_end(ends);
-    let now = cassmail_net::Clock::system().wall_micros();
+    let now = cassmail_net::ProcessClock::system().wall_micros();
     for advice in certificates.advice(hostname, now) {
         tracing::warn!(event = event::SERVICE_ADVICE, "{advice}");
     }

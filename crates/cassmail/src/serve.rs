@@ -7,7 +7,8 @@ use cassmail_admin::ReloadResult;
 use cassmail_config::{Listener, Loaded, LogFormat, OutboundMode, Role, Settings, StoreKind};
 use cassmail_mail::Network;
 use cassmail_net::{
-    Certificates, Clock, Inherited, Server, ServerOptions, Shutdown, ShutdownStage, WebClient,
+    Certificates, Inherited, ProcessClock, Server, ServerOptions, Shutdown, ShutdownStage,
+    WebClient,
 };
 use cassmail_store::{Health, Store};
 use cassmail_telemetry::{Metrics, chain, event, logs, panics};
@@ -286,7 +287,7 @@ async fn serve_store(
 ) -> Outcome {
     let settings = &loaded.settings;
     let metrics = &Arc::clone(&reloadable.metrics);
-    let clock = Clock::system();
+    let clock = ProcessClock::system();
     let tls_client = outbound::tls(settings, &clock)?;
     let web = WebClient::new(tls_client.clone(), clock.clone());
     let outbound = outbound::setup(settings, Passwords::Read, Some(web))?;

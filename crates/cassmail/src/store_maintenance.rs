@@ -10,7 +10,7 @@ use cassmail_admin::{
 };
 use cassmail_config::{OutboundMode, Settings};
 use cassmail_mail::UnixTime;
-use cassmail_net::Clock;
+use cassmail_net::ProcessClock;
 use cassmail_service::Outbound;
 use cassmail_store::{Store, StoreError};
 use cassmail_store_cassandra::scrub::{Count, LastScrub};
@@ -71,7 +71,7 @@ impl StoreMaintenance {
 
     /// Removes backups that were made before a new format when their time is over, or the disk is
     /// full. Runs until it is aborted.
-    pub(crate) async fn remove_format_backups(&self, clock: Clock) {
+    pub(crate) async fn remove_format_backups(&self, clock: ProcessClock) {
         const EVERY: Duration = Duration::from_mins(1);
         let StoreByKind::Embedded(store) = &self.store else {
             return;
@@ -179,7 +179,7 @@ impl StoreControl for StoreMaintenance {
 
     fn nodes(&self) -> ControlFuture<'_, Vec<NodeInfo>> {
         Box::pin(async move {
-            let now = Clock::system().wall_micros() / 1_000_000;
+            let now = ProcessClock::system().wall_micros() / 1_000_000;
             let StoreByKind::Cassandra(store) = &self.store else {
                 return Ok(vec![NodeInfo {
                     id: self.hostname.clone(),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use cassmail_config::{BareNewline, Listener, LocalPartCase, Role, Settings, StoreKind};
 use cassmail_mail::{Domain, IdMinter, Network, NodeId};
-use cassmail_net::{CertificateFiles, Clock, ServerOptions, UnixSocket};
+use cassmail_net::{CertificateFiles, ProcessClock, ServerOptions, UnixSocket};
 use cassmail_service::{
     CacheTtl, CpuWork, Days, DirectoryOptions, FullForLong, LoginOptions, MaildropLock,
     OAuthOptions, OAuthTokens, OutboundSetup, PasswordOptions, Pop3Options, Proxies, QuotaLimits,
@@ -23,7 +23,6 @@ use cassmail_telemetry::Metrics;
 use cassmail_wire::sasl::{BearerOffer, Offer, ScramOffer};
 use cassmail_wire::{BareLf, Rate};
 
-use crate::clock::ServiceClock;
 use crate::cluster::{self, MissingSchema};
 use crate::exit::{Failure, Outcome};
 use crate::outbound::{recipient_check, signing};
@@ -146,7 +145,7 @@ fn embedded_options(settings: &Settings) -> EmbeddedOptions {
 pub(crate) fn services(
     settings: &Settings,
     opened: &OpenStore,
-    clock: &Clock,
+    clock: &ProcessClock,
     metrics: &Arc<Metrics>,
     tokens: Option<Arc<OAuthTokens>>,
     outbound: OutboundSetup,
@@ -172,7 +171,7 @@ pub(crate) fn services(
         outbound: Some(outbound),
     };
     let (store, ids) = (Arc::clone(&opened.store), Arc::clone(&opened.ids));
-    let clock = Arc::new(ServiceClock(clock.clone()));
+    let clock = Arc::new(clock.clone());
     Services::new(store, ids, clock, metrics, options).map_err(Failure::configuration)
 }
 
@@ -351,7 +350,7 @@ pub(crate) fn quota_standard(settings: &Settings) -> QuotaLimits {
 }
 
 /// The options of `cassmail-net` for all listeners.
-pub(crate) fn server_options(settings: &Settings, clock: &Clock) -> Outcome<ServerOptions> {
+pub(crate) fn server_options(settings: &Settings, clock: &ProcessClock) -> Outcome<ServerOptions> {
     let limits = &settings.limits;
     let prefix = |bits: u32| u8::try_from(bits).unwrap_or(u8::MAX);
     let exempt = limits.exempt.iter().map(|network| network.parse());

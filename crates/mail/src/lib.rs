@@ -1,8 +1,8 @@
 //! The types that all other crates share: addresses, message IDs, envelopes, receipts.
 //!
-//! Plain values with their grammar and their order. This crate does no I/O, reads no clock,
-//! generates no random numbers and knows no storage format; callers pass in times and random
-//! numbers.
+//! Plain values with their grammar and their order. This crate does no I/O and knows no storage
+//! format. It has the trait [`Clock`] and the generator [`Random`], but callers bring the real time
+//! and the seed.
 //!
 //! Read first: [`Address`], [`MessageId`], the receipts [`Stored`] and [`Removed`], which are
 //! required to create a 250 or a +OK to QUIT, and [`Sent`], the proof that another server has a
@@ -21,6 +21,7 @@
 
 mod address;
 mod base32;
+mod clock;
 mod deliver_by;
 mod domain;
 mod entry;
@@ -42,6 +43,7 @@ mod uidl;
 mod xtext;
 
 pub use address::{Address, AddressError, LocalPart};
+pub use clock::{Clock, ManualClock, Sleep};
 pub use deliver_by::{DeliverBy, LateMail};
 pub use domain::{Domain, DomainError};
 pub use entry::{MaildropEntry, SurrogateSize, delivered_to_length, delivered_to_line};
@@ -62,7 +64,7 @@ pub use sender_options::{
     EnvelopeId, Forward, MailOptions, NotifyOn, OriginalRecipient, ParameterError, RcptOptions,
     ReturnedPart, SenderOptions,
 };
-pub use time::UnixTime;
+pub use time::{Moment, UnixTime};
 pub use tlsa::{TlsaMatching, TlsaRecord, TlsaSelector, TlsaUsage};
 pub use uidl::{Uidl, UidlError};
 pub use xtext::from_xtext;

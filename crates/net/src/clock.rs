@@ -2,30 +2,28 @@
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use cassmail_wire::Moment;
+use cassmail_mail::{Clock, ManualClock, Moment, Sleep, UnixTime};
 use rustix::time::{ClockId, clock_gettime};
-use tokio::sync::watch;
 
 /// The wall time at which a manual clock begins, in microseconds since 1970.
 const MANUAL_CLOCKS_BEGIN: u64 = 1_000_000_000_000_000;
 
 /// Tells the time and waits for moments. Clones are the same clock.
 #[derive(Debug, Clone)]
-pub struct Clock {
+pub struct ProcessClock {
     source: TimeSource,
 }
 
 #[derive(Debug, Clone)]
 enum TimeSource {
     System,
-    Manual(Arc<watch::Sender<Moment>>),
+    Manual(ManualClock),
 }
 
-impl Clock {
+impl ProcessClock {
     /// The clock of the operating system. Its moments continue while the machine is suspended,
     /// since peers do not wait for that.
     pub fn system() -> Self {
@@ -36,27 +34,25 @@ impl Clock {
 
     /// A clock for tests that moves only when [`ManualClock::advance`] is called.
     pub fn manual() -> (Self, ManualClock) {
-        let now = Arc::new(watch::Sender::new(Moment::default()));
-        let clock = Self {
-            source: TimeSource::Manual(Arc::clone(&now)),
-        };
-        (clock, ManualClock { now })
+        let manual = ManualClock::starting_at(UnixTime::from_micros(MANUAL_CLOCKS_BEGIN));
+        let source = TimeSource::Manual(manual.clone());
+        (Self { source }, manual)
     }
 
     /// The current moment.
     pub fn now(&self) -> Moment {
         match &self.source {
             TimeSource::System => Moment(read_system(STEADY)),
-            TimeSource::Manual(now) => *now.borrow(),
+            TimeSource::Manual(clock) => clock.now(),
         }
     }
 
     /// The time of day, in microseconds since 1970. It may jump; durations come from
-    /// [`Clock::now`].
+    /// [`ProcessClock::now`].
     pub fn wall_micros(&self) -> u64 {
         match &self.source {
             TimeSource::System => micros(time_of_day()),
-            TimeSource::Manual(now) => MANUAL_CLOCKS_BEGIN.saturating_add(micros(now.borrow().0)),
+            TimeSource::Manual(clock) => clock.wall().as_micros(),
         }
     }
 
@@ -71,24 +67,22 @@ impl Clock {
     async fn doze_until(self, moment: Moment) {
         match self.source {
             TimeSource::System => tokio::time::sleep(moment.since(self.now())).await,
-            TimeSource::Manual(now) => {
-                let come = now.subscribe().wait_for(|now| *now >= moment).await.is_ok();
-                debug_assert!(come, "the sender lives in `now`");
-            }
+            TimeSource::Manual(clock) => clock.sleep(moment.since(clock.now())).await,
         }
     }
 }
 
-/// Sets a clock that [`Clock::manual`] created.
-#[derive(Debug, Clone)]
-pub struct ManualClock {
-    now: Arc<watch::Sender<Moment>>,
-}
+impl Clock for ProcessClock {
+    fn now(&self) -> Moment {
+        self.now()
+    }
 
-impl ManualClock {
-    /// Moves the clock forward.
-    pub fn advance(&self, by: Duration) {
-        self.now.send_modify(|now| *now = now.after(by));
+    fn wall(&self) -> UnixTime {
+        UnixTime::from_micros(self.wall_micros())
+    }
+
+    fn sleep(&self, duration: Duration) -> Sleep<'_> {
+        Box::pin(self.wait_until(self.now().after(duration)))
     }
 }
 
@@ -96,7 +90,7 @@ impl ManualClock {
 /// hardly ever reached: when the deadline moves, the timer stays set, and the deadline is checked
 /// again when the timer fires. So an input costs no timer operation.
 pub(crate) struct Timer {
-    clock: Clock,
+    clock: ProcessClock,
     set: Option<SetTimer>,
 }
 
@@ -106,7 +100,7 @@ struct SetTimer {
 }
 
 impl Timer {
-    pub(crate) fn new(clock: Clock) -> Self {
+    pub(crate) fn new(clock: ProcessClock) -> Self {
         Self { clock, set: None }
     }
 
@@ -178,7 +172,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_timer_follows_a_deadline_that_moves() {
-        let (clock, manual) = Clock::manual();
+        let (clock, manual) = ProcessClock::manual();
         let mut timer = Timer::new(clock.clone());
         let soon = clock.now().after(MINUTE);
         assert!(!is_ready(&mut timer, soon).await);
@@ -198,7 +192,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_deadline_that_has_passed_needs_no_timer() {
-        let clock = Clock::system();
+        let clock = ProcessClock::system();
         let mut timer = Timer::new(clock.clone());
         assert!(is_ready(&mut timer, clock.now()).await);
         assert!(!is_ready(&mut timer, clock.now().after(MINUTE)).await);
@@ -207,7 +201,7 @@ mod tests {
 
     #[tokio::test]
     async fn advancing_a_manual_clock_wakes_waiting_tasks() {
-        let (clock, manual) = Clock::manual();
+        let (clock, manual) = ProcessClock::manual();
         let moment = clock.now().after(MINUTE);
         let waiting = tokio::spawn({
             let clock = clock.clone();
@@ -221,7 +215,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_system_clock_advances_and_wakes_waiting_tasks() {
-        let clock = Clock::system();
+        let clock = ProcessClock::system();
         let before = clock.now();
         let deadline = before.after(Duration::from_millis(1));
         clock.wait_until(deadline).await;

@@ -6,14 +6,15 @@ use std::io;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use cassmail_mail::Moment;
 use cassmail_wire::{
-    CloseReason, Handler, Load, Moment, ProtocolSession, ServerIdentity, Step, TlsParameters,
+    CloseReason, Handler, Load, ProtocolSession, ServerIdentity, Step, TlsParameters,
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsStream;
 
 use crate::budget::{Budget, Share};
-use crate::clock::{Clock, Timer};
+use crate::clock::{ProcessClock, Timer};
 use crate::link::{Link, Traffic};
 use crate::shutdown::{ShutdownSignal, ShutdownStage, StateChange, StateReceiver};
 use crate::tls::{TlsClient, TlsService};
@@ -52,7 +53,7 @@ impl Default for Timeouts {
 #[derive(Clone)]
 pub struct DriverContext {
     /// The clock for all deadlines.
-    pub clock: Clock,
+    pub clock: ProcessClock,
     /// How long to wait for the peer.
     pub timeouts: Timeouts,
     /// Announces the shutdown.

@@ -19,7 +19,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use crate::clock::{Clock, Timer};
+use crate::clock::{ProcessClock, Timer};
 use crate::outgoing::{connect, not_connected};
 use crate::tls::{TlsClient, tls_failure};
 
@@ -33,12 +33,12 @@ const LONGEST_HEADER: usize = 16 * 1024;
 #[derive(Clone)]
 pub struct WebClient {
     tls: TlsClient,
-    clock: Clock,
+    clock: ProcessClock,
 }
 
 impl WebClient {
     /// Servers have to prove their names to the authorities of `tls`.
-    pub fn new(tls: TlsClient, clock: Clock) -> Self {
+    pub fn new(tls: TlsClient, clock: ProcessClock) -> Self {
         Self { tls, clock }
     }
 
@@ -175,11 +175,11 @@ fn invalid(error: impl std::fmt::Display) -> HttpsError {
 mod tests {
     use std::net::Ipv4Addr;
 
+    use cassmail_mail::ManualClock;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::clock::ManualClock;
     use crate::tls::Authorities;
     use crate::toy::{Pem, pem, service};
 
@@ -193,7 +193,7 @@ mod tests {
 
     impl WebTest {
         async fn new() -> Self {
-            let (clock, time) = Clock::manual();
+            let (clock, time) = ProcessClock::manual();
             let pem = pem();
             let folder = tempfile::tempdir().unwrap();
             let file = folder.path().join("authorities.pem");

@@ -5,7 +5,7 @@
 //! creates a session and its handler. [`drive`] passes bytes, questions and deadlines between peer,
 //! session and handler; it is the only loop of its kind. A [`Connector`] opens connections to other
 //! servers, on their own or for `ConnectionRequests`, and drives them by the same loop. A
-//! [`WebClient`] fetches files. Time comes from one [`Clock`], which tests control.
+//! [`WebClient`] fetches files. Time comes from one [`ProcessClock`], which tests control.
 //!
 //! Refused and failed connections are logged and reported to an [`Observer`], one for each
 //! listener. The handler logs the summary of a session.
@@ -45,7 +45,7 @@ mod tls;
 mod toy;
 
 pub use budget::Budget;
-pub use clock::{Clock, ManualClock};
+pub use clock::ProcessClock;
 pub use drive::{ConnectionOutcome, DriverContext, Side, Timeouts, drive};
 pub use https::WebClient;
 pub use inherited::{InheritError, Inherited, InheritedSocket};

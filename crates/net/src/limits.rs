@@ -5,9 +5,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::Network;
+use cassmail_mail::{Moment, Network};
 use cassmail_telemetry::Limit;
-use cassmail_wire::{ConnectionRefusal, Load, Moment, Rate, Source, Standing, TokenBucket};
+use cassmail_wire::{ConnectionRefusal, Load, Rate, Source, Standing, TokenBucket};
 use parking_lot::Mutex;
 
 use crate::budget::Budget;

@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use crate::budget::Budget;
-use crate::clock::Clock;
+use crate::clock::ProcessClock;
 use crate::drive::{DriverContext, Timeouts};
 use crate::limits::{ConnectionLimiter, Limits, ListenerLimiter};
 use crate::listener::{self, ListenAddress, ListenError, Listener, ListenerSpec, ListeningSocket};
@@ -25,7 +25,7 @@ use crate::tls::TlsClient;
 /// Options for all listeners.
 pub struct ServerOptions {
     /// The clock of the whole server.
-    pub clock: Clock,
+    pub clock: ProcessClock,
     /// The connection limits.
     pub limits: Limits,
     /// How long to wait for peers.
@@ -39,7 +39,7 @@ pub struct ServerOptions {
 impl Default for ServerOptions {
     fn default() -> Self {
         Self {
-            clock: Clock::system(),
+            clock: ProcessClock::system(),
             limits: Limits::default(),
             timeouts: Timeouts::default(),
             octets_in_flight: Gauge::default(),

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cassmail_mail::Moment;
 use cassmail_wire::{
-    Acceptor, CloseReason, ConnectionRefusal, Handler, InputLine, Lines, Load, Moment, Peer,
+    Acceptor, CloseReason, ConnectionRefusal, Handler, InputLine, Lines, Load, Peer,
     ProtocolSession, Step, TlsParameters,
 };
 use parking_lot::Mutex;

@@ -4,9 +4,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::Moment;
 use cassmail_wire::sasl::Channel;
 use cassmail_wire::{
-    ChannelBindings, CloseReason, InputLine, Lines, Load, Moment, Peer, ProtocolSession, Step,
+    ChannelBindings, CloseReason, InputLine, Lines, Load, Peer, ProtocolSession, Step,
     TlsParameters,
 };
 

@@ -27,7 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{MaildropEntry, MessageId, Removed, SurrogateSize, Uidl};
+use cassmail_mail::{MaildropEntry, MessageId, Moment, Removed, SurrogateSize, Uidl};
 use cassmail_pop3::{
     Answer, BodyRefusal, ClearTextLogin, Contents, Language, LoginRefusal, MaildropRefusal,
     MessageForm, Note, Options, Question, RemoveRefusal, Session, TlsOffer,
@@ -35,7 +35,7 @@ use cassmail_pop3::{
 use cassmail_surrogate::Surrogate;
 use cassmail_transcript::{Accounts, Scripted, check_folder, proof_text, tls_parameters};
 use cassmail_wire::sasl::{BearerOffer, LoginSuccess, ScramOffer};
-use cassmail_wire::{ChannelBindings, Moment, Peer, SessionId, Source};
+use cassmail_wire::{ChannelBindings, Peer, SessionId, Source};
 
 #[test]
 fn every_transcript_holds_in_every_cut() {

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use cassmail_wire::Moment;
+use cassmail_mail::Moment;
 
 /// Clients count as being served for this long after an event in a session.
 const RECENT: Duration = Duration::from_secs(1);

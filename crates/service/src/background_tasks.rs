@@ -8,10 +8,10 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::Clock;
 use cassmail_telemetry::event;
 use tokio::task::JoinHandle;
 
-use crate::clock::Clock;
 use crate::login::{Logins, open_logins};
 use crate::old_server::OldMailboxes;
 use crate::outbound::Outbound;

@@ -8,14 +8,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, Domain, LocalPart};
+use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart};
 use cassmail_store::{
     AddressEntry, AliasSenders, DomainEntry, Records as _, SendingLimits, Store, StoreError,
 };
 use futures_util::future::try_join;
 use tokio::sync::Mutex;
 
-use crate::clock::Clock;
 use crate::lookup_cache::{CacheTtl, LookupCache};
 use crate::policy::quota::Receiver;
 use expansion::{AccountForwards, Expansion};

@@ -6,7 +6,7 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Address, MessageId, RejectReason, ReversePath};
+use cassmail_mail::{Address, Clock, MessageId, Moment, RejectReason, ReversePath};
 use cassmail_smtp::{Class, Verb};
 use cassmail_store::{
     AcceptedMessage, ErrorKind, EventKind, MailboxMessage, Reason, RefusedCommand, RemovedBy,
@@ -16,10 +16,9 @@ use cassmail_telemetry::{
     Label as _, Limit, Metrics, Outcome, Protocol, ReplyClass, SmtpVerb, chain, event as name,
 };
 use cassmail_wire::sasl::LoginRefusal;
-use cassmail_wire::{CloseReason, Moment, Peer};
+use cassmail_wire::{CloseReason, Peer};
 
 use crate::activity::Activity;
-use crate::clock::Clock;
 use crate::login::{LoggedIn, LoginFailure};
 use crate::smtp::Transaction;
 use crate::trace_recorder::TraceRecorder;

@@ -8,7 +8,7 @@
 //! and the [`AuditLog`] records their changes. [`TraceRecorder`] records the message trace,
 //! [`TraceSearch`] searches it. [`Pickup`] submits the mail of `sendmail`.
 //!
-//! Not here, on purpose: sockets, storage engines, file formats. Time comes from a [`Clock`],
+//! Not here, on purpose: sockets, storage engines, file formats. Time comes from a `Clock`,
 //! bodies stream to and from a `cassmail_store::Store`, and nothing here keeps a message in memory.
 //!
 //! Read first: [`SmtpHandler`] for what is done before a 250, [`Outbound`] for what other servers
@@ -17,7 +17,6 @@
 mod activity;
 mod administration;
 mod background_tasks;
-mod clock;
 mod cpu_work;
 mod directory;
 mod events;
@@ -58,7 +57,6 @@ pub use administration::{
 };
 pub use administration::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
 pub use background_tasks::BackgroundTasks;
-pub use clock::Clock;
 pub use cpu_work::CpuWork;
 pub use directory::{Destinations, Directory, DirectoryOptions, LocalPartCase, Resolution};
 pub use header::{HeaderScan, SeenFields};
@@ -110,5 +108,5 @@ pub use trace_recorder::{TraceRecorder, TraceRecorderOptions};
 pub use cassmail_formats::MessageDigest;
 /// The address of an old server, and sessions there.
 pub use cassmail_pop3::client::ServerUrl;
-/// A point in time, and the network of a peer.
-pub use cassmail_wire::{Moment, Source};
+/// The network of a peer.
+pub use cassmail_wire::Source;

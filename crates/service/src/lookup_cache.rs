@@ -7,8 +7,7 @@
 use std::hash::Hash;
 use std::time::Duration;
 
-use cassmail_mail::Address;
-use cassmail_wire::Moment;
+use cassmail_mail::{Address, Moment};
 use parking_lot::Mutex;
 
 use crate::lru::LruMap;

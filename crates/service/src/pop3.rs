@@ -12,7 +12,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Address, MessageId, Removed, Secret};
+use cassmail_mail::{AccountId, Address, Clock, MessageId, Moment, Removed, Secret};
 use cassmail_pop3::{
     Answer, BodyRefusal, Contents, LoginRefusal, MaildropRefusal, MessageForm, Note, Question,
     RemoveRefusal, Session,
@@ -23,9 +23,8 @@ use cassmail_store::{
 use cassmail_telemetry::Outcome;
 use cassmail_wire::sasl::scram::ScramStart;
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof};
-use cassmail_wire::{CloseReason, Handler, Moment, Peer};
+use cassmail_wire::{CloseReason, Handler, Peer};
 
-use crate::clock::Clock;
 use crate::events::{Event, Events};
 use crate::import::{ListedImports, list_mailbox};
 use crate::login::login_delay::LoginDelay;

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cassmail_dns::Resolver;
-use cassmail_mail::IdMinter;
+use cassmail_mail::{Clock, IdMinter};
 use cassmail_store::{CountingNode, Store};
 use cassmail_telemetry::{Metrics, Protocol};
 use cassmail_wire::HttpsClient;
@@ -14,7 +14,6 @@ use cassmail_wire::HttpsClient;
 use crate::administration::{
     AdminAccounts, AdminLogins, Administration, AuditLog, LiveStatus, TraceSearch,
 };
-use crate::clock::Clock;
 use crate::cpu_work::CpuWork;
 use crate::directory::{Directory, DirectoryOptions, LocalPartCase};
 use crate::events::Events;

@@ -8,16 +8,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, IdMinter, MessageId, UnixTime};
+use cassmail_mail::{AccountId, Address, Clock, IdMinter, MessageId, Moment, UnixTime};
 use cassmail_store::{
     ErrorKind, EventId, EventKind, Reason, RemovedBy, Store, StoreError, TraceEvent,
 };
 use cassmail_telemetry::{Metrics, TraceFate, chain, event};
-use cassmail_wire::{Moment, Peer};
+use cassmail_wire::Peer;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-
-use crate::clock::Clock;
 
 /// The time between two batches.
 const EVERY: Duration = Duration::from_secs(1);

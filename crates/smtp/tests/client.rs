@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{Needs, RecipientResult, ReversePath, SenderOptions};
+use cassmail_mail::{Moment, Needs, RecipientResult, ReversePath, SenderOptions};
 use cassmail_smtp::client::{
     Answer, Limits, Options, Outcome, Permission, Question, Session, TlsUse, Transaction,
 };
-use cassmail_wire::{CloseReason, Moment, ProtocolSession, Step};
+use cassmail_wire::{CloseReason, ProtocolSession, Step};
 
 /// A session that sends one message, whose text consists of equal pieces.
 struct Dialogue {

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    Address, MessageId, Needs, RecipientResult, ReversePath, Secret, SenderOptions, Stored,
+    Address, MessageId, Moment, Needs, RecipientResult, ReversePath, Secret, SenderOptions, Stored,
 };
 use cassmail_smtp::client::{self, Permission, TlsUse, Transaction};
 use cassmail_smtp::server::{self, CommitRefusal, Recipient, RecipientRefusal, StartTlsOffer};
 use cassmail_transcript::{Accounts, tls_parameters};
 use cassmail_wire::sasl::{Credentials, ScramOffer};
-use cassmail_wire::{Moment, Peer, ProtocolSession, SessionId, Source, Step};
+use cassmail_wire::{Peer, ProtocolSession, SessionId, Source, Step};
 use proptest::prelude::*;
 
 const ACCOUNTS: Accounts = Accounts {

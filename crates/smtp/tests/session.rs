@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use cassmail_mail::{MessageId, Stored};
+use cassmail_mail::{MessageId, Moment, Stored};
 use cassmail_smtp::server::{
     Answer, Committed, FutureRelease, LoginRefusal, Options, Question, Recipient, Session,
 };
 use cassmail_smtp::{Class, Verb};
 use cassmail_wire::sasl::LoginSuccess;
-use cassmail_wire::{CloseReason, Moment, Peer, ProtocolSession, SessionId, Source, Step};
+use cassmail_wire::{CloseReason, Peer, ProtocolSession, SessionId, Source, Step};
 use proptest::prelude::*;
 
 fn session(options: Options) -> Session {

@@ -14,7 +14,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_mail::{MailOptions, MessageId, OriginalRecipient, RcptOptions, ReversePath, Stored};
+use cassmail_mail::{
+    MailOptions, MessageId, Moment, OriginalRecipient, RcptOptions, ReversePath, Stored,
+};
 use cassmail_smtp::server::{
     Answer, AuthOffer, AuthorRefusal, BeginRefusal, CommitRefusal, Committed, Hop, LateRefusal,
     Login, LoginRefusal, NoRoom, Note, Options, Question, Recipient, RecipientRefusal,
@@ -22,7 +24,7 @@ use cassmail_smtp::server::{
 };
 use cassmail_transcript::{Accounts, Scripted, check_folder, proof_text, tls_parameters};
 use cassmail_wire::sasl::{BearerOffer, LoginAttempt, LoginSuccess, Proof, ScramOffer};
-use cassmail_wire::{BareLf, ChannelBindings, Moment, Peer, SessionId, Source, TlsParameters};
+use cassmail_wire::{BareLf, ChannelBindings, Peer, SessionId, Source, TlsParameters};
 
 #[test]
 fn all_transcripts_pass_in_every_cut() {

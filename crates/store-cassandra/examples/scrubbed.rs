@@ -20,11 +20,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
+    AccountId, Clock as _, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath,
+    UnixTime,
 };
 use cassmail_store::{Accounts as _, Credentials, Maildrops as _, NewAccount, Store as _, Timeout};
 use cassmail_store_cassandra::scrub::{self, Count, Scrub, ScrubEnd};
-use cassmail_store_cassandra::{Cassandra, Clock as _, Options, Replication, init};
+use cassmail_store_cassandra::{Cassandra, Options, Replication, init};
 use futures_util::{StreamExt as _, stream};
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
@@ -33,7 +34,7 @@ use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancing
 use scylla::statement::Statement;
 use serde_json::{Value, json};
 
-use clock::ManualClock;
+use clock::OffsetClock;
 use role::{ROLE, login};
 
 const USAGE: &str = "scrubbed CONTACT_POINT KEYSPACE MESSAGES";
@@ -69,7 +70,7 @@ async fn main() {
         panic!("{USAGE}");
     };
     let messages: usize = messages.parse().expect(USAGE);
-    let clock = Arc::new(ManualClock::default());
+    let clock = Arc::new(OffsetClock::default());
     let time = Arc::clone(&clock);
     let options = Options {
         login: Some(login()),
@@ -85,10 +86,10 @@ async fn main() {
 }
 
 /// Delivers the messages.
-async fn fill(options: &Options, clock: &ManualClock, messages: usize) -> Value {
+async fn fill(options: &Options, clock: &OffsetClock, messages: usize) -> Value {
     let server = FilledServer::open(options, messages.div_ceil(IN_A_MAILBOX).max(2)).await;
     let began = clock.real();
-    let deliveries = (0..messages).map(|number| server.deliver(clock.now(), number));
+    let deliveries = (0..messages).map(|number| server.deliver(clock.wall(), number));
     let octets = stream::iter(deliveries).buffer_unordered(AT_ONCE);
     let octets = octets.fold(0, async |sum, octets| sum + octets).await;
     server.store.settled().await;
@@ -101,7 +102,7 @@ async fn fill(options: &Options, clock: &ManualClock, messages: usize) -> Value 
 }
 
 /// Runs a scrub, and reads the counters of the nodes before and after it.
-async fn measure(options: &Options, clock: &ManualClock, session: &Session) -> Value {
+async fn measure(options: &Options, clock: &OffsetClock, session: &Session) -> Value {
     let scrub = Scrub::open(options).await.expect("opening");
     let how = scrub::Options {
         rate: NonZeroU32::MAX,

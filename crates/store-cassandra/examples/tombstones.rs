@@ -19,12 +19,12 @@ use std::io::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::AccountId;
+use cassmail_mail::{AccountId, Clock as _};
 use cassmail_store::Maildrops as _;
-use cassmail_store_cassandra::{Clock as _, Options, Replication, init};
+use cassmail_store_cassandra::{Options, Replication, init};
 use serde_json::{Value, json};
 
-use clock::ManualClock;
+use clock::OffsetClock;
 use emptied::{EmptiedMailbox, ReadCost};
 use role::login;
 
@@ -50,7 +50,7 @@ async fn main() {
     };
     let days: usize = days.parse().expect(USAGE);
     let mails: usize = mails.parse().expect(USAGE);
-    let clock = Arc::new(ManualClock::default());
+    let clock = Arc::new(OffsetClock::default());
     let time = Arc::clone(&clock);
     let options = Options {
         login: Some(login()),
@@ -131,9 +131,9 @@ async fn time_listing(emptied: &EmptiedMailbox, account: AccountId) -> Duration 
     let mut times = Vec::new();
     for number in 0..LISTINGS {
         let store = &emptied.writers[number % 2].store;
-        let begin = emptied.clock.elapsed();
+        let begin = emptied.clock.now();
         store.list(account).await.expect("a listing");
-        times.push(emptied.clock.elapsed().saturating_sub(begin));
+        times.push(emptied.clock.now().since(begin));
     }
     median(times)
 }
@@ -141,9 +141,9 @@ async fn time_listing(emptied: &EmptiedMailbox, account: AccountId) -> Duration 
 async fn time_one_partition(emptied: &EmptiedMailbox) -> Option<Duration> {
     let mut times = Vec::new();
     for _ in 0..LISTINGS_OF_ONE {
-        let begin = emptied.clock.elapsed();
+        let begin = emptied.clock.now();
         emptied.one.list(emptied.account).await?;
-        times.push(emptied.clock.elapsed().saturating_sub(begin));
+        times.push(emptied.clock.now().since(begin));
     }
     Some(median(times))
 }

@@ -5,10 +5,11 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{IdMinter, MessageId, NodeId, UnixTime};
+use cassmail_mail::{Clock, IdMinter, MessageId, NodeId, UnixTime};
 use cassmail_store::{Health, Queue, Store, StoreError, StoreResult, Work};
 use parking_lot::Mutex;
 
+use crate::Options;
 use crate::cluster::connection::Connection;
 use crate::cluster::driver::Driver;
 use crate::cluster::heartbeats::KnownNode;
@@ -31,7 +32,6 @@ use crate::schema::upgrade::UpgradeState;
 use crate::scrub::{KEY, LastScrub, read_last};
 use crate::statements::Cql;
 use crate::usages::LastNote;
-use crate::{Clock, Options};
 
 /// A store on Apache Cassandra.
 #[derive(Clone)]
@@ -131,7 +131,7 @@ impl Cassandra {
     pub fn figures(&self) -> StoreFigures {
         let session = &self.core.session;
         let findings = &self.core.queue.findings;
-        let (last_pass, now) = (*findings.last_pass(), self.core.clock().now());
+        let (last_pass, now) = (*findings.last_pass(), self.core.clock().wall());
         StoreFigures {
             requests: self.requests_sent(),
             acknowledged_by_fewer: self.delivered_without_all(),
@@ -247,7 +247,7 @@ impl Core {
     /// An id for a body.
     pub(crate) fn mint(&self) -> MessageId {
         let minter = self.minter.lock();
-        minter.mint(self.clock().now())
+        minter.mint(self.clock().wall())
     }
 
     /// From now on mints all IDs as another node, those of messages, too; IDs that were minted

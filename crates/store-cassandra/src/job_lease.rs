@@ -10,6 +10,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::Moment;
 use cassmail_store::StoreResult;
 use uuid::Uuid;
 
@@ -56,7 +57,7 @@ pub(crate) struct JobLease {
     core: Arc<Core>,
     job: ExclusiveJob,
     key: String,
-    written: Duration,
+    written: Moment,
     at: Micros,
 }
 
@@ -71,7 +72,7 @@ impl Core {
             core: Arc::clone(self),
             job,
             key: format!("{PREFIX}{}/{random}", job.name()),
-            written: Duration::ZERO,
+            written: Moment::default(),
             at: Micros(0),
         };
         lease.write().await?;
@@ -89,16 +90,16 @@ impl JobLease {
     /// Renews the lease, and says whether another job has leased the store meanwhile. Call it
     /// before every step that would harm the other job.
     pub(crate) async fn hold(&mut self) -> StoreResult<Result<(), Taken>> {
-        let now = self.core.clock().elapsed();
-        if now.saturating_sub(self.written) >= EVERY {
+        let now = self.core.clock().now();
+        if now.since(self.written) >= EVERY {
             self.write().await?;
         }
         Ok(self.others().await?.map_or(Ok(()), Err))
     }
 
     async fn write(&mut self) -> StoreResult<()> {
-        let now = self.core.clock().elapsed();
-        let wall = Micros(bigint(self.core.clock().now().as_micros()));
+        let now = self.core.clock().now();
+        let wall = Micros(bigint(self.core.clock().wall().as_micros()));
         self.at = wall.max(self.at.plus(1));
         let row = row![&*self.key, self.job.name(), self.at, KEPT];
         self.change(Cql::PutLease, row).await?;

@@ -90,7 +90,7 @@ pub use cluster::heartbeats::KnownNode;
 pub use cluster::tls::{Encryption, EncryptionError, EncryptionFiles};
 pub use copying::{CopyLease, LeaseError};
 pub use error::OpenError;
-pub use options::{Clock, CommitLog, Login, Options};
+pub use options::{CommitLog, Login, Options};
 pub use queue::duty::{QueueDuty, QueueRole};
 pub use schema::finish::{FIRST_HEARTBEAT_TIMEOUT, FinishError, OlderNode};
 pub use schema::migrate::{Effect, Migration, MigrationStep, migrate, plan};

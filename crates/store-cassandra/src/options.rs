@@ -1,11 +1,8 @@
-//! The options of a store, and the clock that is passed in.
+//! The options of a store.
 
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
 
-use cassmail_mail::{IdMinter, UnixTime};
+use cassmail_mail::{Clock, IdMinter};
 
 use crate::Encryption;
 
@@ -52,19 +49,6 @@ pub enum CommitLog {
     MustBeSynced,
     /// Start and warn: the administrator bets that not all data centers lose power at once.
     MayBePeriodic,
-}
-
-/// The time, passed in so that tests can control it.
-pub trait Clock: Send + Sync {
-    /// What the wall clock says.
-    fn now(&self) -> UnixTime;
-
-    /// The time since a fixed moment, with the time that the machine was suspended. Never goes
-    /// back.
-    fn elapsed(&self) -> Duration;
-
-    /// Resolves when `duration` has elapsed.
-    fn sleep(&self, duration: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>>;
 }
 
 impl Options {

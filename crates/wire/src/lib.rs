@@ -41,9 +41,7 @@ pub use outgoing::{
     CertificateCheck, ConnectFailure, ConnectionEnd, ConnectionRequest, ConnectionRequests,
     ServerIdentity, TlsFailure,
 };
-pub use peer::{
-    ChannelBindings, Moment, Peer, SessionId, Source, Standing, TlsParameters, TlsVersion,
-};
+pub use peer::{ChannelBindings, Peer, SessionId, Source, Standing, TlsParameters, TlsVersion};
 pub use rate::{Rate, TokenBucket};
 pub use session::{CloseReason, Load, ProtocolSession, Step};
 pub use stuffer::Stuffer;

@@ -2,26 +2,10 @@
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
+
+use cassmail_mail::Moment;
 
 use crate::outgoing::TlsFailure;
-
-/// A point on the clock of the process: the time since an arbitrary beginning. Never goes back.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub struct Moment(pub Duration);
-
-impl Moment {
-    /// The moment `delay` later.
-    #[must_use]
-    pub fn after(self, delay: Duration) -> Self {
-        Self(self.0.saturating_add(delay))
-    }
-
-    /// The time since `earlier`; zero if that is later.
-    pub fn since(self, earlier: Self) -> Duration {
-        self.0.saturating_sub(earlier.0)
-    }
-}
 
 /// The ID of a connection in logs: unique until the next start, printed as eight hexadecimal
 /// digits.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::peer::Moment;
+use cassmail_mail::Moment;
 
 /// At most `most` events per `within`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

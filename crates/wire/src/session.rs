@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use cassmail_mail::Moment;
 
-use crate::peer::{Moment, TlsParameters};
+use crate::peer::TlsParameters;
 
 /// One protocol session: it takes bytes, answers and time, and returns steps.
 ///

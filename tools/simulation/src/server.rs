@@ -22,7 +22,7 @@ use crate::peers::{self, OldServerConnections};
 use crate::plan::Settings;
 use crate::process::ProcessId;
 use crate::run::Run;
-use crate::time::ProcessClock;
+use crate::time::SimulatedClock;
 
 /// The name of all servers.
 pub(crate) const HOSTNAME: &str = "mx.here.example";
@@ -43,7 +43,7 @@ pub(crate) struct Launch {
     pub(crate) data_center: usize,
     pub(crate) mode: OutboundMode,
     pub(crate) settings: Settings,
-    pub(crate) clock: Arc<ProcessClock>,
+    pub(crate) clock: Arc<SimulatedClock>,
     pub(crate) client: Client,
     /// SIGTERM.
     pub(crate) stop: Notify,

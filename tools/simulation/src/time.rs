@@ -9,8 +9,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use cassmail_mail::UnixTime;
-use cassmail_wire::Moment;
+use cassmail_mail::{Clock, Moment, UnixTime};
 use parking_lot::Mutex;
 
 use crate::process::ProcessId;
@@ -74,14 +73,14 @@ impl Timeline {
 pub(crate) type ClockOffset = Arc<AtomicI64>;
 
 /// The clock of one process, for its store and its services.
-pub(crate) struct ProcessClock {
+pub(crate) struct SimulatedClock {
     timeline: Arc<Timeline>,
     process: ProcessId,
     started_at: Duration,
     offset: ClockOffset,
 }
 
-impl ProcessClock {
+impl SimulatedClock {
     pub(crate) fn new(timeline: Arc<Timeline>, process: ProcessId, offset: ClockOffset) -> Self {
         Self {
             started_at: timeline.now(),
@@ -103,25 +102,11 @@ impl ProcessClock {
             key: (end, state.created_timers),
         }
     }
-
-    pub(crate) fn moment(&self) -> Moment {
-        Moment::default().after(self.uptime())
-    }
-
-    fn uptime(&self) -> Duration {
-        self.timeline.now().saturating_sub(self.started_at)
-    }
-
-    fn time_of_day(&self) -> UnixTime {
-        let offset = self.offset.load(Ordering::Relaxed);
-        let true_time = self.timeline.wall().as_micros();
-        UnixTime::from_micros(true_time.saturating_add_signed(offset))
-    }
 }
 
-/// The future of [`ProcessClock::after`].
+/// The future of [`SimulatedClock::after`].
 pub(crate) struct Sleep<'a> {
-    clock: &'a ProcessClock,
+    clock: &'a SimulatedClock,
     key: TimerKey,
 }
 
@@ -146,27 +131,15 @@ impl Drop for Sleep<'_> {
     }
 }
 
-impl cassmail_service::Clock for ProcessClock {
+impl Clock for SimulatedClock {
     fn now(&self) -> Moment {
-        self.moment()
+        Moment(self.timeline.now().saturating_sub(self.started_at))
     }
 
     fn wall(&self) -> UnixTime {
-        self.time_of_day()
-    }
-
-    fn sleep(&self, duration: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
-        Box::pin(self.after(duration))
-    }
-}
-
-impl cassmail_store_cassandra::Clock for ProcessClock {
-    fn now(&self) -> UnixTime {
-        self.time_of_day()
-    }
-
-    fn elapsed(&self) -> Duration {
-        self.uptime()
+        let offset = self.offset.load(Ordering::Relaxed);
+        let true_time = self.timeline.wall().as_micros();
+        UnixTime::from_micros(true_time.saturating_add_signed(offset))
     }
 
     fn sleep(&self, duration: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {

@@ -5,8 +5,9 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cassmail_mail::Moment;
 use cassmail_wire::{
-    ChannelBindings, CloseReason, Moment, ProtocolSession, Step, TlsParameters, TlsVersion,
+    ChannelBindings, CloseReason, ProtocolSession, Step, TlsParameters, TlsVersion,
 };
 
 use crate::batch::{Cut, InputBatch, batches};

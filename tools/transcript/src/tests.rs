@@ -6,7 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_wire::{CloseReason, InputLine, Lines, Moment, ProtocolSession, Step, TlsParameters};
+use cassmail_mail::Moment;
+use cassmail_wire::{CloseReason, InputLine, Lines, ProtocolSession, Step, TlsParameters};
 
 use super::*;
 use crate::bless::blessed;

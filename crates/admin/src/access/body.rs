@@ -1,12 +1,13 @@
 //! Reads the bodies of requests, and hides secrets in what the audit log stores.
 
+use std::time::Duration;
+
 use axum::body::Body;
 use axum::http::StatusCode;
 use bytes::Bytes;
-use cassmail_service::Clock;
+use cassmail_mail::Clock;
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use serde_json::Value;
-use std::time::Duration;
 
 use crate::api::Definition;
 use crate::problem::Problem;

@@ -8,7 +8,7 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use bytes::Bytes;
-use cassmail_service::Clock;
+use cassmail_mail::Clock;
 use http_body_util::BodyExt as _;
 use parking_lot::Mutex;
 use serde::Serialize;

@@ -41,7 +41,8 @@ use axum::extract::Request;
 use axum::http::{HeaderValue, header};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
-use cassmail_service::{Clock, Source};
+use cassmail_mail::Clock;
+use cassmail_service::Source;
 
 pub(crate) use api_client::ApiClient;
 

@@ -13,8 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{HeaderMap, header};
+use cassmail_mail::{Clock, Moment};
 use cassmail_service::{
-    AdminIdentity, AdminLogins, AdminState, Clock, Moment, PasswordVersion, Principal, draw_secret,
+    AdminIdentity, AdminLogins, AdminState, PasswordVersion, Principal, draw_secret,
 };
 use cassmail_store::AdminName;
 use cassmail_telemetry::{chain, event};

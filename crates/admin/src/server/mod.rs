@@ -33,8 +33,9 @@ use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::http::{StatusCode, Uri};
+use cassmail_mail::Clock;
 use cassmail_service::{
-    AdminAccounts, Administration, AuditLog, Clock, DnsCheck, Importer, LiveStatus, MailQueue,
+    AdminAccounts, Administration, AuditLog, DnsCheck, Importer, LiveStatus, MailQueue,
     RetentionWorker, Services, TraceSearch,
 };
 

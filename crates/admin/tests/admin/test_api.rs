@@ -1,12 +1,9 @@
 //! The admin API over a store in memory, and requests to it.
 
-use std::future::Future;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::path::Path;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::Router;
@@ -19,14 +16,14 @@ use cassmail_admin::{
     administration, remote_administration,
 };
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
-use cassmail_mail::{IdMinter, NodeId, UnixTime};
+use cassmail_mail::{Clock, IdMinter, ManualClock, Moment, NodeId, Sleep, UnixTime};
 use cassmail_service::{
-    Clock, Days, Logins, OutboundOptions, OutboundSetup, RetentionMode, ServiceOptions, Services,
-    Source, TraceRecorder,
+    Days, Logins, OutboundOptions, OutboundSetup, RetentionMode, ServiceOptions, Services, Source,
+    TraceRecorder,
 };
 use cassmail_store::{FaultyStore, MemoryStore, Script, Store};
 use cassmail_telemetry::{ClusterFigures, Metrics};
-use cassmail_wire::{Moment, Rate};
+use cassmail_wire::Rate;
 use http_body_util::BodyExt as _;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -34,29 +31,26 @@ use tower_service::Service as _;
 
 use crate::described;
 
-/// A clock that stands still until a test moves it.
-#[derive(Default)]
-pub(crate) struct ManualClock(AtomicU64);
+/// A manual clock whose sleeps end at once.
+pub(crate) struct SleeplessClock(ManualClock);
 
-impl ManualClock {
+impl SleeplessClock {
     /// Moves the clock forward.
     pub(crate) fn advance(&self, by: Duration) {
-        let micros = u64::try_from(by.as_micros()).unwrap();
-        self.0.fetch_add(micros, Ordering::Relaxed);
+        self.0.advance(by);
     }
 }
 
-impl Clock for ManualClock {
+impl Clock for SleeplessClock {
     fn now(&self) -> Moment {
-        Moment(Duration::from_micros(self.0.load(Ordering::Relaxed)))
+        self.0.now()
     }
 
     fn wall(&self) -> UnixTime {
-        let advanced = self.0.load(Ordering::Relaxed);
-        UnixTime::from_micros(1_700_000_000_000_000 + advanced)
+        self.0.wall()
     }
 
-    fn sleep(&self, _duration: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
+    fn sleep(&self, _duration: Duration) -> Sleep<'_> {
         Box::pin(std::future::ready(()))
     }
 }
@@ -207,7 +201,7 @@ pub(crate) struct TestApi {
     pub(crate) store_control: Arc<FakeStoreControl>,
     pub(crate) store: Arc<dyn Store>,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) clock: Arc<ManualClock>,
+    pub(crate) clock: Arc<SleeplessClock>,
     pub(crate) traffic: Arc<Traffic>,
     pub(crate) recorder: Option<Arc<TraceRecorder>>,
 }
@@ -266,7 +260,8 @@ impl TestApi {
 
     fn build(store_control: FakeStoreControl, health: HealthAccess) -> Self {
         let script = Script::new();
-        let manual = Arc::new(ManualClock::default());
+        let start = UnixTime::from_micros(1_700_000_000_000_000);
+        let manual = Arc::new(SleeplessClock(ManualClock::starting_at(start)));
         let store: Arc<dyn Store> =
             Arc::new(FaultyStore::new(Arc::new(MemoryStore::new()), &script));
         let metrics = Arc::new(Metrics::new());

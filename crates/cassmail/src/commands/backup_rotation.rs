@@ -8,7 +8,7 @@ use std::{fs, io};
 
 use anyhow::Context as _;
 use cassmail_config::StoreKind;
-use cassmail_net::Clock;
+use cassmail_net::ProcessClock;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use tokio::runtime::Runtime;
@@ -51,7 +51,7 @@ pub(super) fn run(
         },
         reclaimable: &reclaimable,
     };
-    let now = i64::try_from(Clock::system().wall_micros()).unwrap_or_default();
+    let now = i64::try_from(ProcessClock::system().wall_micros()).unwrap_or_default();
     let now = Timestamp::from_microsecond(now).map_err(Failure::software)?;
     let new = folder.join(now.strftime(NAME).to_string());
     series.add(&new, keep, || {

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::path::Path;
 
 use cassmail_config::{DEFAULT, Loaded, ShownSettings, StoreKind, show};
-use cassmail_net::Clock;
+use cassmail_net::ProcessClock;
 
 use crate::cli::{ConfigCommand, Target};
 use crate::exit::{Failure, Outcome};
@@ -80,7 +80,7 @@ fn is_installed(target: &Target) -> bool {
 /// Calls each function with which `serve` reads a file or parses a setting; returns advice. It
 /// creates nothing, and connects to nothing.
 fn check_files(loaded: &Loaded) -> Outcome<Vec<String>> {
-    let (settings, clock) = (&loaded.settings, Clock::system());
+    let (settings, clock) = (&loaded.settings, ProcessClock::system());
     let certificates = settings::certificates(loaded)?;
     settings::tokens(loaded)?;
     settings::level(settings)?;

@@ -4,7 +4,7 @@ use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::messages::{self, TraceQuery};
 use cassmail_mail::MessageId;
-use cassmail_net::Clock;
+use cassmail_net::ProcessClock;
 use jiff::{Span, Timestamp};
 use serde_json::Value;
 
@@ -30,7 +30,7 @@ pub(crate) async fn trace(client: &Client, asked: &TraceArgs) -> Outcome {
 }
 
 fn what(asked: &TraceArgs) -> Outcome<TraceSubject> {
-    let now = i64::try_from(Clock::system().wall_micros()).unwrap_or(i64::MAX);
+    let now = i64::try_from(ProcessClock::system().wall_micros()).unwrap_or(i64::MAX);
     let now = Timestamp::from_microsecond(now).unwrap_or_default();
     let time = |name: &'static str, text: &Option<String>| {
         let read = text.as_deref().map(|text| moment(name, text, now));

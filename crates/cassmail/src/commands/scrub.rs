@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cassmail_config::{Settings, StoreKind};
-use cassmail_net::Clock;
-use cassmail_service::{Clock as _, RecountMode, RecountReport};
+use cassmail_mail::Clock as _;
+use cassmail_net::ProcessClock;
+use cassmail_service::{RecountMode, RecountReport};
 use cassmail_store_cassandra::scrub::{
     Begin, Bodies, Count, Effect, Finding, Heal, Meaning, Options, Progress, Scrub, ScrubEnd,
     ScrubError, ScrubReport,
@@ -16,10 +17,9 @@ use serde_json::{Map, Value, json};
 use tokio::runtime::Runtime;
 
 use crate::cli::{self, Target};
-use crate::clock::ServiceClock;
-use crate::cluster::MissingSchema;
+use crate::cluster::{self, MissingSchema};
 use crate::exit::{Failure, Outcome};
-use crate::{cluster, print, settings, wiring};
+use crate::{print, settings, wiring};
 
 /// Runs the `scrub` command.
 pub(crate) fn run(runtime: &Runtime, target: &Target, how: &cli::ScrubArgs) -> Outcome {
@@ -78,7 +78,7 @@ async fn recount(
         RecountMode::Correct
     };
     let how = (wiring::quota_standard(settings), recounting);
-    let now = ServiceClock(Clock::system()).wall();
+    let now = ProcessClock::system().wall();
     let go_on = |_| {
         if is_stopped.load(Ordering::SeqCst) {
             ControlFlow::Break(())

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use cassmail_mail::UnixTime;
-use cassmail_net::Clock;
+use cassmail_net::ProcessClock;
 use cassmail_sendmail::{
     DropFolder, Invocation, Mode, SendmailError, serve_smtp, submit, user_name,
 };
@@ -38,7 +38,7 @@ pub(crate) fn run(mode: Mode, arguments: &[OsString], config: Option<PathBuf>) -
         config: call.config.clone().or(config),
         data: None,
     };
-    let clock = Clock::system();
+    let clock = ProcessClock::system();
     let now = || UnixTime::from_micros(clock.wall_micros());
     match call.mode {
         Mode::Submit => submit(&drop_folder(&target)?, call, io::stdin().lock(), &now)?,

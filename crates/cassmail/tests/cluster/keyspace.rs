@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use cassmail_mail::IdMinter;
+use cassmail_net::ProcessClock;
 use cassmail_store_cassandra::{Cassandra, Login, Options, Replication, init};
-
-use crate::clock::SystemClock;
 
 /// The role of cassmail on test clusters, and its password.
 const ROLE: &str = "cassmail";
@@ -25,7 +24,7 @@ impl Keyspace {
         };
         let options = Options {
             login: Some(login),
-            ..Options::new(points, "dc1", name, Arc::new(SystemClock::new()))
+            ..Options::new(points, "dc1", name, Arc::new(ProcessClock::system()))
         };
         let replication = Replication(vec![("dc1".to_owned(), 1)]);
         init(&options, &replication).await.expect("a schema");

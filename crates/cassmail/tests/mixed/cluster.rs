@@ -9,11 +9,10 @@ use cassmail_e2e::{
     Configuration, Conversation, Deadline, MailReceiver, Maildrop, PASSWORD, Port, ProgramResult,
     Record, Server, letter, run, serve_names, settings, stuffed,
 };
+use cassmail_net::ProcessClock;
 use cassmail_store::{Store as _, sending_stops};
 use cassmail_store_cassandra::{Cassandra, Login, Options};
 use tempfile::{NamedTempFile, TempDir};
-
-use crate::clock::SystemClock;
 
 const BOB: &str = "bob@here.example";
 
@@ -88,7 +87,12 @@ impl Cluster {
         let (user, password) = ("cassmail".to_owned(), "cassmail".to_owned());
         let options = Options {
             login: Some(Login { user, password }),
-            ..Options::new(points, "dc1", &self.keyspace, Arc::new(SystemClock::new()))
+            ..Options::new(
+                points,
+                "dc1",
+                &self.keyspace,
+                Arc::new(ProcessClock::system()),
+            )
         };
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
         runtime.block_on(async {

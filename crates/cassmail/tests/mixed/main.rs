@@ -3,8 +3,6 @@
 //! Fails unless `CASSMAIL_CASSANDRA` names a node, and `CASSMAIL_RELEASED_BINARY` the released
 //! program. It is one history with default times, which takes some minutes.
 
-#[path = "../cluster/clock.rs"]
-mod clock;
 mod cluster;
 
 use cassmail_e2e::{Server, settings};

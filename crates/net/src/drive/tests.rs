@@ -2,11 +2,11 @@ use std::collections::VecDeque;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 
+use cassmail_mail::ManualClock;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadBuf, duplex};
 
 use super::*;
-use crate::clock::ManualClock;
 use crate::shutdown::Shutdown;
 use crate::toy::{IDLE, Pem, Toy, ToyHandler, arrived, connector, mx, pem, poll_once, service};
 
@@ -62,7 +62,7 @@ struct DriverTest {
 
 impl DriverTest {
     fn new() -> Self {
-        let (clock, time) = Clock::manual();
+        let (clock, time) = ProcessClock::manual();
         let handler = ToyHandler::new();
         let context = DriverContext {
             clock,

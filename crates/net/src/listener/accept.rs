@@ -6,17 +6,15 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::Network;
+use cassmail_mail::{Moment, Network};
 use cassmail_telemetry::{Label as _, event};
-use cassmail_wire::{
-    Acceptor, CloseReason, ConnectionRefusal, Moment, Peer, SessionId, TlsParameters,
-};
+use cassmail_wire::{Acceptor, CloseReason, ConnectionRefusal, Peer, SessionId, TlsParameters};
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::Semaphore;
 
 use super::TlsUse;
 use super::listening_socket::{ListeningSocket, THIS_MACHINE};
-use crate::clock::{Clock, Timer};
+use crate::clock::{ProcessClock, Timer};
 use crate::drive::{ConnectionOutcome, Driver, DriverContext, Side};
 use crate::limits::{ConnectionLimiter, ConnectionPermit, ListenerLimiter, Log, RefusedConnection};
 use crate::link::{Link, Traffic};
@@ -102,7 +100,7 @@ fn needs_pause(error: &io::Error) -> bool {
     errno.is_some_and(|errno| EXHAUSTED.contains(&errno))
 }
 
-async fn rest(clock: &Clock, shutdown: &mut ShutdownSignal, pause: Duration) {
+async fn rest(clock: &ProcessClock, shutdown: &mut ShutdownSignal, pause: Duration) {
     let end = clock.now().after(pause);
     // Both branches are cancel safe.
     tokio::select! {

@@ -2,6 +2,7 @@ use std::collections::VecDeque;
 use std::future::{pending, ready};
 use std::net::Ipv4Addr;
 
+use cassmail_mail::ManualClock;
 use cassmail_wire::{CertificateCheck, Load, TlsFailure};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
@@ -9,7 +10,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{Notify, oneshot};
 
 use super::*;
-use crate::clock::{Clock, ManualClock};
+use crate::clock::ProcessClock;
 use crate::drive::Timeouts;
 use crate::server::{Server, ServerOptions};
 use crate::shutdown::Shutdown;
@@ -19,7 +20,7 @@ use crate::toy::{IDLE, Pem, Toy, ToyHandler, arrived, pem, poll_once, service};
 const LOOPBACK: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
 /// A client of `mx.example`, whose certificate it knows.
-fn tls(pem: &Pem, clock: &Clock) -> TlsClient {
+fn tls(pem: &Pem, clock: &ProcessClock) -> TlsClient {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("authorities.pem");
     std::fs::write(&file, &pem.chain).unwrap();
@@ -46,7 +47,7 @@ struct OutgoingTest {
 
 impl OutgoingTest {
     fn new() -> Self {
-        let (clock, time) = Clock::manual();
+        let (clock, time) = ProcessClock::manual();
         let (handler, pem) = (ToyHandler::new(), pem());
         let tls = tls(&pem, &clock);
         let context = DriverContext {
@@ -424,7 +425,7 @@ impl ConnectionRequests for ToyRequests {
 
 /// A server without listeners that opens these connections until it is told to stop.
 fn run(requests: &Arc<ToyRequests>) -> (ManualClock, Shutdown, Stop) {
-    let (clock, time) = Clock::manual();
+    let (clock, time) = ProcessClock::manual();
     let mut server = Server::new(ServerOptions {
         clock: clock.clone(),
         ..ServerOptions::default()

@@ -4,6 +4,7 @@ mod over_a_socket;
 use std::io::{Read as _, Write as _};
 use std::net::Ipv4Addr;
 
+use cassmail_mail::ManualClock;
 use cassmail_wire::{CloseReason, ConnectionRefusal, TlsVersion};
 use parking_lot::Mutex;
 use rustls::HandshakeKind;
@@ -13,7 +14,6 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::clock::ManualClock;
 use crate::inherited::InheritedSocket;
 use crate::listener::TlsUse;
 use crate::observer::{Event, Observer};
@@ -61,7 +61,7 @@ impl ServerTest {
 
     /// A server with this listener and counted events.
     fn of(limits: Limits, spec: ListenerSpec) -> Self {
-        let (clock, time) = Clock::manual();
+        let (clock, time) = ProcessClock::manual();
         let mut server = Server::new(ServerOptions {
             clock,
             limits,

@@ -23,7 +23,7 @@ use super::handshake_error::{explained, flaw};
 use super::provider::client_provider;
 use super::verifier::{AnyCertificate, KnownCertificates, ObservedCertificate, OneCertificate};
 use super::{VERSIONS, parameters};
-use crate::clock::Clock;
+use crate::clock::ProcessClock;
 
 /// The authorities that may confirm the names of servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,7 +47,7 @@ pub enum Authorities {
 pub struct TlsClient(Arc<Configurations>);
 
 struct Configurations {
-    clock: Clock,
+    clock: ProcessClock,
     /// For servers whose certificate does not matter.
     unverified: Arc<ClientConfig>,
     /// None if there are no authorities.
@@ -64,7 +64,7 @@ impl TlsClient {
     /// TLS with these authorities.
     ///
     /// Blocks while it reads files.
-    pub fn new(authorities: &Authorities, clock: &Clock) -> Result<Self, TlsError> {
+    pub fn new(authorities: &Authorities, clock: &ProcessClock) -> Result<Self, TlsError> {
         let unverified = configuration(Arc::new(AnyCertificate), clock)?;
         let client = Self(Arc::new(Configurations {
             clock: clock.clone(),
@@ -178,7 +178,7 @@ fn is_verified(server: &ServerIdentity) -> bool {
 
 fn configuration(
     verifier: Arc<dyn ServerCertVerifier>,
-    clock: &Clock,
+    clock: &ProcessClock,
 ) -> Result<Arc<ClientConfig>, TlsError> {
     let time = Arc::new(WallClock(clock.clone()));
     let mut configuration = ClientConfig::builder_with_details(client_provider(), time)
@@ -215,7 +215,7 @@ fn no_authorities() -> io::Error {
 
 /// Tells `rustls` the time of day.
 #[derive(Debug)]
-struct WallClock(Clock);
+struct WallClock(ProcessClock);
 
 impl TimeProvider for WallClock {
     fn current_time(&self) -> Option<UnixTime> {
@@ -259,7 +259,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("authorities.pem");
         std::fs::write(&file, &trusted.certificate).unwrap();
-        let (clock, _) = Clock::manual();
+        let (clock, _) = ProcessClock::manual();
         TlsClient::new(&Authorities::File(file), &clock).unwrap()
     }
 
@@ -279,7 +279,7 @@ mod tests {
         let der = CertificateDer::from_pem_slice(own.certificate.as_bytes()).unwrap();
         let digest = <sha2::Sha256 as sha2::Digest>::digest(&der);
         let authorities = Authorities::Fingerprint(digest.into());
-        TlsClient::new(&authorities, &Clock::manual().0).unwrap()
+        TlsClient::new(&authorities, &ProcessClock::manual().0).unwrap()
     }
 
     /// Administrators move mail from servers whose certificate has expired long ago.
@@ -494,7 +494,7 @@ mod tests {
     /// Whatever the system trusts, it is not this certificate.
     #[tokio::test]
     async fn the_authorities_of_the_system_can_be_loaded() {
-        let (clock, _) = Clock::manual();
+        let (clock, _) = ProcessClock::manual();
         let client = TlsClient::new(&Authorities::System, &clock).unwrap();
         let text = error(&own(|_| {}), &client, "mx.example").await;
         assert!(text.contains("authorit"), "{text}");

@@ -80,7 +80,7 @@ mod tests {
     use tokio_rustls::TlsAcceptor;
 
     use super::*;
-    use crate::clock::Clock;
+    use crate::clock::ProcessClock;
     use crate::tls::der::SEQUENCE;
     use crate::tls::provider::P521;
     use crate::tls::{Authorities, TlsClient, VERSIONS};
@@ -133,7 +133,7 @@ mod tests {
             names: Vec::new().into(),
         };
         let fingerprint = Authorities::Fingerprint(Sha256::digest(certificate).into());
-        let client = TlsClient::new(&fingerprint, &Clock::manual().0).unwrap();
+        let client = TlsClient::new(&fingerprint, &ProcessClock::manual().0).unwrap();
         let mut results = Vec::new();
         for certificate in [dane, CertificateCheck::Authorities, CertificateCheck::None] {
             let name = "mx.example".to_owned();

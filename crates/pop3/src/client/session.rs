@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::fmt;
 
 use bytes::Bytes;
-use cassmail_wire::{CloseReason, InputLine, Lines, Moment, ProtocolSession, Step, TlsParameters};
+use cassmail_mail::Moment;
+use cassmail_wire::{CloseReason, InputLine, Lines, ProtocolSession, Step, TlsParameters};
 
 use super::failure::{Failure, FailureKind};
 use super::login::LoginStep;

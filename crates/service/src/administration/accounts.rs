@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, Address, Domain, LocalPart, MessageId, Secret, UnixTime};
+use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, MessageId, Secret, UnixTime};
 use cassmail_store::{
     AccountState, AddressEntry, AddressFilter, AppPassword, Bound, Credentials, ErrorKind,
     Forwarding, LoginService, NewAccount, Profile, Quota, Retention, SendingLimits, Store,
@@ -14,7 +14,6 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 use crate::activity::Activity;
-use crate::clock::Clock;
 use crate::directory::Directory;
 use crate::import::{ImportTarget, forget_imported};
 use crate::login::app_password;

@@ -7,7 +7,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, Secret, hex};
+use cassmail_mail::{AccountId, Clock, Secret, hex};
 use cassmail_store::{
     AdminName, Administrator, Credentials, Records as _, Rights, Store, StoreError, Token, TokenId,
 };
@@ -16,7 +16,6 @@ use cassmail_wire::Source;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq as _;
 
-use crate::clock::Clock;
 use crate::login::PasswordMemory;
 use crate::login::password::{PasswordError, Passwords};
 use crate::login::throttle::{AttemptOutcome, LoginThrottle, ThrottleOptions, ThrottledName};

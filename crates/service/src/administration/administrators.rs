@@ -4,13 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Secret, UnixTime, hex};
+use cassmail_mail::{Clock, Secret, UnixTime, hex};
 use cassmail_store::{
     AdminName, Administrator, Records as _, Rights, Store, StoreError, Token, TokenId,
 };
 
 use super::admin_login::{AdminIdentity, Principal, token_digest, token_text};
-use crate::clock::Clock;
 use crate::login::password::{PasswordError, Passwords};
 
 /// Creates, changes and removes administrators and tokens.

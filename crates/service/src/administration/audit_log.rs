@@ -6,10 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Domain, IdMinter, MessageId, UnixTime};
+use cassmail_mail::{Clock, Domain, IdMinter, MessageId, UnixTime};
 use cassmail_store::{AuditOutcome, AuditRecord, AuditSpan, DomainAccess, Store, StoreError};
-
-use crate::clock::Clock;
 
 /// Writes the audit log and reads it.
 #[derive(Clone)]

@@ -4,13 +4,12 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, Address};
+use cassmail_mail::{AccountId, Address, Clock};
 use cassmail_store::{
     AdminName, Administrator, DomainAccess, LoginService, Records as _, Store, StoreResult,
 };
 
 use super::admin_login::{AdminLogins, id_of_administrator};
-use crate::clock::Clock;
 use crate::directory::Directory;
 use crate::login::Logins;
 use crate::login::throttle::{ThrottleKey, Throttled};

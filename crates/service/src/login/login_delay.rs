@@ -4,8 +4,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use cassmail_mail::AccountId;
-use cassmail_wire::Moment;
+use cassmail_mail::{AccountId, Moment};
 use parking_lot::Mutex;
 
 /// At most this many accounts are remembered. Then those whose delay is over are removed, and all

@@ -19,17 +19,16 @@ mod upgrades;
 use std::error::Error;
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, Address, Domain, LocalPart, Secret, hex};
+use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, Moment, Secret, hex};
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{
     AccountState, Credentials, LoginService, Profile, Quota, Retention, Store, StoreError,
 };
 use cassmail_telemetry::Limit;
+use cassmail_wire::Source;
 use cassmail_wire::sasl::scram::{ScramKeys, ScramProof, ScramStart};
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof, saslprep};
-use cassmail_wire::{Moment, Source};
 
-use crate::clock::Clock;
 use crate::directory::Directory;
 use crate::old_server::{OldMailboxes, OldServerError};
 use oauth::OAuthTokens;

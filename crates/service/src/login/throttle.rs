@@ -18,9 +18,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Secret};
+use cassmail_mail::{AccountId, Moment, Secret};
 use cassmail_telemetry::Limit;
-use cassmail_wire::{Moment, Rate, Source, TokenBucket};
+use cassmail_wire::{Rate, Source, TokenBucket};
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 

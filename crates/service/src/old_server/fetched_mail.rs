@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_mail::{Uidl, UnixTime};
+use cassmail_mail::{Clock, Uidl, UnixTime};
 use cassmail_store::{Store, StoreError};
 use cassmail_telemetry::event;
 use tokio::sync::watch;
@@ -12,7 +12,6 @@ use tokio::task::JoinSet;
 use super::lease::ImportLease;
 use super::{FetchEnd, FetchProgress, MovingAccount, OldMailboxes};
 use crate::administration::{AdminResult, AdministrationError};
-use crate::clock::Clock;
 use crate::import::{
     ImportOrder, ImportPlan, ImportSink, ImportState, ImportWriter, Importer, OldMailbox,
     OldMessage, Opening, ReusedIds, ServerDigests, Vanished, Verification,

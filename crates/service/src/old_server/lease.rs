@@ -7,11 +7,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, UnixTime};
+use cassmail_mail::{AccountId, Clock, UnixTime};
 use cassmail_store::{RecordKind, Store, StoreError};
 use serde::{Deserialize, Serialize};
-
-use crate::clock::Clock;
 
 /// A holder that has not renewed its lease for this long has ended.
 const LEASE: Duration = Duration::from_mins(2);

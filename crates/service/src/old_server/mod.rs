@@ -13,15 +13,13 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, Secret};
+use cassmail_mail::{AccountId, Address, Clock, Moment, Secret};
 use cassmail_pop3::client::{Failure, FailureKind, Login, ServerUrl};
 use cassmail_store::{Store, StoreError};
 use cassmail_telemetry::event;
-use cassmail_wire::Moment;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 
-use crate::clock::Clock;
 use crate::import::{Importer, ServerImport, server_source};
 use crate::login::LoggedIn;
 use crate::lru::LruMap;

@@ -4,9 +4,8 @@
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Secret};
+use cassmail_mail::{AccountId, Moment, Secret};
 use cassmail_pop3::client::{Failure, FailureKind};
-use cassmail_wire::Moment;
 use parking_lot::Mutex;
 
 use crate::lru::LruMap;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_wire::Moment;
+use cassmail_mail::Moment;
 
 /// The pauses in minutes. The last one is repeated.
 const PAUSES: [u64; 6] = [1, 2, 5, 10, 20, 30];

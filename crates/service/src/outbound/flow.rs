@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use cassmail_mail::RemoteReply;
+use cassmail_mail::{Moment, RemoteReply};
 use cassmail_store::DuePosition;
-use cassmail_wire::Moment;
 
 use super::backoff::Backoff;
 

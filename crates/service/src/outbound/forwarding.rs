@@ -3,18 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Address, Domain, ReversePath};
+use cassmail_mail::{Address, Clock, Domain, Moment, ReversePath};
 use cassmail_smtp::server::AuthorRefusal;
 use cassmail_store::{
     ErrorKind, ForwardingKey, Reason, Store, StoreError, StoreResult, forwarding_keys,
     put_forwarding_keys,
 };
-use cassmail_wire::Moment;
 use parking_lot::Mutex;
 
 use super::provider::organization;
 use super::return_address::{restore, rewrite};
-use crate::clock::Clock;
 use crate::directory::Directory;
 
 /// Keys are read again after this time: another node may have created one.

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{Domain, RemoteReply, TlsNeed};
+use cassmail_mail::{Domain, Moment, RemoteReply, TlsNeed};
 use cassmail_smtp::client::{
     Answer, BodyError, Capabilities, Extension, Note, Permission, Question, Session, Stage,
     Transaction,
 };
 use cassmail_store::{StoreError, StoreResult};
-use cassmail_wire::{CloseReason, Handler, Moment};
+use cassmail_wire::{CloseReason, Handler};
 
 use super::Outbound;
 use super::batch::Batch;

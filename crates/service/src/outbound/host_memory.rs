@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
-use cassmail_mail::RemoteReply;
-use cassmail_wire::{ConnectFailure, Moment};
+use cassmail_mail::{Moment, RemoteReply};
+use cassmail_wire::ConnectFailure;
 
 use super::backoff::Backoff;
 use crate::lru::LruMap;

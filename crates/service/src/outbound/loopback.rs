@@ -7,6 +7,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use cassmail_mail::Clock;
 use cassmail_smtp::client;
 use cassmail_smtp::server::{self, StartTlsOffer};
 use cassmail_wire::{
@@ -19,7 +20,6 @@ use super::connections::ConnectionId;
 use super::handler::OutboundHandler;
 use super::route::{Host, RemoteRoute};
 use super::scheduler::Servers;
-use crate::clock::Clock;
 use crate::smtp::SmtpService;
 
 /// The part of the scheduler for this server.

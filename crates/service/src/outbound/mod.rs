@@ -75,14 +75,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use cassmail_mail::{Domain, EntryId, Random, UnixTime};
+use cassmail_mail::{Clock, Domain, EntryId, Moment, Random, UnixTime};
 use cassmail_smtp::client::Session;
 use cassmail_store::{ErrorKind, Queue, Reason, SendingStops, Store, StoreError, StoreResult};
-use cassmail_wire::{ConnectionEnd, ConnectionRequest, ConnectionRequests, HttpsClient, Moment};
+use cassmail_wire::{ConnectionEnd, ConnectionRequest, ConnectionRequests, HttpsClient};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
-use crate::clock::Clock;
 use crate::policy::quota::Quotas;
 use crate::policy::retention::TrustedClock;
 use crate::services::OutboundSetup;

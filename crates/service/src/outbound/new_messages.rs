@@ -5,9 +5,8 @@ use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{Delivery, EntryId, MessageId};
+use cassmail_mail::{Delivery, EntryId, MessageId, Moment};
 use cassmail_store::{BodyReader, QueueEntry, Work};
-use cassmail_wire::Moment;
 
 use super::Outbound;
 use super::options::OutboundMode;

@@ -4,9 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Address, EnhancedStatus, RecipientResult, RemoteReply, UnixTime};
+use cassmail_mail::{Address, EnhancedStatus, Moment, RecipientResult, RemoteReply, UnixTime};
 use cassmail_smtp::client::Stage;
-use cassmail_wire::Moment;
 
 use super::batch::Batch;
 use super::conclusion::{AttemptFacts, Results};

@@ -4,8 +4,8 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use cassmail_mail::Moment;
 use cassmail_store::{NodeNotes, OtherNotes, Queue, StoreResult};
-use cassmail_wire::Moment;
 
 use super::Outbound;
 use super::backoff::LONGEST_PAUSE;

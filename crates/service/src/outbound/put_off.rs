@@ -8,11 +8,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{EntryId, RecipientResult, RemoteReply};
+use cassmail_mail::{EntryId, Moment, RecipientResult, RemoteReply};
 use cassmail_store::DueEntry;
-use cassmail_wire::Moment;
-use futures_util::StreamExt as _;
-use futures_util::stream;
+use futures_util::{StreamExt as _, stream};
 
 use super::batch::{Batch, HELD};
 use super::conclusion::AttemptFacts;

@@ -4,9 +4,8 @@ use std::collections::HashMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use cassmail_mail::{EntryId, MessageId, UnixTime};
+use cassmail_mail::{EntryId, MessageId, Moment, UnixTime};
 use cassmail_store::{DueEntry, DuePosition, StoreResult};
-use cassmail_wire::Moment;
 
 use super::Outbound;
 use super::events::queue_failed;

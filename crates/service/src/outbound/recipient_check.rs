@@ -5,10 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_dns::{LookupError, Resolver};
-use cassmail_mail::Domain;
+use cassmail_mail::{Clock, Domain};
 use cassmail_smtp::server::RemoteRefusal;
-
-use crate::clock::Clock;
 
 /// How long the recipients of one message may wait for the DNS, all together: users look at their
 /// mail client meanwhile. What is not known by then is found out when the message is sent.

@@ -465,6 +465,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
+    use cassmail_mail::ManualClock;
     use cassmail_store::{
         DomainEntry, MemoryStore, Records as _, Store, StoredStsPolicy, put_sts_policies,
     };
@@ -472,7 +473,7 @@ mod tests {
     use super::*;
     use crate::directory::{DirectoryOptions, LocalPartCase};
     use crate::lookup_cache::CacheTtl;
-    use crate::outbound::testing::{ACCEPTED_AT, FixedClock};
+    use crate::outbound::testing::ACCEPTED_AT;
 
     const TABLE: &str = "
         far.example        MX   20 backup.far.example
@@ -546,7 +547,10 @@ mod tests {
             postmaster: None,
             cache_ttl: CacheTtl::NONE,
         };
-        let (resolver, clock) = (Arc::new(resolver.unwrap()), Arc::new(FixedClock));
+        let (resolver, clock) = (
+            Arc::new(resolver.unwrap()),
+            Arc::new(ManualClock::starting_at(ACCEPTED_AT)),
+        );
         let policies = StsPolicies::new(store.clone(), resolver.clone(), None, clock.clone());
         let router = Router {
             resolver,

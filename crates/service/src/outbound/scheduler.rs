@@ -11,9 +11,8 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
-use cassmail_mail::{EnhancedStatus, EntryId, QueueHint, QueuePart, RemoteReply};
+use cassmail_mail::{EnhancedStatus, EntryId, Moment, QueueHint, QueuePart, RemoteReply};
 use cassmail_store::{DueEntry, DuePosition};
-use cassmail_wire::Moment;
 
 use super::batch::HELD;
 use super::connections::{ConnectionId, ConnectionState, Connections};

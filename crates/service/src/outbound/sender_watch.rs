@@ -3,8 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, MessageId};
-use cassmail_wire::Moment;
+use cassmail_mail::{AccountId, MessageId, Moment};
 
 use super::verdict::Blame;
 use crate::lru::LruMap;

@@ -3,9 +3,8 @@
 
 use std::time::Duration;
 
-use cassmail_mail::{Address, EnhancedStatus, RecipientResult, RemoteReply};
+use cassmail_mail::{Address, EnhancedStatus, Moment, RecipientResult, RemoteReply};
 use cassmail_store::{SendingStops, StoreResult, SuppressedRecipient, sending_stops};
-use cassmail_wire::Moment;
 
 use super::Outbound;
 use super::conclusion::Results;

@@ -1,17 +1,11 @@
 //! Values for unit tests.
 
-use std::pin::Pin;
-use std::time::Duration;
-
 use cassmail_mail::{
     AccountId, Address, EntryId, IdMinter, Needs, NodeId, QueueHint, RemoteReply, ReversePath,
     SenderOptions, UnixTime,
 };
 use cassmail_smtp::client::Stage;
 use cassmail_store::{EntryState, QueueEntry, QueuedRecipient, RecipientState};
-use cassmail_wire::Moment;
-
-use crate::clock::Clock;
 
 /// The time at which all messages of these tests are accepted.
 pub(super) const ACCEPTED_AT: UnixTime = UnixTime::from_micros(1_700_000_000_000_000);
@@ -67,22 +61,5 @@ pub(super) fn entry(recipients: &str) -> QueueEntry {
         due: ACCEPTED_AT,
         attempts: 0,
         history: Vec::new(),
-    }
-}
-
-/// A clock that stands still.
-pub(super) struct FixedClock;
-
-impl Clock for FixedClock {
-    fn now(&self) -> Moment {
-        Moment::default()
-    }
-
-    fn wall(&self) -> UnixTime {
-        ACCEPTED_AT
-    }
-
-    fn sleep(&self, _duration: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
-        Box::pin(std::future::pending())
     }
 }

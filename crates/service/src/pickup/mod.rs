@@ -18,12 +18,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::Domain;
+use cassmail_mail::{Domain, Moment};
 use cassmail_sendmail::{DropFolder, Entry, Scan, SendmailError};
 use cassmail_smtp::server;
 use cassmail_store::StoreError;
 use cassmail_telemetry::event;
-use cassmail_wire::Moment;
 use tokio::sync::watch;
 
 use self::session::Reply;

@@ -6,12 +6,10 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::Domain;
+use cassmail_mail::{Clock, Domain, Moment};
 use cassmail_store::{DomainEntry, Quota, Records as _, Retention, Store, StoreError};
-use cassmail_wire::Moment;
 use parking_lot::Mutex;
 
-use crate::clock::Clock;
 use crate::login::LoggedIn;
 use crate::policy::retention::RetentionOptions;
 

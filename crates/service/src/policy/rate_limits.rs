@@ -1,10 +1,10 @@
 //! Rate limits of messages and recipients: by source, and by account after a login. The caller
 //! passes the time; the tables are bounded.
 
-use cassmail_mail::Address;
+use cassmail_mail::{Address, Moment};
 use cassmail_store::{Bound, SendingLimits};
 use cassmail_telemetry::Limit;
-use cassmail_wire::{Moment, Rate, Source, TokenBucket};
+use cassmail_wire::{Rate, Source, TokenBucket};
 use parking_lot::Mutex;
 
 use crate::lru::LruMap;

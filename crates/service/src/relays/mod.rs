@@ -9,11 +9,10 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, Address, LocalPart};
+use cassmail_mail::{AccountId, Address, Clock, LocalPart};
 use cassmail_store::{Store, StoreResult, put_relay, relays};
 use parking_lot::Mutex;
 
-use crate::clock::Clock;
 use crate::directory::Directory;
 use crate::lookup_cache::{CacheTtl, LookupCache};
 

@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Address, RcptOptions, ReversePath, Stored};
+use cassmail_mail::{AccountId, Address, Moment, RcptOptions, ReversePath, Stored};
 use cassmail_smtp::Verb;
 use cassmail_smtp::server::{
     Answer, BeginRefusal, CommitRefusal, Committed, Hop, LateRefusal, Login, LoginRefusal, Note,
@@ -19,7 +19,7 @@ use cassmail_store::{
 use cassmail_telemetry::Limit;
 use cassmail_wire::sasl::scram::ScramStart;
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess};
-use cassmail_wire::{CloseReason, Handler, Moment, Peer};
+use cassmail_wire::{CloseReason, Handler, Peer};
 
 use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction, incoming};
 use super::without_login::{RateUsage, WithoutLogin};

@@ -28,10 +28,9 @@ mod without_login;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, IdMinter, MessageId};
+use cassmail_mail::{AccountId, Clock, IdMinter, MessageId};
 use cassmail_store::Store;
 
-use crate::clock::Clock;
 use crate::directory::Directory;
 use crate::events::Events;
 use crate::login::Logins;

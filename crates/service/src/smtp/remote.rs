@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, Delivery, Domain, MessageId, RemoteDelivery, SenderOptions, Stored,
+    AccountId, Address, Delivery, Domain, MessageId, Moment, RemoteDelivery, SenderOptions, Stored,
     UnixTime,
 };
 use cassmail_smtp::server::{
     AuthorRefusal, CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal, Sender,
 };
 use cassmail_store::StoreResult;
-use cassmail_wire::Moment;
 
 use super::SmtpService;
 use super::connection::SmtpHandler;

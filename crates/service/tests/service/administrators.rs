@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{IdMinter, NodeId, Secret};
+use cassmail_mail::{Clock, IdMinter, NodeId, Secret};
 use cassmail_service::{
     AdminAccounts, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins, AuditFilter,
-    AuditLog, AuditedChange, Clock, PasswordOptions, Passwords, Principal, ThrottleOptions,
+    AuditLog, AuditedChange, PasswordOptions, Passwords, Principal, ThrottleOptions,
 };
 use cassmail_store::{AuditOutcome, DomainAccess, MemoryStore, Rights, Scope, Store};
 use cassmail_wire::{Rate, Source};
@@ -64,7 +64,7 @@ impl AdminTest {
     }
 
     fn pass(&self, time: Duration) {
-        *self.clock.turned.lock() += time;
+        self.clock.advance(time);
     }
 
     async fn check(&self, login: &AdminLoginAttempt) -> Result<Principal, &'static str> {

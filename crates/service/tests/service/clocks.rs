@@ -287,7 +287,7 @@ async fn no_clock_error_removes_mail_before_the_shortest_time() {
                 3 => drop(run_for(&node, 3 * DAY).await),
                 _ => drop(run_for(&node, 5 * HOUR).await),
             }
-            let now = *node.clock.turned.lock();
+            let now = node.clock.elapsed();
             let listed = ids(&node).await;
             came.retain(|id, &mut at| {
                 let is_there = listed.contains(id);

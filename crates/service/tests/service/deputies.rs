@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use cassmail_mail::UnixTime;
-use cassmail_service::{AdministrationError, Clock as _, QuotaChange, TraceCriteria};
+use cassmail_mail::{Clock as _, UnixTime};
+use cassmail_service::{AdministrationError, QuotaChange, TraceCriteria};
 use cassmail_store::{AccountState, Bound, Deputy, EventKind};
 
 use crate::node::{TestNode, address};

@@ -5,14 +5,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Uidl, UnixTime};
+use cassmail_mail::{AccountId, Moment, Uidl, UnixTime};
 use cassmail_pop3::client::{Failure, Login, Options, Session, TlsUse};
 use cassmail_service::{
     AccountRequest, FetchHandler, Importer, NewPassword, OldMailbox, OldServerSession, OldServers,
     ServerUrl,
 };
 use cassmail_store::{AccountState, Quota};
-use cassmail_wire::{CloseReason, Handler as _, Moment, ProtocolSession as _, Rate, Step};
+use cassmail_wire::{CloseReason, Handler as _, ProtocolSession as _, Rate, Step};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 

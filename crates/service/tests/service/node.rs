@@ -1,16 +1,17 @@
 //! The service for tests: a store in memory, accounts, a clock that stands still, and sessions
 //! without sockets.
 
-use std::future::{Future, poll_fn};
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Waker};
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, Domain, IdMinter, NodeId, Secret, UnixTime};
+use cassmail_mail::{
+    AccountId, Address, Clock, Domain, IdMinter, ManualClock, Moment, NodeId, Secret, Sleep,
+    UnixTime,
+};
 use cassmail_service::{
-    Administration, Clock, Directory, DnsCheck, Logins, MailSigner, MaildropLock, NewPassword,
+    Administration, Directory, DnsCheck, Logins, MailSigner, MaildropLock, NewPassword,
     OAuthTokens, OldMailboxes, Pop3Handler, Pop3Service, Quotas, RecipientCheck, RetentionWorker,
     ServiceOptions, Services, SigningOptions, SmtpHandler, SmtpService, TraceRecorder, TraceSearch,
 };
@@ -18,7 +19,7 @@ use cassmail_smtp::server::{Options, Role, Session as SmtpSession};
 use cassmail_store::{MemoryStore, Store};
 use cassmail_telemetry::Metrics;
 use cassmail_wire::{
-    ChannelBindings, CloseReason, Handler, Moment, Peer, ProtocolSession, SessionId, Source, Step,
+    ChannelBindings, CloseReason, Handler, Peer, ProtocolSession, SessionId, Source, Step,
     TlsParameters, TlsVersion,
 };
 use jiff::SignedDuration;
@@ -27,66 +28,71 @@ use parking_lot::Mutex;
 /// The password of all accounts.
 pub(crate) const PASSWORD: &str = "open sesame";
 
-/// A clock that stands still until a test moves it, and that records each sleep. Sleeps end as soon
-/// as other tasks had time, unless the test lets them wait.
-#[derive(Default)]
+/// A manual clock that can be wrong, and that records each sleep. Sleeps end as soon as other tasks
+/// had time, unless the test lets them wait.
 pub(crate) struct StillClock {
-    /// How far tests have moved it forward.
-    pub(crate) turned: Mutex<Duration>,
+    manual: ManualClock,
     /// How far the wall clock is ahead of the right time, or behind.
     pub(crate) wrong_by: Mutex<SignedDuration>,
     /// How far each reading of the clock moves it forward, as if work took time.
     pub(crate) pace: Mutex<Duration>,
     pub(crate) slept: Mutex<Vec<Duration>>,
-    /// The sleeps that wait until the clock has moved on; none if they end at once.
-    pub(crate) sleepers: Option<Mutex<Vec<Waker>>>,
+    /// Whether sleeps wait until the clock has been moved to their end.
+    is_patient: bool,
+}
+
+impl Default for StillClock {
+    fn default() -> Self {
+        Self {
+            manual: ManualClock::starting_at(UnixTime::from_micros(1_700_000_000_000_000)),
+            wrong_by: Mutex::default(),
+            pace: Mutex::default(),
+            slept: Mutex::default(),
+            is_patient: false,
+        }
+    }
 }
 
 impl StillClock {
     /// A clock whose sleeps last until a test has moved it forward.
     pub(crate) fn patient() -> Self {
         Self {
-            sleepers: Some(Mutex::default()),
+            is_patient: true,
             ..Self::default()
         }
     }
 
     /// Moves the clock forward.
     pub(crate) fn advance(&self, by: Duration) {
-        *self.turned.lock() += by;
-        let sleepers = self.sleepers.iter();
-        let sleepers = sleepers.flat_map(|all| std::mem::take(&mut *all.lock()));
-        sleepers.for_each(Waker::wake);
+        self.manual.advance(by);
+    }
+
+    /// How far the clock has moved. Reading this takes no time.
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.manual.now().0
     }
 }
 
 impl Clock for StillClock {
     fn now(&self) -> Moment {
-        let mut turned = self.turned.lock();
-        *turned += *self.pace.lock();
-        Moment::default().after(*turned)
+        let pace = *self.pace.lock();
+        if !pace.is_zero() {
+            self.advance(pace);
+        }
+        self.manual.now()
     }
 
     fn wall(&self) -> UnixTime {
-        let turned = SignedDuration::try_from(*self.turned.lock()).unwrap();
-        let since = turned + *self.wrong_by.lock();
-        let micros = 1_700_000_000_000_000 + since.as_micros();
-        UnixTime::from_micros(u64::try_from(micros).unwrap())
+        let wrong_by = i64::try_from(self.wrong_by.lock().as_micros()).unwrap();
+        UnixTime::from_micros(self.manual.wall().as_micros().strict_add_signed(wrong_by))
     }
 
-    fn sleep(&self, duration: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
-        let Some(sleepers) = &self.sleepers else {
-            self.slept.lock().push(duration);
-            return Box::pin(let_others_work());
-        };
-        let end = self.now().after(duration);
-        Box::pin(poll_fn(move |context| {
-            if self.now() >= end {
-                return Poll::Ready(());
-            }
-            sleepers.lock().push(context.waker().clone());
-            Poll::Pending
-        }))
+    fn sleep(&self, duration: Duration) -> Sleep<'_> {
+        if self.is_patient {
+            return self.manual.sleep(duration);
+        }
+        self.slept.lock().push(duration);
+        Box::pin(let_others_work())
     }
 }
 
@@ -225,10 +231,10 @@ impl TestNode {
     /// `wrong_by`.
     pub(crate) async fn restarted(&self, off: Duration, wrong_by: SignedDuration) -> Self {
         let clock = StillClock {
-            turned: Mutex::new(*self.clock.turned.lock() + off),
             wrong_by: Mutex::new(wrong_by),
             ..StillClock::default()
         };
+        clock.advance(self.clock.elapsed() + off);
         let options = ServiceOptions {
             pop3: self.options.pop3.clone(),
             ..options()

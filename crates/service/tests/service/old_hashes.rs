@@ -145,9 +145,9 @@ async fn a_refusal_comes_at_the_same_time_whatever_the_check_took() {
     let step = Duration::from_millis(30);
     *node.clock.pace.lock() = step;
     for person in [ERIN, "bob@here.example", "unknown@here.example"] {
-        let begun_at = *node.clock.turned.lock() + step;
+        let begun_at = node.clock.elapsed() + step;
         assert!(log_in(&node, person, "guess").await.is_err());
-        let worked = node.clock.turned.lock().saturating_sub(begun_at);
+        let worked = node.clock.elapsed().saturating_sub(begun_at);
         let slept = node.clock.slept.lock().pop().unwrap();
         assert!(worked > step, "{person}");
         assert_eq!((worked + slept).as_secs(), 1, "{person}");

@@ -17,10 +17,8 @@ mod world;
 
 use std::time::Duration;
 
-use cassmail_mail::EntryId;
-use cassmail_service::{
-    Clock as _, DestinationState, DomainRoute, Smarthost, SmarthostTls, TraceCriteria,
-};
+use cassmail_mail::{Clock as _, EntryId};
+use cassmail_service::{DestinationState, DomainRoute, Smarthost, SmarthostTls, TraceCriteria};
 use cassmail_store::{
     At, EntryState, ErrorKind, EventKind, InjectedFault, Notify, Reason, Side, Verb,
 };

@@ -5,8 +5,9 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::time::Duration;
 
+use cassmail_mail::Clock as _;
 use cassmail_sendmail::{DropFolder, Invocation, Mode, submit, user_name};
-use cassmail_service::{Clock as _, Pickup, PickupOptions, RelayClient, ServiceOptions};
+use cassmail_service::{Pickup, PickupOptions, RelayClient, ServiceOptions};
 use cassmail_smtp::server::Limits;
 use cassmail_store::AccountState;
 use cassmail_wire::Rate;

@@ -70,7 +70,7 @@ impl World {
     fn beside(&self, secret: Option<StoreSecret>) -> Self {
         let dns = self.dns.clone();
         let node = TestNode::adjusted_beside(&self.node, |options| signing(options, &dns, secret));
-        node.advance(*self.node.clock.turned.lock());
+        node.advance(self.node.clock.elapsed());
         Self { node, dns }
     }
 

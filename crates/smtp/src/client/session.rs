@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{EnhancedStatus, RecipientResult, RemoteReply};
+use cassmail_mail::{EnhancedStatus, Moment, RecipientResult, RemoteReply};
 use cassmail_wire::sasl::{Channel, Mechanism};
-use cassmail_wire::{CloseReason, Lines, Moment, ProtocolSession, Step, TlsParameters};
+use cassmail_wire::{CloseReason, Lines, ProtocolSession, Step, TlsParameters};
 
 use super::body::{Body, BodyStep};
 use super::capabilities::{Capabilities, Extension};

@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cassmail_mail::Moment;
 use cassmail_wire::{
-    CloseReason, InputLine, Lines, Load, Moment, Peer, ProtocolSession, Step, TextStep,
-    TlsParameters,
+    CloseReason, InputLine, Lines, Load, Peer, ProtocolSession, Step, TextStep, TlsParameters,
 };
 
 use super::future_release::FutureRelease;

@@ -87,7 +87,7 @@ async fn own(
 }
 
 fn millis(options: &Options) -> i64 {
-    i64::try_from(options.clock.now().as_micros() / 1000).unwrap_or(i64::MAX)
+    i64::try_from(options.clock.wall().as_micros() / 1000).unwrap_or(i64::MAX)
 }
 
 /// Checks which nodes answer, and whether they agree.

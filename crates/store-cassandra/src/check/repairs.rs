@@ -18,7 +18,7 @@ const WITHIN_DAYS: i64 = 7;
 const DAY: i64 = 86_400_000;
 
 pub(super) async fn findings(cluster: &CheckedCluster<'_>) -> Vec<Finding> {
-    let now = i64::try_from(cluster.options.clock.now().as_micros() / 1000).unwrap_or(i64::MAX);
+    let now = i64::try_from(cluster.options.clock.wall().as_micros() / 1000).unwrap_or(i64::MAX);
     if let Ok(Some(map)) = replication::replication(cluster, &cluster.options.keyspace).await
         && replication::total(&map) == 1
     {

@@ -8,6 +8,7 @@
 
 use std::time::Duration;
 
+use cassmail_mail::Moment;
 use parking_lot::Mutex;
 
 /// Requests have to fail for this long before Cassandra counts as silent.
@@ -24,14 +25,14 @@ pub(crate) struct Availability {
 /// Requests fail, and none has succeeded since.
 #[derive(Clone, Copy)]
 struct Failing {
-    since: Duration,
-    last: Duration,
-    probed_at: Duration,
+    since: Moment,
+    last: Moment,
+    probed_at: Moment,
 }
 
 impl Failing {
     fn is_long(self) -> bool {
-        self.last.saturating_sub(self.since) >= LONG
+        self.last.since(self.since) >= LONG
     }
 }
 
@@ -45,7 +46,7 @@ impl Availability {
     }
 
     /// A request that needs a quorum of this data center has failed.
-    pub(crate) fn failed(&self, now: Duration) {
+    pub(crate) fn failed(&self, now: Moment) {
         let (before, after) = self.with(|failing| {
             let before = *failing;
             let after = Failing {
@@ -65,9 +66,9 @@ impl Availability {
     }
 
     /// Whether the caller has to read a random partition now.
-    pub(crate) fn begin_probe(&self, now: Duration) -> bool {
+    pub(crate) fn begin_probe(&self, now: Moment) -> bool {
         self.with(|failing| match failing {
-            Some(failing) if now.saturating_sub(failing.probed_at) >= PROBE_INTERVAL => {
+            Some(failing) if now.since(failing.probed_at) >= PROBE_INTERVAL => {
                 failing.probed_at = now;
                 true
             }
@@ -88,8 +89,8 @@ impl Availability {
 mod tests {
     use super::*;
 
-    fn at(seconds: u64) -> Duration {
-        Duration::from_secs(seconds)
+    fn at(seconds: u64) -> Moment {
+        Moment(Duration::from_secs(seconds))
     }
 
     #[test]

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cassmail_mail::Moment;
 use uuid::Uuid;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -28,7 +29,7 @@ const MAX_LOOK_GAP: Duration = Duration::from_secs(30);
 pub(crate) struct OtherNodes {
     known: BTreeMap<Uuid, OtherNode>,
     /// When the last successful look began.
-    looked_at: Option<Duration>,
+    looked_at: Option<Moment>,
 }
 
 struct OtherNode {
@@ -58,11 +59,13 @@ impl OtherNode {
 
 impl OtherNodes {
     /// Takes note of the beats of all other nodes, from a read that began at `began`.
-    pub(crate) fn observe(&mut self, beats: Vec<Heartbeat>, began: Duration, counts_silence: bool) {
-        let Some(gap) = began.checked_sub(self.looked_at.unwrap_or(began)) else {
+    pub(crate) fn observe(&mut self, beats: Vec<Heartbeat>, began: Moment, counts_silence: bool) {
+        let last_look = self.looked_at.unwrap_or(began);
+        if began < last_look {
             // A later look has overtaken this one.
             return;
-        };
+        }
+        let gap = began.since(last_look);
         self.looked_at = Some(began);
         let passed = if counts_silence {
             gap.min(MAX_LOOK_GAP)
@@ -95,7 +98,7 @@ impl OtherNodes {
     }
 
     /// When the last successful look began; none before the first one.
-    pub(crate) fn looked_at(&self) -> Option<Duration> {
+    pub(crate) fn looked_at(&self) -> Option<Moment> {
         self.looked_at
     }
 
@@ -239,7 +242,7 @@ mod tests {
             let new = beating.iter().cloned();
             let beats = new.map(|last| Heartbeat { beat, ..last });
             let beats = beats.chain(silent.iter().cloned()).collect();
-            others.observe(beats, Duration::from_secs(now.into()), true);
+            others.observe(beats, Moment(Duration::from_secs(now.into())), true);
         }
         others
     }
@@ -274,9 +277,9 @@ mod tests {
     fn time_without_a_look_or_without_an_own_beat_is_no_silence() {
         let beats = || vec![sender("dc1", 2)];
         let mut others = watched(10, &[], &beats());
-        others.observe(beats(), HOUR, true);
+        others.observe(beats(), Moment(HOUR), true);
         for seconds in (10..1000).step_by(10) {
-            others.observe(beats(), HOUR + Duration::from_secs(seconds), false);
+            others.observe(beats(), Moment(HOUR + Duration::from_secs(seconds)), false);
         }
         assert!(others.is_living(node(2)));
     }
@@ -285,11 +288,11 @@ mod tests {
     fn an_older_beat_that_is_read_later_changes_nothing() {
         let first = sender("dc1", 2);
         let mut others = watched(0, &[], &[stopped(first.clone())]);
-        others.observe(vec![first], Duration::from_secs(10), true);
+        others.observe(vec![first], Moment(Duration::from_secs(10)), true);
         assert!(!others.is_living(node(2)));
-        others.observe(Vec::new(), Duration::from_secs(5), true);
+        others.observe(Vec::new(), Moment(Duration::from_secs(5)), true);
         assert!(others.get(node(2)).is_some(), "that look was overtaken");
-        others.observe(Vec::new(), Duration::from_secs(20), true);
+        others.observe(Vec::new(), Moment(Duration::from_secs(20)), true);
         assert!(others.get(node(2)).is_none());
     }
 

@@ -32,7 +32,7 @@ impl Core {
         let whole = change(seconds(kept_for));
         match self.session.change(verb, deadline, whole).await {
             Err(error) if ends_too_late(&error) => {
-                let shorter = change(seconds_left(self.clock().now().as_secs()));
+                let shorter = change(seconds_left(self.clock().wall().as_secs()));
                 self.session.change(verb, deadline, shorter).await
             }
             done => done,

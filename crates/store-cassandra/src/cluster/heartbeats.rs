@@ -258,7 +258,7 @@ impl Core {
 
     /// The wall clock in the unit of beats.
     pub(crate) fn wall_millis(&self) -> i64 {
-        bigint(self.clock().now().as_micros() / 1000)
+        bigint(self.clock().wall().as_micros() / 1000)
     }
 }
 

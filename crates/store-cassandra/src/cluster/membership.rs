@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::NodeId;
+use cassmail_mail::{Moment, NodeId};
 use cassmail_store::{StoreResult, Timeout};
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -50,7 +50,7 @@ struct State {
     /// None in a command.
     role: Option<QueueRole>,
     /// The last readings of both clocks, the wall clock in milliseconds.
-    clocks: Option<(i64, Duration)>,
+    clocks: Option<(i64, Moment)>,
     /// It never goes back.
     last_beat: Option<WrittenBeat>,
     /// A beat has failed while this node was fenced, and none was written since.
@@ -65,7 +65,7 @@ struct WrittenBeat {
     /// In milliseconds of the wall clock.
     beat: i64,
     /// When the write began, on the monotonic clock.
-    began: Duration,
+    began: Moment,
 }
 
 /// A minute of a node: what it has to finish is stored by the minute of its last written beat.
@@ -111,7 +111,7 @@ impl Membership {
     }
 
     /// Whether others may do the work of this node soon, or do it already.
-    pub(crate) fn is_fenced(&self, now: Duration) -> bool {
+    pub(crate) fn is_fenced(&self, now: Moment) -> bool {
         self.with(|state| state.is_fenced(now))
     }
 
@@ -189,19 +189,19 @@ impl State {
     }
 
     /// Compares both clocks with their last readings.
-    fn has_jumped(&mut self, wall: i64, elapsed: Duration) -> bool {
+    fn has_jumped(&mut self, wall: i64, elapsed: Moment) -> bool {
         let before = self.clocks.replace((wall, elapsed));
         before.is_some_and(|(wall_before, elapsed_before)| {
-            let passed = elapsed.saturating_sub(elapsed_before).as_millis();
+            let passed = elapsed.since(elapsed_before).as_millis();
             let passed = i64::try_from(passed).unwrap_or(i64::MAX);
             let expected = wall_before.saturating_add(passed);
             wall.abs_diff(expected) > JUMP
         })
     }
 
-    fn is_fenced(&self, now: Duration) -> bool {
+    fn is_fenced(&self, now: Moment) -> bool {
         self.last_beat
-            .is_none_or(|last| now.saturating_sub(last.began) > FENCE)
+            .is_none_or(|last| now.since(last.began) > FENCE)
     }
 }
 
@@ -228,9 +228,9 @@ impl Core {
             let next = state.last_beat.map(|last| last.beat.saturating_add(1));
             state.heartbeat(&membership.data_center, now.max(next.unwrap_or(now)))
         });
-        let began = self.clock().elapsed();
+        let began = self.clock().now();
         let written = self.write_beat(&own, deadline).await;
-        let is_fenced = membership.is_fenced(self.clock().elapsed());
+        let is_fenced = membership.is_fenced(self.clock().now());
         self.set_cannot_beat(is_fenced && written.is_err());
         written?;
         if is_fenced && membership.current_slot().is_some() {
@@ -269,7 +269,7 @@ impl Core {
     /// If the wall clock has jumped against the monotonic one, this process becomes a new node,
     /// with new IDs.
     fn check_clocks(&self, wall: i64) {
-        let elapsed = self.clock().elapsed();
+        let elapsed = self.clock().now();
         if !self
             .membership
             .with(|state| state.has_jumped(wall, elapsed))
@@ -303,7 +303,7 @@ impl Core {
 
     /// Reads the beats of the other nodes.
     pub(crate) async fn observe_others(&self) -> StoreResult<()> {
-        let began = self.clock().elapsed();
+        let began = self.clock().now();
         let mut beats = self.read_beats(Profile::Read, OBSERVE).await?;
         self.report_older_nodes(&beats);
         self.membership.with(|state| {
@@ -341,18 +341,19 @@ mod tests {
     #[test]
     fn a_node_without_a_recent_beat_is_fenced() {
         let mut state = State::new(node_of([1, 2]));
-        assert!(state.is_fenced(Duration::from_secs(1)));
-        let began = Duration::from_secs(10);
+        assert!(state.is_fenced(Moment(Duration::from_secs(1))));
+        let began = Moment(Duration::from_secs(10));
         state.last_beat = Some(WrittenBeat { beat: 1, began });
-        assert!(!state.is_fenced(Duration::from_secs(50)));
-        assert!(state.is_fenced(Duration::from_secs(56)));
+        assert!(!state.is_fenced(Moment(Duration::from_secs(50))));
+        assert!(state.is_fenced(Moment(Duration::from_secs(56))));
     }
 
     #[test]
     fn a_wall_clock_that_leaves_the_monotonic_one_has_jumped() {
         let mut state = State::new(node_of([1, 2]));
-        let mut jumped =
-            |wall: i64, elapsed: u64| state.has_jumped(wall * 1000, Duration::from_secs(elapsed));
+        let mut jumped = |wall: i64, elapsed: u64| {
+            state.has_jumped(wall * 1000, Moment(Duration::from_secs(elapsed)))
+        };
         assert!(!jumped(5_000, 100));
         assert!(!jumped(5_010, 110));
         assert!(

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use cassmail_mail::{Clock, Moment};
 use cassmail_store::{ErrorKind, Reason, StoreError, StoreResult, Timeout};
 use futures_util::future::{Either, select};
 use scylla::deserialize::row::DeserializeRow;
@@ -19,6 +20,7 @@ use scylla::errors::ExecutionError;
 use scylla::response::PagingState;
 use tokio::sync::OwnedSemaphorePermit;
 
+use crate::Options;
 use crate::cluster::availability::Availability;
 use crate::cluster::backoff::{Backoff, Jitter};
 use crate::cluster::commit_logs::CommitLogs;
@@ -32,7 +34,6 @@ use crate::error::{
 use crate::heal::breaker::Breaker;
 use crate::rows::{BoundRow, row};
 use crate::statements::Cql;
-use crate::{Clock, Options};
 
 /// Rows in a page.
 const PAGE: i32 = 1000;
@@ -75,7 +76,7 @@ pub(crate) type CqlChange = Vec<(Cql, BoundRow)>;
 
 /// The time on the monotonic clock after which work is given up.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Deadline(pub(crate) Duration);
+pub(crate) struct Deadline(pub(crate) Moment);
 
 impl CqlSession {
     /// Begins a session, and checks the commit logs.
@@ -127,7 +128,7 @@ impl CqlSession {
     }
 
     pub(crate) fn deadline(&self, timeout: Timeout) -> Deadline {
-        Deadline(self.clock.elapsed().saturating_add(timeout.0))
+        Deadline(self.clock.now().after(timeout.0))
     }
 
     /// How many requests were sent, by statement; a batch counts as its first one.
@@ -309,7 +310,7 @@ impl CqlSession {
             let (_guard, _permit) = (guard, permit);
             let done = send(Arc::clone(&session)).await;
             session.note_answer(profile, &done);
-            if done.is_err() && session.availability.begin_probe(session.clock.elapsed()) {
+            if done.is_err() && session.availability.begin_probe(session.clock.now()) {
                 tokio::spawn(Arc::clone(&session).read_any_partition());
             }
             done
@@ -357,14 +358,14 @@ impl CqlSession {
                     || Verdict::of(error) == Verdict::Unreached;
                 let is_local = !may_fail_alone && Verdict::of(error).is_temporary();
                 if is_unanswered || is_local {
-                    self.availability.failed(self.clock.elapsed());
+                    self.availability.failed(self.clock.now());
                 }
             }
         }
     }
 
     fn left(&self, deadline: Deadline) -> Duration {
-        deadline.0.saturating_sub(self.clock.elapsed())
+        deadline.0.since(self.clock.now())
     }
 
     /// The result of `work` if it comes before the deadline; `work` has to go on by itself after

@@ -140,7 +140,7 @@ impl CqlSession {
             match &done {
                 Ok(()) => self.breaker.succeeded(),
                 Err(failure) if failure.verdict() == Verdict::Late && self.has_other_centers() => {
-                    self.breaker.timed_out(self.clock.elapsed());
+                    self.breaker.timed_out(self.clock.now());
                     self.start_healing();
                 }
                 Err(_) => {}
@@ -169,7 +169,7 @@ impl CqlSession {
                 }));
             }
         }
-        let now = self.clock.now().as_micros();
+        let now = self.clock.wall().as_micros();
         self.breaker.acknowledged_here(now, &request.change);
         self.start_healing();
         Ok(Ok(Reach::Here))

@@ -113,7 +113,7 @@ impl Core {
     /// A time for a row that is changed in place: later than that of the stored row, whatever the
     /// clock says.
     pub(crate) fn later_than(&self, written_at: Option<i64>) -> Micros {
-        let now = bigint(self.clock().now().as_micros());
+        let now = bigint(self.clock().wall().as_micros());
         Micros(written_at.map_or(now, |at| now.max(at.saturating_add(1))))
     }
 

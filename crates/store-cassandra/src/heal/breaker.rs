@@ -11,6 +11,7 @@
 
 use std::time::Duration;
 
+use cassmail_mail::Moment;
 use parking_lot::Mutex;
 
 use crate::cluster::backoff::Backoff;
@@ -54,7 +55,7 @@ pub(crate) struct Breaker {
 struct State {
     /// Timeouts in a row, and when the first one was.
     failures: u32,
-    since: Option<Duration>,
+    since: Option<Moment>,
     is_open: bool,
     queue: HealQueue,
     /// A task probes and heals.
@@ -114,11 +115,11 @@ impl Breaker {
     }
 
     /// A change at the full level ran out of time.
-    pub(crate) fn timed_out(&self, now: Duration) {
+    pub(crate) fn timed_out(&self, now: Moment) {
         let opens = self.with(|state| {
             state.failures = state.failures.saturating_add(1);
             let since = *state.since.get_or_insert(now);
-            let is_long = now.saturating_sub(since) >= OVER;
+            let is_long = now.since(since) >= OVER;
             let opens = state.failures >= FAILURES && is_long && !state.is_open;
             if opens {
                 state.is_open = true;
@@ -294,8 +295,8 @@ mod tests {
         vec![(Cql::PutDomain, row![name, "entry".as_bytes(), 7_i64])]
     }
 
-    fn at(seconds: u64) -> Duration {
-        Duration::from_secs(seconds)
+    fn at(seconds: u64) -> Moment {
+        Moment(Duration::from_secs(seconds))
     }
 
     #[test]
@@ -354,6 +355,6 @@ mod tests {
         let pauses: Vec<_> = (0..12).map(|_| breaker.next_pause()).collect();
         assert_eq!(pauses[0], Duration::from_millis(50));
         assert!(pauses.is_sorted());
-        assert_eq!(pauses[11], at(20));
+        assert_eq!(pauses[11], Duration::from_secs(20));
     }
 }

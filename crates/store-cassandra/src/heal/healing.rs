@@ -50,7 +50,7 @@ impl CqlSession {
     /// tombstone may be gone before a cut of some days has ended.
     async fn probe(self: &Arc<Self>) {
         const LEVEL: Profile = Profile::Write;
-        let now = Micros(bigint(self.clock.now().as_micros()));
+        let now = Micros(bigint(self.clock.wall().as_micros()));
         let change: CqlChange = vec![(Cql::PutWorker, row![self.probe_key(), Vec::new(), now])];
         let deadline = self.deadline(CHANGE_TIMEOUT);
         let send = move |session: Arc<Self>| async move { session.send(LEVEL, &change).await };

@@ -18,7 +18,7 @@ use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{AccountId, MessageId, Moment};
 use cassmail_store::StoreResult;
 use parking_lot::Mutex;
 
@@ -60,9 +60,9 @@ enum RetirementStage {
     /// It is empty, as far as one session knows.
     Found,
     /// There is a newer bucket in every data center.
-    Superseded { since: Duration, look_at: Duration },
+    Superseded { since: Moment, look_at: Moment },
     /// The same, and no replica had a row.
-    Empty { since: Duration, seen_at: Duration },
+    Empty { since: Moment, seen_at: Moment },
     /// It was listed again: nothing more is done.
     Relisted,
 }
@@ -71,8 +71,8 @@ enum RetirementStage {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RetirementStep {
     FindNewer,
-    FindRows { since: Duration },
-    Retire { since: Duration },
+    FindRows { since: Moment },
+    Retire { since: Moment },
 }
 
 /// A step that the caller has to take and to settle, and the stage before it.
@@ -101,27 +101,27 @@ fn keys_of(account: AccountId) -> RangeInclusive<BucketKey> {
 }
 
 impl RetirementStage {
-    fn superseded(since: Duration) -> Self {
+    fn superseded(since: Moment) -> Self {
         Self::Superseded {
             since,
-            look_at: since.saturating_add(NEWER_SINCE),
+            look_at: since.after(NEWER_SINCE),
         }
     }
 
     /// The next stage after a row was found; none if the bucket is given up.
-    fn occupied(since: Duration, now: Duration) -> Option<Self> {
-        let age = now.saturating_sub(since);
-        let look_at = now.saturating_add(age);
+    fn occupied(since: Moment, now: Moment) -> Option<Self> {
+        let age = now.since(since);
+        let look_at = now.after(age);
         (age < GIVEN_UP).then_some(Self::Superseded { since, look_at })
     }
 
-    fn step(self, now: Duration) -> Option<RetirementStep> {
+    fn step(self, now: Moment) -> Option<RetirementStep> {
         match self {
             Self::Found => Some(RetirementStep::FindNewer),
             Self::Superseded { since, look_at } if now >= look_at => {
                 Some(RetirementStep::FindRows { since })
             }
-            Self::Empty { since, seen_at } if now.saturating_sub(seen_at) >= BETWEEN => {
+            Self::Empty { since, seen_at } if now.since(seen_at) >= BETWEEN => {
                 Some(RetirementStep::Retire { since })
             }
             _ => None,
@@ -134,7 +134,7 @@ impl Candidates {
     fn begin(
         &mut self,
         keys: (Bound<BucketKey>, Bound<BucketKey>),
-        now: Duration,
+        now: Moment,
         most: usize,
     ) -> impl Iterator<Item = DueStep> {
         let due = self
@@ -167,7 +167,7 @@ impl BucketRetirement {
     }
 
     /// Notes that a newer bucket is listed in every data center.
-    fn supersede(&self, key: BucketKey, now: Duration) {
+    fn supersede(&self, key: BucketKey, now: Moment) {
         self.with(|candidates| {
             if candidates.stages.len() < MOST {
                 let stage = candidates.stages.entry(key);
@@ -177,14 +177,14 @@ impl BucketRetirement {
     }
 
     /// Takes the steps of an account that are due; the caller has to settle them.
-    fn begin(&self, account: AccountId, now: Duration, most: usize) -> Vec<DueStep> {
+    fn begin(&self, account: AccountId, now: Moment, most: usize) -> Vec<DueStep> {
         let (first, last) = keys_of(account).into_inner();
         let keys = (Bound::Included(first), Bound::Included(last));
         self.with(|candidates| candidates.begin(keys, now, most).collect())
     }
 
     /// The same for all accounts, in turns.
-    fn begin_next(&self, now: Duration, most: usize) -> Vec<DueStep> {
+    fn begin_next(&self, now: Moment, most: usize) -> Vec<DueStep> {
         self.with(|candidates| {
             let last = candidates.last;
             let behind = last.map_or(Bound::Unbounded, Bound::Excluded);
@@ -270,14 +270,14 @@ impl Core {
             .last()
             .is_some_and(|newest| newest.id > bucket && newest.everywhere);
         if is_superseded {
-            let now = self.clock().elapsed();
+            let now = self.clock().now();
             self.retirement.supersede((account, bucket), now);
         }
     }
 
     /// Starts the steps that are due, of one account or of all.
     pub(crate) fn retire(self: &Arc<Self>, account: Option<AccountId>) {
-        let now = self.clock().elapsed();
+        let now = self.clock().now();
         let due = match account {
             Some(account) => self.retirement.begin(account, now, AT_ONCE),
             None => self.retirement.begin_next(now, AT_ONCE),
@@ -298,7 +298,7 @@ impl Core {
     /// Takes a step and returns the next stage; without one the candidate is forgotten.
     async fn take_step(&self, due: DueStep) -> StoreResult<Option<RetirementStage>> {
         let (account, bucket) = due.key;
-        let now = self.clock().elapsed();
+        let now = self.clock().now();
         let since = match due.step {
             RetirementStep::FindNewer => {
                 let directory = self.directory_at(Profile::Proof, RETIRE, account).await?;
@@ -326,7 +326,7 @@ impl Core {
 impl BucketDirectory {
     /// The stage of a bucket by a directory that all replicas have; none if it has left or is the
     /// newest.
-    fn stage_of(&self, bucket: MessageId, now: Duration) -> Option<RetirementStage> {
+    fn stage_of(&self, bucket: MessageId, now: Moment) -> Option<RetirementStage> {
         let (_, older) = self.buckets.split_last()?;
         let listed = older.iter().find(|listed| listed.id == bucket)?;
         if listed.listed_at > Micros::of(bucket) {
@@ -356,8 +356,8 @@ mod tests {
         (account(1), bucket(1))
     }
 
-    fn at(minutes: u64) -> Duration {
-        Duration::from_mins(minutes)
+    fn at(minutes: u64) -> Moment {
+        Moment(Duration::from_mins(minutes))
     }
 
     fn begin(retirement: &BucketRetirement, minutes: u64) -> Option<RetirementStep> {
@@ -410,7 +410,7 @@ mod tests {
             begin(&retirement, 90),
             Some(RetirementStep::FindRows { since })
         );
-        assert_eq!(RetirementStage::occupied(since, GIVEN_UP), None);
+        assert_eq!(RetirementStage::occupied(since, Moment(GIVEN_UP)), None);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, IdMinter, MessageId, NodeId, UnixTime};
+use cassmail_mail::{AccountId, IdMinter, MessageId, Moment, NodeId, UnixTime};
 use cassmail_store::StoreResult;
 use parking_lot::Mutex;
 use scylla::value::CqlTimeuuid;
@@ -42,7 +42,7 @@ pub(crate) struct BucketDirectory {
     pub(crate) lifecycle: Option<Lifecycle>,
     /// In the order of their ids.
     pub(crate) buckets: Vec<Bucket>,
-    read_at: Duration,
+    read_at: Moment,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,7 +58,7 @@ pub(crate) struct Bucket {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ChosenBucket {
     pub(crate) bucket: MessageId,
-    read_at: Duration,
+    read_at: Moment,
 }
 
 /// The buckets that this process writes to, one for each account that gets mail.
@@ -76,7 +76,7 @@ type Slot = Arc<tokio::sync::Mutex<Option<ChosenBucket>>>;
 impl BucketDirectory {
     /// The directory of an account that lives.
     #[cfg(test)]
-    pub(crate) fn of(buckets: Vec<Bucket>, read_at: Duration) -> Self {
+    pub(crate) fn of(buckets: Vec<Bucket>, read_at: Moment) -> Self {
         let lifecycle = Some(Lifecycle::Settled);
         Self {
             lifecycle,
@@ -144,7 +144,7 @@ impl Core {
         account: AccountId,
     ) -> StoreResult<BucketDirectory> {
         type DirectoryCells = (Option<CqlTimeuuid>, Option<bool>, Option<i8>, Option<i64>);
-        let read_at = self.clock().elapsed();
+        let read_at = self.clock().now();
         let read = self.session.read_at::<DirectoryCells>(
             profile,
             verb,
@@ -183,8 +183,8 @@ impl Core {
             .current_buckets
             .rotation
             .before_row(octets, self.membership.writers());
-        let now = self.clock().elapsed();
-        let is_believed = |chosen: &ChosenBucket| now.saturating_sub(chosen.read_at) < BELIEVED;
+        let now = self.clock().now();
+        let is_believed = |chosen: &ChosenBucket| now.since(chosen.read_at) < BELIEVED;
         if step == RotationStep::Stay && current.as_ref().is_some_and(is_believed) {
             return Ok(*current);
         }
@@ -231,7 +231,7 @@ impl Core {
     }
 
     fn is_old(&self, bucket: MessageId) -> bool {
-        let age = self.clock().now().as_micros();
+        let age = self.clock().wall().as_micros();
         let age = age.saturating_sub(bucket.minted_at().as_micros());
         Duration::from_micros(age) > MOST_AGE
     }
@@ -255,7 +255,7 @@ impl Core {
         account: AccountId,
         newest: Option<MessageId>,
     ) -> StoreResult<MessageId> {
-        let bucket = self.current_buckets.mint_above(newest, self.clock().now());
+        let bucket = self.current_buckets.mint_above(newest, self.clock().wall());
         let how = (deadline, fallback);
         let listing = (bucket, Micros::of(bucket));
         self.list_bucket(verb, how, account, listing).await?;
@@ -308,7 +308,7 @@ impl Core {
         account: AccountId,
         chosen: ChosenBucket,
     ) -> StoreResult<()> {
-        let age = self.clock().elapsed().saturating_sub(chosen.read_at);
+        let age = self.clock().now().since(chosen.read_at);
         if age <= LATE {
             return Ok(());
         }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::MessageId;
+use cassmail_mail::{MessageId, Moment};
 use cassmail_store::{StoreResult, Timeout};
 use futures_util::future::join;
 use parking_lot::Mutex;
@@ -44,25 +44,25 @@ const SECOND_SWEEP_DELAY: Duration = Duration::from_hours(1);
 
 /// When this process has last swept each dead node, by the node and its last beat.
 #[derive(Default)]
-pub(crate) struct SweptNodes(Mutex<BTreeMap<(Uuid, i64), Duration>>);
+pub(crate) struct SweptNodes(Mutex<BTreeMap<(Uuid, i64), Moment>>);
 
 impl SweptNodes {
     /// Forgets all other nodes, and returns those of these that have to be swept now.
-    fn select_due(&self, mut dead: Vec<Heartbeat>, now: Duration) -> Vec<Heartbeat> {
+    fn select_due(&self, mut dead: Vec<Heartbeat>, now: Moment) -> Vec<Heartbeat> {
         let mut swept = self.0.lock();
         let keys: BTreeSet<_> = dead.iter().map(|last| (last.node, last.beat)).collect();
         swept.retain(|key, _| keys.contains(key));
         dead.retain(|last| {
             let before = swept.get(&(last.node, last.beat));
-            before.is_none_or(|&before| now.saturating_sub(before) > SECOND_SWEEP_DELAY)
+            before.is_none_or(|&before| now.since(before) > SECOND_SWEEP_DELAY)
         });
         dead
     }
 
     /// Takes note of a sweep; returns whether the node was swept before, long enough ago.
-    fn note(&self, dead: &Heartbeat, now: Duration) -> bool {
+    fn note(&self, dead: &Heartbeat, now: Moment) -> bool {
         let before = self.0.lock().insert((dead.node, dead.beat), now);
-        before.is_some_and(|before| now.saturating_sub(before) > SECOND_SWEEP_DELAY)
+        before.is_some_and(|before| now.since(before) > SECOND_SWEEP_DELAY)
     }
 }
 
@@ -119,7 +119,7 @@ impl Core {
     }
 
     async fn sweep_others(&self) -> StoreResult<()> {
-        let now = self.clock().elapsed();
+        let now = self.clock().now();
         if self.membership.is_fenced(now) {
             return Ok(());
         }
@@ -141,7 +141,7 @@ impl Core {
             self.end_beat(&dead, NodeEnd::Stopped, deadline()).await?;
         }
         let found = self.sweep_spool_of(&dead).await?;
-        let is_second = self.swept_nodes.note(&dead, self.clock().elapsed());
+        let is_second = self.swept_nodes.note(&dead, self.clock().now());
         if is_second && is_near && found == 0 && !self.has_left_queue(&dead).await? {
             self.end_beat(&dead, NodeEnd::Finished, deadline()).await?;
         }
@@ -254,7 +254,9 @@ mod tests {
             role: None,
             has_stopped: false,
         };
-        let (swept, at) = (SweptNodes::default(), Duration::from_secs);
+        let (swept, at) = (SweptNodes::default(), |seconds| {
+            Moment(Duration::from_secs(seconds))
+        });
         let is_due = |beat, now| !swept.select_due(vec![dead(beat)], at(now)).is_empty();
         assert!(is_due(7, 100));
         assert!(!swept.note(&dead(7), at(100)));

@@ -79,7 +79,7 @@ impl Core {
             log.push((Cql::PutQueuedBody, row![id, first, frames, at]));
         }
         let mut written = self.session.change(COMMIT, deadline, log).await;
-        let (now, uncertain) = (self.clock().elapsed(), ErrorKind::Indeterminate);
+        let (now, uncertain) = (self.clock().now(), ErrorKind::Indeterminate);
         if written.is_ok() {
             let log = Arc::new(MessageLog::begin(id, first, node, message));
             self.queue.recent.accept(Arc::clone(&log), now);

@@ -176,6 +176,6 @@ impl Core {
     }
 
     pub(super) fn wall_micros(&self) -> Micros {
-        Micros(bigint(self.clock().now().as_micros()))
+        Micros(bigint(self.clock().wall().as_micros()))
     }
 }

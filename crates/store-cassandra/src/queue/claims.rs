@@ -20,7 +20,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::MessageId;
+use cassmail_mail::{MessageId, Moment};
 use cassmail_store::{ErrorKind, Reason, StoreError, StoreResult};
 use uuid::Uuid;
 
@@ -191,7 +191,7 @@ impl Core {
         let (key, at) = ((id, claim.n, claim.node), self.wall_micros());
         self.put_log_row(CLAIM, deadline, key, &LogStep::TakenOver, at)
             .await?;
-        let written_at = Some(self.clock().elapsed());
+        let written_at = Some(self.clock().now());
         let written = Claim {
             written_at,
             ..claim
@@ -243,7 +243,7 @@ impl Core {
 
     /// Whether a node that this one has taken a message from may still send it. Such a node is told
     /// that it has lost the message.
-    async fn is_contested(&self, log: &MessageLog, claimed_at: Duration) -> bool {
+    async fn is_contested(&self, log: &MessageLog, claimed_at: Moment) -> bool {
         let mut rivals = log.rivals.clone();
         let looked_at = self.membership.of_others(|others| {
             rivals.retain(|rival| others.is_living(*rival));
@@ -252,7 +252,7 @@ impl Core {
         if looked_at < Some(claimed_at) {
             return true;
         }
-        if self.clock().elapsed().saturating_sub(claimed_at) >= CONTEST_DELAY {
+        if self.clock().now().since(claimed_at) >= CONTEST_DELAY {
             return false;
         }
         for &rival in &rivals {

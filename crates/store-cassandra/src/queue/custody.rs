@@ -126,7 +126,7 @@ impl<'a> CustodyCheck<'a> {
                 Custody::Stranded
             });
         }
-        let now = core.clock().now();
+        let now = core.clock().wall();
         let is_overdue = log.first_due().is_some_and(|due| now.since(due) > GRACE);
         Ok(match owner.queue_role() {
             QueueRole::Off if is_overdue => Custody::Stranded,

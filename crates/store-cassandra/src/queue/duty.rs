@@ -110,7 +110,7 @@ impl Core {
     /// a takeover has more to do at once.
     pub(crate) async fn tend_queue(&self) -> StoreResult<bool> {
         let mut takeovers = self.queue.takeovers.lock().await;
-        if self.membership.is_fenced(self.clock().elapsed()) {
+        if self.membership.is_fenced(self.clock().now()) {
             return Ok(false);
         }
         let handed_back = self.hand_back().await;

@@ -118,7 +118,7 @@ impl Queue for Cassandra {
     }
 
     fn is_fenced(&self) -> bool {
-        let now = self.core.clock().elapsed();
+        let now = self.core.clock().now();
         self.core.membership.is_fenced(now)
     }
 

@@ -6,9 +6,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use cassmail_mail::MessageId;
+use cassmail_mail::{MessageId, Moment};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -36,7 +35,7 @@ pub(super) struct Claim {
     /// The number of the row.
     pub(super) n: i32,
     /// When it was acknowledged, on the monotonic clock; none while it may or may not be stored.
-    pub(super) written_at: Option<Duration>,
+    pub(super) written_at: Option<Moment>,
 }
 
 impl PendingMessages {

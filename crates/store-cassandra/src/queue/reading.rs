@@ -40,7 +40,7 @@ impl Core {
     /// has taken the message over.
     pub(super) async fn queue_entry(&self, id: EntryId) -> StoreResult<Option<QueueEntry>> {
         let _lock = self.message_locks.wait_for(id.message).await;
-        let now = self.clock().elapsed();
+        let now = self.clock().now();
         let recent = self.queue.recent.get(id.message);
         if let Some(recent) = recent.filter(|recent| recent.is_fresh(now)) {
             return Ok(recent.log.open_entry(id.part).cloned());

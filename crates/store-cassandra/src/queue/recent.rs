@@ -8,7 +8,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::MessageId;
+use cassmail_mail::{MessageId, Moment};
 use parking_lot::Mutex;
 
 use crate::queue::log::MessageLog;
@@ -33,14 +33,14 @@ struct State {
 pub(crate) struct RecentMessage {
     pub(crate) log: Arc<MessageLog>,
     /// When this node has accepted it; none if it was read.
-    accepted_at: Option<Duration>,
+    accepted_at: Option<Moment>,
 }
 
 impl RecentMessage {
     /// Whether no other node can have changed it.
-    pub(crate) fn is_fresh(&self, now: Duration) -> bool {
+    pub(crate) fn is_fresh(&self, now: Moment) -> bool {
         self.accepted_at
-            .is_some_and(|accepted_at| now.saturating_sub(accepted_at) < FRESH)
+            .is_some_and(|accepted_at| now.since(accepted_at) < FRESH)
     }
 }
 
@@ -54,7 +54,7 @@ impl RecentMessages {
     }
 
     /// Remembers a message that this node has just accepted.
-    pub(crate) fn accept(&self, log: Arc<MessageLog>, now: Duration) {
+    pub(crate) fn accept(&self, log: Arc<MessageLog>, now: Moment) {
         let accepted_at = Some(now);
         self.with(|state| state.put(RecentMessage { log, accepted_at }));
     }
@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn a_message_is_fresh_for_a_minute_or_until_it_is_changed() {
         let recent = RecentMessages::default();
-        let (one, at) = (log(1), Duration::from_secs);
+        let (one, at) = (log(1), |seconds| Moment(Duration::from_secs(seconds)));
         recent.accept(one.clone(), at(10));
         recent.update(one.clone());
         let known = recent.get(one.id).unwrap();
@@ -139,7 +139,7 @@ mod tests {
         let recent = RecentMessages::default();
         let most = u128::try_from(MOST).unwrap();
         for n in 0..=most {
-            recent.accept(log(n), Duration::ZERO);
+            recent.accept(log(n), Moment::default());
         }
         let is_known = |n| recent.get(log(n).id).is_some();
         assert_eq!([0, 1, most].map(is_known), [false, true, true]);

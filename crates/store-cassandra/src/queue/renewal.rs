@@ -69,7 +69,7 @@ impl Core {
 
     async fn renew_all(&self) -> StoreResult<()> {
         const BATCH_SIZE: usize = 1000;
-        let (stale, now) = (self.first_fresh_slot(), self.clock().now());
+        let (stale, now) = (self.first_fresh_slot(), self.clock().wall());
         let waiting = &self.queue.waiting;
         let ids = waiting.select(|id, slot| is_old(id, now) || slot < stale);
         let mut outcome = Ok(());
@@ -94,7 +94,7 @@ impl Core {
 
     /// Renews what is old of a message that this node has listed. The caller has locked it.
     pub(super) async fn renew_listed(&self, id: MessageId) -> StoreResult<()> {
-        let (waiting, now) = (&self.queue.waiting, self.clock().now());
+        let (waiting, now) = (&self.queue.waiting, self.clock().wall());
         let stale = self.first_fresh_slot();
         if waiting.first_slot(id).is_some_and(|slot| slot < stale) {
             let deadline = self.session.deadline(CHANGE_TIMEOUT);

@@ -35,7 +35,7 @@ impl Core {
     /// Returns the minute of the last beat. Before the first message, and after a pause, beat and
     /// mark are written, so that others find what this node has to send.
     pub(super) async fn join_queue(&self, deadline: Deadline) -> StoreResult<NodeSlot> {
-        let end = self.clock().elapsed().saturating_add(LONGEST_CHANGE);
+        let end = self.clock().now().after(LONGEST_CHANGE);
         if self.membership.is_fenced(end) {
             self.beat(deadline).await?;
         }

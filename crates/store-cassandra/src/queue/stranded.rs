@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use cassmail_mail::{MessageId, UnixTime};
+use cassmail_mail::{MessageId, Moment, UnixTime};
 use cassmail_store::StoreResult;
 use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
@@ -49,16 +49,16 @@ pub(super) struct QueueWalk {
     /// The nodes of all data centers that live.
     living: Vec<Uuid>,
     /// When the next pass is due, on the monotonic clock; none before the first step.
-    due_at: Option<Duration>,
+    due_at: Option<Moment>,
     /// When a pass is due for the last node that has started or ended.
-    settled_at: Option<Duration>,
+    settled_at: Option<Moment>,
     /// No pass begins before this time.
-    rests_until: Duration,
+    rests_until: Moment,
     pass: Option<Pass>,
 }
 
 struct Pass {
-    began: Duration,
+    began: Moment,
     /// The tokens that are left, each after the first number up to the second; the next one last.
     ranges: Vec<(i64, i64)>,
     span: Span,
@@ -98,11 +98,11 @@ impl QueueFindings {
 
 impl QueueWalk {
     /// Takes note of the nodes that live, and returns whether a pass begins now.
-    fn is_due(&mut self, living: Vec<Uuid>, now: Duration) -> bool {
-        let due_at = *self.due_at.get_or_insert(now + SETTLING_TIME);
+    fn is_due(&mut self, living: Vec<Uuid>, now: Moment) -> bool {
+        let due_at = *self.due_at.get_or_insert(now.after(SETTLING_TIME));
         if living != self.living {
             self.living = living;
-            self.settled_at = Some(now + SETTLING_TIME);
+            self.settled_at = Some(now.after(SETTLING_TIME));
         }
         self.pass.is_none()
             && now >= self.rests_until
@@ -119,7 +119,7 @@ impl Core {
     /// Takes the next step if one is due; returns the pause after it.
     async fn walk_on(&self) -> StoreResult<Duration> {
         let walk = &mut *self.queue.walk.lock().await;
-        let (now, membership) = (self.clock().elapsed(), &self.membership);
+        let (now, membership) = (self.clock().now(), &self.membership);
         if membership.is_fenced(now) {
             return Ok(BEAT_INTERVAL);
         }
@@ -133,10 +133,10 @@ impl Core {
         self.walk_piece(pass).await?;
         if pass.ranges.is_empty() {
             *self.queue.findings.last_pass() = pass.found;
-            let rest = now.saturating_sub(pass.began) * REST_FACTOR;
+            let rest = now.since(pass.began) * REST_FACTOR;
             walk.pass = None;
-            walk.rests_until = now + rest.min(MAX_REST);
-            walk.due_at = Some(now + PASS_INTERVAL);
+            walk.rests_until = now.after(rest.min(MAX_REST));
+            walk.due_at = Some(now.after(PASS_INTERVAL));
         }
         Ok(STEP_INTERVAL)
     }
@@ -165,7 +165,7 @@ impl Core {
             vec![(from, start), (start, to)]
         });
         Pass {
-            began: self.clock().elapsed(),
+            began: self.clock().now(),
             ranges: ranges.unwrap_or_default(),
             span: Span::default(),
             found: PassFindings::default(),

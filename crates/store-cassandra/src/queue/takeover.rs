@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use cassmail_mail::MessageId;
+use cassmail_mail::{MessageId, Moment};
 use cassmail_store::StoreResult;
 use uuid::Uuid;
 
@@ -34,7 +34,7 @@ pub(crate) struct Takeovers(BTreeMap<(Uuid, i64), Stage>);
 enum Stage {
     Running(Takeover),
     /// All was taken over that could be read at this time.
-    Incomplete(Duration),
+    Incomplete(Moment),
     Closed,
 }
 
@@ -74,11 +74,11 @@ impl Core {
         dead: &Heartbeat,
         stage: &mut Option<Stage>,
     ) -> StoreResult<bool> {
-        let began = self.clock().elapsed();
+        let began = self.clock().now();
         let is_lost = self.access_to(dead.node) == Access::Lost;
         let is_due = match stage {
             None => true,
-            Some(Stage::Incomplete(at)) => !is_lost || began.saturating_sub(*at) >= REPEAT_INTERVAL,
+            Some(Stage::Incomplete(at)) => !is_lost || began.since(*at) >= REPEAT_INTERVAL,
             Some(Stage::Running(_) | Stage::Closed) => false,
         };
         if is_due {
@@ -91,7 +91,7 @@ impl Core {
         let mut outcome = Ok(());
         let mut unread = takeover.slots.len();
         while unread > 0 {
-            if self.clock().elapsed().saturating_sub(began) > BEAT_INTERVAL {
+            if self.clock().now().since(began) > BEAT_INTERVAL {
                 // Other work has its turn, and this node may not be the successor any more.
                 return outcome.map(|()| true);
             }
@@ -175,7 +175,7 @@ impl Core {
         Ok(if is_complete {
             Stage::Closed
         } else {
-            Stage::Incomplete(self.clock().elapsed())
+            Stage::Incomplete(self.clock().now())
         })
     }
 }

@@ -20,6 +20,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::Clock;
 use scylla::client::execution_profile::{ExecutionProfile, ExecutionProfileHandle};
 use scylla::client::session::Session;
 use scylla::cluster::Node;
@@ -28,11 +29,11 @@ use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancing
 use scylla::statement::{Consistency, Statement};
 use sha2::{Digest, Sha256};
 
+use crate::Options;
 use crate::cluster::driver::connect;
 use crate::error::{OpenError, Verdict};
 use crate::schema::versions::{FINISHED, Fact, KEYS, OLDEST, TABLES, Versions};
 use crate::statements::Cql;
-use crate::{Clock, Options};
 
 /// A file of the schema.
 pub(crate) struct SchemaFile {

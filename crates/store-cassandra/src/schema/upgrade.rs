@@ -126,7 +126,7 @@ impl Core {
 
     /// The age of the last heartbeat of a node, by the clock of this machine.
     pub(super) fn age_of_heartbeat(&self, node: &KnownNode) -> Duration {
-        let now = bigint(self.clock().now().as_micros() / 1000);
+        let now = bigint(self.clock().wall().as_micros() / 1000);
         Duration::from_millis(u64::try_from(now.saturating_sub(node.beat)).unwrap_or(0))
     }
 

@@ -231,7 +231,7 @@ impl Checker<'_> {
     }
 
     pub(super) fn is_older(&self, id: MessageId, than: std::time::Duration) -> bool {
-        let now = self.core.clock().now().as_micros();
+        let now = self.core.clock().wall().as_micros();
         let age = now.saturating_sub(id.minted_at().as_micros());
         std::time::Duration::from_micros(age) > than
     }

@@ -45,6 +45,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::Moment;
 use cassmail_store::{ErrorKind, Reason, StoreError, StoreResult};
 
 use crate::cassandra::Core;
@@ -337,7 +338,7 @@ impl<'a> Run<'a> {
             if let Some(lease) = &mut self.lease {
                 lease.hold().await??;
             }
-            let began = self.core.clock().elapsed();
+            let began = self.core.clock().now();
             let to = span.end(from);
             let before = self.requests();
             match self.step(walk, from, to).await {
@@ -439,11 +440,11 @@ impl<'a> Run<'a> {
     }
 
     /// Waits until `cost` is within the allowed rate.
-    async fn rest(&self, began: Duration, cost: u64) {
+    async fn rest(&self, began: Moment, cost: u64) {
         let due = Duration::from_secs(1).mul_f64(
             f64::from(u32::try_from(cost).unwrap_or(u32::MAX)) / f64::from(self.options.rate.get()),
         );
-        let spent = self.core.clock().elapsed().saturating_sub(began);
+        let spent = self.core.clock().now().since(began);
         let left = due.saturating_sub(spent);
         if !left.is_zero() {
             self.core.clock().sleep(left).await;

@@ -179,7 +179,7 @@ impl Run<'_> {
         let (state, written_at) = read.await?.pop().unwrap_or_default();
         self.position.written_at = written_at;
         if self.options.heal == Heal::AllTables {
-            self.position.heals_since = Some(self.core.clock().now().as_micros());
+            self.position.heals_since = Some(self.core.clock().wall().as_micros());
         }
         if self.options.begin == Begin::Restart {
             return Ok(());

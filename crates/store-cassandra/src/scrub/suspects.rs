@@ -68,7 +68,7 @@ pub(super) struct Checker<'a> {
 impl Checker<'_> {
     /// Call it only after a read at ALL has shown the problem.
     pub(super) async fn suspect(&self, what: Suspicion, key: &[u8]) -> StoreResult<SuspicionState> {
-        let now = self.core.clock().now().as_micros();
+        let now = self.core.clock().wall().as_micros();
         let session = &self.core.session;
         let read = session.read::<(Option<i64>,)>(SCRUB, Cql::ReadSuspect, row![what.name(), key]);
         let since = read.await?.pop().and_then(|(since,)| since);
@@ -108,7 +108,7 @@ impl<'a> Run<'a> {
 
     /// Deletes a suspicion, after the problem was fixed or the data deleted.
     pub(super) async fn clear_suspicion(&mut self, what: Suspicion, key: &[u8]) {
-        let now = Micros(bigint(self.core.clock().now().as_micros()));
+        let now = Micros(bigint(self.core.clock().wall().as_micros()));
         let change = vec![(Cql::DropSuspect, row![now, what.name(), key])];
         self.change(change).await;
     }

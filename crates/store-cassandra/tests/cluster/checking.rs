@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use cassmail_store_cassandra::{ClusterCheck, Finding, Options, State, check_cluster};
 
-use crate::support::{Keyspace, ManualClock};
+use crate::support::{Keyspace, OffsetClock};
 
 async fn check_of(keyspace: &Keyspace) -> ClusterCheck {
-    let options = keyspace.options(Arc::new(ManualClock::default()));
+    let options = keyspace.options(Arc::new(OffsetClock::default()));
     check_cluster(&options).await.expect("a check")
 }
 
@@ -59,7 +59,7 @@ async fn a_missing_keyspace_is_named() {
     let keyspace = Keyspace::empty().await;
     let options = Options {
         keyspace: "nowhere".to_owned(),
-        ..keyspace.options(Arc::new(ManualClock::default()))
+        ..keyspace.options(Arc::new(OffsetClock::default()))
     };
     let check = check_cluster(&options).await.expect("a check");
     for name in ["replication", "tables"] {

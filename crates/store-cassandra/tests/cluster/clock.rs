@@ -4,20 +4,19 @@ use std::future::Future;
 use std::pin::Pin;
 use std::time::{Duration, Instant, SystemTime};
 
-use cassmail_mail::UnixTime;
-use cassmail_store_cassandra::Clock;
+use cassmail_mail::{Clock, Moment, UnixTime};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// The real time, and how far it was turned forward; the wall clock may be turned further.
-pub(crate) struct ManualClock {
+pub(crate) struct OffsetClock {
     start: Instant,
     both: Mutex<Duration>,
     wall: Mutex<Duration>,
     changed: Notify,
 }
 
-impl Default for ManualClock {
+impl Default for OffsetClock {
     #[expect(clippy::disallowed_methods, reason = "this is the clock")]
     fn default() -> Self {
         Self {
@@ -29,7 +28,7 @@ impl Default for ManualClock {
     }
 }
 
-impl ManualClock {
+impl OffsetClock {
     pub(crate) fn advance(&self, by: Duration) {
         *self.both.lock() += by;
         self.changed.notify_waiters();
@@ -50,25 +49,25 @@ impl ManualClock {
     }
 }
 
-impl Clock for ManualClock {
+impl Clock for OffsetClock {
     #[expect(clippy::disallowed_methods, reason = "this is the clock")]
-    fn now(&self) -> UnixTime {
+    fn wall(&self) -> UnixTime {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         let wall = *self.wall.lock();
         let since = since.expect("after 1970") + self.turned() + wall;
         UnixTime::from_micros(u64::try_from(since.as_micros()).expect("fits"))
     }
 
-    fn elapsed(&self) -> Duration {
-        self.start.elapsed() + self.turned()
+    fn now(&self) -> Moment {
+        Moment(self.start.elapsed() + self.turned())
     }
 
     fn sleep(&self, duration: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         Box::pin(async move {
-            let end = self.elapsed() + duration;
+            let end = self.now().after(duration);
             loop {
                 let turned = self.changed.notified();
-                let left = end.saturating_sub(self.elapsed());
+                let left = end.since(self.now());
                 if left.is_zero() {
                     return;
                 }

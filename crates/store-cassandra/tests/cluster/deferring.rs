@@ -1,12 +1,13 @@
 //! New mail that an administrator defers, on a real Cassandra.
 
+use cassmail_mail::Clock as _;
 use cassmail_store::{ErrorKind, Health, Maildrops, Reason, Store};
-use cassmail_store_cassandra::{Cassandra, Clock as _};
+use cassmail_store_cassandra::Cassandra;
 
 use crate::support::{TIMEOUT, TestServer, noise};
 
 async fn refusal(server: &TestServer) -> Option<ErrorKind> {
-    let id = server.minter.mint(server.clock.now());
+    let id = server.minter.mint(server.clock.wall());
     let begun = server.store.begin(id).await;
     begun.err().map(|error| error.kind())
 }

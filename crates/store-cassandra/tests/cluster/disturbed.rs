@@ -6,15 +6,15 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, IdMinter, MessageId, NodeId};
+use cassmail_mail::{AccountId, Clock, IdMinter, MessageId, NodeId};
 use cassmail_store::{Accounts, Health, Store};
-use cassmail_store_cassandra::{Cassandra, Clock, CommitLog, Options, Replication, init};
+use cassmail_store_cassandra::{Cassandra, CommitLog, Options, Replication, init};
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::policies::load_balancing::DefaultPolicy;
 use tokio::sync::{Mutex, MutexGuard, OnceCell};
 
-use crate::support::{ManualClock, new_account, options_for, session_builder, with_ids_of};
+use crate::support::{OffsetClock, new_account, options_for, session_builder, with_ids_of};
 
 /// The net of a cluster that `cargo lab cassandra start 2x3 --net NET` has started.
 const VARIABLE: &str = "CASSMAIL_CASSANDRA_FAULTS";
@@ -44,7 +44,7 @@ pub(crate) struct Side {
     pub(crate) name: &'static str,
     pub(crate) store: Cassandra,
     minter: IdMinter,
-    pub(crate) clock: Arc<ManualClock>,
+    pub(crate) clock: Arc<OffsetClock>,
 }
 
 impl DisturbedCluster {
@@ -60,7 +60,7 @@ impl DisturbedCluster {
     fn options(&self, center: usize, keyspace: &str) -> Options {
         let first = (center - 1) * 3 + 1;
         let points = (first..first + 3).map(|node| format!("127.0.{}.{node}:9042", self.net));
-        let clock = Arc::new(ManualClock::default());
+        let clock = Arc::new(OffsetClock::default());
         let options = options_for(points.collect(), &format!("dc{center}"), keyspace, clock);
         Options {
             commit_log: CommitLog::MustBeSynced,
@@ -99,7 +99,7 @@ impl DisturbedCluster {
 
     pub(crate) async fn side(&self, center: usize) -> Side {
         let keyspace = self.keyspace().await;
-        let clock = Arc::new(ManualClock::default());
+        let clock = Arc::new(OffsetClock::default());
         let node = NodeId::from_random(getrandom::u64().expect("random bits"));
         let options = Options {
             clock: clock.clone(),
@@ -202,11 +202,11 @@ impl Side {
     }
 
     pub(crate) fn mint(&self) -> MessageId {
-        self.minter.mint(self.clock.now())
+        self.minter.mint(self.clock.wall())
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
-        self.clock.elapsed()
+        self.clock.now().0
     }
 
     /// Waits until the health of the store is as expected, and returns how long that took.

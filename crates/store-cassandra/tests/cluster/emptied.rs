@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime,
+    AccountId, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime,
 };
 use cassmail_store::{Accounts, Credentials, Maildrops, NewAccount, Timeout};
-use cassmail_store_cassandra::{Cassandra, Clock, Options};
+use cassmail_store_cassandra::{Cassandra, Options};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use scylla::client::session::Session;
@@ -27,7 +27,7 @@ use scylla::statement::unprepared::Statement;
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
-use crate::clock::ManualClock;
+use crate::clock::OffsetClock;
 
 /// An hour passes in this many steps of the clock, so that mails come at a pace. A prime number, or
 /// what the nodes trust for ten minutes would always end with the hour.
@@ -58,7 +58,7 @@ const ONE_PARTITION: &str = "CREATE TABLE IF NOT EXISTS one_partition \
 /// The mailbox, and all that is done with it.
 pub(crate) struct EmptiedMailbox {
     pub(crate) writers: [WriterNode; 2],
-    pub(crate) clock: Arc<ManualClock>,
+    pub(crate) clock: Arc<OffsetClock>,
     pub(crate) account: AccountId,
     pub(crate) one: OnePartition,
     pub(crate) session: Arc<Session>,
@@ -90,7 +90,7 @@ pub(crate) struct OnePartition {
 
 impl EmptiedMailbox {
     /// An empty mailbox, in a keyspace whose tables exist.
-    pub(crate) async fn begin(options: &Options, clock: &Arc<ManualClock>) -> Self {
+    pub(crate) async fn begin(options: &Options, clock: &Arc<OffsetClock>) -> Self {
         let login = options.login.as_ref().expect("a role");
         let builder = SessionBuilder::new().known_nodes(&options.contact_points);
         let builder = builder
@@ -134,7 +134,7 @@ impl EmptiedMailbox {
     /// Delivers a mail through one of the two nodes.
     pub(crate) async fn deliver(&self, account: AccountId, number: usize) -> MessageId {
         let writer = &self.writers[number % 2];
-        let id = writer.minter.mint(self.clock.now());
+        let id = writer.minter.mint(self.clock.wall());
         writer.deliver(account, id).await
     }
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{IdMinter, NodeId};
+use cassmail_mail::{Clock, IdMinter, NodeId};
 use cassmail_store::Maildrops;
-use cassmail_store_cassandra::{Cassandra, Clock};
+use cassmail_store_cassandra::Cassandra;
 use scylla::value::CqlTimeuuid;
 
 use crate::support::{Keyspace, TIMEOUT, TestServer, deliver, noise, with_ids_of};
@@ -73,7 +73,7 @@ async fn a_bucket_that_is_emptied_by_many_processes_is_left_soon() {
     for _ in 0..HOURS {
         for _ in 0..QUARTERS {
             for process in in_turn.by_ref().take(MAILS) {
-                let id = process.minter.mint(server.clock.now());
+                let id = process.minter.mint(server.clock.wall());
                 deliver(&process.store, id, &[alice], noise(100)).await;
             }
             server.clock.advance(Duration::from_mins(15));

@@ -49,14 +49,14 @@ use cassmail_mail::NodeId;
 use cassmail_store::Store;
 use cassmail_store_cassandra::{Cassandra, Options};
 use cassmail_store_contract::{Subject, contract_tests};
-use support::{Keyspace, ManualClock, send_mail, watch, with_ids_of};
+use support::{Keyspace, OffsetClock, send_mail, watch, with_ids_of};
 
 struct TestNode {
     /// Random for each test: keyspaces are used again, and late deletions of an earlier test would
     /// hit the same ids.
     minted_by: NodeId,
     store: Arc<Cassandra>,
-    clock: Arc<ManualClock>,
+    clock: Arc<OffsetClock>,
     keyspace: Keyspace,
 }
 
@@ -79,7 +79,7 @@ impl Subject for TestNode {
     const HAS_QUEUE: bool = true;
 
     async fn fresh() -> Self {
-        let clock = Arc::new(ManualClock::default());
+        let clock = Arc::new(OffsetClock::default());
         let keyspace = Keyspace::empty().await;
         let minted_by = NodeId::from_random(getrandom::u64().expect("random bits"));
         let options = with_ids_of(minted_by, keyspace.options(Arc::clone(&clock)));

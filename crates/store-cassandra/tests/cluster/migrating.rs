@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cassmail_store::{DomainEntry, Records as _};
 use cassmail_store_cassandra::{Cassandra, OpenError, Options, Replication, init, migrate, plan};
 
-use crate::support::{ManualClock, contact_points, options_for, session_builder};
+use crate::support::{OffsetClock, contact_points, options_for, session_builder};
 
 /// The schema as version 3 had it, whatever the current one is.
 const THREE: [&str; 3] = [
@@ -17,7 +17,7 @@ const THREE: [&str; 3] = [
 
 fn options(name: &str) -> Options {
     let keyspace = format!("migrate_{name}_{}", std::process::id());
-    let clock = Arc::new(ManualClock::default());
+    let clock = Arc::new(OffsetClock::default());
     options_for(contact_points(), "dc1", &keyspace, clock)
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::support::{ManualClock, contact_points, options_for, replication};
+use crate::support::{OffsetClock, contact_points, options_for, replication};
 use cassmail_store::{DomainEntry, Records as _};
 use cassmail_store_cassandra::{Cassandra, OpenError, Options, init};
 
@@ -12,7 +12,7 @@ fn options(keyspace: &str) -> Options {
         contact_points(),
         "dc1",
         &keyspace,
-        Arc::new(ManualClock::default()),
+        Arc::new(OffsetClock::default()),
     )
 }
 

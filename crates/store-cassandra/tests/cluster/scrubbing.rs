@@ -5,12 +5,12 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{AccountId, Clock, MessageId};
 use cassmail_store::{Accounts, AddressFilter, Maildrops, Store};
+use cassmail_store_cassandra::Cassandra;
 use cassmail_store_cassandra::scrub::{
     Begin, Bodies, Count, Effect, Heal, Options, Scrub, ScrubEnd, ScrubError, ScrubReport,
 };
-use cassmail_store_cassandra::{Cassandra, Clock};
 use futures_util::{StreamExt, stream};
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
@@ -292,13 +292,13 @@ async fn unlisted_bodies_are_deleted_after_nine_days_and_a_second_pass() {
         tear_out(&server, "mbox", account, id).await;
     }
     let mut writer = {
-        let id = server.minter.mint(server.clock.now());
+        let id = server.minter.mint(server.clock.wall());
         server.store.begin(id).await.expect("a writer")
     };
     writer.write(noise(700_000)).await.expect("free disk space");
-    let deadline = server.clock.elapsed() + Duration::from_secs(30);
+    let deadline = server.clock.now().after(Duration::from_secs(30));
     while server.keyspace.count("blob").await < 14 {
-        assert!(server.clock.elapsed() < deadline, "no chunk arrives");
+        assert!(server.clock.now() < deadline, "no chunk arrives");
         server.clock.sleep(Duration::from_millis(20)).await;
     }
     server.store.abandon().await;
@@ -372,7 +372,7 @@ async fn late_mail_of_a_removed_account_is_deleted_and_that_of_others_is_not() {
     let address = "bob@example.org".parse().expect("an address");
     server.store.remove_account(address).await.expect("removed");
     server.store.settled().await;
-    let [bucket, id] = [(); 2].map(|()| server.minter.mint(server.clock.now()));
+    let [bucket, id] = [(); 2].map(|()| server.minter.mint(server.clock.wall()));
     let (at, uid) = (micros(id), uid(bob));
     let (bucket, id) = (bucket.to_uuid(), id.to_uuid());
     let late = [
@@ -497,7 +497,7 @@ async fn once_a_read_has_failed_nothing_is_deleted() {
 async fn a_bucket_that_is_not_known_to_be_listed_everywhere_is_listed_everywhere() {
     let server = TestServer::fresh().await;
     let alice = server.account("alice").await;
-    let bucket = server.minter.mint(server.clock.now());
+    let bucket = server.minter.mint(server.clock.wall());
     let (at, uid, bucket) = (micros(bucket), uid(alice), bucket.to_uuid());
     let half = format!(
         "INSERT INTO mbox_dir (uid, bucket, everywhere) VALUES ({uid}, {bucket}, false) \

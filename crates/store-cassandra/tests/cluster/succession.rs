@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    Delivery, EntryId, MessageId, Needs, Owner, QueueHint, QueuePart, RecipientResult,
+    Clock as _, Delivery, EntryId, MessageId, Needs, Owner, QueueHint, QueuePart, RecipientResult,
     RemoteDelivery, RemoteReply, ReversePath, SenderOptions, UnixTime,
 };
 use cassmail_store::{
     Attempt, DueEntry, EntryState, ErrorKind, Maildrops, Queue, Reason, Store, StoreResult,
 };
-use cassmail_store_cassandra::{Cassandra, Clock as _, QueueDuty, QueueRole};
+use cassmail_store_cassandra::{Cassandra, QueueDuty, QueueRole};
 use uuid::Uuid;
 
 use crate::support::{FAR_SILENCE, TIMEOUT, TestServer, noise, send_mail, watch};
@@ -95,7 +95,7 @@ pub(crate) async fn pass(server: &TestServer, seconds: &[u64], nodes: &[&Cassand
 }
 
 pub(crate) async fn queue(server: &TestServer, body: Bytes) -> MessageId {
-    let id = server.minter.mint(server.clock.now());
+    let id = server.minter.mint(server.clock.wall());
     let queued = submit(&server.store, id, Vec::new(), body).await;
     queued.expect("a receipt");
     id
@@ -133,7 +133,7 @@ async fn a_message_that_has_to_be_tried_again_costs_three_more_requests() {
     let server = TestServer::fresh().await;
     let id = queue(&server, noise(1000)).await;
     let later = |number: u32| {
-        let now = server.clock.now().as_micros();
+        let now = server.clock.wall().as_micros();
         let due = UnixTime::from_micros(now + u64::from(number) * 600_000_000);
         let attempt = Arc::into_inner(attempt(number, false)).expect("the only one");
         Arc::new(Attempt { due, ..attempt })

@@ -8,19 +8,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
+    AccountId, Clock as _, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath,
+    UnixTime,
 };
 use cassmail_store::{Accounts, Credentials, Maildrops, NewAccount, Timeout};
-use cassmail_store_cassandra::{
-    Cassandra, Clock as _, Options, QueueDuty, QueueRole, Replication, init,
-};
+use cassmail_store_cassandra::{Cassandra, Options, QueueDuty, QueueRole, Replication, init};
 use parking_lot::Mutex;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
 use scylla::statement::Consistency;
 
-pub(crate) use crate::clock::ManualClock;
+pub(crate) use crate::clock::OffsetClock;
 use crate::role::{ROLE, login};
 
 /// Contact points, separated by commas.
@@ -39,7 +38,7 @@ pub(crate) fn options_for(
     points: Vec<String>,
     center: &str,
     keyspace: &str,
-    clock: Arc<ManualClock>,
+    clock: Arc<OffsetClock>,
 ) -> Options {
     Options {
         login: Some(login()),
@@ -141,7 +140,7 @@ impl Keyspace {
                 MADE.fetch_add(1, Ordering::SeqCst)
             ),
         };
-        let options = keyspace.options(Arc::new(ManualClock::default()));
+        let options = keyspace.options(Arc::new(OffsetClock::default()));
         let made = init(&options, &replication().await).await;
         made.expect("a schema");
         keyspace
@@ -176,7 +175,7 @@ impl Keyspace {
         }
     }
 
-    pub(crate) fn options(&self, clock: Arc<ManualClock>) -> Options {
+    pub(crate) fn options(&self, clock: Arc<OffsetClock>) -> Options {
         options_for(contact_points(), "dc1", &self.name, clock)
     }
 
@@ -271,7 +270,7 @@ pub(crate) fn send_mail(store: &Cassandra) {
 
 /// Lets this many seconds pass on a clock, with what these nodes do every few seconds. Only time in
 /// which a node has looked counts as the silence of others.
-pub(crate) async fn watch(clock: &ManualClock, mut seconds: u64, nodes: &[&Cassandra]) {
+pub(crate) async fn watch(clock: &OffsetClock, mut seconds: u64, nodes: &[&Cassandra]) {
     loop {
         let step = seconds.min(20);
         clock.advance(Duration::from_secs(step));
@@ -299,14 +298,14 @@ pub(crate) fn new_account(name: &str) -> NewAccount {
 pub(crate) struct TestServer {
     pub(crate) store: Cassandra,
     pub(crate) minter: IdMinter,
-    pub(crate) clock: Arc<ManualClock>,
+    pub(crate) clock: Arc<OffsetClock>,
     pub(crate) keyspace: Keyspace,
 }
 
 impl TestServer {
     pub(crate) async fn fresh() -> Self {
         let node = NodeId::from_random(0xca55);
-        let clock = Arc::new(ManualClock::default());
+        let clock = Arc::new(OffsetClock::default());
         let keyspace = Keyspace::empty().await;
         let options = with_ids_of(node, keyspace.options(Arc::clone(&clock)));
         Self {
@@ -323,7 +322,7 @@ impl TestServer {
     }
 
     pub(crate) async fn deliver(&self, accounts: &[AccountId], body: Bytes) -> MessageId {
-        let id = self.minter.mint(self.clock.now());
+        let id = self.minter.mint(self.clock.wall());
         deliver(&self.store, id, accounts, body).await
     }
 

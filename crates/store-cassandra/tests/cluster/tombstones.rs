@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::clock::ManualClock;
+use crate::clock::OffsetClock;
 use crate::emptied::EmptiedMailbox;
 use crate::support::Keyspace;
 
@@ -13,7 +13,7 @@ const HOURS: usize = 10;
 
 #[tokio::test]
 async fn a_mailbox_that_is_emptied_every_hour_stays_cheap_to_list() {
-    let clock = Arc::new(ManualClock::default());
+    let clock = Arc::new(OffsetClock::default());
     let keyspace = Keyspace::empty().await;
     let options = keyspace.options(Arc::clone(&clock));
     let mut emptied = EmptiedMailbox::begin(&options, &clock).await;

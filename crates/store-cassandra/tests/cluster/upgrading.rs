@@ -3,31 +3,31 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{IdMinter, NodeId};
-use cassmail_store::{AccountState, Profile, Records as _, Store as _};
-use cassmail_store::{Accounts as _, DomainEntry, ItemSet, ListedKind, RecordRows as _};
-use cassmail_store_cassandra::{
-    Cassandra, Clock as _, FIRST_HEARTBEAT_TIMEOUT, FinishError, OlderNode, init,
+use cassmail_mail::{Clock as _, IdMinter, NodeId};
+use cassmail_store::{
+    AccountState, Accounts as _, DomainEntry, ItemSet, ListedKind, Profile, RecordRows as _,
+    Records as _, Store as _,
 };
+use cassmail_store_cassandra::{Cassandra, FIRST_HEARTBEAT_TIMEOUT, FinishError, OlderNode, init};
 use uuid::Uuid;
 
 use crate::packed_sets::{OLD_KEY, here, pause, paused, read_cell, selectors, write_cell};
 use crate::succession::submit;
-use crate::support::{Keyspace, ManualClock, SCHEMA, TestServer, noise, replication};
+use crate::support::{Keyspace, OffsetClock, SCHEMA, TestServer, noise, replication};
 
 const OLD_NODE: Uuid = Uuid::from_u128(1);
 
 /// A keyspace after `store migrate --yes`.
 struct Upgrade {
     keyspace: Keyspace,
-    clock: Arc<ManualClock>,
+    clock: Arc<OffsetClock>,
     store: Cassandra,
 }
 
 impl Upgrade {
     async fn from_schema(oldest: usize) -> Self {
         let keyspace = Keyspace::migrated_from(oldest).await;
-        let clock = Arc::new(ManualClock::default());
+        let clock = Arc::new(OffsetClock::default());
         let store = Cassandra::open(&keyspace.options(Arc::clone(&clock))).await;
         Self {
             keyspace,
@@ -38,7 +38,7 @@ impl Upgrade {
 
     /// Writes a heartbeat of [`OLD_NODE`], with its version as CQL writes it.
     async fn beat(&self, version: &str) {
-        let now = self.clock.now().as_micros();
+        let now = self.clock.wall().as_micros();
         let beat = format!(
             "INSERT INTO node (dc, node, beat, version, stopped) \
              VALUES ('dc1', {OLD_NODE}, {}, {version}, false) USING TIMESTAMP {now}",
@@ -152,7 +152,7 @@ async fn a_node_of_schema_9_can_start_until_mail_for_another_server_is_accepted(
     let upgrade = Upgrade::from_schema(9).await;
     assert!(upgrade.store.queue().expect("a queue").accepts_messages());
     assert_eq!(upgrade.oldest().await, "9");
-    let id = IdMinter::new(NodeId::from_random(9)).mint(upgrade.clock.now());
+    let id = IdMinter::new(NodeId::from_random(9)).mint(upgrade.clock.wall());
     let queued = submit(&upgrade.store, id, Vec::new(), noise(9)).await;
     queued.expect("a receipt");
     assert_eq!(upgrade.oldest().await, "11");

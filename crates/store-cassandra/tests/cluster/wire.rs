@@ -8,9 +8,9 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath};
+use cassmail_mail::{AccountId, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath};
 use cassmail_store::{Accounts, ErrorKind, Maildrops, Reason, StoreResult, Timeout};
-use cassmail_store_cassandra::{Cassandra, Clock, Options};
+use cassmail_store_cassandra::{Cassandra, Options};
 use futures_util::future::join_all;
 use scylla_proxy::{
     Condition, Node, Proxy, Reaction, RequestFrame, RequestOpcode, RequestReaction, RequestRule,
@@ -21,7 +21,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinHandle;
 
 use crate::support::{
-    Keyspace, ManualClock, contact_points, new_account, noise, replication, with_ids_of,
+    Keyspace, OffsetClock, contact_points, new_account, noise, replication, with_ids_of,
 };
 
 /// What happens to a request.
@@ -156,7 +156,7 @@ impl Wire {
 struct Faster(JoinHandle<()>);
 
 impl Faster {
-    fn run(clock: &Arc<ManualClock>, times: u32) -> Self {
+    fn run(clock: &Arc<OffsetClock>, times: u32) -> Self {
         const STEP: Duration = Duration::from_millis(10);
         let clock = Arc::clone(clock);
         Self(tokio::spawn(async move {
@@ -197,7 +197,7 @@ async fn deliver(store: &Cassandra, id: MessageId, account: AccountId) -> StoreR
 /// A delivery and a listing meet the fault; afterwards the delivery is repeated.
 async fn meet(fault: RequestFault, keyspace: &Keyspace, node: SocketAddr) {
     let mut wire = Wire::open(node).await;
-    let clock = Arc::new(ManualClock::default());
+    let clock = Arc::new(OffsetClock::default());
     // Fixed, since it also decides when a delivery reads the directory before it writes.
     let minter = IdMinter::new(NodeId::from_random(0xca55));
     let options = Options {
@@ -207,7 +207,7 @@ async fn meet(fault: RequestFault, keyspace: &Keyspace, node: SocketAddr) {
     let store = Cassandra::open(&options).await.expect("opening");
     let account = new_account(&format!("{fault:?}").to_lowercase());
     let account = store.create_account(account).await.expect("an account");
-    let ids = [(); 2].map(|()| minter.mint(clock.now()));
+    let ids = [(); 2].map(|()| minter.mint(clock.wall()));
     deliver(&store, ids[0], account).await.expect("a receipt");
 
     let faster = Faster::run(&clock, fault.faster());

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use cassmail_mail::{Random, Secret};
+use cassmail_mail::{Moment, Random, Secret};
 use cassmail_pop3::client::{Answer, Login, Options, Question, Session, TlsUse};
-use cassmail_wire::{Moment, ProtocolSession};
+use cassmail_wire::ProtocolSession;
 
 use super::Target;
 use super::test_session::{SessionState, TestSession, World, lines, shown, tls};

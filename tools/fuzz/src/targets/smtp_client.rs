@@ -3,15 +3,15 @@
 
 use bytes::Bytes;
 use cassmail_mail::{
-    Address, Needs, Random, RecipientResult, ReversePath, Secret, SenderOptions, TlsNeed,
+    Address, Moment, Needs, Random, RecipientResult, ReversePath, Secret, SenderOptions, TlsNeed,
 };
 use cassmail_smtp::Command;
 use cassmail_smtp::client::{
     Answer, BodyError, Limits, Login, Options, Outcome, Permission, Question, Session, TlsUse,
     Transaction,
 };
+use cassmail_wire::ProtocolSession;
 use cassmail_wire::sasl::Credentials;
-use cassmail_wire::{Moment, ProtocolSession};
 
 use super::Target;
 use super::test_session::{SessionState, TestSession, World, lines, shown, tls};

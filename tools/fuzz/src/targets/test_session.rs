@@ -1,10 +1,8 @@
 //! Runs a protocol session without sockets, and checks what must hold for all of them.
 
-use cassmail_mail::Random;
+use cassmail_mail::{Moment, Random};
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof};
-use cassmail_wire::{
-    CloseReason, Moment, Peer, ProtocolSession, SessionId, Source, Step, TlsParameters,
-};
+use cassmail_wire::{CloseReason, Peer, ProtocolSession, SessionId, Source, Step, TlsParameters};
 
 /// Answers the questions of a session; the answers depend only on the questions and their order.
 pub(super) trait World {

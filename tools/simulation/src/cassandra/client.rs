@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cassmail_mail::Clock;
+use cassmail_store_cassandra::Options;
 use cassmail_store_cassandra::connection::{
     BoundRow, Connection, Cql, Page, Paging, Profile, QueryError,
 };
-use cassmail_store_cassandra::{Clock, Options};
 use futures_util::future::{BoxFuture, ready};
 use scylla::errors::ExecutionError;
 

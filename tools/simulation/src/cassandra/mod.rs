@@ -53,8 +53,7 @@ mod time;
 
 use std::sync::{Arc, LazyLock};
 
-use cassmail_mail::UnixTime;
-use cassmail_store_cassandra::Clock;
+use cassmail_mail::{Clock, UnixTime};
 pub use cassmail_store_cassandra::connection::Cql;
 use cassmail_store_cassandra::connection::{Paging, SCHEMA_VERSION};
 pub use client::{Client, Request};

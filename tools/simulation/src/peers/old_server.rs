@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::Clock as _;
 use cassmail_pop3::client::{Failure, Login, Options, Session, TlsUse};
 use cassmail_service::{FetchHandler, OldServerSession, OldServers, ServerUrl};
 use cassmail_wire::{Handler as _, ProtocolSession as _, Step};
@@ -79,7 +80,7 @@ impl OldServerConnections {
             login,
             timeout: Duration::from_mins(1),
         });
-        session.tick(clock.moment());
+        session.tick(clock.now());
         session.receive(b"+OK\r\n");
         loop {
             let mut output = Vec::new();

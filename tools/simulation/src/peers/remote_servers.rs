@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver, Resolver};
+use cassmail_mail::Clock as _;
 use cassmail_service::OutboundHandler;
 use cassmail_smtp::client::Session;
 use cassmail_wire::{
@@ -140,14 +141,14 @@ impl<'a> Connection<'a> {
         let clock = &self.client.launch.clock;
         loop {
             let mut output = Vec::new();
-            session.tick(clock.moment());
+            session.tick(clock.now());
             let step = session.next(&mut output);
             self.receive(&output);
             match step {
                 Step::Flush => {}
                 Step::Ask(question) => {
                     let answer = handler.answer(question).await;
-                    session.tick(clock.moment());
+                    session.tick(clock.now());
                     session.answer(answer);
                 }
                 Step::Note(note) => handler.note(note),
@@ -197,7 +198,7 @@ impl<'a> Connection<'a> {
             "RCPT" => self.receive_recipient(command.split(['<', '>']).nth(1).unwrap_or_default()),
             "DATA" if self.recipients.is_empty() => "554 no recipients\r\n",
             "DATA" => {
-                locked(&self.client.run().triggers).push(Trigger::DataCommand);
+                self.client.run().triggers.lock().push(Trigger::DataCommand);
                 self.is_in_text = true;
                 "354 continue\r\n"
             }

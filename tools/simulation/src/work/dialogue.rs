@@ -1,5 +1,6 @@
 //! A client's connection to a server: the real session and its real handler, without a socket.
 
+use cassmail_mail::Clock as _;
 use cassmail_wire::{
     ChannelBindings, Handler, Peer, ProtocolSession, SessionId, Source, Step, TlsParameters,
     TlsVersion,
@@ -29,7 +30,7 @@ pub(super) fn peer(server: &Server) -> Peer {
             bindings: ChannelBindings::default(),
             flaw: None,
         }),
-        accepted_at: server.launch.clock.moment(),
+        accepted_at: server.launch.clock.now(),
     }
 }
 

@@ -11,7 +11,7 @@ use crate::plan::{MachinePlan, Settings};
 use crate::process::{Process, ProcessId};
 use crate::run::Run;
 use crate::server::{self, Launch, Progress, Server};
-use crate::time::{ClockOffset, ProcessClock};
+use crate::time::{ClockOffset, SimulatedClock};
 
 pub(crate) struct Machine {
     number: usize,
@@ -59,7 +59,7 @@ impl Machine {
             start: self.starts,
         };
         let (timeline, offset) = (Arc::clone(&run.timeline), Arc::clone(&self.clock_offset));
-        let clock = Arc::new(ProcessClock::new(timeline, id, offset));
+        let clock = Arc::new(SimulatedClock::new(timeline, id, offset));
         let launch = Arc::new(Launch {
             run: Arc::clone(run),
             id,

@@ -8,9 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use cassmail_mail::UnixTime;
+use cassmail_mail::{Clock, UnixTime};
 use cassmail_simulation::cassandra::{Cluster, Layout};
-use cassmail_store_cassandra::Clock;
 use cassmail_store_cassandra::connection::{BoundRow, Connection, Cql, Driver, Page, Paging};
 use futures_util::FutureExt;
 use scylla::client::session::Session;
@@ -50,7 +49,7 @@ fn is_invalid(error: &ExecutionError) -> bool {
 }
 
 fn second() -> i64 {
-    SystemClock.elapsed().as_secs().cast_signed()
+    SystemClock.wall().as_secs().cast_signed()
 }
 
 fn table(page: Page) -> Table {
@@ -66,7 +65,7 @@ impl Both {
     ) -> Option<T> {
         let mut failure = None;
         for _ in 0..ATTEMPTS {
-            let start = SystemClock.now().as_micros();
+            let start = SystemClock.wall().as_micros();
             let answer = request().await;
             self.time.store(start, Ordering::SeqCst);
             match answer {
@@ -175,7 +174,7 @@ async fn random_statements_have_the_same_results_on_the_model_and_on_a_node() {
     let node = nodes.split(',').next().unwrap_or_default();
     let options = options("statements", node.to_owned(), "dc1");
     create_keyspace(&options, &["dc1"], 1).await;
-    let time = Arc::new(AtomicU64::new(SystemClock.now().as_micros()));
+    let time = Arc::new(AtomicU64::new(SystemClock.wall().as_micros()));
     let read_time = Arc::clone(&time);
     let true_time = move || UnixTime::from_micros(read_time.load(Ordering::SeqCst));
     let cluster = Cluster::new(SEED, Layout::SINGLE, true_time);

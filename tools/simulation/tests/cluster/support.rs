@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use cassmail_mail::UnixTime;
-use cassmail_store_cassandra::{Clock, Login, Options, Replication, init};
+use cassmail_mail::{Clock, Moment, UnixTime};
+use cassmail_store_cassandra::{Login, Options, Replication, init};
 use futures_util::future::BoxFuture;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
@@ -20,12 +20,12 @@ const TIMEOUT: Duration = Duration::from_mins(5);
 pub(crate) struct SystemClock;
 
 impl Clock for SystemClock {
-    fn now(&self) -> UnixTime {
-        UnixTime::from_micros(u64::try_from(self.elapsed().as_micros()).expect("a time that fits"))
+    fn wall(&self) -> UnixTime {
+        UnixTime::from_micros(u64::try_from(self.now().0.as_micros()).expect("a time that fits"))
     }
 
-    fn elapsed(&self) -> Duration {
-        SystemTime::UNIX_EPOCH.elapsed().expect("a time after 1970")
+    fn now(&self) -> Moment {
+        Moment(SystemTime::UNIX_EPOCH.elapsed().expect("a time after 1970"))
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {

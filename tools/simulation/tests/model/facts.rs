@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_store_cassandra::Clock;
+use cassmail_mail::Clock;
 use cassmail_store_cassandra::connection::{Connection, Cql, Paging, Profile};
 use futures_util::future::BoxFuture;
 use scylla::errors::{DbError, ExecutionError, RequestAttemptError};

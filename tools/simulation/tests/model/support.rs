@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
+    AccountId, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
 };
 use cassmail_simulation::cassandra::{Client, Cluster, Layout};
 use cassmail_store::{Accounts, Credentials, Maildrops, NewAccount, StoreResult, Timeout};
-use cassmail_store_cassandra::{Cassandra, Clock, Options, QueueDuty, QueueRole};
+use cassmail_store_cassandra::{Cassandra, Options, QueueDuty, QueueRole};
 
 use crate::time::VirtualClock;
 
@@ -44,14 +44,14 @@ impl TestCluster {
     pub(crate) fn upgrading(seed: u64, layout: Layout) -> Self {
         let clock = VirtualClock::start();
         let true_time = clock.clone();
-        let model = Cluster::upgrading(seed, layout, move || true_time.now());
+        let model = Cluster::upgrading(seed, layout, move || true_time.wall());
         Self { model, clock }
     }
 
     pub(crate) fn new(seed: u64, layout: Layout) -> Self {
         let clock = VirtualClock::start();
         let true_time = clock.clone();
-        let model = Cluster::new(seed, layout, move || true_time.now());
+        let model = Cluster::new(seed, layout, move || true_time.wall());
         Self { model, clock }
     }
 
@@ -100,7 +100,7 @@ impl TestCluster {
 
 impl TestServer {
     pub(crate) fn mint(&self) -> MessageId {
-        self.minter.mint(self.clock.now())
+        self.minter.mint(self.clock.wall())
     }
 
     pub(crate) async fn account(&self, name: &str) -> AccountId {

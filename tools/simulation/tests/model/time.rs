@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use cassmail_mail::UnixTime;
-use cassmail_store_cassandra::Clock;
+use cassmail_mail::{Clock, Moment, UnixTime};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -69,13 +68,13 @@ impl VirtualClock {
 }
 
 impl Clock for VirtualClock {
-    fn now(&self) -> UnixTime {
-        let now = START + self.elapsed() + self.ahead;
+    fn wall(&self) -> UnixTime {
+        let now = START + self.now().0 + self.ahead;
         UnixTime::from_micros(u64::try_from(now.as_micros()).expect("a time that fits"))
     }
 
-    fn elapsed(&self) -> Duration {
-        self.timers.lock().elapsed
+    fn now(&self) -> Moment {
+        Moment(self.timers.lock().elapsed)
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use cassmail_mail::Clock;
 use cassmail_simulation::cassandra::{Failure, Fault};
 use cassmail_store::{
     ItemSet, RecordRows as _, SendingStops, StoreResult, change_sending_stops, sending_stops,
 };
-use cassmail_store_cassandra::{Clock, FinishError};
+use cassmail_store_cassandra::FinishError;
 use scylla::value::CqlValue;
 use uuid::Uuid;
 
@@ -66,7 +67,7 @@ async fn older_nodes_see_both_of_two_stops_that_are_made_at_once() {
 
 /// Writes what a node of schema 11 leaves when it falls silent now, or stops in order.
 fn leave_older_node(cluster: &TestCluster, node: Uuid, stops_in_order: bool) {
-    let now = i64::try_from(cluster.clock.now().as_micros()).expect("a time");
+    let now = i64::try_from(cluster.clock.wall().as_micros()).expect("a time");
     let (node, beat) = (CqlValue::Uuid(node), now / 1000);
     cluster.model.query(
         "INSERT INTO node (dc, node, beat, version, stopped) VALUES (?, ?, ?, ?, ?) \

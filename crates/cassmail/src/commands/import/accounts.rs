@@ -6,7 +6,7 @@ use std::path::Path;
 use cassmail_admin::Client;
 use cassmail_admin::api::{List, accounts, import_checks};
 use cassmail_mail::Address;
-use cassmail_net::Clock;
+use cassmail_net::ProcessClock;
 use cassmail_service::is_short_password;
 use cassmail_tables::{AccountTable, Line, Text};
 
@@ -89,7 +89,7 @@ fn has_aliases(table: &AccountTable<'_>) -> bool {
 
 impl Import<'_> {
     async fn send_all(&mut self, table: &AccountTable<'_>) -> Outcome {
-        let today = Clock::system().wall_micros() / MICROS_PER_DAY;
+        let today = ProcessClock::system().wall_micros() / MICROS_PER_DAY;
         let rules = RowRules::new(table, self.options, today);
         let (mut batch, mut ignored_fields) = (Vec::new(), BTreeSet::new());
         for Line { number, entry } in table.lines() {

@@ -8,7 +8,7 @@ use cassmail_config::Settings;
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver, Resolver as _};
 use cassmail_mail::Secret;
 use cassmail_net::{
-    Authorities, Budget, Clock, Connector, DriverContext, Shutdown, Timeouts, TlsClient,
+    Authorities, Budget, Connector, DriverContext, ProcessClock, Shutdown, Timeouts, TlsClient,
 };
 use cassmail_pop3::client::{
     Failure as SessionFailure, FailureKind, Login, Options, ServerUrl, Session, TlsUse,
@@ -74,7 +74,7 @@ impl OldServer {
     ) -> Outcome<Self> {
         let logins = logins(args, is_one)?;
         let shutdown = Shutdown::default();
-        let clock = Clock::system();
+        let clock = ProcessClock::system();
         let tls = tls(args, settings, &clock)?;
         let context = DriverContext {
             clock,
@@ -202,7 +202,7 @@ impl From<SessionFailure> for MailboxFailure {
 }
 
 /// TLS that accepts the certificate of `--fingerprint`, or else those that the service accepts.
-fn tls(args: &OldServerArgs, settings: &Settings, clock: &Clock) -> Outcome<TlsClient> {
+fn tls(args: &OldServerArgs, settings: &Settings, clock: &ProcessClock) -> Outcome<TlsClient> {
     let trusting =
         |authorities| TlsClient::new(&authorities, clock).map_err(Failure::configuration);
     if let Some(Fingerprint(digest)) = args.fingerprint {

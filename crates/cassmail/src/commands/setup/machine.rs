@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use cassmail_config::Listener;
-use cassmail_net::{Clock, PortOwner, PortUse};
+use cassmail_net::{PortOwner, PortUse, ProcessClock};
 
 /// Servers that are often there before cassmail and have no other use than mail, so that it is safe
 /// to advise how to stop them.
@@ -97,7 +97,7 @@ pub(super) fn has_systemd() -> bool {
 
 /// The time, and whether it is synchronized. Certificates and the dates of messages need it.
 pub(super) fn clock() -> String {
-    let now = Clock::system().wall_micros() / 1_000_000;
+    let now = ProcessClock::system().wall_micros() / 1_000_000;
     let now = i64::try_from(now)
         .ok()
         .and_then(|now| jiff::Timestamp::from_second(now).ok());

@@ -1,39 +1,19 @@
 //! A cassmail node with its own store on the shared keyspace, and SMTP without sockets.
 
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
-use cassmail_mail::{IdMinter, NodeId, UnixTime};
+use cassmail_mail::{Clock, IdMinter, Moment, NodeId};
+use cassmail_net::ProcessClock;
 use cassmail_service::{
-    Administration, Clock, NewPassword, Quotas, ServiceOptions, Services, SmtpService,
+    Administration, NewPassword, Quotas, ServiceOptions, Services, SmtpService,
 };
 use cassmail_smtp::server::{Options, Session};
 use cassmail_store::Store;
-use cassmail_store_cassandra::{Cassandra, Clock as _};
-use cassmail_wire::{Handler as _, Moment, Peer, ProtocolSession as _, SessionId, Source, Step};
+use cassmail_store_cassandra::Cassandra;
+use cassmail_wire::{Handler as _, Peer, ProtocolSession as _, SessionId, Source, Step};
 
-use crate::clock::SystemClock;
 use crate::keyspace::Keyspace;
-
-/// The clock of the machine.
-struct ServiceClock(SystemClock);
-
-impl Clock for ServiceClock {
-    fn now(&self) -> Moment {
-        Moment::default().after(self.0.elapsed())
-    }
-
-    fn wall(&self) -> UnixTime {
-        self.0.now()
-    }
-
-    fn sleep(&self, duration: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
-        self.0.sleep(duration)
-    }
-}
 
 /// The services of one node, over its own store.
 pub(crate) struct Node {
@@ -64,7 +44,7 @@ impl Node {
         let minter = Arc::new(IdMinter::new(NodeId::from_random(number)));
         let cassandra = keyspace.store(&minter).await;
         let store: Arc<dyn Store> = Arc::new(cassandra.clone());
-        let clock: Arc<dyn Clock> = Arc::new(ServiceClock(SystemClock::new()));
+        let clock: Arc<dyn Clock> = Arc::new(ProcessClock::system());
         let options = ServiceOptions::for_tests(number);
         let services = Services::new(store, minter, clock, &Arc::default(), options);
         let services = services.expect("services");

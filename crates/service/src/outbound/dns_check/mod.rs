@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use cassmail_dns::{LookupError, Resolver};
-use cassmail_mail::{Address, TlsNeed};
+use cassmail_mail::{Address, Clock, TlsNeed};
 use cassmail_smtp::client::TlsUse;
 use cassmail_telemetry::chain;
 
@@ -16,7 +16,6 @@ use super::options::OutboundOptions;
 use super::route::{NoRoute, Route, Router};
 use super::signing::MailSigner;
 use super::tls_rule::RuleSource;
-use crate::clock::Clock;
 use crate::services::OutboundSetup;
 use crate::smtp::SmtpService;
 

@@ -12,19 +12,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cassmail_dns::{LookupError, Resolver};
-use cassmail_mail::{Domain, UnixTime};
+use cassmail_mail::{Domain, Moment, UnixTime};
 use cassmail_store::{Store, StoreResult, StoredStsPolicy, change_sts_policies, sts_policies};
-use cassmail_wire::{HttpsClient, HttpsError, HttpsRequest, Moment};
+use cassmail_wire::{HttpsClient, HttpsError, HttpsRequest};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use self::policy::{StsMode, policy_id};
 pub use self::policy::{StsPolicy, StsPolicyError};
+use cassmail_mail::Clock;
+
 use super::events::{queue_failed, sts_policy_failed};
 use super::retry::later;
 use super::tls_rule::ServerTrust;
 use super::web_server::web_addresses;
-use crate::clock::Clock;
 use crate::lru::LruMap;
 
 /// The DNS is asked this often whether a domain has another policy.

@@ -1,7 +1,6 @@
-use std::pin::Pin;
-
 use bytes::Bytes;
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
+use cassmail_mail::ManualClock;
 use cassmail_store::{MemoryStore, put_sts_policies};
 use cassmail_wire::{HttpsExchange, HttpsFile};
 
@@ -18,16 +17,23 @@ const DNS: &str = "
 const ENFORCE: &str = "version: STSv1\nmode: enforce\nmx: mx.far.example\nmax_age: 604800\n";
 
 /// The clock, and a web server that has one file for all hosts.
-#[derive(Default)]
 struct Outside {
-    now: Mutex<Duration>,
+    clock: ManualClock,
     file: Mutex<Option<(&'static str, &'static str)>>,
     requests: Mutex<usize>,
 }
 
 impl Outside {
+    fn new() -> Self {
+        Self {
+            clock: ManualClock::starting_at(UnixTime::from_micros(1)),
+            file: Mutex::default(),
+            requests: Mutex::default(),
+        }
+    }
+
     fn pass(&self, time: Duration) {
-        *self.now.lock() += time;
+        self.clock.advance(time);
     }
 
     fn publish(&self, media_type: &'static str, text: &'static str) {
@@ -36,20 +42,6 @@ impl Outside {
 
     fn requests(&self) -> usize {
         *self.requests.lock()
-    }
-}
-
-impl Clock for Outside {
-    fn now(&self) -> Moment {
-        Moment::default().after(*self.now.lock())
-    }
-
-    fn wall(&self) -> UnixTime {
-        later(UnixTime::from_micros(1), *self.now.lock())
-    }
-
-    fn sleep(&self, _: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
-        Box::pin(std::future::pending())
     }
 }
 
@@ -75,12 +67,12 @@ fn policies(store: &Arc<MemoryStore>, outside: &Arc<Outside>) -> StsPolicies {
         store.clone(),
         Arc::new(resolver.unwrap()),
         Some(outside.clone()),
-        outside.clone(),
+        Arc::new(outside.clock.clone()),
     )
 }
 
 fn new() -> (Arc<MemoryStore>, Arc<Outside>, StsPolicies) {
-    let (store, outside) = (Arc::new(MemoryStore::new()), Arc::new(Outside::default()));
+    let (store, outside) = (Arc::new(MemoryStore::new()), Arc::new(Outside::new()));
     outside.publish("text/plain", ENFORCE);
     let policies = policies(&store, &outside);
     (store, outside, policies)
@@ -162,8 +154,8 @@ async fn policies_are_known_after_a_restart_and_shared_by_all_nodes() {
         domain: "other.example".parse().unwrap(),
         id: "7".to_owned(),
         text: ENFORCE.to_owned(),
-        fetched_at: outside.wall(),
-        used_at: outside.wall(),
+        fetched_at: outside.clock.wall(),
+        used_at: outside.clock.wall(),
     };
     let mut saved = sts_policies(&*store).await.unwrap();
     assert_eq!(saved.len(), 1);

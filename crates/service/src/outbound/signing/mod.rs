@@ -17,20 +17,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use cassmail_dkim::{HashedMessage, KeyError, KeyName, SignError, Signer, SigningKey};
 use cassmail_dns::{LookupError, Resolver};
-use cassmail_mail::Domain;
+use cassmail_mail::{Clock, Domain, Moment};
 use cassmail_store::{
     ItemSet, Store, StoreError, StoreResult, StoredKey, put_signing_keys, remove_signing_keys,
     signing_keys, signing_keys_everywhere,
 };
 use cassmail_telemetry::{Metrics, chain, event};
-use cassmail_wire::Moment;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinError;
 
-use crate::clock::Clock;
 use crate::cpu_work::CpuWork;
 use crate::lru::LruMap;
 use crate::sealing::StoreSecret;

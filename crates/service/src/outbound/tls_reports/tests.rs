@@ -1,10 +1,9 @@
-use std::pin::Pin;
-
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
+use cassmail_mail::ManualClock;
 use cassmail_store::{
     At, ErrorKind, FaultyStore, InjectedFault, MemoryStore, Reason, Script, Verb,
 };
-use cassmail_wire::{Moment, TlsFailure};
+use cassmail_wire::TlsFailure;
 
 use super::*;
 
@@ -18,37 +17,18 @@ const DNS: &str = "
 /// Midnight of this day, and the time since.
 const DAY: u64 = 20_811;
 
-#[derive(Default)]
-struct TestClock(Mutex<Duration>);
-
-impl TestClock {
-    fn pass(&self, hours: u64) {
-        *self.0.lock() += Duration::from_hours(hours);
-    }
+fn new_clock() -> Arc<ManualClock> {
+    Arc::new(ManualClock::starting_at(beginning(DAY)))
 }
 
-impl Clock for TestClock {
-    fn now(&self) -> Moment {
-        Moment::default().after(*self.0.lock())
-    }
-
-    fn wall(&self) -> UnixTime {
-        later(beginning(DAY), *self.0.lock())
-    }
-
-    fn sleep(&self, _: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
-        Box::pin(std::future::pending())
-    }
-}
-
-fn reports(store: Arc<dyn Store>, clock: &Arc<TestClock>) -> TlsReports {
+fn reports(store: Arc<dyn Store>, clock: &Arc<ManualClock>) -> TlsReports {
     let resolver = DnsResolver::from_table(DNS, AllowedNetworks::default(), DnsLimits::default());
     let hostname = "mx.here.example".parse().unwrap();
     TlsReports::new(store, Arc::new(resolver.unwrap()), clock.clone(), hostname)
 }
 
-fn new() -> (Arc<MemoryStore>, Arc<TestClock>, TlsReports) {
-    let (store, clock) = (Arc::new(MemoryStore::new()), Arc::<TestClock>::default());
+fn new() -> (Arc<MemoryStore>, Arc<ManualClock>, TlsReports) {
+    let (store, clock) = (Arc::new(MemoryStore::new()), new_clock());
     let reports = reports(store.clone(), &clock);
     (store, clock, reports)
 }
@@ -106,7 +86,7 @@ async fn counts_wait_for_a_store_that_does_not_answer() {
     let store = Arc::new(MemoryStore::new());
     let script = Script::new();
     let faulty = Arc::new(FaultyStore::new(store.clone(), &script));
-    let reports = reports(faulty, &Arc::default());
+    let reports = reports(faulty, &new_clock());
     let fault = InjectedFault::Before(ErrorKind::Unavailable(Reason::Engine));
     script.fail(At::Every(Verb::PutItems), fault);
     count(&reports, "far.example");
@@ -127,17 +107,17 @@ async fn a_report_is_due_on_the_next_day_until_it_was_sent() {
         count(&reports, domain);
     }
     save(&reports).await;
-    clock.pass(24);
+    clock.advance(Duration::from_hours(24));
     assert_eq!(due().await, 0);
-    clock.pass(5);
+    clock.advance(Duration::from_hours(5));
     let both = reports.due().await.unwrap();
     assert_eq!(both.len(), 2);
     reports.finish(&both[0]).await.unwrap();
     assert!(reports.put_off(&both[1]));
     assert_eq!(due().await, 0);
-    clock.pass(1);
+    clock.advance(Duration::from_hours(1));
     assert_eq!(reports.due().await.unwrap(), both[1..]);
-    clock.pass(18);
+    clock.advance(Duration::from_hours(18));
     assert_eq!(due().await, 0);
     // The next day begins with new counts, and the old ones are removed.
     count(&reports, "far.example");

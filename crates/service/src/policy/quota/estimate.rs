@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::Moment;
 use cassmail_store::{CountingNode, MailboxCount, Usage, UsageNotes};
-use cassmail_wire::Moment;
 use tokio::sync::Mutex;
 
 use super::ReservedRoom;

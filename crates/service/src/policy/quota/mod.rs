@@ -25,17 +25,15 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, MaildropEntry, MessageId};
+use cassmail_mail::{AccountId, Clock, MaildropEntry, MessageId};
 use cassmail_smtp::server::NoRoom;
 use cassmail_store::{CountingNode, ErrorKind, Quota, Store, StoreError, StoreResult, Usage};
 use cassmail_telemetry::{Metrics, Outcome, chain, event};
-use parking_lot::Mutex;
-
-use crate::clock::Clock;
 pub(crate) use estimate::CountBasis;
 use estimate::UsageEstimate;
 use exact::ExactMailbox;
 pub(crate) use listed_sizes::ListedSizes;
+use parking_lot::Mutex;
 pub use recount::{RecountMode, RecountReport, recount};
 pub use rule::{FullForLong, Fullness, QuotaLimits};
 

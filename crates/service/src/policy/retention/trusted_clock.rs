@@ -8,17 +8,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::UnixTime;
+use cassmail_mail::{Clock, Moment, UnixTime};
 use cassmail_store::{RecordKind, Store, StoreError};
 use cassmail_telemetry::{Metrics, chain, event};
-use cassmail_wire::Moment;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::lease;
 use super::rule::{RetentionMode, RetentionOptions};
 use super::timeline::{ClockDoubt, ClockTrust, Timeline, Today};
-use crate::clock::Clock;
 use crate::received_header::date;
 
 /// The name of the note in the store.

@@ -9,7 +9,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, Domain, MaildropEntry, MessageId, UnixTime};
+use cassmail_mail::{AccountId, Address, Clock, Domain, MaildropEntry, MessageId, UnixTime};
 use cassmail_store::{
     AccountState, AddressEntry, DomainEntry, Profile, Quota, Records as _, RemovedBy, Retention,
     Store, StoreError, Timeout,
@@ -20,7 +20,6 @@ use super::lease::{NextStep, RetentionLease};
 use super::rule::{RetentionLimits, RetentionMode, RetentionOptions, RetentionRule};
 use super::timeline::Today;
 use super::trusted_clock::{EVERY as CLOCK_CHECKED_EVERY, TrustedClock};
-use crate::clock::Clock;
 use crate::import::ListedImports;
 use crate::policy::quota::{ListedSizes, QuotaLimits, Quotas};
 use crate::trace_recorder::TraceRecorder;

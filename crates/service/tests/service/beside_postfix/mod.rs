@@ -9,15 +9,14 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
-use cassmail_mail::Secret;
+use cassmail_mail::{Clock as _, Secret};
 use cassmail_sending_cases::{
     Case, Comparison, DOMAIN, Observer, Origin, POSTMASTER, Record, SMARTHOST_PASSWORD,
     SMARTHOST_USER, SenderState, Servers, cases, zone,
 };
 use cassmail_service::{
-    Clock as _, DomainRoute, MailQueue, Outbound, OutboundOptions, OutboundSetup, QueueAction,
-    QueueFilter, QueueLine, QueueRange, RecipientCheck, SigningOptions, Smarthost, SmarthostLogin,
-    SmarthostTls,
+    DomainRoute, MailQueue, Outbound, OutboundOptions, OutboundSetup, QueueAction, QueueFilter,
+    QueueLine, QueueRange, RecipientCheck, SigningOptions, Smarthost, SmarthostLogin, SmarthostTls,
 };
 use cassmail_store::{DomainAccess, MemoryStore};
 use cassmail_wire::sasl::Credentials;

@@ -85,8 +85,7 @@ impl Message {
         Self {
             customer,
             sender,
-            header: random
-                .pick(&HEADERS)
+            header: pick(random, &HEADERS)
                 .replace("{1}", &author)
                 .replace("{2}", &second),
             recipients: [(); 3].map(|()| pick(random, &RECIPIENTS)).into(),
@@ -229,7 +228,7 @@ async fn no_one_can_send_as_sign_for_pause_see_or_cancel_what_is_anothers() {
             }
         }
         let before = world.servers.copies(ANN);
-        Message::of_user(pick(random, &CUSTOMERS), ANN)
+        Message::of_user(pick(&mut random, &CUSTOMERS), ANN)
             .send(&world.node)
             .await;
         world.settle();

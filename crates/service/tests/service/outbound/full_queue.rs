@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use cassmail_mail::UnixTime;
-use cassmail_service::{Clock as _, MailQueue, OutboundMode, QueueAction, QueueFilter, QueueRange};
+use cassmail_mail::{Clock as _, UnixTime};
+use cassmail_service::{MailQueue, OutboundMode, QueueAction, QueueFilter, QueueRange};
 use cassmail_store::{At, DomainAccess, Side, Verb};
 
 use super::world::World;

@@ -1,9 +1,9 @@
 //! Administrators see and change the mail that waits.
 
-use cassmail_mail::{EntryId, MessageId};
+use cassmail_mail::{Clock as _, EntryId, MessageId};
 use cassmail_service::{
-    AdministrationError, Clock as _, DestinationState, MailQueue, OutboundMode, QueueAction,
-    QueueFilter, QueueRange,
+    AdministrationError, DestinationState, MailQueue, OutboundMode, QueueAction, QueueFilter,
+    QueueRange,
 };
 use cassmail_store::{DomainAccess, EntryState, Notify};
 

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use cassmail_service::{Clock as _, OutboundHandler};
+use cassmail_mail::Clock as _;
+use cassmail_service::OutboundHandler;
 use cassmail_smtp::client::Session;
 use cassmail_wire::{
     CertificateCheck, CloseReason, ConnectFailure, ConnectionEnd, Handler, ProtocolSession, Step,

@@ -11,12 +11,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_mail::{
-    AccountId, Address, Delivery, IdMinter, MessageId, Needs, NodeId, QueueHint, QueuePart,
+    AccountId, Address, Clock, Delivery, IdMinter, MessageId, Needs, NodeId, QueueHint, QueuePart,
     RemoteDelivery, ReversePath, SenderOptions, TlsNeed,
 };
 use cassmail_service::{
-    Clock, Outbound, OutboundHandler, OutboundOptions, OutboundSetup, RecipientCheck,
-    SigningOptions,
+    Outbound, OutboundHandler, OutboundOptions, OutboundSetup, RecipientCheck, SigningOptions,
 };
 use cassmail_smtp::client::Session;
 use cassmail_store::{

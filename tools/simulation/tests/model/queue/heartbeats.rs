@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use cassmail_mail::Clock;
 use cassmail_simulation::cassandra::{Cluster, Failure, Fault, Layout};
 use cassmail_store::{Health, Queue, Store};
-use cassmail_store_cassandra::Clock;
 use cassmail_store_cassandra::QueueRole::Send;
 
 use super::{Node, RECOVERY, cluster, seconds};
@@ -102,7 +102,7 @@ async fn a_node_that_cannot_beat_says_so_until_it_can() {
 async fn the_partition_that_older_nodes_read_is_needed_until_the_upgrade_is_finished() {
     let mut cluster = cluster(5);
     let clock = cluster.clock.clone();
-    cluster.model = Cluster::upgrading(5, Layout::SINGLE, move || clock.now());
+    cluster.model = Cluster::upgrading(5, Layout::SINGLE, move || clock.wall());
     let node = Node::start(&cluster, Send).await;
     node.client.inject(without_partition("dc1"));
     cluster.pass(seconds(90)).await;

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use cassmail_mail::MessageId;
+use cassmail_mail::{Clock, MessageId};
 use cassmail_simulation::cassandra::CqlValue;
-use cassmail_store_cassandra::Clock;
 use cassmail_store_cassandra::QueueRole::{Hold, Off, Send};
 use cassmail_store_cassandra::scrub::Count;
 
@@ -124,7 +123,7 @@ async fn a_damaged_message_is_counted_and_named_by_a_scrub() {
     let key: Vec<_> = key.into_iter().flatten().flatten().collect();
     let damage = "INSERT INTO outbound (id, n, node, what) VALUES (?, ?, ?, ?) \
         USING TIMESTAMP ?";
-    let now = i64::try_from(cluster.clock.now().as_micros()).expect("a time");
+    let now = i64::try_from(cluster.clock.wall().as_micros()).expect("a time");
     let row = [key, vec![CqlValue::Blob(vec![0xff]), CqlValue::BigInt(now)]].concat();
     cluster.model.query(damage, &row);
     let node = Node::start_with_walk(&cluster, Send).await;

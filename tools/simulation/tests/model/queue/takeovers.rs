@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use cassmail_mail::{QueueHint, UnixTime};
+use cassmail_mail::{Clock, QueueHint, UnixTime};
 use cassmail_simulation::cassandra::{Cql, CqlValue, Failure, Fault};
 use cassmail_store::{DueEntry, DuePosition, ErrorKind, NodeNotes, Queue};
-use cassmail_store_cassandra::Clock;
 use cassmail_store_cassandra::QueueRole::Send;
 
 use super::{Node, RECOVERY, cluster, entry_of, seconds, waiting_on};
@@ -162,7 +161,7 @@ async fn a_large_takeover_lists_what_is_due_first_and_works_on_many_at_once() {
     let cluster = TestCluster::new(8, TWO_BY_FOUR);
     let stopped = Node::start(&cluster, Send).await;
     let queued = stopped.queue(MESSAGES).await;
-    let later = cluster.clock.now().as_micros() + 3_600_000_000;
+    let later = cluster.clock.wall().as_micros() + 3_600_000_000;
     let postponed = queued.iter().map(|&id| DueEntry {
         position: DuePosition {
             at: UnixTime::from_micros(later),
