@@ -11,8 +11,9 @@ use cassmail_mail::{Network, Secret};
 use cassmail_net::{Authorities, ProcessClock, TlsClient, WebClient};
 use cassmail_service::{
     DomainRoute, OutboundOptions, OutboundSetup, RecipientCheck, SigningOptions, Smarthost,
-    SmarthostLogin, SmarthostTls, StoreSecret, TokenSource,
+    SmarthostLogin, SmarthostTls, TokenSource,
 };
+use cassmail_store::StoreSecret;
 use cassmail_telemetry::chain;
 use cassmail_wire::sasl::Credentials;
 

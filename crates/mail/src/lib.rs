@@ -28,6 +28,7 @@ mod entry;
 mod envelope;
 mod hex;
 mod id;
+mod lru;
 mod network;
 mod priority;
 mod queue;
@@ -50,6 +51,7 @@ pub use entry::{MaildropEntry, SurrogateSize, delivered_to_length, delivered_to_
 pub use envelope::{Delivery, Owner, ReversePath};
 pub use hex::hex;
 pub use id::{AccountId, IdMinter, MessageId, MessageIdError, NodeId};
+pub use lru::LruMap;
 pub use network::{Network, NetworkError};
 pub use priority::Priority;
 pub use queue::{EntryId, EntryIdError, QueueHint, QueuePart, RemoteDelivery};

@@ -7,10 +7,8 @@
 use std::hash::Hash;
 use std::time::Duration;
 
-use cassmail_mail::{Address, Moment};
+use cassmail_mail::{Address, LruMap, Moment};
 use parking_lot::Mutex;
-
-use crate::lru::LruMap;
 
 /// How long answers are cached, and how many.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -37,6 +37,7 @@ mod record;
 mod relays;
 mod renaming;
 mod retention;
+mod sealing;
 mod senders;
 mod sending_limits;
 mod sending_stops;
@@ -82,6 +83,7 @@ pub use record::{
 pub use relays::{put_relay, relays};
 pub use renaming::Renaming;
 pub use retention::{Bound, Retention};
+pub use sealing::{SealingError, StoreSecret, seal, unseal};
 pub use senders::{further_senders, put_further_senders};
 pub use sending_limits::SendingLimits;
 pub use sending_stops::{

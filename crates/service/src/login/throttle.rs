@@ -18,13 +18,11 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Moment, Secret};
+use cassmail_mail::{AccountId, LruMap, Moment, Secret};
 use cassmail_telemetry::Limit;
 use cassmail_wire::{Rate, Source, TokenBucket};
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
-
-use crate::lru::LruMap;
 
 /// Limits and delays of the login throttle.
 #[derive(Debug, Clone, Copy)]

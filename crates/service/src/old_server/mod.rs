@@ -13,7 +13,7 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, Clock, Moment, Secret};
+use cassmail_mail::{AccountId, Address, Clock, LruMap, Moment, Secret};
 use cassmail_pop3::client::{Failure, FailureKind, Login, ServerUrl};
 use cassmail_store::{Store, StoreError};
 use cassmail_telemetry::event;
@@ -22,7 +22,6 @@ use tokio::sync::{Semaphore, watch};
 
 use crate::import::{Importer, ServerImport, server_source};
 use crate::login::LoggedIn;
-use crate::lru::LruMap;
 use crate::policy::session_count::SessionCounter;
 pub use fetched_mail::FetchedMail;
 use refusals::RefusedLogins;

@@ -4,11 +4,9 @@
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Moment, Secret};
+use cassmail_mail::{AccountId, LruMap, Moment, Secret};
 use cassmail_pop3::client::{Failure, FailureKind};
 use parking_lot::Mutex;
-
-use crate::lru::LruMap;
 
 /// Maximum number of refused logins that are remembered.
 const CAPACITY: usize = 10_000;

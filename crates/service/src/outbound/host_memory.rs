@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
-use cassmail_mail::{Moment, RemoteReply};
+use cassmail_mail::{LruMap, Moment, RemoteReply};
 use cassmail_wire::ConnectFailure;
 
 use super::backoff::Backoff;
-use crate::lru::LruMap;
 
 /// After this time, IPv6 is tried again on a machine without it.
 const WITHOUT_IPV6: Duration = Duration::from_hours(1);

@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
-use cassmail_mail::{EnhancedStatus, EntryId, Moment, QueueHint, QueuePart, RemoteReply};
+use cassmail_mail::{EnhancedStatus, EntryId, LruMap, Moment, QueueHint, QueuePart, RemoteReply};
 use cassmail_store::{DueEntry, DuePosition};
 
 use super::batch::HELD;
@@ -20,7 +20,6 @@ use super::fair_queue::{FairQueue, Rank, WaitingEntry};
 use super::flow::{Flow, LeftOut, LeftOutReason, PauseElsewhere};
 use super::provider::first_provider;
 use super::route::provider_key;
-use crate::lru::LruMap;
 
 /// An entry that is due this long after its message was accepted has failed before.
 const RETRIED: Duration = Duration::from_mins(4);

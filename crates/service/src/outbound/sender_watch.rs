@@ -3,10 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, MessageId, Moment};
+use cassmail_mail::{AccountId, LruMap, MessageId, Moment};
 
 use super::verdict::Blame;
-use crate::lru::LruMap;
 
 /// Of the last recipients of an account, as many as are remembered, and how many of them may be
 /// rejected. Spammers write to lists with many dead addresses, people correct theirs.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use cassmail_mail::{Address, EnhancedStatus, Moment, RecipientResult, RemoteReply};
+use cassmail_mail::{Address, EnhancedStatus, LruMap, Moment, RecipientResult, RemoteReply};
 use cassmail_store::{SendingStops, StoreResult, SuppressedRecipient, sending_stops};
 
 use super::Outbound;
@@ -11,7 +11,6 @@ use super::conclusion::Results;
 use super::errands::Errand;
 use super::events::queue_failed;
 use super::retry::later;
-use crate::lru::LruMap;
 
 /// Rejections after which an address is suppressed ...
 const REJECTIONS: u32 = 3;

@@ -1,13 +1,11 @@
 //! Rate limits of messages and recipients: by source, and by account after a login. The caller
 //! passes the time; the tables are bounded.
 
-use cassmail_mail::{Address, Moment};
+use cassmail_mail::{Address, LruMap, Moment};
 use cassmail_store::{Bound, SendingLimits};
 use cassmail_telemetry::Limit;
 use cassmail_wire::{Rate, Source, TokenBucket};
 use parking_lot::Mutex;
-
-use crate::lru::LruMap;
 
 /// Messages that one return address passes on in a day. Everyone who gets forwarded mail knows
 /// such an address, and could use it to reach its owner through this server.

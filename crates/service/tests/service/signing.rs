@@ -17,18 +17,18 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_dkim::{KeyName, SigningKey};
 use cassmail_dns::Resolver;
-use cassmail_service::{LineFolder, RecipientCheck, ServiceOptions, SigningOptions, StoreSecret};
+use cassmail_service::{LineFolder, RecipientCheck, ServiceOptions, SigningOptions};
 use cassmail_store::{
-    At, ErrorKind, FaultyStore, InjectedFault, MemoryStore, Reason, Script, StoredKey, Verb,
-    signing_keys,
+    At, ErrorKind, FaultyStore, InjectedFault, MemoryStore, Reason, Script, StoreSecret, StoredKey,
+    Verb, signing_keys,
 };
-use explained::is_valid;
-use skip::skip;
 use tempfile::TempDir;
 
 use crate::node::TestNode;
 use crate::remote::{BOB, queued, sent_octets};
 use crate::test_dns::TestDns;
+use explained::is_valid;
+use skip::skip;
 
 const DAY: Duration = Duration::from_hours(24);
 

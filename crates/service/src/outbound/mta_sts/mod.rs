@@ -20,13 +20,12 @@ use tokio::sync::OnceCell;
 
 use self::policy::{StsMode, policy_id};
 pub use self::policy::{StsPolicy, StsPolicyError};
-use cassmail_mail::Clock;
+use cassmail_mail::{Clock, LruMap};
 
 use super::events::{queue_failed, sts_policy_failed};
 use super::retry::later;
 use super::tls_rule::ServerTrust;
 use super::web_server::web_addresses;
-use crate::lru::LruMap;
 
 /// The DNS is asked this often whether a domain has another policy.
 const CHECK: Duration = Duration::from_hours(1);

@@ -17,10 +17,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use cassmail_dkim::{HashedMessage, KeyError, KeyName, SignError, Signer, SigningKey};
 use cassmail_dns::{LookupError, Resolver};
-use cassmail_mail::{Clock, Domain, Moment};
+use cassmail_mail::{Clock, Domain, LruMap, Moment};
 use cassmail_store::{
-    ItemSet, Store, StoreError, StoreResult, StoredKey, put_signing_keys, remove_signing_keys,
-    signing_keys, signing_keys_everywhere,
+    ItemSet, Store, StoreError, StoreResult, StoreSecret, StoredKey, put_signing_keys,
+    remove_signing_keys, signing_keys, signing_keys_everywhere,
 };
 use cassmail_telemetry::{Metrics, chain, event};
 use futures_util::future::join_all;
@@ -30,8 +30,6 @@ use tokio::sync::Notify;
 use tokio::task::JoinError;
 
 use crate::cpu_work::CpuWork;
-use crate::lru::LruMap;
-use crate::sealing::StoreSecret;
 pub(crate) use domain_keys::{DomainKey, DomainKeys, UnreadableKey, UnusableKey};
 pub(super) use unsigned_text::text_for;
 

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_dns::{LookupError, Resolver};
-use cassmail_mail::{Clock, Domain, UnixTime};
+use cassmail_mail::{Clock, Domain, LruMap, UnixTime};
 use cassmail_store::{
     ErrorKind, Reason, Store, StoreError, StoreResult, TlsDay, add_tls_sessions, tls_sessions,
 };
@@ -30,7 +30,6 @@ use self::sessions::{NewSessions, beginning, day_of};
 use super::backoff::Backoff;
 use super::events::queue_failed;
 use super::retry::later;
-use crate::lru::LruMap;
 
 pub(super) use self::record::ReportPlace;
 pub use self::record::{TlsReportRecord, TlsReportRecordError};

@@ -9,7 +9,7 @@ use std::hash::Hash;
 /// dropped and the young one takes its place. So between half of the maximum and all of it are
 /// remembered, always the latest, without a search for entries to drop.
 #[derive(Debug)]
-pub(crate) struct LruMap<K, V> {
+pub struct LruMap<K, V> {
     young: HashMap<K, V>,
     old: HashMap<K, V>,
     half: usize,
@@ -17,7 +17,7 @@ pub(crate) struct LruMap<K, V> {
 
 impl<K: Eq + Hash, V> LruMap<K, V> {
     /// An empty table for at most `most` entries.
-    pub(crate) fn at_most(most: usize) -> Self {
+    pub fn at_most(most: usize) -> Self {
         Self {
             young: HashMap::new(),
             old: HashMap::new(),
@@ -26,12 +26,12 @@ impl<K: Eq + Hash, V> LruMap<K, V> {
     }
 
     /// The value of a key, without remembering it for longer.
-    pub(crate) fn peek(&self, key: &K) -> Option<&V> {
+    pub fn peek(&self, key: &K) -> Option<&V> {
         self.young.get(key).or_else(|| self.old.get(key))
     }
 
     /// The value of a key, to change it.
-    pub(crate) fn find(&mut self, key: &K) -> Option<&mut V> {
+    pub fn find(&mut self, key: &K) -> Option<&mut V> {
         match self.young.get_mut(key) {
             Some(value) => Some(value),
             None => self.old.get_mut(key),
@@ -39,12 +39,12 @@ impl<K: Eq + Hash, V> LruMap<K, V> {
     }
 
     /// All entries, in no order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.young.iter().chain(&self.old)
     }
 
     /// The same, to change it.
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
         self.young.iter_mut().chain(&mut self.old)
     }
 
@@ -56,7 +56,7 @@ impl<K: Eq + Hash, V> LruMap<K, V> {
 
 impl<K: Eq + Hash + Clone, V: Default> LruMap<K, V> {
     /// The value of a key, the default if it is new; remembered as the latest.
-    pub(crate) fn entry(&mut self, key: &K) -> &mut V {
+    pub fn entry(&mut self, key: &K) -> &mut V {
         if !self.young.contains_key(key) {
             let known = self.old.remove(key).unwrap_or_default();
             if self.young.len() >= self.half {

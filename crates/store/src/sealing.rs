@@ -16,7 +16,7 @@ pub struct StoreSecret([u8; 32]);
 
 /// Why a private key cannot be stored or read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum SealingError {
+pub enum SealingError {
     /// It needs a secret.
     #[error("it is encrypted, and store.secret_file is not set; set it as on the other nodes")]
     NoSecret,
@@ -51,11 +51,7 @@ impl StoreSecret {
 
 /// The text of a private key for the store, encrypted if there is a secret. The name of the key is
 /// bound to it: under another name it cannot be read.
-pub(crate) fn seal(
-    secret: Option<&StoreSecret>,
-    name: &str,
-    key: &[u8],
-) -> Result<String, SealingError> {
+pub fn seal(secret: Option<&StoreSecret>, name: &str, key: &[u8]) -> Result<String, SealingError> {
     let Some(secret) = secret else {
         return Ok(STANDARD.encode(key));
     };
@@ -72,7 +68,7 @@ pub(crate) fn seal(
 }
 
 /// The private key of a text that [`seal`] has written.
-pub(crate) fn unseal(
+pub fn unseal(
     secret: Option<&StoreSecret>,
     name: &str,
     text: &str,
