@@ -27,12 +27,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cassmail_headers::Surrogate;
 use cassmail_mail::{MaildropEntry, MessageId, Moment, Removed, SurrogateSize, Uidl};
 use cassmail_pop3::{
     Answer, BodyRefusal, ClearTextLogin, Contents, Language, LoginRefusal, MaildropRefusal,
     MessageForm, Note, Options, Question, RemoveRefusal, Session, TlsOffer,
 };
-use cassmail_surrogate::Surrogate;
 use cassmail_transcript::{Accounts, Scripted, check_folder, proof_text, tls_parameters};
 use cassmail_wire::sasl::{BearerOffer, LoginSuccess, ScramOffer};
 use cassmail_wire::{ChannelBindings, Peer, SessionId, Source};

@@ -13,8 +13,8 @@
 use std::fmt;
 use std::io::{self, BufRead, Read as _};
 
+use cassmail_headers::mailboxes;
 use cassmail_mail::{Address, LocalPart};
-use cassmail_surrogate::mailboxes;
 
 /// The first line, with the version of the format.
 const FIRST_LINE: &str = "cassmail 1";

@@ -20,7 +20,6 @@ mod background_tasks;
 mod cpu_work;
 mod directory;
 mod events;
-mod header;
 mod import;
 mod login;
 mod lookup_cache;
@@ -57,7 +56,6 @@ pub use administration::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, For
 pub use background_tasks::BackgroundTasks;
 pub use cpu_work::CpuWork;
 pub use directory::{Destinations, Directory, DirectoryOptions, LocalPartCase, Resolution};
-pub use header::{HeaderScan, SeenFields};
 pub use import::{
     BackupMessage, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter,
     Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ReusedIds,

@@ -5,6 +5,7 @@
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
+use cassmail_headers::date;
 use cassmail_mail::{Address, MessageId, Priority, ReversePath, UnixTime};
 use cassmail_smtp::server::{Helo, Hop};
 
@@ -64,18 +65,6 @@ impl ReceivedHeader<'_> {
         let _ = write!(fields, ";\r\n\t{}\r\n", date(self.received_at));
         fields
     }
-}
-
-/// A date of RFC 5322 3.3, in UTC.
-pub(crate) fn date(time: UnixTime) -> String {
-    use jiff::Timestamp;
-    use jiff::fmt::rfc2822::DateTimePrinter;
-    let micros = i64::try_from(time.as_micros()).unwrap_or(i64::MAX);
-    let timestamp = Timestamp::from_microsecond(micros).unwrap_or(Timestamp::UNIX_EPOCH);
-    let zoned = timestamp.to_zoned_datetime(jiff::tz::TimeZone::UTC);
-    DateTimePrinter::new()
-        .zoned_datetime_to_string(&zoned)
-        .unwrap_or_else(|_| "Thu, 1 Jan 1970 00:00:00 +0000".to_owned())
 }
 
 #[cfg(test)]

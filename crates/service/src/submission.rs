@@ -3,10 +3,8 @@
 //! removes the recipients of blind copies. Nothing else is fixed (RFC 5321 6.4).
 
 use bytes::Bytes;
+use cassmail_headers::{SeenFields, date, is_for_senders};
 use cassmail_mail::{Address, MessageId, UnixTime};
-
-use crate::header::{SeenFields, is_for_senders};
-use crate::received_header::date;
 
 /// The longest header that is completed, in octets. A longer one is passed on as it is, so that the
 /// memory per message stays bounded; it has a date anyway.
@@ -107,10 +105,10 @@ fn pieces(all: [Bytes; 3]) -> Vec<Bytes> {
 
 #[cfg(test)]
 mod tests {
+    use cassmail_headers::HeaderScan;
     use cassmail_mail::{IdMinter, NodeId};
 
     use super::*;
-    use crate::header::HeaderScan;
 
     fn submit(message: &[u8], cut: usize) -> String {
         let time = UnixTime::from_micros(1_700_000_000_000_000);

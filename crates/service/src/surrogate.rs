@@ -1,52 +1,13 @@
 //! Surrogates of internationalized mail, for clients that read ASCII headers only: which messages
-//! need one, how large it is, and reading it.
+//! need one, and reading it.
 //!
 //! Only what was sent with SMTPUTF8 (RFC 6531) is internationalized mail. Octets over 127 in other
 //! headers are in unknown character sets; such messages are not changed at all. See
 //! `docs/adr/0021-surrogates.md`.
 
 use bytes::Bytes;
+use cassmail_headers::{Names, Surrogate, SurrogateSizer};
 use cassmail_store::{BodyReader, StoreResult, Work};
-use cassmail_surrogate::{Names, Surrogate};
-
-/// Computes the size of a message's surrogate while the message comes in.
-pub(crate) struct SurrogateSizer {
-    surrogate: Surrogate,
-    size: u64,
-    /// The converted piece, of which only the length is used.
-    scratch: Vec<u8>,
-}
-
-impl SurrogateSizer {
-    pub(crate) fn new() -> Self {
-        Self {
-            surrogate: Surrogate::default(),
-            size: 0,
-            scratch: Vec::new(),
-        }
-    }
-
-    pub(crate) fn take(&mut self, piece: &[u8]) {
-        self.surrogate.take(piece, &mut self.scratch);
-        self.count();
-    }
-
-    /// The size, if the surrogate differs from the message.
-    pub(crate) fn finish(mut self) -> Option<u64> {
-        self.end();
-        self.surrogate.has_changed().then_some(self.size)
-    }
-
-    fn end(&mut self) {
-        self.surrogate.finish(&mut self.scratch);
-        self.count();
-    }
-
-    fn count(&mut self) {
-        self.size += self.scratch.len() as u64;
-        self.scratch.clear();
-    }
-}
 
 /// Reads the surrogate of a body.
 pub(crate) struct SurrogateReader {
@@ -58,12 +19,11 @@ pub(crate) struct SurrogateReader {
 /// The form in which a surrogate has the size `octets`, which was stored with the message. Earlier
 /// versions left out the names of attachments, and their sizes stay.
 pub(crate) async fn names_in(mut body: Box<dyn BodyReader>, octets: u64) -> StoreResult<Names> {
-    let mut sizer = SurrogateSizer::new();
+    let mut sizer = SurrogateSizer::default();
     while let Some(piece) = body.next().await? {
         sizer.take(&piece);
     }
-    sizer.end();
-    Ok(if sizer.size == octets {
+    Ok(if sizer.total() == octets {
         Names::Kept
     } else {
         Names::LeftOut

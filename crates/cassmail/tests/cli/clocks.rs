@@ -17,7 +17,7 @@ const BOB: &str = "bob@here.example";
 const YEARS: Duration = Duration::from_hours(6 * 365 * 24);
 
 fn now() -> UnixTime {
-    UnixTime::from_micros(cassmail_net::Clock::system().wall_micros())
+    UnixTime::from_micros(cassmail_net::ProcessClock::system().wall_micros())
 }
 
 /// A store in which bob has two messages of this time. Mail is removed after 90 days.

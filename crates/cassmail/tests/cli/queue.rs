@@ -42,7 +42,7 @@ async fn fill(server: &ServerFolder) -> [String; 2] {
 }
 
 async fn enqueue(store: &Embedded, minter: &IdMinter, to: &str) -> String {
-    let now = UnixTime::from_micros(cassmail_net::Clock::system().wall_micros());
+    let now = UnixTime::from_micros(cassmail_net::ProcessClock::system().wall_micros());
     let (bob, to): (Address, Address) = (BOB.parse().unwrap(), to.parse().unwrap());
     let account = Some(AccountId::of(&bob, 1));
     let id = minter.mint(now);

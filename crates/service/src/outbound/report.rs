@@ -8,13 +8,12 @@ mod header_copy;
 
 use std::fmt::Write as _;
 
+use cassmail_headers::{HeaderScan, date};
 use cassmail_mail::{
     Address, Domain, EnhancedStatus, MessageId, RemoteReply, SenderOptions, UnixTime,
 };
 use cassmail_store::QueueEntry;
 
-use crate::header::HeaderScan;
-use crate::received_header::date;
 use advice::{Way, advice};
 pub(crate) use header_copy::HeaderCopy;
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{
     AccountId, Address, Delivery, Domain, MessageId, Needs, Owner, RemoteDelivery, RemoteReply,
     ReturnedPart, ReversePath, SenderOptions, TlsNeed, UnixTime,
@@ -22,7 +23,6 @@ use super::signing::TextToSign;
 use super::text_scan::{OutgoingText, TextScan};
 use crate::directory::Resolution;
 use crate::relays::is_local_user;
-use crate::surrogate::SurrogateSizer;
 
 /// How long storing a report may take.
 pub(super) const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
@@ -309,7 +309,7 @@ pub(super) fn remote_report(
 }
 
 fn surrogate_size(body: &[u8]) -> Option<u64> {
-    let mut sizer = SurrogateSizer::new();
+    let mut sizer = SurrogateSizer::default();
     sizer.take(body);
     sizer.finish()
 }

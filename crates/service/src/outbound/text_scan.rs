@@ -1,7 +1,7 @@
 //! Notes what other servers need to know of a message, while it is written to the store.
 
+use cassmail_headers::addresses;
 use cassmail_mail::{Address, Domain, Needs, TlsNeed};
-use cassmail_surrogate::addresses;
 use memchr::memmem;
 
 use super::forwarding::FORWARDED_BY;

@@ -2,6 +2,7 @@
 //! gets the message. Only a report that cannot be delivered is given up.
 
 use bytes::Bytes;
+use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{Address, Delivery, MessageId, Owner, RemoteReply, ReversePath};
 use cassmail_store::{ErrorKind, QueueEntry, StoreResult, delivered_size};
 
@@ -13,7 +14,6 @@ use super::return_address::is_return_address;
 use super::verdict::Blame;
 use crate::directory::Resolution;
 use crate::policy::quota::{IncomingCopy, Receiver};
-use crate::surrogate::SurrogateSizer;
 
 /// Recipients for which a message has failed permanently, with the reasons.
 type Failures = [(Address, RemoteReply)];
@@ -140,7 +140,7 @@ impl Outbound {
     ) -> StoreResult<()> {
         let mut text = self.queue()?.open_queued(entry.id.message).await?;
         let mut writer = self.store.begin(id).await?;
-        let mut sizer = entry.needs.utf8_header.then(SurrogateSizer::new);
+        let mut sizer = entry.needs.utf8_header.then(SurrogateSizer::default);
         let mut next = Some(fields);
         while let Some(piece) = next {
             if let Some(sizer) = &mut sizer {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use cassmail_headers::date;
 use cassmail_mail::{Address, LocalPart, ReversePath};
 use cassmail_sendmail::{
     Entry, Envelope, GivenAddress, GivenSender, Header, InputEnd, Lines, WaitingMessage, user_name,
@@ -17,7 +18,6 @@ use super::session::{LocalSession, Mail, Reply};
 use super::{Deferral, PickupOptions};
 use crate::directory::Resolution;
 use crate::outbound::sender_rules::is_own_sender;
-use crate::received_header::date;
 use crate::relays::RelayAccount;
 use crate::smtp::SmtpService;
 

@@ -1,18 +1,17 @@
 //! Writes an incoming message to the store.
 
 use bytes::Bytes;
+use cassmail_headers::{HeaderScan, SurrogateSizer};
 use cassmail_mail::{AccountId, Delivery, MessageId, Stored, UnixTime};
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, SmtpDetails, Store, StoreError, StoreResult, Timeout,
 };
 
-use crate::header::HeaderScan;
 use crate::outbound::report::HeaderCopy;
 use crate::outbound::text_scan::{OutgoingText, TextScan};
 use crate::smtp::header_end::HeaderEnd;
 use crate::smtp::outgoing_copy::{OutgoingCopy, OutgoingTexts};
 use crate::submission::HeaderCompletion;
-use crate::surrogate::SurrogateSizer;
 
 /// An incoming message: what is written, and what is still to be written.
 pub(crate) struct IncomingMessage {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{
     Address, Delivery, MessageId, Needs, Owner, RcptOptions, RemoteDelivery, ReversePath, TlsNeed,
     Uidl, UnixTime,
@@ -12,8 +13,8 @@ use cassmail_store::{
 };
 use cassmail_wire::Peer;
 
-use super::copies::RecipientCopy;
-use super::{SmtpService, copies};
+use super::SmtpService;
+use super::copies::{self, RecipientCopy};
 use crate::directory::{Destinations, Directory};
 use crate::outbound::report::HeaderCopy;
 use crate::policy::quota::{IncomingCopy, Receiver};
@@ -21,7 +22,6 @@ use crate::received_header::ReceivedHeader;
 use crate::smtp::message::{IncomingMessage, OptionalSteps};
 use crate::smtp::outgoing_copy::OutgoingCopy;
 use crate::submission::HeaderCompletion;
-use crate::surrogate::SurrogateSizer;
 
 /// The transaction that MAIL began.
 #[derive(Clone)]
@@ -91,7 +91,7 @@ impl Transaction {
         let ids: Vec<_> = self.ids().collect();
         let is_remote = self.remote_recipients().next().is_some();
         let steps = OptionalSteps {
-            sizer: self.sender.smtputf8.then(SurrogateSizer::new),
+            sizer: self.sender.smtputf8.then(SurrogateSizer::default),
             completion: self.sender.user.as_ref().map(|user| {
                 let (id, hostname) = (self.id, &service.options.hostname);
                 HeaderCompletion::new(&user.address, id, hostname, received_at)

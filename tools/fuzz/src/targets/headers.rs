@@ -2,8 +2,9 @@
 //! cut, and the message itself is not changed.
 
 use bytes::Bytes;
+use cassmail_headers::{HeaderScan, SeenFields};
 use cassmail_mail::{MessageId, Random, UnixTime};
-use cassmail_service::{HeaderCompletion, HeaderScan, SeenFields};
+use cassmail_service::HeaderCompletion;
 
 use super::Target;
 use crate::corpus::messages;

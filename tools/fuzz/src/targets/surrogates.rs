@@ -1,8 +1,8 @@
 //! Surrogates of internationalized messages: the same wherever the message is cut, with an ASCII
 //! header, and the surrogate of a surrogate is the same.
 
+use cassmail_headers::Surrogate;
 use cassmail_mail::Random;
-use cassmail_surrogate::Surrogate;
 
 use super::Target;
 use crate::corpus::messages;

@@ -5,6 +5,7 @@ use std::io::{self, Write as _};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use cassmail_headers::date;
 use cassmail_mail::{Address, Domain, MessageId, UnixTime};
 use cassmail_store::{TlsDay, TlsFailures, TlsSessions};
 use flate2::Compression;
@@ -14,7 +15,6 @@ use serde::Serialize;
 
 use super::due_at;
 use super::sessions::{SECONDS, beginning};
-use crate::received_header::date;
 
 /// The media type of a compressed report.
 pub(super) const MEDIA_TYPE: &str = "application/tlsrpt+gzip";

@@ -8,6 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_headers::date;
 use cassmail_mail::{Clock, Moment, UnixTime};
 use cassmail_store::{RecordKind, Store, StoreError};
 use cassmail_telemetry::{Metrics, chain, event};
@@ -17,7 +18,6 @@ use serde::{Deserialize, Serialize};
 use super::lease;
 use super::rule::{RetentionMode, RetentionOptions};
 use super::timeline::{ClockDoubt, ClockTrust, Timeline, Today};
-use crate::received_header::date;
 
 /// The name of the note in the store.
 const NAME: &str = "clock";

@@ -1,4 +1,8 @@
-//! Creates the surrogate of an internationalized message, for clients that read only ASCII headers.
+//! Reads and writes header fields (RFC 5322), and creates the surrogate of an internationalized
+//! message for clients that read only ASCII headers.
+//!
+//! [`HeaderScan`] finds the fields of a message while it passes. [`addresses`] and [`mailboxes`]
+//! read the addresses of a field, and [`date`] writes a date.
 //!
 //! [`Surrogate`] is a filter over the pieces of a message, which may be split anywhere. It follows
 //! RFC 6858: non-ASCII addresses become invalid ones whose name shows the original, a Subject
@@ -10,8 +14,6 @@
 //! The size of a surrogate is stored with each message, and the surrogate is created again for each
 //! client, so **the same message must give the same octets forever**. A change here needs a new
 //! variant beside the existing ones, see [`Names`]; `tests/golden.rs` fails if that was forgotten.
-//!
-//! [`addresses`] and [`mailboxes`] read the addresses of a field, with the same parser.
 //!
 //! Not in this crate, on purpose: more than one field in memory; the decision which messages need a
 //! surrogate, which is up to `service`; I/O, clocks, stores, protocols.
@@ -30,11 +32,17 @@
 )]
 
 mod addresses;
+mod date;
 mod encoded;
 mod entity;
 mod field;
 mod filter;
 mod parameters;
+mod scan;
+mod sizer;
 
 pub use addresses::{addresses, mailboxes};
+pub use date::date;
 pub use filter::{Names, Surrogate};
+pub use scan::{HeaderScan, SeenFields, is_for_senders};
+pub use sizer::SurrogateSizer;

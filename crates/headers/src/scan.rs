@@ -53,7 +53,7 @@ const MESSAGE_ID: &[u8] = b"Message-ID";
 /// Fields that a submission may have and no recipient should see: the recipients of blind copies
 /// (RFC 5322 3.6.3), which programs rely on servers to remove, and `Return-Path`, which only the
 /// receiving server writes (RFC 5321 4.4).
-pub(crate) fn is_for_senders(name: &[u8]) -> bool {
+pub fn is_for_senders(name: &[u8]) -> bool {
     let is = |wanted: &str| name.eq_ignore_ascii_case(wanted.as_bytes());
     is("Bcc") || is("Resent-Bcc") || is("Return-Path")
 }
@@ -65,16 +65,16 @@ impl HeaderScan {
         if self.ended {
             return Some(0);
         }
-        let mut start = 0;
-        while let Some(length) = memchr::memchr(b'\n', &piece[start..]) {
-            let end = start + length;
-            if self.end_line(&piece[start..end]) {
+        let mut rest = piece;
+        while let Some(length) = memchr::memchr(b'\n', rest) {
+            let (line, after) = rest.split_at(length);
+            if self.end_line(line) {
                 self.ended = true;
-                return Some(start);
+                return Some(piece.len().saturating_sub(rest.len()));
             }
-            start = end + 1;
+            rest = after.get(1..).unwrap_or_default();
         }
-        self.keep(&piece[start..]);
+        self.keep(rest);
         None
     }
 
@@ -127,7 +127,7 @@ impl HeaderScan {
     /// Ends a line with its last part; says whether it ended the header.
     fn end_line(&mut self, part: &[u8]) -> bool {
         if self.line.is_empty() {
-            return self.line_ended(&part[..part.len().min(LONGEST_ID)]);
+            return self.line_ended(truncated(part, LONGEST_ID));
         }
         self.keep(part);
         let line = std::mem::take(&mut self.line);
@@ -138,13 +138,13 @@ impl HeaderScan {
     /// empty line does). A line that continues a field is no field (RFC 5322 2.2.3).
     fn line_ended(&mut self, line: &[u8]) -> bool {
         let ends = line == b"\r" || line.is_empty();
-        if ends || !matches!(line[0], b' ' | b'\t') {
+        if ends || !matches!(line.first(), Some(b' ' | b'\t')) {
             self.end_message_id();
             self.field(line);
         } else if let MessageIdField::Open(value) = &mut self.message_id {
             let line = line.trim_ascii_end();
             let room = LONGEST_ID.saturating_sub(value.len());
-            value.extend_from_slice(&line[..line.len().min(room)]);
+            value.extend_from_slice(truncated(line, room));
         }
         ends
     }
@@ -156,24 +156,29 @@ impl HeaderScan {
     }
 
     fn field(&mut self, line: &[u8]) {
-        let start = &line[..line.len().min(LONGEST_NAME + 2)];
+        let start = truncated(line, LONGEST_NAME + 2);
         let Some(colon) = memchr::memchr(b':', start) else {
             return;
         };
-        let name = line[..colon].trim_ascii_end();
+        let (name, rest) = line.split_at(colon);
+        let name = name.trim_ascii_end();
         let is = |wanted: &str| name.eq_ignore_ascii_case(wanted.as_bytes());
-        self.seen.received += usize::from(is("Received"));
+        self.seen.received = self.seen.received.saturating_add(is("Received").into());
         self.seen.from |= is("From");
         self.seen.date |= is("Date");
         self.seen.for_senders |= is_for_senders(name);
         if name.eq_ignore_ascii_case(MESSAGE_ID) {
             self.seen.message_id = true;
             if let MessageIdField::Unseen = self.message_id {
-                let value = line[colon + 1..].trim_ascii_end();
+                let value = rest.get(1..).unwrap_or_default().trim_ascii_end();
                 self.message_id = MessageIdField::Open(value.to_vec());
             }
         }
     }
+}
+
+fn truncated(bytes: &[u8], max: usize) -> &[u8] {
+    bytes.get(..max).unwrap_or(bytes)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Surrogates, octet by octet. The stored sizes of existing messages were computed with this code:
 //! if one of these tests has to be changed, those sizes are wrong from then on.
 
-use cassmail_surrogate::{Names, Surrogate};
+use cassmail_headers::{Names, Surrogate};
 use proptest::prelude::*;
 
 fn surrogate(pieces: &[&[u8]]) -> (Vec<u8>, bool) {

@@ -17,7 +17,7 @@ const DEEPEST: usize = 100;
 /// Creates the surrogate of one message, piece by piece. At most one header field is in memory.
 ///
 /// ```
-/// use cassmail_surrogate::Surrogate;
+/// use cassmail_headers::Surrogate;
 ///
 /// let mut surrogate = Surrogate::default();
 /// let mut output = Vec::new();
