@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use cassmail_config::{BareNewline, Listener, LocalPartCase, Role, Settings, StoreKind};
+use cassmail_directory::{CacheTtl, DirectoryOptions};
 use cassmail_mail::{Domain, IdMinter, Network, NodeId};
 use cassmail_net::{CertificateFiles, ProcessClock, ServerOptions, UnixSocket};
 use cassmail_service::{
-    CacheTtl, CpuWork, Days, DirectoryOptions, FullForLong, LoginOptions, MaildropLock,
-    OAuthOptions, OAuthTokens, OutboundSetup, PasswordOptions, Pop3Options, Proxies, QuotaLimits,
-    QuotaOptions, RateOptions, RetentionLimits, RetentionMode, RetentionOptions, ScramOptions,
-    ServiceOptions, Services, SmtpOptions, ThrottleOptions, TraceRecorderOptions,
+    CpuWork, Days, FullForLong, LoginOptions, MaildropLock, OAuthOptions, OAuthTokens,
+    OutboundSetup, PasswordOptions, Pop3Options, Proxies, QuotaLimits, QuotaOptions, RateOptions,
+    RetentionLimits, RetentionMode, RetentionOptions, ScramOptions, ServiceOptions, Services,
+    SmtpOptions, ThrottleOptions, TraceRecorderOptions,
 };
 use cassmail_smtp::server::StartTlsOffer;
 use cassmail_store::{CountingNode, MemoryStore, Store};
@@ -178,8 +179,8 @@ pub(crate) fn services(
 fn directory_options(settings: &Settings) -> DirectoryOptions {
     DirectoryOptions {
         local_part_case: match settings.directory.local_part_case {
-            LocalPartCase::Insensitive => cassmail_service::LocalPartCase::Insensitive,
-            LocalPartCase::Sensitive => cassmail_service::LocalPartCase::Sensitive,
+            LocalPartCase::Insensitive => cassmail_directory::LocalPartCase::Insensitive,
+            LocalPartCase::Sensitive => cassmail_directory::LocalPartCase::Sensitive,
         },
         tag_separator: settings.directory.tag_separator,
         postmaster: settings.identity.postmaster.clone(),

@@ -1,8 +1,8 @@
 //! Decides about mail: who may log in, who receives a message, and what administrators may change.
 //!
 //! [`Services`] composes everything. Two handlers answer the questions of the protocol sessions:
-//! [`SmtpHandler`] for SMTP, [`Pop3Handler`] for POP3. [`Directory`] finds the recipients of an
-//! address, [`Logins`] verifies users, [`Administration`] changes domains, accounts and aliases,
+//! [`SmtpHandler`] for SMTP, [`Pop3Handler`] for POP3.
+//! [`Logins`] verifies users, [`Administration`] changes domains, accounts and aliases,
 //! [`Quotas`] limits mailboxes, [`Importer`] imports those of other servers. [`Outbound`] sends
 //! mail to other servers. [`AdminLogins`] verifies administrators, [`AdminAccounts`] changes them,
 //! and the [`AuditLog`] records their changes. [`TraceRecorder`] records the message trace,
@@ -18,11 +18,9 @@ mod activity;
 mod administration;
 mod background_tasks;
 mod cpu_work;
-mod directory;
 mod events;
 mod import;
 mod login;
-mod lookup_cache;
 mod old_server;
 mod outbound;
 mod pickup;
@@ -55,7 +53,6 @@ pub use administration::{
 pub use administration::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
 pub use background_tasks::BackgroundTasks;
 pub use cpu_work::CpuWork;
-pub use directory::{Destinations, Directory, DirectoryOptions, LocalPartCase, Resolution};
 pub use import::{
     BackupMessage, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter,
     Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ReusedIds,
@@ -69,7 +66,6 @@ pub use login::password::{
 pub use login::salt::SaltSecret;
 pub use login::throttle::ThrottleOptions;
 pub use login::{LoggedIn, LoginFailure, LoginOptions, Logins};
-pub use lookup_cache::CacheTtl;
 pub use old_server::{
     FetchHandler, FetchedMail, OldMailboxes, OldServerError, OldServerSession, OldServers,
 };
@@ -84,7 +80,7 @@ pub use outbound::{
 };
 pub use pickup::{Pickup, PickupOptions};
 pub use policy::quota::{
-    FullForLong, Fullness, QuotaLimits, QuotaOptions, QuotaUsage, Quotas, Receiver, RecountMode,
+    FullForLong, Fullness, QuotaLimits, QuotaOptions, QuotaUsage, Quotas, RecountMode,
     RecountReport, recount,
 };
 pub use policy::rate_limits::RateOptions;

@@ -5,6 +5,7 @@ use std::num::NonZeroU32;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use cassmail_directory::{CacheTtl, Directory, DirectoryOptions, LocalPartCase, LookupCache};
 use cassmail_dns::Resolver;
 use cassmail_mail::{Clock, IdMinter};
 use cassmail_store::{CountingNode, Store};
@@ -15,7 +16,6 @@ use crate::administration::{
     AdminAccounts, AdminLogins, Administration, AuditLog, LiveStatus, TraceSearch,
 };
 use crate::cpu_work::CpuWork;
-use crate::directory::{Directory, DirectoryOptions, LocalPartCase};
 use crate::events::Events;
 use crate::import::Importer;
 use crate::login::login_delay::LoginDelay;
@@ -24,7 +24,6 @@ use crate::login::password::{PasswordError, PasswordOptions, Passwords, ScramOpt
 use crate::login::salt::SaltSecret;
 use crate::login::throttle::ThrottleOptions;
 use crate::login::{LoginOptions, Logins};
-use crate::lookup_cache::{CacheTtl, LookupCache};
 use crate::old_server::OldMailboxes;
 use crate::outbound::dns_check::DnsCheck;
 use crate::outbound::forwarding::Forwarder;

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use cassmail_directory::{Directory, LookupCache, Receiver};
 use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, MessageId, Secret, UnixTime};
 use cassmail_store::{
     AccountState, AddressEntry, AddressFilter, AppPassword, Bound, Credentials, ErrorKind,
@@ -14,14 +15,12 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 use crate::activity::Activity;
-use crate::directory::Directory;
 use crate::import::{ImportTarget, forget_imported};
 use crate::login::app_password;
 use crate::login::open_logins::OpenLogins;
 use crate::login::password::{BCRYPT_SHA256, Passwords, marked_password, old_scheme};
-use crate::lookup_cache::LookupCache;
 use crate::old_server::OldServerTable;
-use crate::policy::quota::{QuotaUsage, Quotas, Receiver};
+use crate::policy::quota::{QuotaUsage, Quotas};
 use crate::policy::rate_limits::RateOptions;
 use crate::relays::Relays;
 use crate::trace_recorder::TraceRecorder;

@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use cassmail_directory::{Resolution, is_role, postmaster_of};
 use cassmail_mail::{Address, Domain};
 use cassmail_store::{AddressEntry, DomainEntry, Records as _};
 
 use super::accounts::{AdminResult, Administration};
 use super::aliases::ForwardingChange;
 use super::error::AdministrationError;
-use crate::directory::{Resolution, is_role, postmaster_of};
 
 /// An entry of another server's alias table.
 #[derive(Debug, Clone, PartialEq, Eq)]

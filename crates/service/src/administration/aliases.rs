@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use cassmail_directory::is_role;
 use cassmail_mail::{Address, Domain, LocalPart};
 use cassmail_store::{AddressEntry, AddressFilter, AliasSenders, ErrorKind, Forwarding, NewAlias};
 
 use super::accounts::{AdminResult, Administration, check_account_name, missing_is};
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
-use crate::directory::is_role;
 
 /// Maximum number of addresses to which an account forwards: they are read at each of its logins.
 const MAX_FORWARD_TARGETS: usize = 20;

@@ -1,12 +1,12 @@
 //! Manages deputies: accounts that get copies of another account's mail.
 
+use cassmail_directory::Resolution;
 use cassmail_mail::Address;
 use cassmail_store::{Deputy, Profile};
 
 use super::accounts::{AdminResult, Administration};
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
-use crate::directory::Resolution;
 
 /// At most this many deputies of an account: each delivery looks them up.
 const MOST: usize = 20;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use cassmail_directory::{Receiver, Resolution};
 use cassmail_mail::{Address, Domain};
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{
@@ -13,9 +14,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use super::accounts::{AdminResult, Administration, READS_AT_ONCE, RetentionChange};
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
-use crate::directory::Resolution;
 use crate::outbound::signing::forget_keys;
-use crate::policy::quota::Receiver;
 
 /// Numbers of accounts and aliases.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

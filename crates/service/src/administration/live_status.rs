@@ -4,13 +4,13 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use cassmail_directory::Directory;
 use cassmail_mail::{AccountId, Address, Clock};
 use cassmail_store::{
     AdminName, Administrator, DomainAccess, LoginService, Records as _, Store, StoreResult,
 };
 
 use super::admin_login::{AdminLogins, id_of_administrator};
-use crate::directory::Directory;
 use crate::login::Logins;
 use crate::login::throttle::{ThrottleKey, Throttled};
 use crate::pop3::Pop3Service;

@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_directory::Receiver;
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
 use cassmail_store::{
     BodyReader, DomainEntry, ErrorKind, Records as _, RemovedBy, Store, StoreError, Timeout, Usage,
@@ -17,7 +18,7 @@ use cassmail_telemetry::{Outcome, event};
 use super::accounts::{AdminResult, Administration};
 use super::error::AdministrationError;
 use crate::import::{ListedImports, list_mailbox};
-use crate::policy::quota::{QuotaUsage, Receiver};
+use crate::policy::quota::QuotaUsage;
 
 /// How long a removal may take.
 const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));

@@ -2,14 +2,13 @@
 
 use std::ops::ControlFlow;
 
+use cassmail_directory::Receiver;
 use cassmail_mail::{Address, Domain};
 use cassmail_store::{Bound, DomainEntry, Quota, Records as _};
 
 use super::accounts::{AdminResult, Administration};
 use super::error::AdministrationError;
-use crate::policy::quota::{
-    QuotaLimits, QuotaUsage, Receiver, RecountMode, RecountReport, recount,
-};
+use crate::policy::quota::{QuotaLimits, QuotaUsage, RecountMode, RecountReport, recount};
 
 /// A change of a quota. Outer `None`: no change. Inner `None`: as the rule above says.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cassmail_directory::{Resolution, postmaster_of};
 use cassmail_mail::{Address, Domain};
 use cassmail_store::{
     AddressEntry, AddressFilter, DomainEntry, NewAlias, Records as _, StoreError,
@@ -12,7 +13,6 @@ use cassmail_store::{
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::accounts::{AdminResult, Administration, READS_AT_ONCE};
-use crate::directory::{Resolution, postmaster_of};
 
 /// An entry that names an address as a target of mail.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,13 +7,12 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_directory::Directory;
 use cassmail_mail::{AccountId, Address, Clock, MessageId, Network, UnixTime};
 use cassmail_store::{
     AddressEntry, EventId, EventKind, ResolvedRecipient, Search, Store, StoreResult, TraceEvent,
     TraceKey, TraceQuery,
 };
-
-use crate::directory::Directory;
 
 /// Events per read.
 const PAGE: usize = 200;

@@ -19,6 +19,7 @@ mod upgrades;
 use std::error::Error;
 use std::sync::Arc;
 
+use cassmail_directory::Directory;
 use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, Moment, Secret, hex};
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{
@@ -29,7 +30,6 @@ use cassmail_wire::Source;
 use cassmail_wire::sasl::scram::{ScramKeys, ScramProof, ScramStart};
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof, saslprep};
 
-use crate::directory::Directory;
 use crate::old_server::{OldMailboxes, OldServerError};
 use oauth::OAuthTokens;
 use open_logins::{LoginBasis, OpenLogin, OpenLogins};

@@ -9,13 +9,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use cassmail_directory::Directory;
 use cassmail_mail::AccountId;
 use cassmail_store::{Credentials, Store, StoreResult};
 use futures_util::task::AtomicWaker;
 use futures_util::{StreamExt as _, stream};
 use parking_lot::{Mutex, MutexGuard};
-
-use crate::directory::Directory;
 
 /// Time between two checks. Each costs one read for each account with an open session.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(3);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_directory::Directory;
 use cassmail_mail::{Address, Clock, Domain, Moment, ReversePath};
 use cassmail_smtp::server::AuthorRefusal;
 use cassmail_store::{
@@ -13,7 +14,6 @@ use parking_lot::Mutex;
 
 use super::provider::organization;
 use super::return_address::{restore, rewrite};
-use crate::directory::Directory;
 
 /// Keys are read again after this time: another node may have created one.
 const KEPT: Duration = Duration::from_mins(1);

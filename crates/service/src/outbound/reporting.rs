@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use cassmail_directory::{Resolution, is_local_user};
 use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{
     AccountId, Address, Delivery, Domain, MessageId, Needs, Owner, RemoteDelivery, RemoteReply,
@@ -21,8 +22,6 @@ use super::report::{self, HeaderCopy, Report, ReportKind, Returned};
 use super::retry::begun_at;
 use super::signing::TextToSign;
 use super::text_scan::{OutgoingText, TextScan};
-use crate::directory::Resolution;
-use crate::relays::is_local_user;
 
 /// How long storing a report may take.
 pub(super) const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));

@@ -7,6 +7,7 @@ use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+use cassmail_directory::{Directory, Resolution};
 use cassmail_dns::{LookupError, MailHost, Resolver};
 use cassmail_mail::{Address, Domain, EnhancedStatus, RemoteReply, TlsNeed};
 use cassmail_smtp::client::TlsUse;
@@ -21,7 +22,6 @@ use super::provider::provider_name;
 use super::scheduler::Servers;
 use super::smarthost_login::SmarthostLogin;
 use super::tls_rule::{Distrust, RuleSource, ServerTrust, TlsRule};
-use crate::directory::{Directory, Resolution};
 use crate::services::OutboundSetup;
 use crate::smtp::SmtpService;
 
@@ -464,6 +464,7 @@ fn digest(kind: &str, parts: &[impl AsRef<str>]) -> u64 {
 mod tests {
     use std::collections::BTreeSet;
 
+    use cassmail_directory::{CacheTtl, DirectoryOptions, LocalPartCase};
     use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
     use cassmail_mail::ManualClock;
     use cassmail_store::{
@@ -471,8 +472,6 @@ mod tests {
     };
 
     use super::*;
-    use crate::directory::{DirectoryOptions, LocalPartCase};
-    use crate::lookup_cache::CacheTtl;
     use crate::outbound::testing::ACCEPTED_AT;
 
     const TABLE: &str = "

@@ -1,12 +1,10 @@
 //! The rule for the senders and authors of mail to other servers. They trust that a server lets
 //! its users write only in their own names.
 
+use cassmail_directory::{Directory, Resolution, is_local_user};
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_smtp::server::{AuthorRefusal, ForeignAuthor};
 use cassmail_store::{RecordRows, StoreResult, further_senders};
-
-use crate::directory::{Directory, Resolution};
-use crate::relays::is_local_user;
 
 /// At most this many addresses in `From`: each is looked up.
 const MOST: usize = 20;

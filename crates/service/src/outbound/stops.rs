@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use cassmail_directory::is_local_user;
 use cassmail_mail::{
     AccountId, Address, EntryId, MessageId, QueueHint, RecipientResult, ReversePath, TlsNeed,
 };
@@ -23,7 +24,6 @@ use super::queue_control::QueueAction;
 use super::queue_reader::PAGE;
 use super::route::{Route, provider_key};
 use super::sender_watch::{Judgement, Suspicion};
-use crate::relays::is_local_user;
 
 /// The time between two readings of what other processes have changed.
 const EVERY: Duration = Duration::from_mins(1);

@@ -2,6 +2,7 @@
 //! gets the message. Only a report that cannot be delivered is given up.
 
 use bytes::Bytes;
+use cassmail_directory::{Receiver, Resolution};
 use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{Address, Delivery, MessageId, Owner, RemoteReply, ReversePath};
 use cassmail_store::{ErrorKind, QueueEntry, StoreResult, delivered_size};
@@ -12,8 +13,7 @@ use super::report::ReportKind;
 use super::reporting::TIMEOUT;
 use super::return_address::is_return_address;
 use super::verdict::Blame;
-use crate::directory::Resolution;
-use crate::policy::quota::{IncomingCopy, Receiver};
+use crate::policy::quota::IncomingCopy;
 
 /// Recipients for which a message has failed permanently, with the reasons.
 type Failures = [(Address, RemoteReply)];

@@ -1,12 +1,12 @@
 //! Local names: addresses such as `root` and `root@localhost`, which mean a user of this machine.
 
+use cassmail_directory::Resolution;
 use cassmail_mail::{Address, LocalPart};
 use cassmail_sendmail::{GivenAddress, is_user};
 use cassmail_smtp::server::Recipient;
 use cassmail_store::StoreResult;
 
 use super::PickupOptions;
-use crate::directory::Resolution;
 use crate::smtp::SmtpService;
 
 /// Names that programs expect on every machine: those of RFC 2142, and of a usual `/etc/aliases`.

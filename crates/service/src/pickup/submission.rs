@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use cassmail_directory::Resolution;
 use cassmail_headers::date;
 use cassmail_mail::{Address, LocalPart, ReversePath};
 use cassmail_sendmail::{
@@ -16,7 +17,6 @@ use cassmail_telemetry::event;
 
 use super::session::{LocalSession, Mail, Reply};
 use super::{Deferral, PickupOptions};
-use crate::directory::Resolution;
 use crate::outbound::sender_rules::is_own_sender;
 use crate::relays::RelayAccount;
 use crate::smtp::SmtpService;

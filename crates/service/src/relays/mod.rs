@@ -9,17 +9,12 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use cassmail_directory::{CacheTtl, Directory, LookupCache, local_user_id};
 use cassmail_mail::{AccountId, Address, Clock, LocalPart};
 use cassmail_store::{Store, StoreResult, put_relay, relays};
 use parking_lot::Mutex;
 
-use crate::directory::Directory;
-use crate::lookup_cache::{CacheTtl, LookupCache};
-
 pub use client::{LocalUser, RelayClient, RelayClientError, RelayNetwork};
-
-/// The generation in the IDs of local users. Those of accounts begin at 1.
-const LOCAL_USER_GENERATION: u64 = 0;
 
 /// Every relay client with its account.
 type RelayTable = Arc<[(RelayClient, AccountId)]>;
@@ -55,16 +50,11 @@ impl RelayAccount {
     /// the queue watches and holds their mail.
     pub(crate) fn local_user(address: Address) -> Self {
         Self {
-            id: AccountId::of(&address, LOCAL_USER_GENERATION),
+            id: local_user_id(&address),
             address,
             may_send: true,
         }
     }
-}
-
-/// Whether an ID is that of the local user with this address, and not of an account.
-pub(crate) fn is_local_user(id: AccountId, address: &Address) -> bool {
-    id == AccountId::of(address, LOCAL_USER_GENERATION)
 }
 
 /// Reads and changes relays.

@@ -6,6 +6,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cassmail_directory::{Destinations, Receiver, Resolution};
 use cassmail_mail::{AccountId, Address, Moment, RcptOptions, ReversePath, Stored};
 use cassmail_smtp::Verb;
 use cassmail_smtp::server::{
@@ -24,12 +25,10 @@ use cassmail_wire::{CloseReason, Handler, Peer};
 use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction, incoming};
 use super::without_login::{RateUsage, WithoutLogin};
 use super::{SmtpService, copies};
-use crate::directory::{Destinations, Resolution};
 use crate::events::Event;
 use crate::login::open_logins::OpenLogin;
 use crate::login::{LoggedIn, LoginFailure};
 use crate::outbound::sender_rules::is_own_sender;
-use crate::policy::quota::Receiver;
 use crate::policy::rate_limits::MailSource;
 use crate::policy::session_count::SessionGuard;
 use crate::smtp::message::IncomingMessage;

@@ -6,9 +6,8 @@
 
 use std::collections::{HashMap, HashSet};
 
+use cassmail_directory::Receiver;
 use cassmail_mail::{AccountId, Address};
-
-use crate::policy::quota::Receiver;
 
 /// A mailbox gets at most this many copies of one message. Further recipients are refused, and the
 /// client is asked to send another message.

@@ -3,6 +3,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use cassmail_directory::{Destinations, Resolution};
 use cassmail_mail::{
     AccountId, Address, Forward, QueuePart, RemoteDelivery, ReversePath, SenderOptions,
 };
@@ -12,7 +13,6 @@ use cassmail_store::{AliasSenders, Queue, StoreResult};
 use super::SmtpService;
 use super::connection::SmtpHandler;
 use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction};
-use crate::directory::{Destinations, Resolution};
 use crate::outbound::forwarding::{ForwardedMessage, mark_of};
 use crate::outbound::remote_recipients::queue_parts;
 use crate::outbound::return_address::is_return_address;

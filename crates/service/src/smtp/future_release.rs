@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cassmail_directory::Destinations;
 use cassmail_mail::{Address, LateMail, UnixTime};
 use cassmail_smtp::server::{
     FutureRelease, Hold, Recipient, RecipientRefusal, Sender, SenderRefusal,
@@ -11,7 +12,6 @@ use jiff::Timestamp;
 
 use super::SmtpService;
 use super::connection::SmtpHandler;
-use crate::directory::Destinations;
 use crate::outbound::retry::later;
 
 /// Messages are held back for this time at most. With the time for attempts, that is less than

@@ -28,10 +28,10 @@ mod without_login;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use cassmail_directory::Directory;
 use cassmail_mail::{AccountId, Clock, IdMinter, MessageId};
 use cassmail_store::Store;
 
-use crate::directory::Directory;
 use crate::events::Events;
 use crate::login::Logins;
 use crate::outbound::Outbound;

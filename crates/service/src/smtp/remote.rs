@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cassmail_directory::Destinations;
 use cassmail_mail::{
     AccountId, Address, Delivery, Domain, MessageId, Moment, RemoteDelivery, SenderOptions, Stored,
     UnixTime,
@@ -17,7 +18,6 @@ use super::connection::SmtpHandler;
 use super::message::IncomingMessage;
 use super::outgoing_copy::OutgoingTexts;
 use super::transaction::{OutgoingMessage, Transaction};
-use crate::directory::Destinations;
 use crate::outbound::Outbound;
 use crate::outbound::recipient_check::{PATIENCE, RecipientCheck};
 use crate::outbound::sender_rules::check_authors;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cassmail_directory::{Destinations, Directory, Receiver};
 use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{
     Address, Delivery, MessageId, Needs, Owner, RcptOptions, RemoteDelivery, ReversePath, TlsNeed,
@@ -15,9 +16,8 @@ use cassmail_wire::Peer;
 
 use super::SmtpService;
 use super::copies::{self, RecipientCopy};
-use crate::directory::{Destinations, Directory};
 use crate::outbound::report::HeaderCopy;
-use crate::policy::quota::{IncomingCopy, Receiver};
+use crate::policy::quota::IncomingCopy;
 use crate::received_header::ReceivedHeader;
 use crate::smtp::message::{IncomingMessage, OptionalSteps};
 use crate::smtp::outgoing_copy::OutgoingCopy;

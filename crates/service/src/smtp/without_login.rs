@@ -1,10 +1,11 @@
 //! Makes senders who do not log in users. From MAIL on, their mail follows the rules for users.
 
+use cassmail_directory::is_local_user;
 use cassmail_smtp::server::{Login, Sender, SenderRefusal};
 
 use super::connection::SmtpHandler;
 use super::transaction::Transaction;
-use crate::relays::{RelayAccount, is_local_user};
+use crate::relays::RelayAccount;
 
 /// What makes a client a user if it does not log in.
 #[derive(Debug, Default)]

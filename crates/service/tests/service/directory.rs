@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_service::{AdministrationError, Resolution};
+use cassmail_directory::Resolution;
+use cassmail_service::AdministrationError;
 use cassmail_store::{AccountState, At, FaultyStore, ListedKind, MemoryStore, Script, Side, Verb};
 
 use crate::node::{TestNode, address, let_others_work};

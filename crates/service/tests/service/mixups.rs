@@ -1,7 +1,8 @@
 //! Names and passwords that must not be mistaken for those of another account.
 
+use cassmail_directory::Resolution;
 use cassmail_mail::Secret;
-use cassmail_service::{NewPassword, Resolution};
+use cassmail_service::NewPassword;
 
 use crate::node::{PASSWORD, TestNode, address};
 

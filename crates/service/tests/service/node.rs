@@ -6,13 +6,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Waker};
 use std::time::Duration;
 
+use cassmail_directory::Directory;
 use cassmail_mail::{
     AccountId, Address, Clock, Domain, IdMinter, ManualClock, Moment, NodeId, Secret, Sleep,
     UnixTime,
 };
 use cassmail_service::{
-    Administration, Directory, DnsCheck, Logins, MailSigner, MaildropLock, NewPassword,
-    OAuthTokens, OldMailboxes, Pop3Handler, Pop3Service, Quotas, RecipientCheck, RetentionWorker,
+    Administration, DnsCheck, Logins, MailSigner, MaildropLock, NewPassword, OAuthTokens,
+    OldMailboxes, Pop3Handler, Pop3Service, Quotas, RecipientCheck, RetentionWorker,
     ServiceOptions, Services, SigningOptions, SmtpHandler, SmtpService, TraceRecorder, TraceSearch,
 };
 use cassmail_smtp::server::{Options, Role, Session as SmtpSession};

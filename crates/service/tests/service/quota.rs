@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_directory::{Receiver, Resolution};
 use cassmail_mail::{Address, Random};
-use cassmail_service::{Fullness, MaildropLock, QuotaChange, Receiver, Resolution};
+use cassmail_service::{Fullness, MaildropLock, QuotaChange};
 use cassmail_store::{
     At, Bound, ErrorKind, FaultyStore, InjectedFault, MemoryStore, Reason, Script, Store, Usage,
     Verb,

@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 
-use cassmail_service::{AdministrationError, MaildropLock, NewPassword, Resolution, TraceCriteria};
-use cassmail_service::{ForwardingChange, QuotaChange, RetentionChange};
+use cassmail_directory::Resolution;
+use cassmail_service::{
+    AdministrationError, ForwardingChange, MaildropLock, NewPassword, QuotaChange, RetentionChange,
+    TraceCriteria,
+};
 use cassmail_store::{
     At, Bound, Deputy, ErrorKind, FaultyStore, InjectedFault, MemoryStore, Reason, Script,
 };

@@ -25,6 +25,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_directory::Receiver;
 use cassmail_mail::{AccountId, Clock, MaildropEntry, MessageId};
 use cassmail_smtp::server::NoRoom;
 use cassmail_store::{CountingNode, ErrorKind, Quota, Store, StoreError, StoreResult, Usage};
@@ -52,28 +53,6 @@ pub struct QuotaOptions {
     pub node: CountingNode,
     /// At most this many mailboxes are remembered.
     pub remembered: usize,
-}
-
-/// An account that gets a message, with its quota.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Receiver {
-    /// The account.
-    pub account: AccountId,
-    /// The account's own rule, completed by that of its domain.
-    pub quota: Quota,
-    /// Whether it only gets a copy, as the deputy of another receiver. Its quota refuses nothing.
-    pub is_deputy: bool,
-}
-
-impl Receiver {
-    /// An account that gets its own mail.
-    pub fn new(account: AccountId, quota: Quota) -> Self {
-        Self {
-            account,
-            quota,
-            is_deputy: false,
-        }
-    }
 }
 
 /// A message on its way to an account.

@@ -33,7 +33,8 @@ impl CacheTtl {
     };
 
     /// One lifetime for all answers, unless there is no cache.
-    pub(crate) fn all(self, ttl: Duration) -> Self {
+    #[must_use]
+    pub fn all(self, ttl: Duration) -> Self {
         if self == Self::NONE {
             return self;
         }
@@ -47,7 +48,7 @@ impl CacheTtl {
 }
 
 /// The cache of answers by address, or by another key.
-pub(crate) struct LookupCache<V, K = Address> {
+pub struct LookupCache<V, K = Address> {
     ttl: CacheTtl,
     state: Mutex<State<V, K>>,
 }
@@ -62,10 +63,11 @@ struct State<V, K> {
 /// The age of the cache when a question was asked. If it has changed since, the answer is not
 /// cached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct CacheAge(u64);
+pub struct CacheAge(u64);
 
 impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
-    pub(crate) fn new(ttl: CacheTtl) -> Self {
+    /// An empty cache.
+    pub fn new(ttl: CacheTtl) -> Self {
         Self {
             ttl,
             state: Mutex::new(State {
@@ -76,7 +78,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     }
 
     /// The cached answer, if it is still valid; else what [`LookupCache::put`] needs.
-    pub(crate) fn get(&self, key: &K, now: Moment) -> Result<V, CacheAge> {
+    pub fn get(&self, key: &K, now: Moment) -> Result<V, CacheAge> {
         self.with(|state| match state.answers.peek(key) {
             Some(Some((answer, until))) if now < *until => Ok(answer.clone()),
             _ => Err(CacheAge(state.age)),
@@ -84,19 +86,12 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     }
 
     /// What [`LookupCache::put`] needs to replace an answer, taken before the store is asked.
-    pub(crate) fn age(&self) -> CacheAge {
+    pub fn age(&self) -> CacheAge {
         self.with(|state| CacheAge(state.age))
     }
 
     /// Caches an answer; `is_found` decides for how long.
-    pub(crate) fn put(
-        &self,
-        cache_age: CacheAge,
-        key: &K,
-        answer: &V,
-        is_found: bool,
-        now: Moment,
-    ) {
+    pub fn put(&self, cache_age: CacheAge, key: &K, answer: &V, is_found: bool, now: Moment) {
         let ttl = if is_found {
             self.ttl.found
         } else {
@@ -113,7 +108,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     }
 
     /// Removes the answer for a key.
-    pub(crate) fn remove(&self, key: &K) {
+    pub fn remove(&self, key: &K) {
         self.with(|state| {
             state.age += 1;
             if let Some(answer) = state.answers.find(key) {
@@ -123,7 +118,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     }
 
     /// Clears the cache. Answers to questions that are still open are not cached either.
-    pub(crate) fn clear(&self) {
+    pub fn clear(&self) {
         self.with(|state| {
             state.age += 1;
             state.answers = LruMap::at_most(self.ttl.most);

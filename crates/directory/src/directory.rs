@@ -16,7 +16,7 @@ use futures_util::future::try_join;
 use tokio::sync::Mutex;
 
 use crate::lookup_cache::{CacheTtl, LookupCache};
-use crate::policy::quota::Receiver;
+use crate::receiver::Receiver;
 use expansion::{AccountForwards, Expansion};
 use rules::DomainRules;
 
@@ -63,9 +63,9 @@ pub struct Destinations {
     /// These addresses at other servers, to which an alias forwards. Others only a user may name.
     pub remote: Vec<Address>,
     /// Who may write to the recipient.
-    pub(crate) senders: AliasSenders,
+    pub senders: AliasSenders,
     /// If an account forwards the mail: the accounts that the address leads to before that.
-    pub(crate) forwarded_by: Option<Vec<AccountId>>,
+    pub forwarded_by: Option<Vec<AccountId>>,
 }
 
 /// Everything to which an address leads.
@@ -81,7 +81,7 @@ struct Reached {
 
 impl Destinations {
     /// One address at another server.
-    pub(crate) fn remote(address: Address) -> Self {
+    pub fn remote(address: Address) -> Self {
         Self {
             remote: vec![address],
             ..Self::default()
@@ -90,7 +90,7 @@ impl Destinations {
 
     /// Whether the mail belongs to this account. Who only gets a copy or a forward may not write as
     /// the owner.
-    pub(crate) fn include(&self, account: AccountId) -> bool {
+    pub fn include(&self, account: AccountId) -> bool {
         if let Some(owners) = &self.forwarded_by {
             return owners.contains(&account);
         }
@@ -103,7 +103,7 @@ impl Destinations {
 const ROLES: [&str; 2] = ["postmaster", "abuse"];
 
 /// Whether an address is one of the [`ROLES`].
-pub(crate) fn is_role(address: &Address) -> bool {
+pub fn is_role(address: &Address) -> bool {
     let name = address.local().as_str();
     ROLES.iter().any(|role| name.eq_ignore_ascii_case(role))
 }
@@ -156,14 +156,15 @@ impl Directory {
     }
 
     /// A directory with the same options over another store.
-    pub(crate) fn over(&self, store: Arc<dyn Store>) -> Self {
+    #[must_use]
+    pub fn over(&self, store: Arc<dyn Store>) -> Self {
         Self::new(store, self.clock.clone(), self.options.clone()).forwarding(self.can_forward)
     }
 
     /// Lets aliases forward to other servers, if this one can send there. Otherwise such targets
     /// get nothing.
     #[must_use]
-    pub(crate) fn forwarding(self, can_forward: bool) -> Self {
+    pub fn forwarding(self, can_forward: bool) -> Self {
         Self {
             can_forward,
             ..self
@@ -171,13 +172,13 @@ impl Directory {
     }
 
     /// Whether aliases may have targets at other servers.
-    pub(crate) fn can_forward(&self) -> bool {
+    pub fn can_forward(&self) -> bool {
         self.can_forward
     }
 
     /// Clears the cache. Call it after each change of the directory, also after one whose outcome
     /// is unknown.
-    pub(crate) fn clear_cache(&self) {
+    pub fn clear_cache(&self) {
         self.recipients.clear();
         self.owners.clear();
         self.foreign.clear();
@@ -192,7 +193,7 @@ impl Directory {
     }
 
     /// The form in which a new address is kept.
-    pub(crate) fn new_name(&self, address: &Address) -> Address {
+    pub fn new_name(&self, address: &Address) -> Address {
         let folded = self.folded(address);
         folded.with_local(folded.local().composed())
     }
@@ -205,7 +206,7 @@ impl Directory {
     }
 
     /// A domain that is served, in whichever spelling it was added.
-    pub(crate) async fn domain(&self, name: &Domain) -> Result<Option<DomainEntry>, StoreError> {
+    pub async fn domain(&self, name: &Domain) -> Result<Option<DomainEntry>, StoreError> {
         for name in name.spellings() {
             if let Some(entry) = self.store.get_record::<DomainEntry>(&name).await? {
                 return Ok(Some(entry));
@@ -216,7 +217,7 @@ impl Directory {
 
     /// The entry of this very address, with its stored spelling. An entry that is in use comes
     /// first, else one that was removed.
-    pub(crate) async fn entry(
+    pub async fn entry(
         &self,
         address: &Address,
     ) -> Result<Option<(Address, AddressEntry)>, StoreError> {
@@ -256,7 +257,7 @@ impl Directory {
 
     /// [`Directory::resolve`] for mail that the queue releases: accounts have forwarded it when it
     /// was accepted.
-    pub(crate) async fn resolve_without_forwards(
+    pub async fn resolve_without_forwards(
         &self,
         address: &Address,
     ) -> Result<Resolution, StoreError> {
@@ -316,9 +317,7 @@ impl Directory {
     }
 
     /// The address that `<Postmaster>` stands for, and where its mail goes.
-    pub(crate) async fn find_postmaster(
-        &self,
-    ) -> Result<Option<(Address, Destinations)>, StoreError> {
+    pub async fn find_postmaster(&self) -> Result<Option<(Address, Destinations)>, StoreError> {
         if let Some(configured) = &self.options.postmaster
             && let Resolution::Found(to) = self.resolve(configured).await?
         {
@@ -354,7 +353,7 @@ impl Directory {
     }
 
     /// The accounts that get mail for postmaster of a domain.
-    pub(crate) async fn resolve_postmaster_of(
+    pub async fn resolve_postmaster_of(
         &self,
         domain: &DomainEntry,
     ) -> Result<Resolution, StoreError> {
@@ -389,7 +388,7 @@ impl Directory {
     }
 
     /// The same without the cache, when a cached answer has proved wrong.
-    pub(crate) async fn account_uncached(
+    pub async fn account_uncached(
         &self,
         address: &Address,
     ) -> Result<Option<AccountId>, StoreError> {
@@ -414,10 +413,7 @@ impl Directory {
     /// The ID of the account at this very address, read from the store. Changes need this one: what
     /// an administrator may do depends on the domain of the address, and an alias may deliver to
     /// another domain.
-    pub(crate) async fn account_at(
-        &self,
-        address: &Address,
-    ) -> Result<Option<AccountId>, StoreError> {
+    pub async fn account_at(&self, address: &Address) -> Result<Option<AccountId>, StoreError> {
         Ok(match self.entry(address).await? {
             Some((_, AddressEntry::Account { id, .. })) => Some(id),
             _ => None,
@@ -466,7 +462,7 @@ impl Directory {
     }
 
     /// `bob@` for `bob+lists@`; none if the address has no tag.
-    pub(crate) fn without_tag(&self, address: &Address) -> Option<Address> {
+    pub fn without_tag(&self, address: &Address) -> Option<Address> {
         let separator = self.options.tag_separator?;
         let (mailbox, _tag) = address.local().as_str().split_once(separator)?;
         Some(address.with_local(LocalPart::from_name(mailbox).ok()?))
@@ -479,7 +475,7 @@ impl Directory {
     }
 
     /// The address that gets a domain's mail for postmaster and abuse, if these do not exist.
-    pub(crate) fn postmaster_target<'a>(&'a self, domain: &'a DomainEntry) -> Option<&'a Address> {
+    pub fn postmaster_target<'a>(&'a self, domain: &'a DomainEntry) -> Option<&'a Address> {
         domain
             .postmaster
             .as_ref()
@@ -537,7 +533,7 @@ impl Directory {
 }
 
 /// The address `postmaster@` of a domain.
-pub(crate) fn postmaster_of(domain: &DomainEntry) -> Option<Address> {
+pub fn postmaster_of(domain: &DomainEntry) -> Option<Address> {
     let role = ROLES[0].parse::<LocalPart>().ok()?;
     Some(Address::new(role, domain.name.clone()))
 }

@@ -14,21 +14,18 @@ pub(super) struct DomainRules {
 
 impl Directory {
     /// Whether the domain of an account is disabled.
-    pub(crate) async fn is_disabled(&self, domain: &Domain) -> Result<bool, StoreError> {
+    pub async fn is_disabled(&self, domain: &Domain) -> Result<bool, StoreError> {
         Ok(self.rules_of(domain).await?.is_disabled)
     }
 
     /// Whether both an account and its domain are enabled.
-    pub(crate) async fn is_in_service(&self, profile: &Profile) -> Result<bool, StoreError> {
+    pub async fn is_in_service(&self, profile: &Profile) -> Result<bool, StoreError> {
         Ok(profile.state == AccountState::Enabled
             && !self.is_disabled(profile.address.domain()).await?)
     }
 
     /// The sending limits of an account, completed by those of its domain.
-    pub(crate) async fn sending_limits(
-        &self,
-        account: AccountId,
-    ) -> Result<SendingLimits, StoreError> {
+    pub async fn sending_limits(&self, account: AccountId) -> Result<SendingLimits, StoreError> {
         let now = self.clock.now();
         let cache_age = match self.sending_limits.get(&account, now) {
             Ok(limits) => return Ok(limits),

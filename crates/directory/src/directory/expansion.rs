@@ -10,7 +10,7 @@ use cassmail_store::{
 };
 
 use super::{Destinations, Directory, MAX_ALIAS_DEPTH, Reached, Resolution};
-use crate::policy::quota::Receiver;
+use crate::receiver::Receiver;
 
 /// Whether the forwards of accounts apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,0 +1,26 @@
+//! An account as the receiver of a message.
+
+use cassmail_mail::AccountId;
+use cassmail_store::Quota;
+
+/// An account that gets a message, with its quota.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Receiver {
+    /// The account.
+    pub account: AccountId,
+    /// The account's own rule, completed by that of its domain.
+    pub quota: Quota,
+    /// Whether it only gets a copy, as the deputy of another receiver. Its quota refuses nothing.
+    pub is_deputy: bool,
+}
+
+impl Receiver {
+    /// An account that gets its own mail.
+    pub fn new(account: AccountId, quota: Quota) -> Self {
+        Self {
+            account,
+            quota,
+            is_deputy: false,
+        }
+    }
+}
