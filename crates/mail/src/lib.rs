@@ -34,6 +34,7 @@ mod priority;
 mod queue;
 mod random;
 mod receipt;
+mod recipient_list;
 mod reject_reason;
 mod remote;
 mod secret;
@@ -57,6 +58,7 @@ pub use priority::Priority;
 pub use queue::{EntryId, EntryIdError, QueueHint, QueuePart, RemoteDelivery};
 pub use random::Random;
 pub use receipt::{Removed, Stored};
+pub use recipient_list::{MAX_LISTED_RECIPIENTS, recipient_list};
 pub use reject_reason::RejectReason;
 pub use remote::{
     EnhancedStatus, EnhancedStatusError, Needs, RecipientResult, RemoteReply, Sent, TlsNeed,

@@ -70,7 +70,8 @@ impl Services {
         }
         let outbound = self.outbound.clone().map(|outbound| {
             let (sender, local) = (Arc::clone(&outbound), Arc::clone(&self.smtp));
-            let task = tokio::spawn(async move { sender.run(&local).await });
+            let loopback = move |peer| local.loopback_handler(peer);
+            let task = tokio::spawn(async move { sender.run(loopback).await });
             (outbound, task)
         });
         let recorder = self.recorder.clone().map(|recorder| {

@@ -6,7 +6,10 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Address, Clock, MessageId, Moment, RejectReason, ReversePath};
+use cassmail_mail::{
+    Address, Clock, MAX_LISTED_RECIPIENTS, MessageId, Moment, RejectReason, ReversePath,
+    recipient_list,
+};
 use cassmail_smtp::{Class, Verb};
 use cassmail_store::{
     AcceptedMessage, ErrorKind, EventKind, MailboxMessage, Reason, RefusedCommand, RemovedBy,
@@ -122,7 +125,7 @@ impl Events {
                     event = name::SMTP_MESSAGE_STORED, session.id = %peer.session,
                     message.id = %message.message, client.address = %client,
                     mail.from = %message.reverse_path,
-                    mail.to = %listed(message.recipients.iter().map(|to| to.named.as_ref())),
+                    mail.to = %recipient_list(message.recipients.iter().map(|to| to.named.as_ref())),
                     mail.size = message.size
                 );
                 // Each copy is a message of its own when it is fetched and removed.
@@ -150,15 +153,16 @@ impl Events {
                     event = name::OUTBOUND_NOTIFIED, session.id = %peer.session,
                     message.id = %notice.message, report.id = %notice.report,
                     mail.from = %notice.reverse_path,
-                    mail.to = %listed(notice.recipients.iter().map(Some))
+                    mail.to = %recipient_list(notice.recipients.iter().map(Some))
                 );
                 self.record(peer, || EventKind::Notified(notice));
             }
             Event::SmtpRefused(note, transaction) => {
                 metrics.refusal(self.protocol, !note.reply.is_server_error());
                 let from = |of: &Transaction| of.sender.reverse_path.to_string();
-                let to =
-                    |of: &Transaction| listed(of.recipients.iter().map(|to| to.named.as_ref()));
+                let to = |of: &Transaction| {
+                    recipient_list(of.recipients.iter().map(|to| to.named.as_ref()))
+                };
                 // One line per refusal: client, envelope, rule, reply, session.
                 tracing::info!(
                     event = name::SMTP_REFUSED, session.id = %peer.session,
@@ -272,26 +276,6 @@ fn label(class: Class) -> ReplyClass {
     }
 }
 
-/// Recipients of a message in a log line or a record, at most: a thousand would flood them.
-const SHOWN: usize = 10;
-
-/// The first recipients; none is `<Postmaster>`.
-pub(crate) fn listed<'a>(recipients: impl Iterator<Item = Option<&'a Address>>) -> String {
-    let mut text = String::new();
-    for (number, named) in recipients.enumerate() {
-        match number {
-            0 => {}
-            SHOWN => return text + " and more",
-            _ => text.push(' '),
-        }
-        match named {
-            Some(address) => text += &address.to_string(),
-            None => text += "postmaster",
-        }
-    }
-    text
-}
-
 fn or_empty(user: Option<&Address>) -> String {
     user.map(ToString::to_string).unwrap_or_default()
 }
@@ -319,7 +303,7 @@ fn refused_by_smtp(
         // The refusal of one recipient does not concern the others.
         recipients: match recipient {
             Some(_) => Vec::new(),
-            None => accepted.take(SHOWN).collect(),
+            None => accepted.take(MAX_LISTED_RECIPIENTS).collect(),
         },
         about: note.about,
         recipient,

@@ -17,7 +17,6 @@
 mod activity;
 mod administration;
 mod background_tasks;
-mod cpu_work;
 mod events;
 mod import;
 mod login;
@@ -52,7 +51,6 @@ pub use administration::{
 };
 pub use administration::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
 pub use background_tasks::BackgroundTasks;
-pub use cpu_work::CpuWork;
 pub use import::{
     BackupMessage, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter,
     Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ReusedIds,
@@ -69,14 +67,16 @@ pub use login::{LoggedIn, LoginFailure, LoginOptions, Logins};
 pub use old_server::{
     FetchHandler, FetchedMail, OldMailboxes, OldServerError, OldServerSession, OldServers,
 };
+pub use outbound::CpuWork;
 pub use outbound::dns_check::{DnsCheck, DnsRecord, RecipientRoute, RecordState, RouteHost};
 pub use outbound::line_folder::LineFolder;
 pub use outbound::recipient_check::RecipientCheck;
 pub use outbound::signing::{MailSigner, SigningOptions};
 pub use outbound::{
     DestinationLine, DestinationState, DomainRoute, Outbound, OutboundHandler, OutboundMode,
-    OutboundOptions, QueueAction, QueueView, Smarthost, SmarthostLogin, SmarthostTls, StsPolicy,
-    StsPolicyError, TlsReportRecord, TlsReportRecordError, TokenSource, WaitingByAge,
+    OutboundOptions, OutboundSetup, QueueAction, QueueView, Smarthost, SmarthostLogin,
+    SmarthostTls, StsPolicy, StsPolicyError, TlsReportRecord, TlsReportRecordError, TokenSource,
+    WaitingByAge,
 };
 pub use pickup::{Pickup, PickupOptions};
 pub use policy::quota::{
@@ -90,7 +90,7 @@ pub use policy::retention::{
 };
 pub use pop3::{MaildropLock, Pop3Handler, Pop3Options, Pop3Service};
 pub use relays::{LocalUser, Proxies, RelayClient, RelayClientError, RelayNetwork};
-pub use services::{OutboundSetup, ServiceOptions, Services};
+pub use services::{ServiceOptions, Services};
 pub use smtp::{HeaderEnd, SmtpHandler, SmtpOptions, SmtpService};
 pub use submission::HeaderCompletion;
 pub use trace_recorder::{TraceRecorder, TraceRecorderOptions};

@@ -1,21 +1,17 @@
 //! Composes the services over one store.
 
-use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cassmail_directory::{CacheTtl, Directory, DirectoryOptions, LocalPartCase, LookupCache};
-use cassmail_dns::Resolver;
 use cassmail_mail::{Clock, IdMinter};
 use cassmail_store::{CountingNode, Store};
 use cassmail_telemetry::{Metrics, Protocol};
-use cassmail_wire::HttpsClient;
 
 use crate::administration::{
     AdminAccounts, AdminLogins, Administration, AuditLog, LiveStatus, TraceSearch,
 };
-use crate::cpu_work::CpuWork;
 use crate::events::Events;
 use crate::import::Importer;
 use crate::login::login_delay::LoginDelay;
@@ -28,7 +24,7 @@ use crate::old_server::OldMailboxes;
 use crate::outbound::dns_check::DnsCheck;
 use crate::outbound::forwarding::Forwarder;
 use crate::outbound::signing::{MailSigner, SigningOptions};
-use crate::outbound::{Outbound, OutboundOptions};
+use crate::outbound::{CpuWork, Outbound, OutboundSetup};
 use crate::policy::account_policy::AccountPolicies;
 use crate::policy::quota::{FullForLong, QuotaLimits, QuotaOptions, Quotas};
 use crate::policy::rate_limits::{RateLimits, RateOptions};
@@ -65,27 +61,6 @@ pub struct ServiceOptions {
     pub audit: Duration,
     /// Sending to other servers, if the store has a queue.
     pub outbound: Option<OutboundSetup>,
-}
-
-/// What mail to other servers needs.
-#[derive(Clone)]
-pub struct OutboundSetup {
-    /// Looks up their names.
-    pub resolver: Arc<dyn Resolver>,
-    /// Fetches the policies of their domains (MTA-STS). Without it, only those are known that the
-    /// store has.
-    pub web: Option<Arc<dyn HttpsClient>>,
-    /// How mail is sent.
-    pub options: OutboundOptions,
-}
-
-impl fmt::Debug for OutboundSetup {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shown = f.debug_struct("OutboundSetup");
-        shown
-            .field("options", &self.options)
-            .finish_non_exhaustive()
-    }
 }
 
 /// All services that decide about mail, logins and accounts.
@@ -241,13 +216,13 @@ impl Services {
         let outbound = match &options.outbound {
             Some(setup) if store.queue().is_some() => {
                 let random = getrandom::u64().map_err(no_randomness)?;
-                let outbound = Arc::new(Outbound::new(&smtp, setup.clone(), random));
-                smtp.send_with(outbound.clone());
-                Some(outbound)
+                Some(smtp.create_outbound(setup.clone(), random))
             }
             _ => None,
         };
-        let dns_check = options.outbound.map(|setup| DnsCheck::new(&smtp, setup));
+        let dns_check = options
+            .outbound
+            .map(|setup| DnsCheck::new(smtp.outbound_context(), setup, outbound.as_deref()));
         let pop3 = Arc::new(Pop3Service {
             events: events(Protocol::Pop3),
             store: store.clone(),

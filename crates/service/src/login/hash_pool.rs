@@ -14,7 +14,7 @@ use std::{io, thread};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::cpu_work::CpuWork;
+use crate::outbound::CpuWork;
 
 /// The memory of a hash. The next hash uses it again.
 pub(crate) type Memory = Vec<argon2::Block>;

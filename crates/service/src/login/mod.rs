@@ -20,7 +20,7 @@ use std::error::Error;
 use std::sync::Arc;
 
 use cassmail_directory::Directory;
-use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, Moment, Secret, hex};
+use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, Moment, Secret};
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{
     AccountState, Credentials, LoginService, Profile, Quota, Retention, Store, StoreError,
@@ -31,6 +31,7 @@ use cassmail_wire::sasl::scram::{ScramKeys, ScramProof, ScramStart};
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof, saslprep};
 
 use crate::old_server::{OldMailboxes, OldServerError};
+use crate::outbound::scram_nonce;
 use oauth::OAuthTokens;
 use open_logins::{LoginBasis, OpenLogin, OpenLogins};
 use password::{PasswordError, Passwords};
@@ -170,7 +171,7 @@ impl Logins {
         };
         let credentials = found.as_ref().map(|found| &found.credentials);
         let begin = self.passwords.scram_parameters(&name, credentials);
-        let nonce = nonce().map_err(LoginFailure::fault)?;
+        let nonce = scram_nonce().map_err(LoginFailure::fault)?;
         Ok(ScramStart {
             nonce,
             salt: begin.salt,
@@ -587,11 +588,4 @@ fn match_scram(
                 app_password: name.cloned(),
             })
         })
-}
-
-/// One side's part of a nonce: 144 random bits, in hexadecimal.
-pub(crate) fn nonce() -> Result<String, getrandom::Error> {
-    let mut random = [0; 18];
-    getrandom::fill(&mut random)?;
-    Ok(hex(&random))
 }

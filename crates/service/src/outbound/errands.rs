@@ -15,11 +15,10 @@ use super::conclusion::AttemptFacts;
 use super::connections::ConnectionId;
 use super::events::queue_failed;
 use super::handler::OutboundHandler;
-use super::loopback;
+use super::loopback::{self, LocalServer};
 use super::route::{Host, NoRoute, RemoteRoute, Route};
 use super::scheduler::Servers;
 use super::sender_watch::Suspicion;
-use crate::smtp::SmtpService;
 
 /// Errands at the same time, at most. Most wait for the DNS or the store.
 const AT_ONCE: usize = 64;
@@ -37,7 +36,7 @@ pub(super) enum Errand {
 
 impl Outbound {
     /// Does errands until this process stops.
-    pub(super) async fn run_errands(self: &Arc<Self>, local: &Arc<SmtpService>) {
+    pub(super) async fn run_errands(self: &Arc<Self>, local: &impl LocalServer) {
         let mut running = FuturesUnordered::new();
         loop {
             while running.len() < AT_ONCE && !self.is_stopping() {
@@ -56,7 +55,7 @@ impl Outbound {
         }
     }
 
-    async fn run_errand(self: &Arc<Self>, errand: Errand, local: &Arc<SmtpService>) {
+    async fn run_errand(self: &Arc<Self>, errand: Errand, local: &impl LocalServer) {
         match errand {
             Errand::Open(id, entries) => self.open(id, entries, local).await,
             Errand::HoldSender(account, sender, suspicion) => {
@@ -70,7 +69,7 @@ impl Outbound {
         self: &Arc<Self>,
         id: ConnectionId,
         entries: Vec<EntryId>,
-        local: &Arc<SmtpService>,
+        local: &impl LocalServer,
     ) {
         let Some(batch) = self.read_batch(entries).await else {
             return self.close(id);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use cassmail_dns::ProofError;
-use cassmail_mail::{Address, Domain, MessageId, RecipientResult, RemoteReply};
+use cassmail_mail::{Address, Domain, MessageId, RecipientResult, RemoteReply, recipient_list};
 use cassmail_smtp::client::Note;
 use cassmail_store::{
     Attempt, EventKind, HeldSender, QueueEntry, RemoteAttempt, SenderNotice, StoreError,
@@ -12,17 +12,16 @@ use cassmail_store::{
 use cassmail_telemetry::{DeliveryResult, Metrics, chain, event as name};
 
 use super::conclusion::Results;
+use super::context::TraceSink;
 use super::mta_sts::FetchError;
 use super::retry::released_at;
 use super::tls_reports::{ReportError, ReportPlace};
-use crate::events::listed;
-use crate::trace_recorder::TraceRecorder;
 
 /// Where events go.
 pub(super) struct OutboundEvents {
     pub(super) metrics: Arc<Metrics>,
     /// None if no message trace is kept.
-    pub(super) recorder: Option<Arc<TraceRecorder>>,
+    pub(super) trace: Option<TraceSink>,
 }
 
 /// The kinds of results, in the order in which they are reported.
@@ -100,7 +99,7 @@ impl OutboundEvents {
         let recipients = recipients.iter().map(|(to, _)| to);
         tracing::info!(
             event = name::OUTBOUND_NOTIFIED, message.id = %entry.id.message,
-            mail.from = %entry.reverse_path, mail.to = %listed(recipients.clone().map(Some)),
+            mail.from = %entry.reverse_path, mail.to = %recipient_list(recipients.clone().map(Some)),
             report.id = %report
         );
         self.record(|| {
@@ -122,7 +121,7 @@ impl OutboundEvents {
     ) {
         tracing::info!(
             event = name::OUTBOUND_KEPT, message.id = %entry.id.message, copy.id = %copy,
-            mail.to = %listed(failed.iter().map(|(to, _)| Some(to))),
+            mail.to = %recipient_list(failed.iter().map(|(to, _)| Some(to))),
             "forwarded message not accepted, the postmaster gets it"
         );
         self.record_end(entry, failed, &format!("the postmaster has it as {copy}"));
@@ -135,7 +134,7 @@ impl OutboundEvents {
         tracing::warn!(
             event = name::OUTBOUND_GIVEN_UP, message.id = %entry.id.message,
             mail.from = %entry.reverse_path,
-            mail.to = %listed(failed.iter().map(|(to, _)| Some(to))), "message {reason}"
+            mail.to = %recipient_list(failed.iter().map(|(to, _)| Some(to))), "message {reason}"
         );
         self.record_end(entry, failed, reason);
     }
@@ -188,8 +187,8 @@ impl OutboundEvents {
     }
 
     fn record(&self, kind: impl FnOnce() -> EventKind) {
-        if let Some(recorder) = &self.recorder {
-            recorder.record(None, kind());
+        if let Some(trace) = &self.trace {
+            trace(kind());
         }
     }
 }
@@ -276,7 +275,7 @@ fn log(
     };
     tracing::info!(
         event, message.id = %entry.id.message, mail.from = %entry.reverse_path,
-        mail.to = %listed(recipients.iter().map(Some)), attempt = attempt.number,
+        mail.to = %recipient_list(recipients.iter().map(Some)), attempt = attempt.number,
         server = attempt.server, reply = %reply
     );
 }

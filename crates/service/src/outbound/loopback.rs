@@ -20,7 +20,6 @@ use super::connections::ConnectionId;
 use super::handler::OutboundHandler;
 use super::route::{Host, RemoteRoute};
 use super::scheduler::Servers;
-use crate::smtp::SmtpService;
 
 /// The part of the scheduler for this server.
 const LOCAL: Servers = Servers {
@@ -29,12 +28,23 @@ const LOCAL: Servers = Servers {
     is_smarthost: false,
 };
 
+/// Creates the handlers of server sessions that accept mail for this server.
+pub(super) trait LocalServer {
+    fn handler(&self, peer: Peer) -> impl Handler<Session = server::Session>;
+}
+
+impl<H: Handler<Session = server::Session>, F: Fn(Peer) -> H> LocalServer for F {
+    fn handler(&self, peer: Peer) -> impl Handler<Session = server::Session> {
+        self(peer)
+    }
+}
+
 /// Delivers a batch to the mailboxes of this server.
 pub(super) async fn deliver(
     outbound: &Arc<Outbound>,
     id: ConnectionId,
     batch: Batch,
-    service: &Arc<SmtpService>,
+    local: &impl LocalServer,
 ) {
     let address = SocketAddr::from(([127, 0, 0, 1], 0));
     let peer = Peer {
@@ -67,7 +77,7 @@ pub(super) async fn deliver(
     let mut handler = OutboundHandler::new(outbound.clone(), id, route, batch);
     handler.go_to(0);
     let mut client = Side::new(client, handler);
-    let mut server = Side::new(server, service.loopback_handler(peer));
+    let mut server = Side::new(server, local.handler(peer));
     connect(&mut client, &mut server, &*outbound.clock).await;
     let Side {
         session,

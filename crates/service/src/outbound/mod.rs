@@ -22,6 +22,8 @@ mod batch;
 mod census;
 mod conclusion;
 mod connections;
+mod context;
+mod cpu_work;
 mod dispatch;
 pub(crate) mod dns_check;
 mod errands;
@@ -54,7 +56,6 @@ pub(crate) mod retry;
 pub(crate) mod return_address;
 mod route;
 mod scheduler;
-pub(crate) mod sender_rules;
 mod sender_watch;
 mod settle;
 pub(crate) mod signing;
@@ -77,15 +78,14 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock, Domain, EntryId, Moment, Random, UnixTime};
 use cassmail_smtp::client::Session;
+use cassmail_smtp::server;
 use cassmail_store::{ErrorKind, Queue, Reason, SendingStops, Store, StoreError, StoreResult};
-use cassmail_wire::{ConnectionEnd, ConnectionRequest, ConnectionRequests, HttpsClient};
+use cassmail_wire::{
+    ConnectionEnd, ConnectionRequest, ConnectionRequests, Handler, HttpsClient, Peer,
+};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
-use crate::policy::quota::Quotas;
-use crate::policy::retention::TrustedClock;
-use crate::services::OutboundSetup;
-use crate::smtp::SmtpService;
 use activity::Activity;
 use census::Census;
 use connections::ConnectionId;
@@ -105,12 +105,14 @@ use suppression::UnknownRecipients;
 use tls_reports::TlsReports;
 
 pub use census::WaitingByAge;
+pub use context::{EndReservation, MailboxQuotas, OutboundContext, OutboundSetup, TraceSink};
+pub use cpu_work::CpuWork;
 pub use handler::OutboundHandler;
 pub use mta_sts::{StsPolicy, StsPolicyError};
 pub use options::{DomainRoute, OutboundMode, OutboundOptions, Smarthost, SmarthostTls};
 pub use queue_control::QueueAction;
 pub use queue_view::{DestinationLine, DestinationState, QueueView};
-pub use smarthost_login::{SmarthostLogin, TokenSource};
+pub use smarthost_login::{SmarthostLogin, TokenSource, scram_nonce};
 pub use tls_reports::{TlsReportRecord, TlsReportRecordError};
 
 /// Entries in memory, at most. Each needs about half a KiB.
@@ -132,10 +134,10 @@ const REMEMBERED: usize = 10_000;
 pub struct Outbound {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
-    trusted_clock: Arc<TrustedClock>,
+    trusted_time: Box<dyn Fn() -> UnixTime + Send + Sync>,
     router: Router,
     forwarder: Arc<Forwarder>,
-    quotas: Arc<Quotas>,
+    quotas: Arc<dyn MailboxQuotas>,
     options: OutboundOptions,
     events: OutboundEvents,
     state: Mutex<State>,
@@ -190,14 +192,13 @@ struct State {
 }
 
 impl Outbound {
-    /// Sends mail that `service` accepts, which also has to know it: [`SmtpService::send_with`].
-    /// `random` is any random number. Nothing happens before [`Outbound::run`].
-    pub fn new(service: &SmtpService, setup: OutboundSetup, random: u64) -> Self {
-        let router = Router::new(service, &setup);
+    /// Creates the sender. `seed` is any random number. Nothing happens before [`Outbound::run`].
+    pub fn new(context: OutboundContext, setup: OutboundSetup, seed: u64) -> Self {
+        let router = Router::new(&context, &setup);
         let tls_reports = TlsReports::new(
-            service.store.clone(),
+            context.store.clone(),
             setup.resolver,
-            service.clock.clone(),
+            context.clock.clone(),
             setup.options.hostname.clone(),
         );
         let options = setup.options;
@@ -211,15 +212,15 @@ impl Outbound {
         // There are never more requests than connections.
         let (requests, requested) = mpsc::channel(limits.connections);
         Self {
-            store: service.store.clone(),
-            clock: service.clock.clone(),
-            trusted_clock: service.trusted_clock.clone(),
+            store: context.store,
+            clock: context.clock,
+            trusted_time: context.trusted_time,
             router,
-            forwarder: service.forwarder.clone(),
-            quotas: service.quotas.clone(),
+            forwarder: context.forwarder,
+            quotas: context.quotas,
             events: OutboundEvents {
-                metrics: service.events.metrics.clone(),
-                recorder: service.events.recorder.clone(),
+                metrics: context.metrics,
+                trace: context.trace,
             },
             state: Mutex::new(State {
                 scheduler: Scheduler::new(limits),
@@ -228,7 +229,7 @@ impl Outbound {
                 unknown: UnknownRecipients::new(REMEMBERED),
                 new_messages: NewMessages::default(),
                 next_entries: NextEntries::new(),
-                random: Random::new(random),
+                random: Random::new(seed),
                 errands: VecDeque::new(),
                 put_off: VecDeque::new(),
                 activities: HashMap::new(),
@@ -245,7 +246,7 @@ impl Outbound {
             changing_stops: tokio::sync::Mutex::default(),
             other_nodes: Mutex::default(),
             tls_reports,
-            signer: service.signer.clone(),
+            signer: context.signer,
             web: setup.web,
             requests,
             requested: tokio::sync::Mutex::new(requested),
@@ -255,12 +256,16 @@ impl Outbound {
     }
 
     /// Reads the queue and decides about its entries. Mail for domains that have been added to this
-    /// server is passed to `local`. Ends after [`Outbound::stop`], when nothing is left to record.
-    pub async fn run(self: &Arc<Self>, local: &Arc<SmtpService>) {
+    /// server goes to a server session whose handler `local` creates. Ends after
+    /// [`Outbound::stop`], when nothing is left to record.
+    pub async fn run<H>(self: &Arc<Self>, local: impl Fn(Peer) -> H)
+    where
+        H: Handler<Session = server::Session>,
+    {
         self.read_stops().await;
         tokio::join!(
             self.read_queue(),
-            self.run_errands(local),
+            self.run_errands(&local),
             self.put_entries_off(),
             self.count_queue(),
             self.follow_stops(),
@@ -370,7 +375,7 @@ impl Outbound {
 
     /// The time by which entries age. It goes on steadily while the clock contradicts the store.
     pub(crate) fn time(&self) -> UnixTime {
-        self.trusted_clock.time()
+        (self.trusted_time)()
     }
 }
 

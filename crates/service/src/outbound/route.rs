@@ -15,6 +15,7 @@ use cassmail_store::StoreError;
 use cassmail_wire::{CertificateCheck, ServerIdentity};
 use sha2::{Digest as _, Sha256};
 
+use super::context::{OutboundContext, OutboundSetup};
 use super::host_rules::{HostRules, need_mark};
 use super::mta_sts::StsPolicies;
 use super::options::{OutboundOptions, Smarthost, SmarthostTls, canonical};
@@ -22,8 +23,6 @@ use super::provider::provider_name;
 use super::scheduler::Servers;
 use super::smarthost_login::SmarthostLogin;
 use super::tls_rule::{Distrust, RuleSource, ServerTrust, TlsRule};
-use crate::services::OutboundSetup;
-use crate::smtp::SmtpService;
 
 /// The ports of mail servers, and those for submission with TLS from the first byte (RFC 8314 3.3)
 /// and with STARTTLS (RFC 6409 3.1).
@@ -154,17 +153,17 @@ pub(super) struct Router {
 }
 
 impl Router {
-    pub(super) fn new(service: &SmtpService, setup: &OutboundSetup) -> Self {
+    pub(super) fn new(context: &OutboundContext, setup: &OutboundSetup) -> Self {
         let policies = StsPolicies::new(
-            service.store.clone(),
+            context.store.clone(),
             setup.resolver.clone(),
             setup.web.clone(),
-            service.clock.clone(),
+            context.clock.clone(),
         );
         Self {
             resolver: setup.resolver.clone(),
             policies: Arc::new(policies),
-            directory: service.directory.clone(),
+            directory: context.directory.clone(),
         }
     }
 

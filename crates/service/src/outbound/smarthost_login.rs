@@ -3,11 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use cassmail_mail::Secret;
+use cassmail_mail::{Secret, hex};
 use cassmail_smtp::client::Login;
 use cassmail_wire::sasl::Credentials;
-
-use crate::login::nonce;
 
 /// What a smarthost wants.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +39,7 @@ impl SmarthostLogin {
         Ok(match self {
             Self::Password(credentials) => Login::Password {
                 credentials: credentials.clone(),
-                nonce: nonce()
+                nonce: scram_nonce()
                     .map_err(|error| format!("no random numbers for the login: {error}"))?,
             },
             Self::Token { user, token } => Login::Token {
@@ -72,3 +70,10 @@ impl PartialEq for TokenSource {
 }
 
 impl Eq for TokenSource {}
+
+/// One side's part of a SCRAM nonce: 144 random bits, in hexadecimal.
+pub fn scram_nonce() -> Result<String, getrandom::Error> {
+    let mut random = [0; 18];
+    getrandom::fill(&mut random)?;
+    Ok(hex(&random))
+}

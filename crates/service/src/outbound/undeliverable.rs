@@ -13,7 +13,6 @@ use super::report::ReportKind;
 use super::reporting::TIMEOUT;
 use super::return_address::is_return_address;
 use super::verdict::Blame;
-use crate::policy::quota::IncomingCopy;
 
 /// Recipients for which a message has failed permanently, with the reasons.
 type Failures = [(Address, RemoteReply)];
@@ -73,11 +72,12 @@ impl Outbound {
         let fields = fields_for(entry, failure);
         let alias = entry.forward().map(|forward| forward.alias.clone());
         let octets = delivered_size(entry.size + fields.len() as u64, alias.as_ref());
-        let copy = |&receiver| IncomingCopy { receiver, octets };
-        let copies: Vec<_> = receivers.iter().map(copy).collect();
+        if receivers.is_empty() {
+            return Ok(false);
+        }
         // Unlike a report, it needs room: strangers decide how much of it there is.
-        let reservation = self.quotas.reserve(&copies).await.ok();
-        let Some(reservation) = reservation.filter(|_| !copies.is_empty()) else {
+        let reservation = self.quotas.clone().reserve_room(&receivers, octets);
+        let Some(end_reservation) = reservation.await else {
             return Ok(false);
         };
         self.make_recent(entry).await?;
@@ -100,7 +100,7 @@ impl Outbound {
         let entry = &*entry;
         let store = || self.store_copy(entry, id, fields.clone(), delivery.clone());
         let stored = self.until_certain(store).await;
-        reservation.settle(&stored);
+        end_reservation(&stored);
         match stored.map_err(|error| (error.kind(), error)) {
             Ok(()) | Err((ErrorKind::Conflict, _)) => {
                 self.events.kept(entry, id, failed);

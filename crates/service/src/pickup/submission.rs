@@ -17,9 +17,9 @@ use cassmail_telemetry::event;
 
 use super::session::{LocalSession, Mail, Reply};
 use super::{Deferral, PickupOptions};
-use crate::outbound::sender_rules::is_own_sender;
 use crate::relays::RelayAccount;
 use crate::smtp::SmtpService;
+use crate::smtp::sender_rules::is_own_sender;
 
 /// The reply for a local name that no one has.
 const UNKNOWN_NAME: &str = "550 5.1.1 Recipient address rejected: User unknown";

@@ -22,13 +22,13 @@ use cassmail_wire::sasl::scram::ScramStart;
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess};
 use cassmail_wire::{CloseReason, Handler, Peer};
 
+use super::sender_rules::is_own_sender;
 use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction, incoming};
 use super::without_login::{RateUsage, WithoutLogin};
 use super::{SmtpService, copies};
 use crate::events::Event;
 use crate::login::open_logins::OpenLogin;
 use crate::login::{LoggedIn, LoginFailure};
-use crate::outbound::sender_rules::is_own_sender;
 use crate::policy::rate_limits::MailSource;
 use crate::policy::session_count::SessionGuard;
 use crate::smtp::message::IncomingMessage;
@@ -53,7 +53,7 @@ impl SmtpService {
     }
 
     /// A handler for mail that the queue delivers to this server.
-    pub(crate) fn loopback_handler(self: &Arc<Self>, peer: Peer) -> SmtpHandler {
+    pub fn loopback_handler(self: &Arc<Self>, peer: Peer) -> SmtpHandler {
         SmtpHandler {
             is_loopback: true,
             ..self.handler(peer)

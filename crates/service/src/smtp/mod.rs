@@ -22,6 +22,8 @@ mod header_end;
 mod message;
 mod outgoing_copy;
 mod remote;
+pub(crate) mod sender_rules;
+mod sending;
 mod transaction;
 mod without_login;
 
@@ -92,13 +94,6 @@ pub struct SmtpService {
 }
 
 impl SmtpService {
-    /// Lets accepted messages be sent to other servers at once. Without this, they wait until their
-    /// queue is read.
-    pub fn send_with(&self, outbound: Arc<Outbound>) {
-        // There is one for each process.
-        let _ = self.outbound.set(outbound);
-    }
-
     /// The number of open SMTP sessions of each account that has logged in.
     pub(crate) fn sessions(&self) -> Vec<(AccountId, usize)> {
         self.session_counter.all()

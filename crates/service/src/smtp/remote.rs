@@ -17,10 +17,10 @@ use super::SmtpService;
 use super::connection::SmtpHandler;
 use super::message::IncomingMessage;
 use super::outgoing_copy::OutgoingTexts;
+use super::sender_rules::check_authors;
 use super::transaction::{OutgoingMessage, Transaction};
 use crate::outbound::Outbound;
 use crate::outbound::recipient_check::{PATIENCE, RecipientCheck};
-use crate::outbound::sender_rules::check_authors;
 use crate::outbound::signing::TextToSign;
 use crate::outbound::text_scan::OutgoingText;
 

@@ -24,9 +24,9 @@ use cassmail_store::{AppPassword, Credentials};
 use cassmail_wire::sasl::saslprep;
 use cassmail_wire::sasl::scram::ScramKeys;
 
-use crate::cpu_work::CpuWork;
 use crate::login::hash_pool::Memory;
 use crate::login::salt::{SaltSecret, Salts, ScramParameters};
+use crate::outbound::CpuWork;
 use argon2id::{decoy, hash};
 pub(crate) use schemes::BCRYPT_SHA256;
 use schemes::{DigestSalt, Hash};

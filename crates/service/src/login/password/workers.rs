@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 use super::PasswordError;
-use crate::cpu_work::CpuWork;
 use crate::login::hash_pool::{HashPool, Memory};
+use crate::outbound::CpuWork;
 
 /// Computes a few hashes at once, and lets a few more wait.
 pub(super) struct HashWorkers {

@@ -12,12 +12,12 @@ use cassmail_mail::{Address, Clock, TlsNeed};
 use cassmail_smtp::client::TlsUse;
 use cassmail_telemetry::chain;
 
+use super::Outbound;
+use super::context::{OutboundContext, OutboundSetup};
 use super::options::OutboundOptions;
 use super::route::{NoRoute, Route, Router};
 use super::signing::MailSigner;
 use super::tls_rule::RuleSource;
-use crate::services::OutboundSetup;
-use crate::smtp::SmtpService;
 
 /// A record of the DNS, as it should be and as it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -126,15 +126,18 @@ impl DnsRecord {
 }
 
 impl DnsCheck {
-    /// If the service sends mail, both share what is known of other domains.
-    pub(crate) fn new(service: &SmtpService, setup: OutboundSetup) -> Self {
-        let outbound = service.outbound.get();
+    /// If there is an `outbound`, both share the MTA-STS policies of other domains.
+    pub fn new(
+        context: OutboundContext,
+        setup: OutboundSetup,
+        outbound: Option<&Outbound>,
+    ) -> Self {
         let router = outbound.map(|outbound| outbound.router.clone());
         Self {
-            router: router.unwrap_or_else(|| Router::new(service, &setup)),
+            router: router.unwrap_or_else(|| Router::new(&context, &setup)),
             options: setup.options,
-            signer: service.signer.clone(),
-            clock: service.clock.clone(),
+            signer: context.signer,
+            clock: context.clock,
         }
     }
 

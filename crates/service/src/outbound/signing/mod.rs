@@ -29,7 +29,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinError;
 
-use crate::cpu_work::CpuWork;
+use crate::outbound::CpuWork;
 pub(crate) use domain_keys::{DomainKey, DomainKeys, UnreadableKey, UnusableKey};
 pub(super) use unsigned_text::text_for;
 

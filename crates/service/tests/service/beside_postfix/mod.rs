@@ -84,8 +84,7 @@ impl Sender {
             web: None,
             options,
         };
-        let outbound = Arc::new(Outbound::new(&node.smtp_service, setup, 7));
-        node.smtp_service.send_with(outbound.clone());
+        let outbound = node.smtp_service.create_outbound(setup, 7);
         Self {
             queue: MailQueue::new(outbound.clone()),
             servers: Arc::default(),
@@ -128,7 +127,7 @@ impl Sender {
     /// Starts the tasks that send. They end with the test.
     fn start(&self) {
         let (outbound, local) = (self.outbound.clone(), self.node.smtp_service.clone());
-        tokio::spawn(async move { outbound.run(&local).await });
+        tokio::spawn(async move { outbound.run(|peer| local.loopback_handler(peer)).await });
         let (servers, clock) = (self.servers.clone(), self.node.clock.clone());
         tokio::spawn(network::connect(self.outbound.clone(), servers, clock));
     }

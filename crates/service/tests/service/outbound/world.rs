@@ -195,9 +195,7 @@ impl World {
             web: Some(web.clone()),
             options,
         };
-        let outbound = Outbound::new(&node.smtp_service, setup, 7);
-        let outbound = Arc::new(outbound);
-        node.smtp_service.send_with(outbound.clone());
+        let outbound = node.smtp_service.create_outbound(setup, 7);
         let mut world = Self {
             outbound,
             servers,
@@ -210,7 +208,7 @@ impl World {
             node,
         };
         let (outbound, local) = (world.outbound.clone(), world.node.smtp_service.clone());
-        world.spawn(async move { outbound.run(&local).await });
+        world.spawn(async move { outbound.run(|peer| local.loopback_handler(peer)).await });
         world.spawn(connect(
             world.outbound.clone(),
             world.servers.clone(),
