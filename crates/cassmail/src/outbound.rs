@@ -9,7 +9,7 @@ use cassmail_config::{Dane, OutboundMode, SecretError, Settings};
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_mail::{Network, Secret};
 use cassmail_net::{Authorities, ProcessClock, TlsClient, WebClient};
-use cassmail_service::{
+use cassmail_outbound::{
     DomainRoute, OutboundOptions, OutboundSetup, RecipientCheck, SigningOptions, Smarthost,
     SmarthostLogin, SmarthostTls, TokenSource,
 };
@@ -69,9 +69,9 @@ pub(crate) fn setup(
     let delay_notice = outbound.delay_notice.0;
     let options = OutboundOptions {
         mode: match outbound.mode {
-            OutboundMode::On => cassmail_service::OutboundMode::On,
-            OutboundMode::Hold => cassmail_service::OutboundMode::Hold,
-            OutboundMode::Off => cassmail_service::OutboundMode::Off,
+            OutboundMode::On => cassmail_outbound::OutboundMode::On,
+            OutboundMode::Hold => cassmail_outbound::OutboundMode::Hold,
+            OutboundMode::Off => cassmail_outbound::OutboundMode::Off,
         },
         own_addresses: own_addresses(settings),
         source_addresses: outbound.source_addresses.clone(),
@@ -102,7 +102,7 @@ pub(crate) fn setup(
 /// Checks the recipients at other servers that users name; none if they are refused.
 pub(crate) fn recipient_check(setup: &OutboundSetup) -> Option<RecipientCheck> {
     let options = setup.options.clone();
-    (options.mode != cassmail_service::OutboundMode::Off).then(|| {
+    (options.mode != cassmail_outbound::OutboundMode::Off).then(|| {
         RecipientCheck::new(Arc::clone(&setup.resolver), move |domain| {
             options.is_direct(domain)
         })
@@ -114,7 +114,7 @@ pub(crate) fn signing(
     settings: &Settings,
     setup: &OutboundSetup,
 ) -> Outcome<Option<SigningOptions>> {
-    if setup.options.mode == cassmail_service::OutboundMode::Off {
+    if setup.options.mode == cassmail_outbound::OutboundMode::Off {
         return Ok(None);
     }
     let secret = match &settings.store.secret_file {

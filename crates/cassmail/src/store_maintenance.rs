@@ -11,7 +11,7 @@ use cassmail_admin::{
 use cassmail_config::{OutboundMode, Settings};
 use cassmail_mail::UnixTime;
 use cassmail_net::ProcessClock;
-use cassmail_service::Outbound;
+use cassmail_outbound::Outbound;
 use cassmail_store::{Store, StoreError};
 use cassmail_store_cassandra::scrub::{Count, LastScrub};
 use cassmail_store_cassandra::{Cassandra, KnownNode, QueueDuty, QueueRole};

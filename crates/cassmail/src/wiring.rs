@@ -10,11 +10,12 @@ use cassmail_config::{BareNewline, Listener, LocalPartCase, Role, Settings, Stor
 use cassmail_directory::{CacheTtl, DirectoryOptions};
 use cassmail_mail::{Domain, IdMinter, Network, NodeId};
 use cassmail_net::{CertificateFiles, ProcessClock, ServerOptions, UnixSocket};
+use cassmail_outbound::{CpuWork, OutboundSetup};
 use cassmail_service::{
-    CpuWork, Days, FullForLong, LoginOptions, MaildropLock, OAuthOptions, OAuthTokens,
-    OutboundSetup, PasswordOptions, Pop3Options, Proxies, QuotaLimits, QuotaOptions, RateOptions,
-    RetentionLimits, RetentionMode, RetentionOptions, ScramOptions, ServiceOptions, Services,
-    SmtpOptions, ThrottleOptions, TraceRecorderOptions,
+    Days, FullForLong, LoginOptions, MaildropLock, OAuthOptions, OAuthTokens, PasswordOptions,
+    Pop3Options, Proxies, QuotaLimits, QuotaOptions, RateOptions, RetentionLimits, RetentionMode,
+    RetentionOptions, ScramOptions, ServiceOptions, Services, SmtpOptions, ThrottleOptions,
+    TraceRecorderOptions,
 };
 use cassmail_smtp::server::StartTlsOffer;
 use cassmail_store::{CountingNode, MemoryStore, Store};

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::Clock;
+use cassmail_outbound::Outbound;
 use cassmail_telemetry::event;
 use tokio::task::JoinHandle;
 
 use crate::login::{Logins, open_logins};
 use crate::old_server::OldMailboxes;
-use crate::outbound::Outbound;
 use crate::policy::quota::Quotas;
 use crate::services::Services;
 use crate::trace_recorder::TraceRecorder;

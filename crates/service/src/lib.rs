@@ -1,18 +1,18 @@
 //! Decides about mail: who may log in, who receives a message, and what administrators may change.
 //!
 //! [`Services`] composes everything. Two handlers answer the questions of the protocol sessions:
-//! [`SmtpHandler`] for SMTP, [`Pop3Handler`] for POP3.
-//! [`Logins`] verifies users, [`Administration`] changes domains, accounts and aliases,
-//! [`Quotas`] limits mailboxes, [`Importer`] imports those of other servers. [`Outbound`] sends
-//! mail to other servers. [`AdminLogins`] verifies administrators, [`AdminAccounts`] changes them,
-//! and the [`AuditLog`] records their changes. [`TraceRecorder`] records the message trace,
-//! [`TraceSearch`] searches it. [`Pickup`] submits the mail of `sendmail`.
+//! [`SmtpHandler`] for SMTP, [`Pop3Handler`] for POP3. [`Logins`] verifies users,
+//! [`Administration`] changes domains, accounts and aliases, [`Quotas`] limits mailboxes,
+//! [`Importer`] imports those of other servers. [`AdminLogins`] verifies administrators,
+//! [`AdminAccounts`] changes them, and the [`AuditLog`] records their changes. [`TraceRecorder`]
+//! records the message trace, [`TraceSearch`] searches it. [`Pickup`] submits the mail of
+//! `sendmail`.
 //!
-//! Not here, on purpose: sockets, storage engines, file formats. Time comes from a `Clock`,
-//! bodies stream to and from a `cassmail_store::Store`, and nothing here keeps a message in memory.
+//! Not here, on purpose: the lookup of addresses (`cassmail-directory`), mail to other servers
+//! after its 250 (`cassmail-outbound`), sockets, storage engines, file formats. Time comes from a
+//! `Clock`, bodies stream to and from a `Store`, and nothing here keeps a message in memory.
 //!
-//! Read first: [`SmtpHandler`] for what is done before a 250, [`Outbound`] for what other servers
-//! get afterwards, [`Pop3Handler`] for QUIT.
+//! Read first: [`SmtpHandler`] for what is done before a 250, [`Pop3Handler`] for QUIT.
 
 mod activity;
 mod administration;
@@ -21,7 +21,6 @@ mod events;
 mod import;
 mod login;
 mod old_server;
-mod outbound;
 mod pickup;
 mod policy;
 mod pop3;
@@ -66,17 +65,6 @@ pub use login::throttle::ThrottleOptions;
 pub use login::{LoggedIn, LoginFailure, LoginOptions, Logins};
 pub use old_server::{
     FetchHandler, FetchedMail, OldMailboxes, OldServerError, OldServerSession, OldServers,
-};
-pub use outbound::CpuWork;
-pub use outbound::dns_check::{DnsCheck, DnsRecord, RecipientRoute, RecordState, RouteHost};
-pub use outbound::line_folder::LineFolder;
-pub use outbound::recipient_check::RecipientCheck;
-pub use outbound::signing::{MailSigner, SigningOptions};
-pub use outbound::{
-    DestinationLine, DestinationState, DomainRoute, Outbound, OutboundHandler, OutboundMode,
-    OutboundOptions, OutboundSetup, QueueAction, QueueView, Smarthost, SmarthostLogin,
-    SmarthostTls, StsPolicy, StsPolicyError, TlsReportRecord, TlsReportRecordError, TokenSource,
-    WaitingByAge,
 };
 pub use pickup::{Pickup, PickupOptions};
 pub use policy::quota::{

@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use cassmail_directory::{CacheTtl, Directory, DirectoryOptions, LocalPartCase, LookupCache};
 use cassmail_mail::{Clock, IdMinter};
+use cassmail_outbound::{
+    CpuWork, DnsCheck, Forwarder, MailSigner, Outbound, OutboundSetup, SigningOptions,
+};
 use cassmail_store::{CountingNode, Store};
 use cassmail_telemetry::{Metrics, Protocol};
 
@@ -21,10 +24,6 @@ use crate::login::salt::SaltSecret;
 use crate::login::throttle::ThrottleOptions;
 use crate::login::{LoginOptions, Logins};
 use crate::old_server::OldMailboxes;
-use crate::outbound::dns_check::DnsCheck;
-use crate::outbound::forwarding::Forwarder;
-use crate::outbound::signing::{MailSigner, SigningOptions};
-use crate::outbound::{CpuWork, Outbound, OutboundSetup};
 use crate::policy::account_policy::AccountPolicies;
 use crate::policy::quota::{FullForLong, QuotaLimits, QuotaOptions, Quotas};
 use crate::policy::rate_limits::{RateLimits, RateOptions};

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_service::{OutboundMode, QueueAction};
+use cassmail_outbound::{OutboundMode, QueueAction};
 use cassmail_store::{Health, Queue, QueueEntry, Store as _};
 use cassmail_store_cassandra::scrub::Heal;
 

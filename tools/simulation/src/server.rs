@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use cassmail_dkim::SigningKey;
 use cassmail_mail::{IdMinter, NodeId};
-use cassmail_service::{
-    CpuWork, Days, MailQueue, Outbound, OutboundMode, OutboundOptions, OutboundSetup,
-    RecipientCheck, RetentionMode, ServiceOptions, Services, SigningOptions,
+use cassmail_outbound::{
+    CpuWork, Outbound, OutboundMode, OutboundOptions, OutboundSetup, RecipientCheck, SigningOptions,
 };
+use cassmail_service::{Days, MailQueue, RetentionMode, ServiceOptions, Services};
 use cassmail_store::{Health, Store as _};
 use cassmail_store_cassandra::{Cassandra, QueueDuty, QueueRole};
 use cassmail_telemetry::Metrics;

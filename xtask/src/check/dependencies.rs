@@ -49,21 +49,42 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
         &["fjall", "scylla", "axum"],
     ),
     (
-        "cassmail-service",
+        "cassmail-directory",
+        &["mail", "store"],
+        ENGINES_AND_SOCKETS,
+    ),
+    (
+        "cassmail-outbound",
         &[
             "mail",
             "wire",
             "dns",
             "smtp",
+            "dkim",
+            "headers",
+            "store",
+            "directory",
+            "telemetry",
+        ],
+        ENGINES_AND_SOCKETS,
+    ),
+    (
+        "cassmail-service",
+        &[
+            "mail",
+            "wire",
+            "smtp",
             "pop3",
             "dkim",
+            "directory",
+            "outbound",
             "formats",
             "sendmail",
             "store",
             "headers",
             "telemetry",
         ],
-        &["fjall", "scylla", "toml", "axum", "rustls", "socket2"],
+        ENGINES_AND_SOCKETS,
     ),
     (
         "cassmail-net",
@@ -82,7 +103,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "cassmail-admin",
-        &["mail", "store", "service", "telemetry"],
+        &["mail", "store", "outbound", "service", "telemetry"],
         &["fjall", "scylla", "rustls", "toml"],
     ),
     (
@@ -96,6 +117,8 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
             "store",
             "store-cassandra",
             "store-embedded",
+            "directory",
+            "outbound",
             "service",
             "net",
             "config",
@@ -118,6 +141,8 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
             "dkim",
             "store",
             "store-cassandra",
+            "directory",
+            "outbound",
             "service",
             "telemetry",
             "seeded-random",
@@ -138,6 +163,8 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
             "store",
             "store-cassandra",
             "store-embedded",
+            "directory",
+            "outbound",
             "service",
             "headers",
             "dkim",
@@ -161,6 +188,9 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
 const RUNTIMES: &[&str] = &[
     "tokio", "fjall", "scylla", "axum", "rustls", "toml", "serde", "tracing", "rustix",
 ];
+
+/// External crates that a crate of decisions must not use.
+const ENGINES_AND_SOCKETS: &[&str] = &["fjall", "scylla", "toml", "axum", "rustls", "socket2"];
 
 /// Licences of crates that may be linked into the binary.
 const LICENCES: [&str; 13] = [

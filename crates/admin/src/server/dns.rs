@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::http::StatusCode;
 use cassmail_mail::{Address, Domain};
-use cassmail_service::{DnsCheck, DnsRecord, RecipientRoute, RouteHost};
+use cassmail_outbound::{DnsCheck, DnsRecord, RecipientRoute, RouteHost};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;
@@ -22,7 +22,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
 
 impl From<DnsRecord> for RecordInfo {
     fn from(record: DnsRecord) -> Self {
-        use cassmail_service::RecordState as State;
+        use cassmail_outbound::RecordState as State;
         Self {
             kind: record.kind.to_owned(),
             name: record.name,

@@ -34,9 +34,10 @@ use std::sync::{Arc, LazyLock};
 use axum::Router;
 use axum::http::{StatusCode, Uri};
 use cassmail_mail::Clock;
+use cassmail_outbound::DnsCheck;
 use cassmail_service::{
-    AdminAccounts, Administration, AuditLog, DnsCheck, Importer, LiveStatus, MailQueue,
-    RetentionWorker, Services, TraceSearch,
+    AdminAccounts, Administration, AuditLog, Importer, LiveStatus, MailQueue, RetentionWorker,
+    Services, TraceSearch,
 };
 
 pub use description::description;

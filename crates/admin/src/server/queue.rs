@@ -6,10 +6,8 @@ use axum::Json;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use cassmail_mail::{Address, EntryId, RemoteReply, ReversePath, UnixTime};
-use cassmail_service::{
-    DestinationLine, DestinationState, MailQueue, QueueAction, QueueFilter, QueueLine, QueueRange,
-    WaitingByAge,
-};
+use cassmail_outbound::{DestinationLine, DestinationState, QueueAction, WaitingByAge};
+use cassmail_service::{MailQueue, QueueFilter, QueueLine, QueueRange};
 use cassmail_store::{
     AttemptRecord, DuePosition, EntryState, Notify, QueuedRecipient, RecipientState,
 };

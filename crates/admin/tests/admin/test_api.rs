@@ -17,9 +17,9 @@ use cassmail_admin::{
 };
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_mail::{Clock, IdMinter, ManualClock, Moment, NodeId, Sleep, UnixTime};
+use cassmail_outbound::{OutboundOptions, OutboundSetup};
 use cassmail_service::{
-    Days, Logins, OutboundOptions, OutboundSetup, RetentionMode, ServiceOptions, Services, Source,
-    TraceRecorder,
+    Days, Logins, RetentionMode, ServiceOptions, Services, Source, TraceRecorder,
 };
 use cassmail_store::{FaultyStore, MemoryStore, Script, Store};
 use cassmail_telemetry::{ClusterFigures, Metrics};

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use cassmail_directory::{Receiver, Resolution};
 use cassmail_mail::{Address, Domain};
+use cassmail_outbound::forget_keys;
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{
     AddressEntry, AddressFilter, Administrator, DomainAccess, DomainEntry, Quota, Records as _,
@@ -14,7 +15,6 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use super::accounts::{AdminResult, Administration, READS_AT_ONCE, RetentionChange};
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
-use crate::outbound::signing::forget_keys;
 
 /// Numbers of accounts and aliases.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

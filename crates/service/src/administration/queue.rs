@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Address, Domain, EntryId, MessageId, ReversePath, UnixTime};
+use cassmail_outbound::{Outbound, QueueAction, QueueView, may_be_for};
 use cassmail_store::{
     DomainAccess, DueEntry, DuePosition, EntryState, HeldSender, QueueEntry, StoreResult,
     SuppressedRecipient,
@@ -12,8 +13,6 @@ use cassmail_store::{
 
 use super::accounts::AdminResult;
 use super::error::AdministrationError;
-use crate::outbound::queue_control::may_be_for;
-use crate::outbound::{Outbound, QueueAction, QueueView};
 
 /// Entries that are listed at once.
 const PAGE: usize = 1000;

@@ -11,10 +11,9 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 use std::{io, thread};
 
+use cassmail_outbound::CpuWork;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
-
-use crate::outbound::CpuWork;
 
 /// The memory of a hash. The next hash uses it again.
 pub(crate) type Memory = Vec<argon2::Block>;

@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 use cassmail_directory::Directory;
 use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, Moment, Secret};
+use cassmail_outbound::scram_nonce;
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{
     AccountState, Credentials, LoginService, Profile, Quota, Retention, Store, StoreError,
@@ -31,7 +32,6 @@ use cassmail_wire::sasl::scram::{ScramKeys, ScramProof, ScramStart};
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof, saslprep};
 
 use crate::old_server::{OldMailboxes, OldServerError};
-use crate::outbound::scram_nonce;
 use oauth::OAuthTokens;
 use open_logins::{LoginBasis, OpenLogin, OpenLogins};
 use password::{PasswordError, Passwords};

@@ -10,14 +10,13 @@ use std::time::Duration;
 use cassmail_mail::{
     Address, EnhancedStatus, NotifyOn, RcptOptions, RemoteReply, ReversePath, SenderOptions,
 };
+use cassmail_outbound::{Report, ReportKind, Returned, for_accounts, store_report};
 use cassmail_store::{SenderNotice, StoreResult, Timeout};
 
 use super::SmtpService;
 use super::connection::SmtpHandler;
 use super::transaction::{AcceptedRecipient, Transaction};
 use crate::events::Event;
-use crate::outbound::report::{Report, ReportKind, Returned};
-use crate::outbound::reporting::{for_accounts, store_report};
 
 /// The client waits for its 250 meanwhile.
 const TIMEOUT: Timeout = Timeout(Duration::from_secs(10));

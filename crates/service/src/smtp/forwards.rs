@@ -7,16 +7,13 @@ use cassmail_directory::{Destinations, Resolution};
 use cassmail_mail::{
     AccountId, Address, Forward, QueuePart, RemoteDelivery, ReversePath, SenderOptions,
 };
+use cassmail_outbound::{ForwardedMessage, OutgoingText, is_return_address, mark_of, queue_parts};
 use cassmail_smtp::server::{CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal};
 use cassmail_store::{AliasSenders, Queue, StoreResult};
 
 use super::SmtpService;
 use super::connection::SmtpHandler;
 use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction};
-use crate::outbound::forwarding::{ForwardedMessage, mark_of};
-use crate::outbound::remote_recipients::queue_parts;
-use crate::outbound::return_address::is_return_address;
-use crate::outbound::text_scan::OutgoingText;
 
 impl AcceptedRecipient {
     /// The address that was named, if it is an alias or an account that forwards to other servers.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cassmail_directory::Destinations;
 use cassmail_mail::{Address, LateMail, UnixTime};
+use cassmail_outbound::later;
 use cassmail_smtp::server::{
     FutureRelease, Hold, Recipient, RecipientRefusal, Sender, SenderRefusal,
 };
@@ -12,7 +13,6 @@ use jiff::Timestamp;
 
 use super::SmtpService;
 use super::connection::SmtpHandler;
-use crate::outbound::retry::later;
 
 /// Messages are held back for this time at most. With the time for attempts, that is less than
 /// stores keep a queued message.

@@ -3,12 +3,11 @@
 use bytes::Bytes;
 use cassmail_headers::{HeaderScan, SurrogateSizer};
 use cassmail_mail::{AccountId, Delivery, MessageId, Stored, UnixTime};
+use cassmail_outbound::{HeaderCopy, OutgoingText, TextScan};
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, SmtpDetails, Store, StoreError, StoreResult, Timeout,
 };
 
-use crate::outbound::report::HeaderCopy;
-use crate::outbound::text_scan::{OutgoingText, TextScan};
 use crate::smtp::header_end::HeaderEnd;
 use crate::smtp::outgoing_copy::{OutgoingCopy, OutgoingTexts};
 use crate::submission::HeaderCompletion;

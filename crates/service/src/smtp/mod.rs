@@ -32,14 +32,11 @@ use std::time::Duration;
 
 use cassmail_directory::Directory;
 use cassmail_mail::{AccountId, Clock, IdMinter, MessageId};
+use cassmail_outbound::{Forwarder, MailSigner, Outbound, RecipientCheck};
 use cassmail_store::Store;
 
 use crate::events::Events;
 use crate::login::Logins;
-use crate::outbound::Outbound;
-use crate::outbound::forwarding::Forwarder;
-use crate::outbound::recipient_check::RecipientCheck;
-use crate::outbound::signing::MailSigner;
 use crate::policy::quota::Quotas;
 use crate::policy::rate_limits::{RateLimits, RateOptions};
 use crate::policy::retention::TrustedClock;

@@ -2,9 +2,7 @@
 
 use bytes::Bytes;
 use cassmail_dkim::Signer;
-
-use crate::outbound::line_folder::LineFolder;
-use crate::outbound::signing::TextToSign;
+use cassmail_outbound::{LineFolder, TextToSign};
 
 /// Octets that are kept, at most. Most messages are smaller, most octets are in larger ones.
 const LARGEST: usize = 64 * 1024;

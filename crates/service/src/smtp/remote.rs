@@ -8,6 +8,7 @@ use cassmail_mail::{
     AccountId, Address, Delivery, Domain, MessageId, Moment, RemoteDelivery, SenderOptions, Stored,
     UnixTime,
 };
+use cassmail_outbound::{Outbound, OutgoingText, PATIENCE, RecipientCheck, TextToSign};
 use cassmail_smtp::server::{
     AuthorRefusal, CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal, Sender,
 };
@@ -19,10 +20,6 @@ use super::message::IncomingMessage;
 use super::outgoing_copy::OutgoingTexts;
 use super::sender_rules::check_authors;
 use super::transaction::{OutgoingMessage, Transaction};
-use crate::outbound::Outbound;
-use crate::outbound::recipient_check::{PATIENCE, RecipientCheck};
-use crate::outbound::signing::TextToSign;
-use crate::outbound::text_scan::OutgoingText;
 
 impl SmtpService {
     /// The check of recipients at other servers; none if users cannot send there.

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use cassmail_directory::Receiver;
+use cassmail_outbound::{
+    EndReservation, MailboxQuotas, Outbound, OutboundContext, OutboundSetup, TraceSink,
+};
 use cassmail_store::StoreResult;
 use futures_util::future::BoxFuture;
 
 use super::SmtpService;
-use crate::outbound::{
-    EndReservation, MailboxQuotas, Outbound, OutboundContext, OutboundSetup, TraceSink,
-};
 use crate::policy::quota::{IncomingCopy, Quotas};
 
 impl SmtpService {

@@ -8,6 +8,7 @@ use cassmail_mail::{
     Address, Delivery, MessageId, Needs, Owner, RcptOptions, RemoteDelivery, ReversePath, TlsNeed,
     Uidl, UnixTime,
 };
+use cassmail_outbound::HeaderCopy;
 use cassmail_smtp::server::{Helo, Hop, Recipient, Sender};
 use cassmail_store::{
     AcceptedMessage, ResolvedRecipient, SmtpDetails, StoreResult, delivered_size,
@@ -16,7 +17,6 @@ use cassmail_wire::Peer;
 
 use super::SmtpService;
 use super::copies::{self, RecipientCopy};
-use crate::outbound::report::HeaderCopy;
 use crate::policy::quota::IncomingCopy;
 use crate::received_header::ReceivedHeader;
 use crate::smtp::message::{IncomingMessage, OptionalSteps};

@@ -34,7 +34,7 @@ impl AdminTest {
             iterations: 1,
             parallelism: 1,
             workers: 1,
-            cpu_work: cassmail_service::CpuWork::OffThread,
+            cpu_work: cassmail_outbound::CpuWork::OffThread,
             queue: 1,
             min_length: 8,
             scram: None,

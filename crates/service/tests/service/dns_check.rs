@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use cassmail_service::{
+use cassmail_outbound::{
     DnsCheck, DnsRecord, OutboundOptions, OutboundSetup, RecipientRoute, RecordState, Smarthost,
     SmarthostTls,
 };

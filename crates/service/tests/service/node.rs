@@ -11,10 +11,11 @@ use cassmail_mail::{
     AccountId, Address, Clock, Domain, IdMinter, ManualClock, Moment, NodeId, Secret, Sleep,
     UnixTime,
 };
+use cassmail_outbound::{DnsCheck, MailSigner, RecipientCheck, SigningOptions};
 use cassmail_service::{
-    Administration, DnsCheck, Logins, MailSigner, MaildropLock, NewPassword, OAuthTokens,
-    OldMailboxes, Pop3Handler, Pop3Service, Quotas, RecipientCheck, RetentionWorker,
-    ServiceOptions, Services, SigningOptions, SmtpHandler, SmtpService, TraceRecorder, TraceSearch,
+    Administration, Logins, MaildropLock, NewPassword, OAuthTokens, OldMailboxes, Pop3Handler,
+    Pop3Service, Quotas, RetentionWorker, ServiceOptions, Services, SmtpHandler, SmtpService,
+    TraceRecorder, TraceSearch,
 };
 use cassmail_smtp::server::{Options, Role, Session as SmtpSession};
 use cassmail_store::{MemoryStore, Store};

@@ -18,7 +18,8 @@ mod world;
 use std::time::Duration;
 
 use cassmail_mail::{Clock as _, EntryId};
-use cassmail_service::{DestinationState, DomainRoute, Smarthost, SmarthostTls, TraceCriteria};
+use cassmail_outbound::{DestinationState, DomainRoute, Smarthost, SmarthostTls};
+use cassmail_service::TraceCriteria;
 use cassmail_store::{
     At, EntryState, ErrorKind, EventKind, InjectedFault, Notify, Reason, Side, Verb,
 };

@@ -10,7 +10,8 @@ use cassmail_dns::{
     Resolver,
 };
 use cassmail_mail::{Domain, Needs, QueueHint, TlsNeed, UnixTime};
-use cassmail_service::{RecipientCheck, SendersChange, ServiceOptions};
+use cassmail_outbound::RecipientCheck;
+use cassmail_service::{SendersChange, ServiceOptions};
 use cassmail_store::ErrorKind::{Indeterminate, Unavailable};
 use cassmail_store::{
     At, EventKind, FaultyStore, InjectedFault, MemoryStore, QueueEntry, Reason, Script, TraceKey,

@@ -17,7 +17,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_dkim::{KeyName, SigningKey};
 use cassmail_dns::Resolver;
-use cassmail_service::{LineFolder, RecipientCheck, ServiceOptions, SigningOptions};
+use cassmail_outbound::{LineFolder, RecipientCheck, SigningOptions};
+use cassmail_service::ServiceOptions;
 use cassmail_store::{
     At, ErrorKind, FaultyStore, InjectedFault, MemoryStore, Reason, Script, StoreSecret, StoredKey,
     Verb, signing_keys,

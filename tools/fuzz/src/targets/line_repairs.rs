@@ -3,7 +3,8 @@
 
 use bytes::Bytes;
 use cassmail_mail::Random;
-use cassmail_service::{HeaderEnd, LineFolder};
+use cassmail_outbound::LineFolder;
+use cassmail_service::HeaderEnd;
 
 use super::Target;
 use crate::corpus::messages;

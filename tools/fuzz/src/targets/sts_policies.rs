@@ -1,7 +1,7 @@
 //! MTA-STS policies, which any domain can publish: what is read is written and read again as the
 //! same, and a policy of a few octets never becomes a large one.
 
-use cassmail_service::StsPolicy;
+use cassmail_outbound::StsPolicy;
 
 use super::Target;
 

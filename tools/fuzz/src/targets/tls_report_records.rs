@@ -1,7 +1,7 @@
 //! Records with which any domain can ask for reports about TLS: what is read is written and read
 //! again as the same.
 
-use cassmail_service::TlsReportRecord;
+use cassmail_outbound::TlsReportRecord;
 
 use super::Target;
 

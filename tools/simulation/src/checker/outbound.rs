@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_service::OutboundMode;
+use cassmail_outbound::OutboundMode;
 
 use super::{Disturbances, Message, Verdict, has_text, require};
 use crate::history::Timestamp;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver, Resolver};
 use cassmail_mail::Clock as _;
-use cassmail_service::OutboundHandler;
+use cassmail_outbound::OutboundHandler;
 use cassmail_smtp::client::Session;
 use cassmail_wire::{
     ConnectionEnd, ConnectionRequests as _, Handler as _, ProtocolSession as _, Step,

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use cassmail_service::OutboundMode;
+use cassmail_outbound::OutboundMode;
 
 use super::{Length, Plan, any_mode, clock_error};
 use crate::cassandra::{Cql, Failure, NodeState};

@@ -8,7 +8,7 @@ mod faults;
 use std::fmt;
 use std::time::Duration;
 
-use cassmail_service::OutboundMode;
+use cassmail_outbound::OutboundMode;
 
 use crate::cassandra::Layout;
 use crate::process::machine_name;

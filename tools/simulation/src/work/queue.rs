@@ -1,6 +1,7 @@
 //! What administrators do with the queue: list, hold, release, retry, cancel.
 
-use cassmail_service::{QueueAction, QueueFilter, QueueRange};
+use cassmail_outbound::QueueAction;
+use cassmail_service::{QueueFilter, QueueRange};
 use cassmail_store::{DomainAccess, Notify, QueueEntry, StoreResult};
 
 use crate::random::Random;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use cassmail_service::OutboundMode;
+use cassmail_outbound::OutboundMode;
 use tokio::sync::Notify;
 
 use crate::plan::{MachinePlan, Settings};

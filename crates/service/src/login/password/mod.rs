@@ -20,13 +20,13 @@ use std::sync::Arc;
 
 use argon2::{Algorithm, Params};
 use cassmail_mail::{Domain, Secret};
+use cassmail_outbound::CpuWork;
 use cassmail_store::{AppPassword, Credentials};
 use cassmail_wire::sasl::saslprep;
 use cassmail_wire::sasl::scram::ScramKeys;
 
 use crate::login::hash_pool::Memory;
 use crate::login::salt::{SaltSecret, Salts, ScramParameters};
-use crate::outbound::CpuWork;
 use argon2id::{decoy, hash};
 pub(crate) use schemes::BCRYPT_SHA256;
 use schemes::{DigestSalt, Hash};

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use cassmail_outbound::CpuWork;
 use tokio::sync::Semaphore;
 
 use super::PasswordError;
 use crate::login::hash_pool::{HashPool, Memory};
-use crate::outbound::CpuWork;
 
 /// Computes a few hashes at once, and lets a few more wait.
 pub(super) struct HashWorkers {

@@ -10,14 +10,15 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_mail::{Clock as _, Secret};
+use cassmail_outbound::{
+    DomainRoute, Outbound, OutboundOptions, OutboundSetup, QueueAction, RecipientCheck,
+    SigningOptions, Smarthost, SmarthostLogin, SmarthostTls,
+};
 use cassmail_sending_cases::{
     Case, Comparison, DOMAIN, Observer, Origin, POSTMASTER, Record, SMARTHOST_PASSWORD,
     SMARTHOST_USER, SenderState, Servers, cases, zone,
 };
-use cassmail_service::{
-    DomainRoute, MailQueue, Outbound, OutboundOptions, OutboundSetup, QueueAction, QueueFilter,
-    QueueLine, QueueRange, RecipientCheck, SigningOptions, Smarthost, SmarthostLogin, SmarthostTls,
-};
+use cassmail_service::{MailQueue, QueueFilter, QueueLine, QueueRange};
 use cassmail_store::{DomainAccess, MemoryStore};
 use cassmail_wire::sasl::Credentials;
 

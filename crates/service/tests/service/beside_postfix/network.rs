@@ -4,8 +4,8 @@ use std::mem::take;
 use std::sync::Arc;
 
 use cassmail_mail::Clock as _;
+use cassmail_outbound::{Outbound, OutboundHandler};
 use cassmail_sending_cases::{Host, Next, Reach, Servers, Session as ServerSession, all_hosts};
-use cassmail_service::{Outbound, OutboundHandler};
 use cassmail_smtp::client::Session;
 use cassmail_wire::{
     CertificateCheck, ConnectFailure, ConnectionEnd, ConnectionRequest, ConnectionRequests as _,

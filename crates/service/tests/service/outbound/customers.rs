@@ -7,7 +7,8 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_mail::{Random, ReversePath};
-use cassmail_service::{MailQueue, QueueAction};
+use cassmail_outbound::QueueAction;
+use cassmail_service::MailQueue;
 use cassmail_store::{DomainAccess, Notify, QueueEntry, signing_keys};
 
 use super::remote_servers::Behaviour::Replies;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use cassmail_service::OutboundOptions;
+use cassmail_outbound::OutboundOptions;
 use cassmail_store::ErrorKind::{Indeterminate, Unavailable};
 use cassmail_store::{At, InjectedFault, Reason, Side};
 

@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use cassmail_mail::{Clock as _, UnixTime};
-use cassmail_service::{MailQueue, OutboundMode, QueueAction, QueueFilter, QueueRange};
+use cassmail_outbound::{OutboundMode, QueueAction};
+use cassmail_service::{MailQueue, QueueFilter, QueueRange};
 use cassmail_store::{At, DomainAccess, Side, Verb};
 
 use super::world::World;

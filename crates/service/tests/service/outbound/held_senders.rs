@@ -1,6 +1,7 @@
 //! Accounts whose password was probably stolen, and disabled ones, send nothing.
 
-use cassmail_service::{MailQueue, QueueAction, QueueFilter, QueueRange};
+use cassmail_outbound::QueueAction;
+use cassmail_service::{MailQueue, QueueFilter, QueueRange};
 use cassmail_store::{AccountState, DomainAccess};
 
 use super::remote_servers::Behaviour;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_service::DestinationState;
+use cassmail_outbound::DestinationState;
 
 use super::remote_servers::Behaviour;
 use super::world::World;

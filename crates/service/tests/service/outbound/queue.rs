@@ -1,10 +1,8 @@
 //! Administrators see and change the mail that waits.
 
 use cassmail_mail::{Clock as _, EntryId, MessageId};
-use cassmail_service::{
-    AdministrationError, DestinationState, MailQueue, OutboundMode, QueueAction, QueueFilter,
-    QueueRange,
-};
+use cassmail_outbound::{DestinationState, OutboundMode, QueueAction};
+use cassmail_service::{AdministrationError, MailQueue, QueueFilter, QueueRange};
 use cassmail_store::{DomainAccess, EntryState, Notify};
 
 use super::remote_servers::Behaviour;

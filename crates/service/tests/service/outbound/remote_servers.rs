@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use cassmail_mail::Clock as _;
-use cassmail_service::OutboundHandler;
+use cassmail_outbound::OutboundHandler;
 use cassmail_smtp::client::Session;
 use cassmail_wire::{
     CertificateCheck, CloseReason, ConnectFailure, ConnectionEnd, Handler, ProtocolSession, Step,

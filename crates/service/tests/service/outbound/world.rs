@@ -14,7 +14,7 @@ use cassmail_mail::{
     AccountId, Address, Clock, Delivery, IdMinter, MessageId, Needs, NodeId, QueueHint, QueuePart,
     RemoteDelivery, ReversePath, SenderOptions, TlsNeed,
 };
-use cassmail_service::{
+use cassmail_outbound::{
     Outbound, OutboundHandler, OutboundOptions, OutboundSetup, RecipientCheck, SigningOptions,
 };
 use cassmail_smtp::client::Session;

@@ -1,0 +1,171 @@
+//! Suppresses addresses at other servers that do not exist: who writes to many of them looks like a
+//! spammer.
+
+use std::time::Duration;
+
+use cassmail_mail::{Address, EnhancedStatus, LruMap, Moment, RecipientResult, RemoteReply};
+use cassmail_store::{SendingStops, StoreResult, SuppressedRecipient, sending_stops};
+
+use crate::Outbound;
+use crate::deliver::conclusion::Results;
+use crate::deliver::errands::Errand;
+use crate::events::queue_failed;
+use crate::queue::retry::later;
+
+/// Rejections after which an address is suppressed ...
+const REJECTIONS: u32 = 3;
+
+/// ... if there is at least this time between the first and the last: its server may have had a bad
+/// day.
+const APART: Duration = Duration::from_hours(24);
+
+/// How long it is suppressed. Then its server is asked again.
+const SUPPRESSED: Duration = Duration::from_hours(30 * 24);
+
+/// Suppressed addresses, at most. The oldest ones make room.
+const MOST: usize = 1000;
+
+/// Such an address does not exist, or is disabled (RFC 3463 3.2, 3.3).
+const UNKNOWN: [EnhancedStatus; 3] = [
+    EnhancedStatus::new(5, 1, 1),
+    EnhancedStatus::new(5, 1, 6),
+    EnhancedStatus::new(5, 2, 1),
+];
+
+/// Counts rejected addresses.
+#[derive(Debug)]
+pub(crate) struct UnknownRecipients(LruMap<Address, Rejections>);
+
+#[derive(Debug, Default)]
+struct Rejections {
+    count: u32,
+    first: Moment,
+}
+
+impl UnknownRecipients {
+    pub(crate) fn new(remembered: usize) -> Self {
+        Self(LruMap::at_most(remembered))
+    }
+
+    /// Notes the result for an address; returns the reply if it is to be suppressed.
+    fn note(&mut self, to: &Address, result: &RecipientResult, now: Moment) -> Option<RemoteReply> {
+        let reply = match result {
+            RecipientResult::Sent(_) => {
+                *self.0.find(to)? = Rejections::default();
+                return None;
+            }
+            RecipientResult::Rejected(reply) if reply.code().is_some() => reply,
+            _ => return None,
+        };
+        let status = reply.status()?;
+        if !UNKNOWN.contains(&status) {
+            return None;
+        }
+        let rejections = self.0.entry(to);
+        if rejections.count == 0 {
+            rejections.first = now;
+        }
+        rejections.count += 1;
+        let is_certain = rejections.count >= REJECTIONS && now.since(rejections.first) >= APART;
+        is_certain.then(|| reply.clone())
+    }
+}
+
+impl Outbound {
+    /// Notes which addresses do not exist.
+    pub(crate) fn watch_recipients(&self, results: &Results) {
+        let now = self.now();
+        let mut state = self.state();
+        for (to, result) in results {
+            let to = to.canonical();
+            if let Some(reply) = state.unknown.note(&to, result, now) {
+                state.errands.push_back(Errand::Suppress(to, reply));
+                self.has_errands.notify_one();
+            }
+        }
+    }
+
+    /// Lets users write to an address no more.
+    pub(crate) async fn suppress(&self, address: Address, reply: RemoteReply) {
+        let now = self.time();
+        let suppress = |stops: &mut SendingStops| {
+            let all = &mut stops.suppressed_recipients;
+            all.retain(|other| other.until > now && other.address != address);
+            all.push(SuppressedRecipient {
+                address,
+                until: later(now, SUPPRESSED),
+                reply: reply.to_string(),
+            });
+            let too_many = all.len().saturating_sub(MOST);
+            all.drain(..too_many);
+        };
+        // It is counted again if this fails.
+        if let Err(error) = self.change_stops(suppress).await {
+            queue_failed(&error);
+        }
+    }
+
+    /// Whether users cannot write to an address, since it does not exist.
+    pub fn is_suppressed(&self, address: &Address) -> bool {
+        let (now, stops) = (self.time(), self.stops.lock());
+        if stops.suppressed_recipients.is_empty() {
+            return false;
+        }
+        let address = address.canonical();
+        let mut all = stops.suppressed_recipients.iter();
+        all.any(|one| one.address == address && one.until > now)
+    }
+
+    /// The suppressed addresses, as the store has them.
+    pub async fn suppressed(&self) -> StoreResult<Vec<SuppressedRecipient>> {
+        let now = self.time();
+        let mut all = sending_stops(&*self.store).await?.suppressed_recipients;
+        all.retain(|one| one.until > now);
+        Ok(all)
+    }
+
+    /// Lets users write to an address again; returns whether they could not.
+    pub async fn end_suppression(&self, address: &Address) -> StoreResult<bool> {
+        let address = address.canonical();
+        let mut was_suppressed = false;
+        let end = |stops: &mut SendingStops| {
+            let all = &mut stops.suppressed_recipients;
+            let before = all.len();
+            all.retain(|one| one.address != address);
+            was_suppressed = all.len() < before;
+        };
+        self.change_stops(end).await?;
+        Ok(was_suppressed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cassmail_mail::Sent;
+
+    use super::*;
+
+    #[test]
+    fn an_address_is_suppressed_after_three_rejections_on_two_days() {
+        let ghost: Address = "ghost@far.example".parse().unwrap();
+        let rejected = |status: &str| {
+            RecipientResult::Rejected(RemoteReply::new(550, status.parse().ok(), "no"))
+        };
+        let mut unknown = UnknownRecipients::new(10);
+        let start = Moment::default();
+        let mut note = |result: &RecipientResult, hours: u64| {
+            let now = start.after(Duration::from_hours(hours));
+            unknown.note(&ghost, result, now).is_some()
+        };
+        for hours in 0..5 {
+            assert!(!note(&rejected("5.1.1"), hours), "on one day");
+            assert!(!note(&rejected("5.7.1"), 100), "for another reason");
+        }
+        assert!(note(&rejected("5.2.1"), 24));
+        let sent = Sent::asserted_accepted(RemoteReply::new(250, None, "OK"));
+        assert!(!note(&RecipientResult::Sent(sent), 25));
+        assert!(!note(&rejected("5.1.1"), 50), "counting begins again");
+        assert!(!note(&rejected("5.1.1"), 90));
+        assert!(note(&rejected("5.1.1"), 91));
+    }
+}

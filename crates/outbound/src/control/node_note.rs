@@ -1,0 +1,243 @@
+//! The format of what a node tells the others about its queue.
+//!
+//! Nodes of different versions read each other's notes: what one does not know is ignored, and what
+//! is missing has a default.
+
+use cassmail_mail::{RemoteReply, UnixTime};
+use serde::{Deserialize, Serialize};
+
+use super::census::WaitingByAge;
+use super::queue_view::{DestinationLine, DestinationState, QueueView};
+
+/// What a node tells the others.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct NodeNote {
+    /// Its part of the queue.
+    pub(crate) view: QueueView,
+    /// The providers that have refused its mail.
+    pub(crate) pauses: Vec<ProviderPause>,
+}
+
+/// A provider that wants no mail for a while.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ProviderPause {
+    pub(crate) provider: String,
+    pub(crate) until: UnixTime,
+    pub(crate) reason: RemoteReply,
+}
+
+/// Times are in microseconds since 1970.
+#[derive(Serialize, Deserialize)]
+struct NoteJson {
+    counted_at: u64,
+    #[serde(default)]
+    destinations: Vec<LineJson>,
+    #[serde(default)]
+    others: WaitingByAge,
+    #[serde(default)]
+    held: WaitingByAge,
+    #[serde(default)]
+    pauses: Vec<PauseJson>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct LineJson {
+    to: String,
+    waiting: WaitingByAge,
+    state: StateJson,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum StateJson {
+    Sending(usize),
+    Paused(u64, ReplyJson),
+    Waiting(u64, Option<ReplyJson>),
+}
+
+#[derive(Serialize, Deserialize)]
+struct PauseJson {
+    provider: String,
+    until: u64,
+    reason: ReplyJson,
+}
+
+/// The code, the enhanced status code and the text.
+#[derive(Serialize, Deserialize)]
+struct ReplyJson(Option<u16>, Option<String>, String);
+
+impl NodeNote {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let QueueView {
+            counted_at,
+            destinations,
+            others,
+            held,
+            ..
+        } = &self.view;
+        let pauses = self.pauses.iter().map(|pause| PauseJson {
+            provider: pause.provider.clone(),
+            until: pause.until.as_micros(),
+            reason: (&pause.reason).into(),
+        });
+        let json = NoteJson {
+            counted_at: counted_at.as_micros(),
+            destinations: destinations.iter().map(LineJson::from).collect(),
+            others: *others,
+            held: *held,
+            pauses: pauses.collect(),
+        };
+        serde_json::to_vec(&json).unwrap_or_default()
+    }
+
+    /// None if it cannot be read.
+    pub(crate) fn decode(note: &[u8]) -> Option<Self> {
+        let json: NoteJson = serde_json::from_slice(note).ok()?;
+        let destinations = json.destinations.into_iter().map(LineJson::read);
+        let pauses = json.pauses.into_iter().map(|pause| {
+            Some(ProviderPause {
+                provider: pause.provider,
+                until: UnixTime::from_micros(pause.until),
+                reason: pause.reason.read()?,
+            })
+        });
+        Some(Self {
+            view: QueueView {
+                counted_at: UnixTime::from_micros(json.counted_at),
+                destinations: destinations.collect::<Option<_>>()?,
+                others: json.others,
+                held: json.held,
+                missing_nodes: 0,
+            },
+            pauses: pauses.collect::<Option<_>>()?,
+        })
+    }
+}
+
+impl From<&DestinationLine> for LineJson {
+    fn from(line: &DestinationLine) -> Self {
+        Self {
+            to: line.to.clone(),
+            waiting: line.waiting,
+            state: match &line.state {
+                DestinationState::Sending(connections) => StateJson::Sending(*connections),
+                DestinationState::Paused { until, reason } => {
+                    StateJson::Paused(until.unwrap_or_default().as_micros(), reason.into())
+                }
+                DestinationState::Waiting { next_at, reason } => {
+                    StateJson::Waiting(next_at.as_micros(), reason.as_ref().map(Into::into))
+                }
+            },
+        }
+    }
+}
+
+impl LineJson {
+    fn read(self) -> Option<DestinationLine> {
+        Some(DestinationLine {
+            to: self.to,
+            waiting: self.waiting,
+            state: match self.state {
+                StateJson::Sending(connections) => DestinationState::Sending(connections),
+                StateJson::Paused(until, reason) => DestinationState::Paused {
+                    until: Some(UnixTime::from_micros(until)),
+                    reason: reason.read()?,
+                },
+                StateJson::Waiting(next_at, reason) => DestinationState::Waiting {
+                    next_at: UnixTime::from_micros(next_at),
+                    reason: match reason {
+                        Some(reason) => Some(reason.read()?),
+                        None => None,
+                    },
+                },
+            },
+        })
+    }
+}
+
+impl From<&RemoteReply> for ReplyJson {
+    fn from(reply: &RemoteReply) -> Self {
+        let status = reply.status().map(|status| status.to_string());
+        Self(reply.code(), status, reply.text().to_owned())
+    }
+}
+
+impl ReplyJson {
+    /// None if it has neither a code nor a status code.
+    fn read(self) -> Option<RemoteReply> {
+        let Self(code, status, text) = self;
+        let status = status.and_then(|status| status.parse().ok());
+        match code {
+            Some(code) => Some(RemoteReply::new(code, status, &text)),
+            None => Some(RemoteReply::missing(status?, &text)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cassmail_mail::EnhancedStatus;
+
+    use super::*;
+
+    #[test]
+    fn a_note_keeps_its_format() {
+        let at = UnixTime::from_micros;
+        let busy = RemoteReply::new(421, "4.7.0".parse().ok(), "busy");
+        let timeout = RemoteReply::missing(EnhancedStatus::new(4, 4, 1), "timeout");
+        let line = |to: &str, state| DestinationLine {
+            to: to.to_owned(),
+            waiting: [1, 2, 3, 4],
+            state,
+        };
+        let paused = DestinationState::Paused {
+            until: Some(at(9)),
+            reason: busy.clone(),
+        };
+        let waiting = |reason| DestinationState::Waiting {
+            next_at: at(8),
+            reason,
+        };
+        let note = NodeNote {
+            view: QueueView {
+                counted_at: at(7),
+                destinations: vec![
+                    line("a", DestinationState::Sending(2)),
+                    line("b", paused),
+                    line("c", waiting(Some(timeout))),
+                    line("d", waiting(None)),
+                ],
+                others: [5, 0, 0, 0],
+                held: [0, 6, 0, 0],
+                missing_nodes: 0,
+            },
+            pauses: vec![ProviderPause {
+                provider: "b".to_owned(),
+                until: at(9),
+                reason: busy,
+            }],
+        };
+        let encoded = note.encode();
+        let expected = "{\"counted_at\":7,\"destinations\":[\
+            {\"to\":\"a\",\"waiting\":[1,2,3,4],\"state\":{\"sending\":2}},\
+            {\"to\":\"b\",\"waiting\":[1,2,3,4],\
+            \"state\":{\"paused\":[9,[421,\"4.7.0\",\"busy\"]]}},\
+            {\"to\":\"c\",\"waiting\":[1,2,3,4],\
+            \"state\":{\"waiting\":[8,[null,\"4.4.1\",\"timeout\"]]}},\
+            {\"to\":\"d\",\"waiting\":[1,2,3,4],\"state\":{\"waiting\":[8,null]}}],\
+            \"others\":[5,0,0,0],\"held\":[0,6,0,0],\
+            \"pauses\":[{\"provider\":\"b\",\"until\":9,\"reason\":[421,\"4.7.0\",\"busy\"]}]}";
+        assert_eq!(std::str::from_utf8(&encoded).unwrap(), expected);
+        assert_eq!(NodeNote::decode(&encoded), Some(note));
+    }
+
+    #[test]
+    fn notes_of_other_versions_are_read_and_damaged_ones_are_not() {
+        let later = NodeNote::decode(b"{\"counted_at\":7,\"new\":[1]}").unwrap();
+        assert_eq!(later.view.counted_at, UnixTime::from_micros(7));
+        assert!(later.view.destinations.is_empty() && later.pauses.is_empty());
+        for damaged in ["", "{}", "{\"counted_at\":7,\"pauses\":[{}]}"] {
+            assert_eq!(NodeNote::decode(damaged.as_bytes()), None, "{damaged}");
+        }
+    }
+}

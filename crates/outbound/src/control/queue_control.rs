@@ -1,0 +1,131 @@
+//! Changes waiting entries for administrators, and says what happens to them next.
+
+use cassmail_mail::{Domain, EntryId, QueueHint, UnixTime};
+use cassmail_store::{
+    DueEntry, DuePosition, EntryState, ErrorKind, Notify, QueueEntry, StoreResult,
+};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+
+use crate::Outbound;
+use crate::options::OutboundMode;
+use crate::queue::batch::{HELD, hint_of};
+
+/// Entries that are changed at once: the store writes them together.
+const AT_ONCE: usize = 64;
+
+/// What an administrator does with waiting entries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum QueueAction {
+    /// Holds them back until they are released. They still expire.
+    Hold,
+    /// Sends those that are held.
+    Release,
+    /// Sends those now that would be tried again later.
+    Retry,
+    /// Gives them up.
+    Cancel(Notify),
+}
+
+impl QueueAction {
+    /// Whether it changes an entry in this state.
+    fn applies_to(self, state: EntryState) -> bool {
+        match self {
+            Self::Hold | Self::Retry => state == EntryState::Active,
+            Self::Release => state == EntryState::Held,
+            Self::Cancel(_) => !matches!(state, EntryState::Cancelled(_)),
+        }
+    }
+
+    fn new_state(self) -> EntryState {
+        match self {
+            Self::Hold => EntryState::Held,
+            Self::Release | Self::Retry => EntryState::Active,
+            Self::Cancel(notify) => EntryState::Cancelled(notify),
+        }
+    }
+}
+
+impl Outbound {
+    /// Changes these entries as far as their states allow it, and returns the number of those that
+    /// were changed. Durable with the answer; after an error, some may be changed.
+    pub async fn act(&self, action: QueueAction, entries: &[QueueEntry]) -> StoreResult<usize> {
+        let entries = entries.iter().filter(|one| action.applies_to(one.state));
+        let entries: Vec<_> = entries.collect();
+        if matches!(action, QueueAction::Release | QueueAction::Retry) {
+            self.end_pauses(&entries);
+        }
+        let changes: Vec<_> = entries.iter().map(|one| self.change(action, one)).collect();
+        let changes = stream::iter(changes).buffer_unordered(AT_ONCE);
+        let changed: StoreResult<Vec<bool>> = changes.try_collect().await;
+        self.wake();
+        Ok(changed?
+            .into_iter()
+            .filter(|&is_changed| is_changed)
+            .count())
+    }
+
+    /// Returns whether the entry still existed.
+    async fn change(&self, action: QueueAction, entry: &QueueEntry) -> StoreResult<bool> {
+        let (id, at) = (entry.id, self.time());
+        if action != QueueAction::Retry {
+            // Due now, so that the process that sends it takes note.
+            let controlled = self.queue()?.control(id, action.new_state(), at).await;
+            match controlled.map_err(|error| (error.kind(), error)) {
+                Ok(()) => {}
+                Err((ErrorKind::Missing, _)) => return Ok(false),
+                Err((_, error)) => return Err(error),
+            }
+        }
+        let hint = match action {
+            QueueAction::Hold | QueueAction::Cancel(_) => HELD,
+            _ => hint_of(entry),
+        };
+        let position = DuePosition { at, id };
+        let due = DueEntry { position, hint };
+        self.queue()?.postpone(vec![due]).await?;
+        Ok(true)
+    }
+
+    /// Lets the servers of these entries be tried at once, even if they have failed just now.
+    fn end_pauses(&self, entries: &[&QueueEntry]) {
+        let mut state = self.state();
+        state.hosts.end_pauses();
+        for entry in entries {
+            let destination = hint_of(entry).destination;
+            let provider = state.scheduler.servers(destination).provider;
+            state.scheduler.flow(provider).end_pause();
+        }
+    }
+
+    /// Lists the queue in the order in which its entries are due.
+    pub async fn list(
+        &self,
+        after: Option<DuePosition>,
+        limit: usize,
+    ) -> StoreResult<Vec<DueEntry>> {
+        let all = UnixTime::from_micros(u64::MAX);
+        self.queue()?.due(after, all, limit).await
+    }
+
+    /// Reads a queue entry; none if it has left the queue.
+    pub async fn entry(&self, id: EntryId) -> StoreResult<Option<QueueEntry>> {
+        let entry = self.queue()?.entry(id).await?;
+        Ok(entry.filter(|entry| !entry.is_completed()))
+    }
+
+    /// When an entry is tried next; none if it is not sent now.
+    pub fn next_attempt(&self, entry: &QueueEntry) -> Option<UnixTime> {
+        let is_sent = entry.state == EntryState::Active && self.options.mode == OutboundMode::On;
+        is_sent.then_some(entry.due)
+    }
+
+    /// When an entry fails if it was not sent until then.
+    pub fn expiry(&self, entry: &QueueEntry) -> UnixTime {
+        self.rules().retry.expiry(entry)
+    }
+}
+
+/// Whether an entry that is listed like this may have recipients in a domain.
+pub fn may_be_for(domain: &Domain, listed: QueueHint) -> bool {
+    listed == HELD || listed.is_for(domain)
+}

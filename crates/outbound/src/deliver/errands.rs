@@ -1,0 +1,168 @@
+//! Does what the scheduler decides beside open connections: finds routes and opens connections.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_mail::{
+    AccountId, Address, Domain, EntryId, RecipientResult, RemoteReply, ReversePath,
+};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+
+use super::conclusion::AttemptFacts;
+use super::handler::OutboundHandler;
+use super::loopback::{self, LocalServer};
+use crate::Outbound;
+use crate::abuse::sender_watch::Suspicion;
+use crate::events::queue_failed;
+use crate::queue::batch::Batch;
+use crate::queue::connections::ConnectionId;
+use crate::queue::scheduler::Servers;
+use crate::route::router::{Host, NoRoute, RemoteRoute, Route};
+
+/// Errands at the same time, at most. Most wait for the DNS or the store.
+const AT_ONCE: usize = 64;
+
+/// Work that needs no open connection.
+#[derive(Debug)]
+pub(crate) enum Errand {
+    /// Open a connection for these entries.
+    Open(ConnectionId, Vec<EntryId>),
+    /// Let this account, which has used this sender, send nothing further.
+    HoldSender(AccountId, ReversePath, Suspicion),
+    /// Let users write to this address no more, which its server has rejected like this.
+    Suppress(Address, RemoteReply),
+}
+
+impl Outbound {
+    /// Does errands until this process stops.
+    pub(crate) async fn run_errands(self: &Arc<Self>, local: &impl LocalServer) {
+        let mut running = FuturesUnordered::new();
+        loop {
+            while running.len() < AT_ONCE && !self.is_stopping() {
+                let next = self.state().errands.pop_front();
+                let Some(errand) = next else { break };
+                running.push(self.run_errand(errand, local));
+            }
+            if running.is_empty() && self.is_stopping() {
+                return;
+            }
+            tokio::select! {
+                Some(()) = running.next() => {}
+                () = self.has_errands.notified() => {}
+                () = self.stopped(), if !self.is_stopping() => {}
+            }
+        }
+    }
+
+    async fn run_errand(self: &Arc<Self>, errand: Errand, local: &impl LocalServer) {
+        match errand {
+            Errand::Open(id, entries) => self.open(id, entries, local).await,
+            Errand::HoldSender(account, sender, suspicion) => {
+                self.hold_sender(account, &sender, suspicion).await;
+            }
+            Errand::Suppress(address, reply) => self.suppress(address, reply).await,
+        }
+    }
+
+    async fn open(
+        self: &Arc<Self>,
+        id: ConnectionId,
+        entries: Vec<EntryId>,
+        local: &impl LocalServer,
+    ) {
+        let Some(batch) = self.read_batch(entries).await else {
+            return self.close(id);
+        };
+        let Some(to) = batch.recipient().cloned() else {
+            return self.close(id);
+        };
+        let random = self.random();
+        let domain = to.domain().clone();
+        let activity = format!("looking up the servers and the policy of {domain}");
+        self.note_activity(id, &batch, activity);
+        let found = self
+            .router
+            .find(&to, batch.tls_need(), &self.options, random);
+        match found.await {
+            Ok(Route::Local) => match self.keep_routed(batch, None, Some(domain)).await {
+                Some(batch) => loopback::deliver(self, id, batch, local).await,
+                None => self.close(id),
+            },
+            Ok(Route::Remote(route)) => self.connect(id, batch, domain, route).await,
+            Err(NoRoute::Refused(reply)) => self.refuse(id, batch, &reply).await,
+            Err(NoRoute::Distrusted {
+                reply,
+                host,
+                distrust,
+            }) => {
+                self.count_distrust(&domain, &host, distrust);
+                self.refuse(id, batch, &reply).await;
+            }
+            Err(NoRoute::Store(error)) => {
+                queue_failed(&error);
+                self.leave_in_store(&batch.ids());
+                self.close(id);
+            }
+        }
+    }
+
+    /// Ends an attempt for which there is no server.
+    async fn refuse(&self, id: ConnectionId, batch: Batch, reply: &RemoteReply) {
+        self.put_off_rest(&batch, reply);
+        let results = batch.all(|| RecipientResult::refused(reply.clone()));
+        self.settle(batch, results, &AttemptFacts::default()).await;
+        self.close(id);
+    }
+
+    /// Requests a connection to the servers of a route, if their provider may have one more.
+    async fn connect(
+        self: &Arc<Self>,
+        id: ConnectionId,
+        batch: Batch,
+        domain: Domain,
+        route: RemoteRoute,
+    ) {
+        let servers = route.servers;
+        if !self.may_connect(id, &batch, servers, &route.provider) {
+            self.put_back(&batch.ids());
+            return self.close(id);
+        }
+        let routed = self.keep_routed(batch, Some(servers), Some(domain));
+        let Some(batch) = routed.await else {
+            return self.close(id);
+        };
+        if let Some((pause, reply)) = self.pause_of_all(&route.hosts) {
+            self.put_off_others(servers, pause, &reply);
+            self.defer(batch, pause, &reply).await;
+            return self.close(id);
+        }
+        let handler = OutboundHandler::new(self.clone(), id, route, batch);
+        handler.connect_next().await;
+    }
+
+    /// If all of these hosts have failed recently: for how long none is tried, and why.
+    fn pause_of_all(&self, hosts: &[Host]) -> Option<(Duration, RemoteReply)> {
+        let (now, state) = (self.now(), self.state());
+        let failure = |host: &Host| state.hosts.failure(host.address, host.to_prove(), now);
+        let failures: Vec<_> = hosts.iter().map(failure).collect::<Option<_>>()?;
+        let (pause, reply) = failures.into_iter().min_by_key(|(pause, _)| *pause)?;
+        Some((pause, reply.clone()))
+    }
+
+    /// Tells the scheduler where the entries go.
+    fn may_connect(
+        &self,
+        id: ConnectionId,
+        batch: &Batch,
+        servers: Servers,
+        provider: &str,
+    ) -> bool {
+        let mut state = self.state();
+        if let Some(first) = batch.entries.first() {
+            state.scheduler.learn(first.hint.destination, servers);
+        }
+        state.scheduler.flow(servers.provider).name = provider.into();
+        state.scheduler.may_connect(id, servers, self.now())
+    }
+}

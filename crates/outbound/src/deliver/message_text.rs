@@ -1,0 +1,74 @@
+//! Reads the text of a queued message as another server gets it.
+
+use bytes::Bytes;
+use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreResult};
+
+use crate::Outbound;
+use crate::enqueue::forwarding::{FORWARDED_BY, mark_of};
+use crate::enqueue::line_folder::LineFolder;
+use crate::enqueue::signing::text_for;
+use crate::queue::batch::Batch;
+use crate::route::router::Host;
+
+/// The text of a message, in pieces.
+pub(crate) struct MessageText {
+    /// The field in front of a forwarded message, until it is read.
+    mark: Option<Bytes>,
+    /// None after its end.
+    reader: Option<Box<dyn BodyReader>>,
+    /// None if long lines stay as they are.
+    folder: Option<LineFolder>,
+}
+
+impl MessageText {
+    /// The next piece; none at the end.
+    pub(crate) async fn next(&mut self) -> StoreResult<Option<Bytes>> {
+        if self.mark.is_some() {
+            return Ok(self.mark.take());
+        }
+        let Some(reader) = &mut self.reader else {
+            return Ok(None);
+        };
+        Ok(match (reader.next().await?, &mut self.folder) {
+            (Some(piece), Some(folder)) => Some(folder.feed(piece)),
+            (Some(piece), None) => Some(piece),
+            (None, folder) => {
+                self.reader = None;
+                folder
+                    .take()
+                    .map(LineFolder::finish)
+                    .filter(|rest| !rest.is_empty())
+            }
+        })
+    }
+}
+
+impl Batch {
+    /// The field by which a forwarded message is recognized if it returns (RFC 5321 6.3).
+    pub(crate) fn mark(&self) -> Option<Bytes> {
+        let alias = &self.entries.first()?.forward()?.alias;
+        Some(format!("{FORWARDED_BY}: {}\r\n", mark_of(alias)).into())
+    }
+}
+
+impl Outbound {
+    pub(crate) async fn open_text(
+        &self,
+        batch: &Batch,
+        host: Option<&Host>,
+    ) -> StoreResult<MessageText> {
+        let missing = || StoreError::new(ErrorKind::Missing, "open the message");
+        let entry = batch.entries.first().ok_or_else(missing)?;
+        let new = self.state().new_messages.text(entry.id.message);
+        let reader = match new {
+            Some(text) => Box::new(text) as Box<dyn BodyReader>,
+            None => self.queue()?.open_queued(entry.id.message).await?,
+        };
+        Ok(MessageText {
+            mark: batch.mark(),
+            reader: Some(text_for(host, reader)),
+            // Forwarded mail may have a signature over its long lines.
+            folder: entry.account.map(|_| LineFolder::default()),
+        })
+    }
+}

@@ -1,0 +1,211 @@
+//! Ends an attempt: tells the sender what has failed, then records the results.
+
+use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_mail::{Address, RecipientResult, UnixTime};
+use cassmail_store::{Attempt, DuePosition, ErrorKind, QueueEntry, Reason, StoreResult};
+
+use super::conclusion::{AttemptFacts, Conclusion, Results, Rules};
+use crate::Outbound;
+use crate::dsn::report::ReportKind;
+use crate::events::queue_failed;
+use crate::queue::batch::Batch;
+use crate::queue::retry::RetryRule;
+
+/// The first pause of an operation that the store could not do, and the longest.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+
+/// How often an operation is tried when this process stops.
+const LAST_TRIES: u32 = 3;
+
+impl Outbound {
+    pub(crate) fn rules(&self) -> Rules {
+        Rules {
+            retry: RetryRule {
+                lifetime: self.options.lifetime,
+            },
+            delay_notice: self.options.delay_notice,
+        }
+    }
+
+    /// Ends an attempt for a batch. Entries without a result wait for the next connection. Returns
+    /// when the others are due again that are not completed.
+    ///
+    /// It waits until the store has recorded the results: if they were forgotten, mail would be
+    /// sent twice.
+    pub(crate) async fn settle(
+        &self,
+        batch: Batch,
+        mut results: Results,
+        facts: &AttemptFacts,
+    ) -> Vec<DuePosition> {
+        // The same for all, so that they stay together.
+        let moment = (self.time(), self.random());
+        let mut due = Vec::new();
+        for entry in batch.entries {
+            let own = take_results(&entry, &mut results);
+            if own.is_empty() {
+                self.put_back(&[entry.id]);
+                continue;
+            }
+            due.extend(self.settle_entry(entry, own, facts, moment).await);
+        }
+        due
+    }
+
+    /// Records final results of an attempt that continues for other recipients. These recipients
+    /// leave the batch, and so do entries that have no others.
+    pub(crate) async fn settle_part(
+        &self,
+        batch: &mut Batch,
+        mut results: Results,
+        facts: &AttemptFacts,
+    ) {
+        let moment = (self.time(), self.random());
+        for mut entry in std::mem::take(&mut batch.entries) {
+            let own = take_results(&entry, &mut results);
+            if own.len() == entry.waiting().count() {
+                self.settle_entry(entry, own, facts, moment).await;
+                continue;
+            }
+            if !own.is_empty() {
+                let Some((attempt, _)) = self.conclude(&mut entry, own, facts, moment).await else {
+                    continue;
+                };
+                // The history stays: it says whether the notice of a delay is due.
+                (entry.attempts, entry.due) = (attempt.number, attempt.due);
+                let recorded = &attempt.results;
+                entry
+                    .recipients
+                    .retain(|one| recorded.iter().all(|(to, _)| *to != one.address));
+            }
+            batch.entries.push(entry);
+        }
+    }
+
+    /// Ends the attempt for an entry. Returns when it is due again, unless that is now or never.
+    async fn settle_entry(
+        &self,
+        mut entry: QueueEntry,
+        results: Results,
+        facts: &AttemptFacts,
+        moment: (UnixTime, u64),
+    ) -> Option<DuePosition> {
+        let (attempt, is_open) = self.conclude(&mut entry, results, facts, moment).await?;
+        let (id, at) = (entry.id, attempt.due);
+        if is_open && at <= attempt.at {
+            self.put_back(&[id]);
+            return None;
+        }
+        self.finish(id);
+        is_open.then_some(DuePosition { at, id })
+    }
+
+    /// Sends the reports and records the results. Returns them, and whether recipients are left.
+    ///
+    /// None if they could not be recorded. The entry then stays with the scheduler, so that this
+    /// process does not try it again.
+    async fn conclude(
+        &self,
+        entry: &mut QueueEntry,
+        results: Results,
+        facts: &AttemptFacts,
+        moment: (UnixTime, u64),
+    ) -> Option<(Arc<Attempt>, bool)> {
+        self.events.count_results(&results, &facts.server);
+        if let Some(account) = entry.account {
+            // A user does not know the targets of an alias.
+            if entry.forward().is_none() {
+                self.watch_sender(account, entry, &results, facts);
+            }
+            self.watch_recipients(&results);
+        }
+        let mut conclusion = Conclusion::new(entry, results, facts, &self.rules(), moment);
+        if let Err(error) = self.report_failures(entry, &conclusion, facts).await {
+            queue_failed(&error);
+            conclusion.keep_open();
+        }
+        let expiry = self.rules().retry.expiry(entry);
+        let arrival = if facts.is_local {
+            ReportKind::Delivered
+        } else {
+            ReportKind::Relayed
+        };
+        for (kind, recipients) in [
+            (ReportKind::Delayed { until: expiry }, &conclusion.delayed),
+            (arrival, &conclusion.arrived),
+        ] {
+            if !recipients.is_empty()
+                && let Err(error) = self.send_report(entry, kind, recipients, &conclusion).await
+            {
+                queue_failed(&error);
+            }
+        }
+        let (id, is_open) = (entry.id, conclusion.is_open(entry));
+        let attempt = Arc::new(conclusion.attempt);
+        let record = || {
+            let attempt = attempt.clone();
+            async move { self.queue()?.record(id, attempt).await }
+        };
+        let recorded = self.until_certain(record).await;
+        self.events.attempted(entry, &attempt, is_open);
+        recorded.inspect_err(queue_failed).ok()?;
+        Some((attempt, is_open))
+    }
+
+    /// Repeats an operation until its outcome is certain. Fails if repeating does not help, or if
+    /// this process stops.
+    pub(crate) async fn until_certain<F>(&self, mut operation: impl FnMut() -> F) -> StoreResult<()>
+    where
+        F: Future<Output = StoreResult<()>>,
+    {
+        let mut pause = FIRST_PAUSE;
+        let mut last_tries = LAST_TRIES;
+        loop {
+            let Err(error) = operation().await else {
+                return Ok(());
+            };
+            if self.is_stopping() {
+                last_tries = last_tries.saturating_sub(1);
+            }
+            // The queue works while the store is full. A report has to wait for space, but must not
+            // hold up what frees it.
+            let may_pass = match error.kind() {
+                ErrorKind::Unavailable(reason) => !matches!(reason, Reason::Closing | Reason::Full),
+                ErrorKind::Indeterminate => true,
+                ErrorKind::Conflict | ErrorKind::Missing | ErrorKind::Corrupt => false,
+            };
+            if !may_pass || last_tries == 0 {
+                return Err(error);
+            }
+            if pause == FIRST_PAUSE {
+                queue_failed(&error);
+            }
+            self.clock.sleep(pause).await;
+            pause = pause.saturating_mul(2).min(LONGEST_PAUSE);
+        }
+    }
+}
+
+/// Takes the results of an entry out of those of its batch.
+fn take_results(entry: &QueueEntry, results: &mut Results) -> Results {
+    let take = |to: &Address| {
+        let place = results.iter().position(|(address, _)| address == to);
+        place.map(|place| results.swap_remove(place))
+    };
+    entry.waiting().filter_map(take).collect()
+}
+
+impl Conclusion {
+    /// The sender could not be told, so the recipients do not count as failed yet.
+    fn keep_open(&mut self) {
+        for (_, result) in &mut self.attempt.results {
+            if let RecipientResult::Rejected(reply) = result {
+                *result = RecipientResult::Deferred(reply.clone());
+            }
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Copies the header of a message while the message passes, so that a report can return it.
+
+/// Octets of a header that are kept, at most.
+const LONGEST: usize = 32 * 1024;
+
+/// The header of a message that comes in pieces, without the empty line behind it. Of a longer one,
+/// the first lines are kept.
+#[derive(Debug, Default)]
+pub struct HeaderCopy {
+    octets: Vec<u8>,
+    is_complete: bool,
+}
+
+impl HeaderCopy {
+    /// Takes the next piece; returns whether more are needed.
+    pub fn take(&mut self, piece: &[u8]) -> bool {
+        if self.is_complete {
+            return false;
+        }
+        self.octets.extend_from_slice(piece);
+        let end = header_end(&self.octets);
+        if end.is_some() || self.octets.len() >= LONGEST {
+            self.end(end);
+        }
+        !self.is_complete
+    }
+
+    /// The octets in memory.
+    pub fn held(&self) -> usize {
+        self.octets.len()
+    }
+
+    /// The header, as far as it has come.
+    pub fn finish(mut self) -> Vec<u8> {
+        if !self.is_complete {
+            self.end(None);
+        }
+        self.octets
+    }
+
+    fn end(&mut self, end: Option<usize>) {
+        let end = end.filter(|end| *end <= LONGEST);
+        let end = end.unwrap_or_else(|| last_line(&self.octets));
+        self.octets.truncate(end);
+        self.is_complete = true;
+    }
+}
+
+/// Where the header of a message ends, without the empty line.
+fn header_end(message: &[u8]) -> Option<usize> {
+    if message.starts_with(b"\r\n") {
+        return Some(0);
+    }
+    let empty = memchr::memmem::find(message, b"\r\n\r\n");
+    empty.map(|line_end| line_end + 2)
+}
+
+/// Where the last whole line ends that is kept.
+fn last_line(header: &[u8]) -> usize {
+    let kept = &header[..header.len().min(LONGEST)];
+    memchr::memrchr(b'\n', kept).map_or(0, |end| end + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn copy(pieces: &[&[u8]]) -> Vec<u8> {
+        let mut copy = HeaderCopy::default();
+        for piece in pieces {
+            copy.take(piece);
+        }
+        copy.finish()
+    }
+
+    #[test]
+    fn a_header_ends_at_the_empty_line_in_every_cut() {
+        const MESSAGE: &[u8] = b"A: b\r\nC: d\r\n\r\nE: text\r\n\r\n";
+        for cut in 0..MESSAGE.len() {
+            assert_eq!(
+                copy(&[&MESSAGE[..cut], &MESSAGE[cut..]]),
+                b"A: b\r\nC: d\r\n"
+            );
+        }
+        assert_eq!(copy(&[b"\r\ntext"]), b"");
+    }
+
+    #[test]
+    fn a_header_that_does_not_end_is_cut_between_lines() {
+        assert_eq!(copy(&[b"A: b\r\nC: d"]), b"A: b\r\n");
+        let line = [&b"A: "[..], &[b'x'; 997], b"\r\n"].concat();
+        let lines = vec![&line[..]; 50];
+        assert_eq!(copy(&lines).len(), LONGEST / line.len() * line.len());
+        let mut endless = HeaderCopy::default();
+        assert!(endless.take(b"A"));
+        assert!(!endless.take(&vec![b'x'; LONGEST]));
+        assert!(endless.finish().is_empty());
+    }
+}

@@ -1,0 +1,314 @@
+//! Delivers reports to senders, mostly into a mailbox of this server.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use cassmail_directory::{Resolution, is_local_user};
+use cassmail_headers::SurrogateSizer;
+use cassmail_mail::{
+    AccountId, Address, Delivery, Domain, MessageId, Needs, Owner, RemoteDelivery, RemoteReply,
+    ReturnedPart, ReversePath, SenderOptions, TlsNeed, UnixTime,
+};
+use cassmail_store::{
+    AliasSenders, BodyReader, DueEntry, DuePosition, ErrorKind, QueueEntry, Store, StoreResult,
+    Timeout,
+};
+
+use super::report::{self, HeaderCopy, Report, ReportKind, Returned};
+use crate::Outbound;
+use crate::deliver::conclusion::Conclusion;
+use crate::enqueue::line_folder::LineFolder;
+use crate::enqueue::remote_recipients::queue_parts;
+use crate::enqueue::signing::TextToSign;
+use crate::enqueue::text_scan::{OutgoingText, TextScan};
+use crate::queue::retry::begun_at;
+
+/// How long storing a report may take.
+pub(crate) const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+
+/// The ID of a report has the time at which its entry was due. If that was longer ago, the entry is
+/// made due now before, or the report would look old.
+const RECENT: Duration = Duration::from_hours(1);
+
+/// Reports return a whole message up to this size, if its sender has asked for that. Of a larger
+/// one, they return the header.
+const LARGEST_RETURNED: u64 = 50 * 1024;
+
+/// The sender of a message, and where a report for them goes.
+struct ReportRecipient {
+    address: Address,
+    accounts: Vec<AccountId>,
+    /// At other servers.
+    remote: Vec<Address>,
+}
+
+impl Outbound {
+    /// Sends a report to the sender of a message. Returns whether there is one: there is never a
+    /// report about a report (RFC 5321 4.5.5).
+    pub(crate) async fn send_report(
+        &self,
+        entry: &mut QueueEntry,
+        kind: ReportKind,
+        recipients: &[(Address, RemoteReply)],
+        conclusion: &Conclusion,
+    ) -> StoreResult<bool> {
+        let Some(to) = self.report_recipient(entry).await? else {
+            return Ok(false);
+        };
+        let header = self.header(entry.id.message).await;
+        let is_delayed = matches!(kind, ReportKind::Delayed { .. });
+        if is_delayed && report::is_automatic(&header) {
+            return Ok(true);
+        }
+        let message = match kind {
+            ReportKind::Failed => self.returned_message(entry).await,
+            _ => None,
+        };
+        self.make_recent(entry).await?;
+        let id = report::id(entry, kind, recipients);
+        let domain = self.report_domain(entry).await?;
+        // Without an attempt of its own, an entry has the reply that its servers gave last.
+        let earlier = entry.history.iter().rev().map(|attempt| &attempt.server);
+        let mut servers = std::iter::once(&conclusion.attempt.server).chain(earlier);
+        let has_reply = recipients.iter().any(|(_, reply)| reply.code().is_some());
+        let server = servers.find(|server| !has_reply || !server.is_empty());
+        let report = Report {
+            kind,
+            id,
+            hostname: self.options.hostname.as_str(),
+            sender: &to.address,
+            domain: domain.as_ref().unwrap_or(&self.options.hostname),
+            accepted_at: begun_at(entry),
+            options: &entry.options,
+            recipients,
+            server: server.map_or("", String::as_str),
+            is_smarthost: recipients
+                .iter()
+                .any(|(to, _)| !self.options.is_direct(to.domain())),
+            at: conclusion.attempt.at,
+            returned: match &message {
+                Some(message) => Returned::Message(message),
+                None => Returned::Header(&header),
+            },
+        };
+        let (body, delivery) = for_accounts(&report, &to.accounts, self.clock.wall());
+        let mut remote = remote_report(&to.remote, &body, entry.needs.tls).map(Box::new);
+        if let (Some(remote), Some(domain)) = (&mut remote, &domain) {
+            remote.prepended = self.sign_report(domain, &body).await.unwrap_or_default();
+        }
+        let delivery = Delivery {
+            remote: remote.clone(),
+            ..delivery
+        };
+        let store = || store_report(&*self.store, id, body.clone(), delivery.clone(), TIMEOUT);
+        let stored = self.until_certain(store).await;
+        match stored.map_err(|error| (error.kind(), error)) {
+            // An earlier attempt has stored it, and its result was not recorded.
+            Ok(()) | Err((ErrorKind::Conflict, _)) => {}
+            // The account does not exist any more.
+            Err((ErrorKind::Missing, _)) => return Ok(false),
+            Err((_, error)) => return Err(error),
+        }
+        if let Some(remote) = remote {
+            self.accepted(id, delivery.received_at, &remote);
+        }
+        self.events.notified(entry, id, recipients);
+        Ok(true)
+    }
+
+    /// The signature of a report. Without one, large providers refuse mail with an empty sender.
+    pub(crate) async fn sign_report(&self, domain: &Domain, report: &Bytes) -> Option<Box<[u8]>> {
+        // `Return-Path` is not sent, and not signed.
+        let text = TextToSign {
+            signer: Box::default(),
+            rest: report.clone(),
+        };
+        let signature = self.signer.as_ref()?.sign(domain, text).await;
+        signature.map(Box::from)
+    }
+
+    /// The recipient of a report: the account that has sent the message, or the original sender of
+    /// forwarded mail. None if there is no address for it.
+    async fn report_recipient(&self, entry: &QueueEntry) -> StoreResult<Option<ReportRecipient>> {
+        let ReversePath::Mailbox(sender) = &entry.reverse_path else {
+            return Ok(None);
+        };
+        if let Some(account) = entry.account {
+            if is_local_user(account, sender) {
+                return self.report_recipient_for_local_user(sender).await;
+            }
+            return Ok(Some(ReportRecipient {
+                address: sender.clone(),
+                accounts: vec![account],
+                remote: Vec::new(),
+            }));
+        }
+        let original = self.forwarder.original(sender).await?;
+        let address = original.unwrap_or_else(|| sender.clone());
+        Ok(match self.router.directory.resolve(&address).await? {
+            // Anyone can name a list as the sender of a message that is forwarded.
+            Resolution::Found(to) if to.senders == AliasSenders::LoggedIn => None,
+            Resolution::Found(to) => Some(ReportRecipient {
+                address,
+                accounts: to.accounts.iter().map(|to| to.account).collect(),
+                remote: to.remote,
+            }),
+            Resolution::NotLocal => Some(ReportRecipient {
+                remote: vec![address.clone()],
+                address,
+                accounts: Vec::new(),
+            }),
+            Resolution::Unknown | Resolution::Disabled => None,
+        })
+    }
+
+    /// The mailbox with the address of a local user, or else the postmaster.
+    async fn report_recipient_for_local_user(
+        &self,
+        user: &Address,
+    ) -> StoreResult<Option<ReportRecipient>> {
+        let directory = &self.router.directory;
+        let to = match directory.resolve(user).await? {
+            Resolution::Found(to) => Some(to),
+            _ => directory.find_postmaster().await?.map(|(_, to)| to),
+        };
+        Ok(to.map(|to| ReportRecipient {
+            address: user.clone(),
+            accounts: to.accounts.iter().map(|to| to.account).collect(),
+            remote: to.remote,
+        }))
+    }
+
+    /// The domain whose postmaster sends the report: the one that has sent or forwarded the
+    /// message. None if that is not served here.
+    async fn report_domain(&self, entry: &QueueEntry) -> StoreResult<Option<Domain>> {
+        let domain = match (entry.forward(), &entry.reverse_path) {
+            (Some(forward), _) => forward.alias.domain(),
+            (None, ReversePath::Mailbox(sender)) => sender.domain(),
+            (None, ReversePath::Null) => return Ok(None),
+        };
+        let served = self.router.directory.domain(domain).await?;
+        Ok(served.map(|_| domain.clone()))
+    }
+
+    /// Makes sure that the entry was due lately.
+    pub(crate) async fn make_recent(&self, entry: &mut QueueEntry) -> StoreResult<()> {
+        let now = self.time();
+        if entry.due <= now && now.since(entry.due) <= RECENT {
+            return Ok(());
+        }
+        let position = DuePosition {
+            at: now,
+            id: entry.id,
+        };
+        let due = DueEntry {
+            position,
+            hint: entry.hint,
+        };
+        self.until_certain(|| async { self.queue()?.postpone(vec![due]).await })
+            .await?;
+        entry.due = now;
+        Ok(())
+    }
+
+    /// The header of a message, as far as it can be read.
+    async fn header(&self, message: MessageId) -> Vec<u8> {
+        let mut header = HeaderCopy::default();
+        if let Ok(mut body) = self.open_message(message).await {
+            let mut needs_more = true;
+            while needs_more && let Ok(Some(piece)) = body.next().await {
+                needs_more = header.take(&piece);
+            }
+        }
+        header.finish()
+    }
+
+    /// The whole message, if its sender wants it back and it is small (RFC 3461 4.3). The text of
+    /// a message that requires TLS is in no report (RFC 8689 5).
+    async fn returned_message(&self, entry: &QueueEntry) -> Option<Vec<u8>> {
+        let is_wanted = entry.options.message.returned == Some(ReturnedPart::Full);
+        let is_protected = entry.needs.tls == TlsNeed::Required;
+        if !is_wanted || is_protected || entry.size > LARGEST_RETURNED {
+            return None;
+        }
+        let mut body = self.open_message(entry.id.message).await.ok()?;
+        let mut message = Vec::new();
+        while let Some(piece) = body.next().await.ok()? {
+            message.extend_from_slice(&piece);
+        }
+        Some(message)
+    }
+
+    async fn open_message(&self, message: MessageId) -> StoreResult<Box<dyn BodyReader>> {
+        self.queue()?.open_queued(message).await
+    }
+}
+
+/// A report as it is stored for accounts of this server.
+pub fn for_accounts(
+    report: &Report<'_>,
+    accounts: &[AccountId],
+    received_at: UnixTime,
+) -> (Bytes, Delivery) {
+    let body = LineFolder::fold(report.compose().into());
+    let surrogate_size = report.is_international().then(|| surrogate_size(&body));
+    let owner = |&account| Owner {
+        account,
+        recipient: Some(report.sender.clone()),
+        uidl: None,
+    };
+    let delivery = Delivery {
+        reverse_path: ReversePath::Null,
+        received_at,
+        surrogate_size: surrogate_size.flatten(),
+        owners: accounts.iter().map(owner).collect(),
+        remote: None,
+    };
+    (body, delivery)
+}
+
+/// Quotas do not apply: a full mailbox must not hide that mail was lost.
+pub async fn store_report(
+    store: &dyn Store,
+    id: MessageId,
+    body: Bytes,
+    delivery: Delivery,
+    timeout: Timeout,
+) -> StoreResult<()> {
+    let mut writer = store.begin(id).await?;
+    writer.write(body).await?;
+    writer.commit(delivery, timeout).await.map(drop)
+}
+
+/// What other servers get of a report; none if no one there gets it. It is protected like the
+/// message that it is about, whose header it contains (RFC 8689 5).
+pub(crate) fn remote_report(
+    recipients: &[Address],
+    report: &[u8],
+    need: TlsNeed,
+) -> Option<RemoteDelivery> {
+    let parts = queue_parts(recipients.iter(), None, need);
+    let mut text = TextScan::default();
+    text.take(report);
+    let OutgoingText { skipped, needs, .. } = text.finish();
+    // Only the addresses of a report need SMTPUTF8.
+    let needs = Needs {
+        tls: need,
+        utf8_header: false,
+        ..needs
+    };
+    (!parts.is_empty()).then(|| RemoteDelivery {
+        account: None,
+        skipped,
+        prepended: Box::default(),
+        needs,
+        options: SenderOptions::default(),
+        parts,
+    })
+}
+
+fn surrogate_size(body: &[u8]) -> Option<u64> {
+    let mut sizer = SurrogateSizer::default();
+    sizer.take(body);
+    sizer.finish()
+}

@@ -1,0 +1,166 @@
+//! Makes sure that no message vanishes (RFC 5321 6.1): its sender gets a report, or a mailbox here
+//! gets the message. Only a report that cannot be delivered is given up.
+
+use bytes::Bytes;
+use cassmail_directory::{Receiver, Resolution};
+use cassmail_headers::SurrogateSizer;
+use cassmail_mail::{Address, Delivery, MessageId, Owner, RemoteReply, ReversePath};
+use cassmail_store::{ErrorKind, QueueEntry, StoreResult, delivered_size};
+
+use super::report::ReportKind;
+use super::reporting::TIMEOUT;
+use crate::Outbound;
+use crate::deliver::conclusion::{AttemptFacts, Conclusion};
+use crate::deliver::verdict::Blame;
+use crate::enqueue::return_address::is_return_address;
+
+/// Recipients for which a message has failed permanently, with the reasons.
+type Failures = [(Address, RemoteReply)];
+
+impl Outbound {
+    /// Deals with the recipients for which an attempt has failed permanently.
+    ///
+    /// # Errors
+    /// The store has failed. The recipients must not count as failed then.
+    pub(crate) async fn report_failures(
+        &self,
+        entry: &mut QueueEntry,
+        conclusion: &Conclusion,
+        facts: &AttemptFacts,
+    ) -> StoreResult<()> {
+        let Conclusion {
+            failed, suspect, ..
+        } = conclusion;
+        // The report takes the same way, and a smarthost that refuses a forward may refuse it, too.
+        let is_at_risk = |(to, _): &&(Address, RemoteReply)| {
+            entry.account.is_none()
+                && facts.blame(to) != Blame::Recipient
+                && !self.options.is_direct(to.domain())
+        };
+        let to_keep = suspect.iter().chain(failed.iter().filter(is_at_risk));
+        let to_keep: Vec<_> = to_keep.cloned().collect();
+        let is_kept = self.keep_forward(entry, &to_keep).await?;
+        let mut failed = failed.clone();
+        if !is_kept {
+            failed.extend_from_slice(suspect);
+        }
+        let is_known = failed.is_empty()
+            || self
+                .send_report(entry, ReportKind::Failed, &failed, conclusion)
+                .await?
+            || is_kept
+            || self.keep_forward(entry, &failed).await?;
+        if !is_known {
+            self.events.given_up(entry, &failed);
+        }
+        Ok(())
+    }
+
+    /// Gives a forwarded message to the postmaster of its alias's domain, unless the alias has
+    /// delivered it to a mailbox. Returns whether a mailbox here has it.
+    async fn keep_forward(&self, entry: &mut QueueEntry, failed: &Failures) -> StoreResult<bool> {
+        let Some(failure) = failed.first() else {
+            return Ok(false);
+        };
+        if entry
+            .forward()
+            .is_some_and(|forward| forward.has_local_copy)
+        {
+            return Ok(true);
+        }
+        let receivers = self.postmasters(entry).await?;
+        let fields = fields_for(entry, failure);
+        let alias = entry.forward().map(|forward| forward.alias.clone());
+        let octets = delivered_size(entry.size + fields.len() as u64, alias.as_ref());
+        if receivers.is_empty() {
+            return Ok(false);
+        }
+        // Unlike a report, it needs room: strangers decide how much of it there is.
+        let reservation = self.quotas.clone().reserve_room(&receivers, octets);
+        let Some(end_reservation) = reservation.await else {
+            return Ok(false);
+        };
+        self.make_recent(entry).await?;
+        // Entries of one alias that fail in their first attempt have one ID, and so one copy.
+        let named = alias.as_ref().map(Address::to_string).unwrap_or_default();
+        let origin = format!("undeliverable {} {named}", entry.id.message);
+        let id = MessageId::of_origin(entry.due, &[origin.as_bytes()]);
+        let owner = |receiver: &Receiver| Owner {
+            account: receiver.account,
+            recipient: alias.clone(),
+            uidl: None,
+        };
+        let delivery = Delivery {
+            reverse_path: entry.reverse_path.clone(),
+            received_at: self.clock.wall(),
+            surrogate_size: None,
+            owners: receivers.iter().map(owner).collect(),
+            remote: None,
+        };
+        let entry = &*entry;
+        let store = || self.store_copy(entry, id, fields.clone(), delivery.clone());
+        let stored = self.until_certain(store).await;
+        end_reservation(&stored);
+        match stored.map_err(|error| (error.kind(), error)) {
+            Ok(()) | Err((ErrorKind::Conflict, _)) => {
+                self.events.kept(entry, id, failed);
+                Ok(true)
+            }
+            // The account or the text does not exist any more.
+            Err((ErrorKind::Missing | ErrorKind::Corrupt, _)) => Ok(false),
+            Err((_, error)) => Err(error),
+        }
+    }
+
+    /// The mailboxes of the postmaster of the domain that has forwarded an entry, if one has.
+    async fn postmasters(&self, entry: &QueueEntry) -> StoreResult<Vec<Receiver>> {
+        let domain = match (entry.forward(), &entry.reverse_path) {
+            (Some(forward), _) => forward.alias.domain(),
+            // Earlier versions have not stored the alias.
+            (None, ReversePath::Mailbox(sender)) if is_return_address(sender) => sender.domain(),
+            (None, _) => return Ok(Vec::new()),
+        };
+        let directory = &self.router.directory;
+        let Some(domain) = directory.domain(domain).await? else {
+            return Ok(Vec::new());
+        };
+        Ok(match directory.resolve_postmaster_of(&domain).await? {
+            Resolution::Found(to) => to.accounts,
+            Resolution::Unknown | Resolution::NotLocal | Resolution::Disabled => Vec::new(),
+        })
+    }
+
+    /// Stores the message of an entry once more, after these fields.
+    async fn store_copy(
+        &self,
+        entry: &QueueEntry,
+        id: MessageId,
+        fields: Bytes,
+        delivery: Delivery,
+    ) -> StoreResult<()> {
+        let mut text = self.queue()?.open_queued(entry.id.message).await?;
+        let mut writer = self.store.begin(id).await?;
+        let mut sizer = entry.needs.utf8_header.then(SurrogateSizer::default);
+        let mut next = Some(fields);
+        while let Some(piece) = next {
+            if let Some(sizer) = &mut sizer {
+                sizer.take(&piece);
+            }
+            writer.write(piece).await?;
+            next = text.next().await?;
+        }
+        let delivery = Delivery {
+            surrogate_size: sizer.and_then(SurrogateSizer::finish),
+            ..delivery
+        };
+        writer.commit(delivery, TIMEOUT).await.map(drop)
+    }
+}
+
+/// The fields in front of the postmaster's copy, which say why they get it.
+fn fields_for(entry: &QueueEntry, (to, reply): &(Address, RemoteReply)) -> Bytes {
+    let ascii = |c: char| if c.is_ascii() { c } else { '?' };
+    let reason: String = format!("{to}: {reply}").chars().map(ascii).collect();
+    let sender = &entry.reverse_path;
+    format!("Return-Path: {sender}\r\nX-Forward-Failed: {reason}\r\n").into()
+}

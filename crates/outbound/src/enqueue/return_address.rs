@@ -1,0 +1,217 @@
+//! Return addresses for forwarded mail, in the form of the Sender Rewriting Scheme (SRS).
+//!
+//! `ann@far.example` becomes `SRS0=signature=day=far.example=ann@here.example`: the next server
+//! sees a sender for which this one may send (SPF), and bounces come back here, from where they go
+//! on to the original sender.
+//!
+//! An address that was rewritten by another server becomes `SRS1`, which leads back to that server
+//! and does not grow with each one. It has no field for the day, so the signature covers that.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use cassmail_mail::{Address, Domain, LocalPart, UnixTime};
+use cassmail_store::ForwardingKey;
+use ring::hmac;
+use subtle::ConstantTimeEq as _;
+
+/// Bounces are accepted for this time. Most servers give up after five days.
+const VALID: u64 = 10;
+
+/// The octets of a signature. An attacker has to guess it with one message for each trial.
+const SIGNATURE: usize = 5;
+
+const DAY: Duration = Duration::from_hours(24);
+
+/// Whether an address may be such a return address.
+pub fn is_return_address(address: &Address) -> bool {
+    let local = address.local().as_str();
+    [SRS0, SRS1]
+        .iter()
+        .any(|kind| without(local, kind).is_some())
+}
+
+/// What return addresses begin with. Some servers change it to lower case.
+const SRS0: &str = "SRS0";
+const SRS1: &str = "SRS1";
+
+fn without<'t>(text: &'t str, beginning: &str) -> Option<&'t str> {
+    let (first, rest) = text.split_at_checked(beginning.len())?;
+    let is_separated = rest.starts_with(['=', '+', '-']);
+    (first.eq_ignore_ascii_case(beginning) && is_separated).then_some(rest)
+}
+
+/// The return address in `domain` for a sender; none if it would be no valid address.
+pub(crate) fn rewrite(
+    sender: &Address,
+    domain: &Domain,
+    key: &ForwardingKey,
+    now: UnixTime,
+) -> Option<Address> {
+    let local = sender.local().as_str();
+    // Of an SRS1 of another server, only its signature is replaced.
+    let further = without(local, SRS1).and_then(|rest| rest[1..].split_once('='));
+    let (kind, content) = match (further, without(local, SRS0)) {
+        (Some((_, content)), _) => (SRS1, content.to_owned()),
+        (None, Some(rest)) => (SRS1, format!("{}={rest}", sender.domain())),
+        (None, None) => (SRS0, format!("{}={}={local}", day(now), sender.domain())),
+    };
+    let signed_on = (kind == SRS1).then(|| day(now));
+    let signature = sign(kind, &content, signed_on, key);
+    let local = LocalPart::from_name(&format!("{kind}={signature}={content}")).ok()?;
+    let rewritten = Address::new(local, domain.clone()).to_string();
+    // It may be too long now.
+    rewritten.parse().ok()
+}
+
+/// The address for bounces to a return address; none if no key has signed it lately.
+pub(crate) fn restore(address: &Address, keys: &[ForwardingKey], now: UnixTime) -> Option<Address> {
+    let local = address.local().as_str();
+    let (kind, rest) = match without(local, SRS0) {
+        Some(rest) => (SRS0, rest),
+        None => (SRS1, without(local, SRS1)?),
+    };
+    let (signature, content) = rest[1..].split_once('=')?;
+    let signature = signature.to_ascii_lowercase();
+    let days = (day(now).saturating_sub(VALID)..=day(now) + 1).filter(|_| kind == SRS1);
+    // Without a day: SRS0, and the SRS1 of earlier versions.
+    let is_signed = days.map(Some).chain([None]).any(|signed_on| {
+        keys.iter().any(|key| {
+            let expected = sign(kind, content, signed_on, key);
+            expected.as_bytes().ct_eq(signature.as_bytes()).into()
+        })
+    });
+    if !is_signed {
+        return None;
+    }
+    if kind == SRS1 {
+        let (domain, rest) = content.split_once('=')?;
+        let local = LocalPart::from_name(&format!("{SRS0}{rest}")).ok()?;
+        return Some(Address::new(local, domain.parse().ok()?));
+    }
+    let (signed_on, original) = content.split_once('=')?;
+    let age = day(now).saturating_sub(signed_on.parse().ok()?);
+    let (domain, local) = original.split_once('=')?;
+    let local = LocalPart::from_name(local).ok()?;
+    (age <= VALID).then_some(Address::new(local, domain.parse().ok()?))
+}
+
+/// Days since 1970.
+fn day(time: UnixTime) -> u64 {
+    time.as_secs() / DAY.as_secs()
+}
+
+/// Case does not count, since servers may change it.
+fn sign(kind: &str, content: &str, day: Option<u64>, key: &ForwardingKey) -> String {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, key);
+    let day = day.map(|day| format!("/{day}")).unwrap_or_default();
+    let signed = format!("{kind}{day}={}", content.to_lowercase());
+    let tag = hmac::sign(&key, signed.as_bytes());
+    let octets = tag.as_ref().iter().take(SIGNATURE);
+    octets.fold(String::new(), |mut text, octet| {
+        // Writing to a string cannot fail.
+        let _ = write!(text, "{octet:02x}");
+        text
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const KEY: ForwardingKey = [1; 32];
+    const OTHER: ForwardingKey = [2; 32];
+
+    fn address(text: &str) -> Address {
+        text.parse().unwrap()
+    }
+
+    fn now() -> UnixTime {
+        UnixTime::from_micros(1_700_000_000_000_000)
+    }
+
+    fn later(days: u64) -> UnixTime {
+        let micros = u64::try_from(DAY.as_micros()).unwrap();
+        UnixTime::from_micros(now().as_micros() + days * micros)
+    }
+
+    fn rewritten(sender: &str, domain: &str, key: &ForwardingKey) -> Address {
+        rewrite(&address(sender), &domain.parse().unwrap(), key, now()).unwrap()
+    }
+
+    #[test]
+    fn a_bounce_finds_the_original_sender_for_ten_days() {
+        for sender in [
+            "ann@far.example",
+            "a=b+c@far.example",
+            "\"a b\"@far.example",
+        ] {
+            let rewritten = rewritten(sender, "here.example", &KEY);
+            let text = rewritten.to_string();
+            assert!(text.contains("=19675=far.example="), "{text}");
+            assert!(is_return_address(&rewritten) && text.ends_with("@here.example"));
+            for keys in [&[KEY][..], &[OTHER, KEY]] {
+                let restored = restore(&rewritten, keys, later(10));
+                assert_eq!(restored, Some(address(sender)));
+            }
+            assert_eq!(restore(&rewritten, &[KEY], later(11)), None);
+            assert_eq!(restore(&rewritten, &[OTHER], now()), None);
+        }
+    }
+
+    #[test]
+    fn servers_may_change_the_case_and_nothing_else() {
+        let rewritten = rewritten("ann@far.example", "here.example", &KEY).to_string();
+        let lower = address(&rewritten.to_lowercase());
+        assert_eq!(
+            restore(&lower, &[KEY], now()),
+            Some(address("ann@far.example"))
+        );
+        let forged = address(&rewritten.replace("=ann@", "=ben@"));
+        assert_eq!(restore(&forged, &[KEY], now()), None);
+    }
+
+    #[test]
+    fn an_address_that_others_have_rewritten_leads_back_to_the_first_of_them() {
+        let first = rewritten("ann@far.example", "one.example", &OTHER);
+        let second = rewritten(&first.to_string(), "two.example", &OTHER);
+        let third = rewritten(&second.to_string(), "here.example", &KEY);
+        let text = third.to_string();
+        assert!(
+            text.starts_with("SRS1=") && text.contains("=one.example=="),
+            "{text}"
+        );
+        assert_eq!(text.matches('@').count(), 1);
+        assert_eq!(restore(&third, &[KEY], later(VALID)), Some(first));
+    }
+
+    #[test]
+    fn other_addresses_are_no_return_addresses() {
+        for text in [
+            "srs0@x.example",
+            "SRS2=a=b@x.example",
+            "ann@x.example",
+            "s@x.example",
+        ] {
+            assert!(!is_return_address(&address(text)), "{text}");
+            assert_eq!(restore(&address(text), &[KEY], now()), None);
+        }
+        for text in [
+            "SRS0=x@x.example",
+            "SRS1=a=b@x.example",
+            "SRS0=a=b=c=d@x.example",
+        ] {
+            assert_eq!(restore(&address(text), &[KEY], now()), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_address_that_was_rewritten_twice_expires_too() {
+        let on = |day: u64| UnixTime::from_micros((20_000 + day) * DAY.as_secs() * 1_000_000);
+        let (key, here) = (ForwardingKey::default(), "here.example".parse().unwrap());
+        let first: Address = "SRS0=ab=cd=x.example=ann@y.example".parse().unwrap();
+        let second = rewrite(&first, &here, &key, on(0)).unwrap();
+        assert_eq!(restore(&second, &[key], on(VALID)), Some(first));
+        assert_eq!(restore(&second, &[key], on(VALID + 1)), None);
+    }
+}

@@ -1,0 +1,281 @@
+//! Reports what happens with mail to other servers. Each event is counted, logged and recorded in
+//! the message trace here, and nowhere else.
+
+use std::sync::Arc;
+
+use cassmail_dns::ProofError;
+use cassmail_mail::{Address, Domain, MessageId, RecipientResult, RemoteReply, recipient_list};
+use cassmail_smtp::client::Note;
+use cassmail_store::{
+    Attempt, EventKind, HeldSender, QueueEntry, RemoteAttempt, SenderNotice, StoreError,
+};
+use cassmail_telemetry::{DeliveryResult, Metrics, chain, event as name};
+
+use crate::context::TraceSink;
+use crate::deliver::conclusion::Results;
+use crate::queue::retry::released_at;
+use crate::route::mta_sts::FetchError;
+use crate::tls_reports::{ReportError, ReportPlace};
+
+/// Where events go.
+pub(crate) struct OutboundEvents {
+    pub(crate) metrics: Arc<Metrics>,
+    /// None if no message trace is kept.
+    pub(crate) trace: Option<TraceSink>,
+}
+
+/// The kinds of results, in the order in which they are reported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ResultKind {
+    Sent,
+    Deferred,
+    Failed,
+}
+
+impl OutboundEvents {
+    /// Counts the results of an attempt, as the other server gave them. Without a server, there was
+    /// none, but the message may have failed for good.
+    pub(crate) fn count_results(&self, results: &Results, server: &str) {
+        for (_, result) in results {
+            let outcome = match result {
+                RecipientResult::Deferred(_) if server.is_empty() => continue,
+                RecipientResult::Sent(_) => DeliveryResult::Sent,
+                RecipientResult::Rejected(_) => DeliveryResult::Rejected,
+                RecipientResult::Deferred(_) => DeliveryResult::Deferred,
+                RecipientResult::Unanswered(_) => {
+                    self.metrics.outbound_unanswered_total.inc();
+                    DeliveryResult::Deferred
+                }
+            };
+            self.metrics.outbound_attempts_total.of(outcome).inc();
+        }
+    }
+
+    /// An attempt has ended: one line and one record for each different reply.
+    pub(crate) fn attempted(&self, entry: &QueueEntry, attempt: &Attempt, is_open: bool) {
+        let mut groups: Vec<(ResultKind, &RemoteReply, Vec<Address>)> = Vec::new();
+        for (to, result) in &attempt.results {
+            let (kind, reply) = split(result);
+            let same = groups
+                .iter_mut()
+                .find(|group| (group.0, group.1) == (kind, reply));
+            match same {
+                Some((.., recipients)) => recipients.push(to.clone()),
+                None => groups.push((kind, reply, vec![to.clone()])),
+            }
+        }
+        for (kind, reply, recipients) in groups {
+            if kind == ResultKind::Sent {
+                let took = attempt.at.since(released_at(entry));
+                self.metrics.outbound_duration_seconds.observe(took);
+            }
+            log(kind, entry, attempt, reply, &recipients);
+            let next_at = (is_open && kind == ResultKind::Deferred).then_some(attempt.due);
+            self.record(|| {
+                let of = Box::new(RemoteAttempt {
+                    message: entry.id.message,
+                    reverse_path: entry.reverse_path.clone(),
+                    recipients,
+                    server: attempt.server.clone(),
+                    reply: reply.to_string(),
+                    next_at,
+                });
+                match kind {
+                    ResultKind::Sent => EventKind::Sent(of),
+                    ResultKind::Deferred => EventKind::Deferred(of),
+                    ResultKind::Failed => EventKind::Failed(of),
+                }
+            });
+        }
+    }
+
+    /// The sender of a message was told about these recipients.
+    pub(crate) fn notified(
+        &self,
+        entry: &QueueEntry,
+        report: MessageId,
+        recipients: &[(Address, RemoteReply)],
+    ) {
+        let recipients = recipients.iter().map(|(to, _)| to);
+        tracing::info!(
+            event = name::OUTBOUND_NOTIFIED, message.id = %entry.id.message,
+            mail.from = %entry.reverse_path, mail.to = %recipient_list(recipients.clone().map(Some)),
+            report.id = %report
+        );
+        self.record(|| {
+            EventKind::Notified(Box::new(SenderNotice {
+                message: entry.id.message,
+                report,
+                reverse_path: entry.reverse_path.clone(),
+                recipients: recipients.cloned().collect(),
+            }))
+        });
+    }
+
+    /// A forwarded message that could not be delivered is in a postmaster's mailbox, with this ID.
+    pub(crate) fn kept(
+        &self,
+        entry: &QueueEntry,
+        copy: MessageId,
+        failed: &[(Address, RemoteReply)],
+    ) {
+        tracing::info!(
+            event = name::OUTBOUND_KEPT, message.id = %entry.id.message, copy.id = %copy,
+            mail.to = %recipient_list(failed.iter().map(|(to, _)| Some(to))),
+            "forwarded message not accepted, the postmaster gets it"
+        );
+        self.record_end(entry, failed, &format!("the postmaster has it as {copy}"));
+    }
+
+    /// A message has failed, and there is no one to tell.
+    pub(crate) fn given_up(&self, entry: &QueueEntry, failed: &[(Address, RemoteReply)]) {
+        self.metrics.outbound_given_up_total.inc();
+        let reason = "given up, since there is no sender to report it to";
+        tracing::warn!(
+            event = name::OUTBOUND_GIVEN_UP, message.id = %entry.id.message,
+            mail.from = %entry.reverse_path,
+            mail.to = %recipient_list(failed.iter().map(|(to, _)| Some(to))), "message {reason}"
+        );
+        self.record_end(entry, failed, reason);
+    }
+
+    /// Adds to the trace what has become of a failed message without a report.
+    fn record_end(&self, entry: &QueueEntry, failed: &[(Address, RemoteReply)], end: &str) {
+        self.record(|| {
+            EventKind::Failed(Box::new(RemoteAttempt {
+                message: entry.id.message,
+                reverse_path: entry.reverse_path.clone(),
+                recipients: failed.iter().map(|(to, _)| to.clone()).collect(),
+                server: String::new(),
+                reply: end.to_owned(),
+                next_at: None,
+            }))
+        });
+    }
+
+    /// Whether no other server can be reached.
+    pub(crate) fn unreachable(&self, is_unreachable: bool) {
+        let before = self
+            .metrics
+            .outbound_unreachable
+            .set(i64::from(is_unreachable));
+        if is_unreachable && before == 0 {
+            tracing::error!(
+                event = name::OUTBOUND_UNREACHABLE,
+                "no other server can be reached on port 25, mail waits; ask your provider to open \
+                 the port, or use a smarthost (outbound.smarthost)"
+            );
+        } else if !is_unreachable && before == 1 {
+            tracing::info!(
+                event = name::OUTBOUND_UNREACHABLE,
+                "other servers can be reached again"
+            );
+        }
+    }
+
+    /// The DNS proves its answers from now on, or no longer.
+    pub(crate) fn dane_changed(&self, proof: Result<(), ProofError>) {
+        self.metrics.outbound_dane.set(i64::from(proof.is_ok()));
+        match proof {
+            Ok(()) => tracing::info!(event = name::OUTBOUND_DANE, "DANE is on"),
+            Err(reason) => tracing::info!(
+                event = name::OUTBOUND_DANE, %reason,
+                "DANE is off, mail to domains that use it is less protected; it needs a name \
+                 server on this machine that validates DNSSEC"
+            ),
+        }
+    }
+
+    fn record(&self, kind: impl FnOnce() -> EventKind) {
+        if let Some(trace) = &self.trace {
+            trace(kind());
+        }
+    }
+}
+
+/// An account may not send any more.
+pub(crate) fn sender_held(held: &HeldSender) {
+    tracing::error!(
+        event = name::OUTBOUND_SENDER_HELD, mail.user = %held.address, reason = held.reason,
+        "mail of this account is held, its password was probably stolen; change it, then: cassmail \
+         queue senders --release {}", held.address
+    );
+}
+
+/// The queue could not be read or changed.
+pub(crate) fn queue_failed(error: &StoreError) {
+    tracing::warn!(event = name::OUTBOUND_QUEUE_FAILED, error = %chain(error));
+}
+
+/// A domain has an MTA-STS policy that cannot be fetched. `is_known` says whether an earlier one
+/// still holds.
+pub(crate) fn sts_policy_failed(domain: &Domain, error: &FetchError, is_known: bool) {
+    let text = if is_known {
+        "MTA-STS policy not renewed, the known one stays in force"
+    } else {
+        "MTA-STS policy not fetched, mail to this domain is sent without it"
+    };
+    tracing::info!(event = name::OUTBOUND_POLICY_FAILED, %domain, error = %chain(error), "{text}");
+}
+
+/// A domain has got its report about TLS, or will get it by mail.
+pub(crate) fn tls_report_sent(domain: &Domain, to: &ReportPlace) {
+    tracing::info!(event = name::OUTBOUND_TLS_REPORT, %domain, %to, "TLS report sent");
+}
+
+/// A domain wants reports about TLS, and could not get one.
+pub(crate) fn tls_report_failed(domain: &Domain, error: &ReportError) {
+    tracing::info!(
+        event = name::OUTBOUND_TLS_REPORT, %domain, error = %chain(error),
+        "TLS report not sent, will try again until the end of the day"
+    );
+}
+
+/// A connection did not go as usual.
+pub(crate) fn connection_note(server: &str, note: &Note) {
+    tracing::info!(event = name::OUTBOUND_CONNECTION, server, note = %note);
+}
+
+/// A host has not taken a message, and the next one is tried.
+pub(crate) fn host_skipped(server: &str, reply: &RemoteReply) {
+    tracing::info!(event = name::OUTBOUND_CONNECTION, server, %reply, "the next host is tried");
+}
+
+/// A host offers TLS that has not worked, and nothing requires it.
+pub(crate) fn tls_failed(server: &str, reason: &str, falls_back: bool) {
+    let text = if falls_back {
+        "TLS failed, the message is sent in clear"
+    } else {
+        "TLS failed, the message waits and is sent in clear if it fails again"
+    };
+    tracing::warn!(event = name::OUTBOUND_CONNECTION, server, reason, "{text}");
+}
+
+fn split(result: &RecipientResult) -> (ResultKind, &RemoteReply) {
+    match result {
+        RecipientResult::Sent(sent) => (ResultKind::Sent, sent.reply()),
+        RecipientResult::Deferred(reply) | RecipientResult::Unanswered(reply) => {
+            (ResultKind::Deferred, reply)
+        }
+        RecipientResult::Rejected(reply) => (ResultKind::Failed, reply),
+    }
+}
+
+fn log(
+    kind: ResultKind,
+    entry: &QueueEntry,
+    attempt: &Attempt,
+    reply: &RemoteReply,
+    recipients: &[Address],
+) {
+    let event = match kind {
+        ResultKind::Sent => name::OUTBOUND_SENT,
+        ResultKind::Deferred => name::OUTBOUND_DEFERRED,
+        ResultKind::Failed => name::OUTBOUND_FAILED,
+    };
+    tracing::info!(
+        event, message.id = %entry.id.message, mail.from = %entry.reverse_path,
+        mail.to = %recipient_list(recipients.iter().map(Some)), attempt = attempt.number,
+        server = attempt.server, reply = %reply
+    );
+}

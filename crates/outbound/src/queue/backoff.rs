@@ -1,0 +1,66 @@
+//! The pauses after failures: each is longer than the one before.
+
+use std::time::Duration;
+
+use cassmail_mail::Moment;
+
+/// The pauses in minutes. The last one is repeated.
+const PAUSES: [u64; 6] = [1, 2, 5, 10, 20, 30];
+
+/// No pause is longer.
+pub(crate) const LONGEST_PAUSE: Duration = Duration::from_mins(PAUSES[PAUSES.len() - 1]);
+
+/// Counts the failures since something last worked, and says how long to wait.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Backoff {
+    failures: usize,
+    until: Moment,
+}
+
+impl Backoff {
+    /// Notes a failure. Others that were on their way when the pause began do not extend it.
+    pub(crate) fn fail(&mut self, now: Moment) {
+        if self.is_pausing(now) {
+            return;
+        }
+        let last = PAUSES.len() - 1;
+        let minutes = PAUSES[self.failures.min(last)];
+        self.failures = self.failures.saturating_add(1);
+        self.until = now.after(Duration::from_mins(minutes));
+    }
+
+    /// Whether it has to wait now.
+    pub(crate) fn is_pausing(&self, now: Moment) -> bool {
+        now < self.until
+    }
+
+    /// Whether nothing has worked since the last failure.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.failures > 0
+    }
+
+    /// How long it still has to wait.
+    pub(crate) fn rest(&self, now: Moment) -> Duration {
+        self.until.since(now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pauses_grow_up_to_half_an_hour() {
+        let mut backoff = Backoff::default();
+        let mut now = Moment::default();
+        assert!(!backoff.is_pausing(now) && !backoff.has_failed());
+        for minutes in [1, 2, 5, 10, 20, 30, 30, 30] {
+            backoff.fail(now);
+            assert_eq!(backoff.rest(now), Duration::from_mins(minutes));
+            backoff.fail(now);
+            assert_eq!(backoff.rest(now), Duration::from_mins(minutes), "once");
+            now = now.after(Duration::from_mins(minutes));
+            assert!(!backoff.is_pausing(now) && backoff.has_failed());
+        }
+    }
+}

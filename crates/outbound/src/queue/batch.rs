@@ -1,0 +1,337 @@
+//! Reads the entries that are sent in one transaction.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cassmail_mail::{
+    Address, Domain, EnhancedStatus, EntryId, QueueHint, QueuePart, RecipientResult, RemoteReply,
+    ReversePath, TlsNeed, UnixTime,
+};
+use cassmail_smtp::client::{BAD_CONNECTION, Transaction};
+use cassmail_store::{DueEntry, DuePosition, EntryState, Queue, QueueEntry, StoreResult};
+
+use super::retry::{FIRST_WAIT, LONGEST_WAIT, begun_at, is_late, later, released_at};
+use super::scheduler::Servers;
+use crate::Outbound;
+use crate::deliver::conclusion::{AttemptFacts, Results};
+use crate::events::queue_failed;
+use crate::route::router::{Host, NoRoute};
+
+/// The hint of entries that are not sent, since they are held or cancelled. So they can be counted
+/// without reading them, and do not wait for the servers of their recipients.
+pub(crate) const HELD: QueueHint = QueueHint {
+    destination: 0,
+    sender: 0,
+};
+
+/// The status of an entry that no server has refused.
+const NO_STATUS: EnhancedStatus = EnhancedStatus::new(5, 0, 0);
+
+/// Entries of one message that go to the same servers, through the same alias or none.
+#[derive(Debug)]
+pub(crate) struct Batch {
+    /// At least one.
+    pub(crate) entries: Vec<QueueEntry>,
+    /// The actions of administrators that these entries show.
+    seen_actions: u64,
+}
+
+impl Batch {
+    pub(crate) fn of_entry(entry: QueueEntry) -> Self {
+        Self {
+            entries: vec![entry],
+            seen_actions: 0,
+        }
+    }
+
+    /// All recipients that wait.
+    pub(crate) fn recipients(&self) -> impl Iterator<Item = &Address> {
+        self.entries.iter().flat_map(QueueEntry::waiting)
+    }
+
+    /// A recipient whose domain determines the servers.
+    pub(crate) fn recipient(&self) -> Option<&Address> {
+        let first = self.entries.first()?;
+        first.waiting().next()
+    }
+
+    /// The TLS that the message needs from its servers.
+    pub(crate) fn tls_need(&self) -> TlsNeed {
+        self.entries.first().map(tls_need).unwrap_or_default()
+    }
+
+    pub(crate) fn ids(&self) -> Vec<EntryId> {
+        self.entries.iter().map(|entry| entry.id).collect()
+    }
+
+    /// The transaction for these recipients, if it begins `now`; none without recipients.
+    pub(crate) fn transaction(
+        &self,
+        recipients: Vec<Address>,
+        now: UnixTime,
+    ) -> Option<Transaction> {
+        let first = self.entries.first().filter(|_| !recipients.is_empty())?;
+        let mut options = first.options.clone();
+        for entry in self.entries.iter().skip(1) {
+            options.recipients.extend(entry.options.recipients.clone());
+        }
+        let message = &mut options.message;
+        let passed = now.since(begun_at(first));
+        message.deliver_by = message.deliver_by.map(|by| by.after(passed));
+        Some(Transaction {
+            sender: first.reverse_path.clone(),
+            recipients,
+            size: first.size + self.mark().map_or(0, |mark| mark.len() as u64),
+            needs: first.needs,
+            options,
+        })
+    }
+
+    /// The same result for all recipients.
+    pub(crate) fn all(&self, result: impl Fn() -> RecipientResult) -> Results {
+        self.recipients().map(|to| (to.clone(), result())).collect()
+    }
+
+    /// The number of earlier attempts.
+    pub(crate) fn attempts(&self) -> usize {
+        let attempts = self.entries.first().map_or(0, |entry| entry.attempts);
+        usize::try_from(attempts).unwrap_or(usize::MAX)
+    }
+
+    /// The time since the first attempt could be made.
+    pub(crate) fn age(&self, now: UnixTime) -> Duration {
+        let first = self.entries.first();
+        first.map_or(Duration::ZERO, |entry| now.since(released_at(entry)))
+    }
+
+    /// Whether an earlier attempt has failed at a host, or the message has waited as long.
+    pub(crate) fn has_waited(&self, now: UnixTime) -> bool {
+        let mut history = self.entries.iter().flat_map(|entry| &entry.history);
+        history.any(|attempt| !attempt.server.is_empty()) || self.age(now) >= FIRST_WAIT
+    }
+
+    /// Whether an earlier attempt has ended since its connection to this host broke or timed out.
+    pub(crate) fn has_lost_connection_to(&self, host: &Host) -> bool {
+        let mut history = self.entries.iter().flat_map(|entry| &entry.history);
+        history.any(|attempt| {
+            (attempt.reply.code(), attempt.reply.status()) == (None, Some(BAD_CONNECTION))
+                && attempt.server.starts_with(&host.label())
+        })
+    }
+}
+
+/// The TLS that an entry needs from its servers. Reports are rather sent without REQUIRETLS than
+/// lost (RFC 8689 5).
+fn tls_need(entry: &QueueEntry) -> TlsNeed {
+    match (entry.needs.tls, &entry.reverse_path) {
+        (TlsNeed::Required, ReversePath::Null) => TlsNeed::Usual,
+        (need, _) => need,
+    }
+}
+
+/// The hint of an entry that is not held.
+pub(crate) fn hint_of(entry: &QueueEntry) -> QueueHint {
+    let to = entry.waiting().next();
+    let hint = to.map(|to| QueueHint::new(to.domain(), entry.account));
+    let priority = entry.options.message.priority.unwrap_or_default();
+    let hint = hint.unwrap_or_default().for_tls(entry.needs.tls);
+    hint.with_priority(priority)
+}
+
+impl Outbound {
+    /// Reads entries; none if none of them is to be sent now.
+    pub(crate) async fn read_batch(&self, ids: Vec<EntryId>) -> Option<Batch> {
+        let seen_actions = self.seen_actions();
+        let mut entries: Vec<QueueEntry> = Vec::with_capacity(ids.len());
+        let mut recipients = 0;
+        for id in ids {
+            match self.read_entry(id).await {
+                Ok(None) => {}
+                Ok(Some(entry)) => {
+                    let more = entry.waiting().count();
+                    let fits = |first: &QueueEntry| {
+                        first.forward() == entry.forward() && recipients + more <= QueuePart::MOST
+                    };
+                    if !entries.first().is_none_or(fits) {
+                        self.put_back(&[id]);
+                        continue;
+                    }
+                    recipients += more;
+                    entries.push(entry);
+                }
+                Err(error) => {
+                    queue_failed(&error);
+                    self.leave_in_store(&[id]);
+                }
+            }
+        }
+        (!entries.is_empty()).then_some(Batch {
+            entries,
+            seen_actions,
+        })
+    }
+
+    /// Forgets entries that the store cannot read now. A later scan finds them again.
+    pub(crate) fn leave_in_store(&self, ids: &[EntryId]) {
+        self.rescan();
+        self.finish_all(ids);
+    }
+
+    /// Reads an entry that is to be sent now. One that an administrator has stopped, or that is not
+    /// due any more, is dealt with.
+    async fn read_entry(&self, id: EntryId) -> StoreResult<Option<QueueEntry>> {
+        let found = match self.new_entry(id) {
+            Some(new) => Some(new),
+            None => self.queue()?.entry(id).await?,
+        };
+        let listed = self.state().scheduler.listed(id);
+        let found = found.filter(|entry| entry.waiting().next().is_some());
+        let (Some(mut entry), Some(listed)) = (found, listed) else {
+            self.finish(id);
+            return Ok(None);
+        };
+        if !self.queue()?.is_own(id) {
+            self.leave_in_store(&[id]);
+            return Ok(None);
+        }
+        let now = self.time();
+        let is_over = now >= self.rules().retry.expiry(&entry);
+        match entry.state {
+            // An attempt was recorded since the entry was listed.
+            EntryState::Active if listed.position.at != entry.due && entry.due > now => {
+                self.finish(id);
+            }
+            EntryState::Active if entry.options.is_held_back(now) => {
+                self.put_aside(&entry, released_at(&entry)).await?;
+                self.finish(id);
+            }
+            // It was released.
+            EntryState::Active if listed.hint == HELD => {
+                let mut state = self.state();
+                state.scheduler.put_back_as(id, hint_of(&entry));
+                self.dispatch(&mut state);
+            }
+            EntryState::Active if is_late(&entry, now) => {
+                let status = EnhancedStatus::new(5, 4, 7);
+                let why = "it could not be delivered in the time that the sender has set";
+                self.give_up(entry, status, why).await;
+            }
+            EntryState::Active => {
+                if self.must_hold(&entry).await? {
+                    self.hold_back(&entry).await?;
+                    self.finish(id);
+                    return Ok(None);
+                }
+                entry.hint = listed.hint;
+                return Ok(Some(entry));
+            }
+            EntryState::Held if !is_over => {
+                self.hold(&entry).await?;
+                self.finish(id);
+            }
+            EntryState::Held => {
+                // A restored backup does not know what was sent after it.
+                let why = "held until it was too old; if this server was restored from a backup, \
+                           the message may have been delivered before";
+                self.give_up(entry, NO_STATUS, why).await;
+            }
+            EntryState::Cancelled(_) => {
+                let why = "cancelled by an administrator";
+                self.give_up(entry, NO_STATUS, why).await;
+            }
+        }
+        Ok(None)
+    }
+
+    fn new_entry(&self, id: EntryId) -> Option<QueueEntry> {
+        let (actions, now) = (self.seen_actions(), self.now());
+        self.state().new_messages.take_entry(id, actions, now)
+    }
+
+    /// Lets a held entry wait further, at most until the end of its lifetime.
+    pub(crate) async fn hold(&self, entry: &QueueEntry) -> StoreResult<()> {
+        self.put_aside(entry, self.rules().retry.expiry(entry))
+            .await
+    }
+
+    /// Lets an entry wait until this time. It is read again before, as no entry is due much later.
+    async fn put_aside(&self, entry: &QueueEntry, until: UnixTime) -> StoreResult<()> {
+        let at = later(self.time(), LONGEST_WAIT).min(until);
+        let position = DuePosition { at, id: entry.id };
+        let held = DueEntry {
+            position,
+            hint: HELD,
+        };
+        self.queue()?.postpone(vec![held]).await
+    }
+
+    async fn give_up(&self, entry: QueueEntry, status: EnhancedStatus, why: &str) {
+        let batch = Batch::of_entry(entry);
+        let reply = RemoteReply::missing(status, why);
+        let results = batch.all(|| RecipientResult::Rejected(reply.clone()));
+        self.settle(batch, results, &AttemptFacts::default()).await;
+    }
+
+    /// Whether the batch may still be sent: no administrator has stopped it, and no other process
+    /// may do the work of this one. Asked before the final dot.
+    pub(crate) async fn may_finish(&self, batch: &Batch) -> bool {
+        let is_own = |queue: &dyn Queue| {
+            !queue.is_fenced() && batch.entries.iter().all(|entry| queue.is_own(entry.id))
+        };
+        if !self.store.queue().is_some_and(is_own) {
+            return false;
+        }
+        if self.seen_actions() == batch.seen_actions {
+            return true;
+        }
+        for entry in &batch.entries {
+            let read = match self.queue() {
+                Ok(queue) => queue.entry(entry.id).await,
+                Err(error) => Err(error),
+            };
+            let is_active = |entry: &QueueEntry| entry.state == EntryState::Active;
+            if !matches!(read, Ok(Some(entry)) if is_active(&entry)) {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Keeps the entries whose domains have these servers now, or none if they are served here; as
+    /// it is known of `routed`. The others find their own.
+    pub(crate) async fn keep_routed(
+        &self,
+        batch: Batch,
+        servers: Option<Servers>,
+        routed: Option<Domain>,
+    ) -> Option<Batch> {
+        let mut domains: BTreeSet<Domain> = routed.into_iter().collect();
+        let mut kept = Vec::with_capacity(batch.entries.len());
+        for entry in batch.entries {
+            let Some(to) = entry.waiting().next() else {
+                continue;
+            };
+            let need = tls_need(&entry);
+            if domains.contains(to.domain()) || self.leads_to(to, need, servers).await {
+                domains.insert(to.domain().clone());
+                kept.push(entry);
+                continue;
+            }
+            self.state().scheduler.unlearn(entry.hint.destination);
+            self.put_back(&[entry.id]);
+        }
+        (!kept.is_empty()).then_some(Batch {
+            entries: kept,
+            ..batch
+        })
+    }
+
+    async fn leads_to(&self, to: &Address, need: TlsNeed, servers: Option<Servers>) -> bool {
+        let random = self.random();
+        let found = self.router.servers(to, need, &self.options, random).await;
+        if let Err(NoRoute::Store(error)) = &found {
+            queue_failed(error);
+        }
+        matches!(found, Ok(found) if found == servers)
+    }
+}

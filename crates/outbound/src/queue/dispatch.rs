@@ -1,0 +1,144 @@
+//! Hands the entries that the scheduler chooses to connections and errands.
+
+use std::time::Duration;
+
+use cassmail_mail::{Address, EntryId, MessageId, RemoteDelivery, UnixTime};
+use cassmail_store::{DueEntry, DuePosition};
+use tokio::sync::oneshot;
+
+use super::connections::ConnectionId;
+use super::scheduler::Dispatch;
+use crate::deliver::errands::Errand;
+use crate::options::OutboundMode;
+use crate::route::router::configured_servers;
+use crate::{Outbound, State};
+
+/// How long a connection waits for the next message. Longer ones would take the places of others,
+/// and a new connection costs little.
+const IDLE: Duration = Duration::from_secs(5);
+
+impl Outbound {
+    /// Sends a message to its recipients at other servers, now that the store has it. Call it after
+    /// a successful commit. It never waits or fails: what has no room in memory is read later.
+    pub fn accepted(&self, message: MessageId, received_at: UnixTime, delivery: &RemoteDelivery) {
+        if self.options.mode != OutboundMode::On {
+            return;
+        }
+        let mut state = self.state();
+        for (part, queued) in (0..).zip(&delivery.parts) {
+            let domain = queued.recipients.first().map(Address::domain);
+            let need = delivery.needs.tls;
+            let servers = domain.and_then(|domain| configured_servers(&self.options, domain, need));
+            if let Some(servers) = servers {
+                state.scheduler.learn(queued.hint.destination, servers);
+            }
+            let id = EntryId { message, part };
+            let position = DuePosition {
+                at: received_at,
+                id,
+            };
+            let hint = queued.hint;
+            state.scheduler.add(DueEntry { position, hint });
+        }
+        self.dispatch(&mut state);
+    }
+
+    /// Does everything that the scheduler decides now. Call it after each event.
+    pub(crate) fn dispatch(&self, state: &mut State) {
+        if !self.may_send() {
+            return;
+        }
+        while let Some(next) = state.scheduler.next(self.now()) {
+            match next {
+                Dispatch::Open(id, entries) => {
+                    state.errands.push_back(Errand::Open(id, entries));
+                }
+                Dispatch::Defer(entries, pause, reason) => {
+                    self.put_off(state, entries, (pause, reason));
+                }
+                Dispatch::Close(id) => drop(state.idle.remove(&id)),
+                Dispatch::Send(id, entries) => {
+                    let handler = state.idle.remove(&id);
+                    let handed = handler.map_or(Err(entries.clone()), |idle| idle.send(entries));
+                    // The connection was dropped with its task.
+                    if let Err(entries) = handed {
+                        state.scheduler.close(id);
+                        put_back(state, &entries);
+                    }
+                }
+            }
+        }
+        if !state.errands.is_empty() {
+            self.has_errands.notify_one();
+        }
+    }
+
+    /// Waits for the next entries for an idle connection; none if it has to close.
+    pub(crate) async fn next_entries(&self, id: ConnectionId) -> Option<Vec<EntryId>> {
+        let (idle, mut entries) = oneshot::channel();
+        {
+            let mut state = self.state();
+            if self.is_stopping() {
+                return None;
+            }
+            state.idle.insert(id, idle);
+            state.scheduler.rest(id);
+            self.dispatch(&mut state);
+        }
+        tokio::select! {
+            biased;
+            entries = &mut entries => return entries.ok(),
+            () = self.clock.sleep(IDLE) => {}
+        }
+        let may_leave = {
+            let mut state = self.state();
+            let may_leave = state.scheduler.may_leave(id);
+            if may_leave {
+                state.idle.remove(&id);
+            }
+            may_leave
+        };
+        // It got entries at the last moment.
+        if may_leave { None } else { entries.await.ok() }
+    }
+
+    /// A connection has ended, or was not opened.
+    pub(crate) fn close(&self, id: ConnectionId) {
+        let mut state = self.state();
+        state.idle.remove(&id);
+        state.activities.remove(&id);
+        state.scheduler.close(id);
+        self.dispatch(&mut state);
+    }
+
+    /// Entries were not tried: they wait for the next connection.
+    pub(crate) fn put_back(&self, entries: &[EntryId]) {
+        let mut state = self.state();
+        put_back(&mut state, entries);
+        self.dispatch(&mut state);
+    }
+
+    /// The store has all that is known about the entry, and it is not due.
+    pub(crate) fn finish(&self, id: EntryId) {
+        self.finish_all(&[id]);
+    }
+
+    /// The same for several entries.
+    pub(crate) fn finish_all(&self, ids: &[EntryId]) {
+        let mut state = self.state();
+        let now = self.now();
+        for &id in ids {
+            state.new_messages.finish(id);
+            if state.scheduler.finish(id, now) {
+                self.has_left_out.notify_one();
+            }
+        }
+        self.dispatch(&mut state);
+    }
+}
+
+pub(crate) fn put_back(state: &mut State, entries: &[EntryId]) {
+    for &id in entries {
+        state.scheduler.put_back(id);
+    }
+}

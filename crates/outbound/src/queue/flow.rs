@@ -1,0 +1,378 @@
+//! Adapts the number of connections to a provider to its replies, and pauses when it wants no mail.
+
+use std::time::Duration;
+
+use cassmail_mail::{Moment, RemoteReply};
+use cassmail_store::DuePosition;
+
+use super::backoff::Backoff;
+
+/// Connections to a provider that has not accepted anything yet.
+const FIRST: usize = 2;
+
+/// After this many refusals in a row, the provider gets no mail for a while. A single busy host
+/// looks the same, so it has to be several.
+const REFUSALS: usize = 5;
+
+/// After this time without a reply of its own, a node no longer avoids a provider because of the
+/// failures of others: it may dislike only their addresses.
+const TRUSTED: Duration = Duration::from_hours(1);
+
+/// How much mail a provider takes at the moment.
+#[derive(Debug)]
+pub(crate) struct Flow {
+    /// The connections that it can serve, by its last replies.
+    window: usize,
+    /// Messages that it has accepted since the window has changed.
+    accepted: usize,
+    /// Refusals since it has last accepted a message.
+    refused: usize,
+    pause: Backoff,
+    /// Why it has taken no mail lately.
+    reason: Option<RemoteReply>,
+    /// Whether its last reply to this node accepted mail. Then failures of others do not count.
+    accepts: bool,
+    elsewhere: Option<PauseElsewhere>,
+    /// Since when this node knows it only from others.
+    avoided_since: Option<Moment>,
+    /// The first entry that is due and had no room in memory.
+    no_room: Option<DuePosition>,
+    /// Entries that were put off since it wanted no mail.
+    put_off: Option<LeftOut>,
+    /// The name of the provider, for administrators.
+    pub(crate) name: Box<str>,
+}
+
+/// The pause of a provider that has refused the mail of another node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct PauseElsewhere {
+    pub(crate) until: Moment,
+    pub(crate) reason: RemoteReply,
+}
+
+/// Entries of a provider that are in the store, although they could be sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct LeftOut {
+    /// The first of them is not before this place.
+    pub(crate) from: DuePosition,
+    pub(crate) why: LeftOutReason,
+}
+
+/// Why entries are in the store only.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum LeftOutReason {
+    /// There was no room in memory. They are due.
+    NoRoom,
+    /// The provider answers again. They are due later, since they failed while it did not.
+    AnswersAgain,
+    /// The provider does not answer.
+    NoAnswer,
+}
+
+impl Default for Flow {
+    fn default() -> Self {
+        Self {
+            window: FIRST,
+            accepted: 0,
+            refused: 0,
+            pause: Backoff::default(),
+            reason: None,
+            accepts: false,
+            elsewhere: None,
+            avoided_since: None,
+            no_room: None,
+            put_off: None,
+            name: Box::default(),
+        }
+    }
+}
+
+impl Flow {
+    /// The connections that the provider may have now, of at most `most`. After a pause, a single
+    /// one finds out whether it accepts mail again.
+    pub(crate) fn connections(&self, most: usize) -> usize {
+        if self.pause.has_failed() {
+            1
+        } else {
+            self.window.min(most)
+        }
+    }
+
+    /// It has accepted a message. After as many as it has connections, it gets one more.
+    pub(crate) fn accept(&mut self, most: usize) {
+        self.end_pause();
+        self.accepts = true;
+        self.accepted = self.accepted.saturating_add(1);
+        if self.accepted >= self.window {
+            self.accepted = 0;
+            self.window = self.window.saturating_add(1).min(most.max(1));
+        }
+        self.answer_again();
+    }
+
+    /// Its entries can be read that were put off because it did not answer.
+    fn answer_again(&mut self) {
+        if let Some(put_off) = &mut self.put_off {
+            put_off.why = LeftOutReason::AnswersAgain;
+        }
+    }
+
+    /// It wants less mail: it gets one connection less, and after several refusals none.
+    pub(crate) fn refuse(&mut self, reply: &RemoteReply, now: Moment) {
+        self.refused = self.refused.saturating_add(1);
+        self.accepts = false;
+        self.avoided_since = None;
+        self.accepted = 0;
+        self.window = self.window.saturating_sub(1).max(1);
+        if self.refused >= REFUSALS || self.pause.has_failed() {
+            self.pause.fail(now);
+            self.reason = Some(reply.clone());
+        }
+    }
+
+    /// Its servers do not answer. It does not pause, since others of it may.
+    pub(crate) fn fail(&mut self, reply: &RemoteReply) {
+        self.reason = Some(reply.clone());
+    }
+
+    /// Why it has taken no mail lately.
+    pub(crate) fn last_failure(&self) -> Option<&RemoteReply> {
+        self.reason.as_ref()
+    }
+
+    /// It gets mail again, whatever it has refused before.
+    pub(crate) fn end_pause(&mut self) {
+        self.refused = 0;
+        self.pause = Backoff::default();
+        self.reason = None;
+        self.elsewhere = None;
+        self.avoided_since = None;
+    }
+
+    /// Notes that it pauses for another node, or for none. Returns whether it has accepted mail of
+    /// another node again: only that ends a pause early.
+    pub(crate) fn pause_elsewhere(&mut self, pause: Option<PauseElsewhere>, now: Moment) -> bool {
+        let before = std::mem::replace(&mut self.elsewhere, pause);
+        if self.elsewhere.is_some() {
+            self.avoided_since.get_or_insert(now);
+            return false;
+        }
+        let has_accepted = before.is_some_and(|before| now < before.until);
+        if has_accepted {
+            self.answer_again();
+        }
+        has_accepted
+    }
+
+    /// An administrator lets it get mail again. What was put off meanwhile is due behind `from`.
+    pub(crate) fn resume(&mut self, from: DuePosition) {
+        self.end_pause();
+        let before = self.put_off.map_or(from, |put_off| put_off.from);
+        self.put_off = Some(LeftOut {
+            from: before.min(from),
+            why: LeftOutReason::AnswersAgain,
+        });
+    }
+
+    /// How long it gets no mail, and why; none if it gets some.
+    pub(crate) fn paused(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
+        self.paused_here(now).or_else(|| self.avoided(now))
+    }
+
+    /// The same, as far as this node has tried it.
+    pub(crate) fn paused_here(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
+        let reason = self.reason.as_ref()?;
+        let rest = self.pause.rest(now);
+        self.pause.is_pausing(now).then_some((rest, reason))
+    }
+
+    /// The same because of the failures of others.
+    fn avoided(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
+        let PauseElsewhere { until, reason } = self.elsewhere.as_ref()?;
+        let since = self.avoided_since.unwrap_or(now);
+        let is_avoided = !self.accepts && now.since(since) < TRUSTED && now < *until;
+        is_avoided.then(|| (until.since(now), reason))
+    }
+
+    /// An entry of the provider is in the store only.
+    pub(crate) fn leave_out(&mut self, at: DuePosition, why: LeftOutReason) {
+        if why == LeftOutReason::NoRoom {
+            self.no_room = Some(self.no_room.map_or(at, |before| before.min(at)));
+            return;
+        }
+        let before = self.put_off.unwrap_or(LeftOut { from: at, why });
+        self.put_off = Some(LeftOut {
+            from: before.from.min(at),
+            why: before.why.max(why),
+        });
+    }
+
+    /// Whether there are such entries that have to be read now. Those that are due are read even if
+    /// the provider pauses: their senders may have to be told.
+    pub(crate) fn has_left_out(&self, is_paused: bool) -> bool {
+        self.no_room.is_some() || self.answers_again(is_paused).is_some()
+    }
+
+    /// Where to look for them. Those that are still left out afterwards have to be noted again.
+    pub(crate) fn take_left_out(&mut self, is_paused: bool) -> Option<LeftOut> {
+        let no_room = self.no_room.take();
+        let Some(put_off) = self.answers_again(is_paused) else {
+            let why = LeftOutReason::NoRoom;
+            return no_room.map(|from| LeftOut { from, why });
+        };
+        self.put_off = None;
+        Some(LeftOut {
+            from: no_room.map_or(put_off.from, |from| from.min(put_off.from)),
+            ..put_off
+        })
+    }
+
+    /// The entries that were put off and could be sent now.
+    fn answers_again(&self, is_paused: bool) -> Option<LeftOut> {
+        let put_off = self.put_off.filter(|_| !is_paused);
+        put_off.filter(|put_off| put_off.why == LeftOutReason::AnswersAgain)
+    }
+
+    /// Takes all that is known of such entries: they belong to another provider.
+    pub(crate) fn take_all_left_out(&mut self) -> impl Iterator<Item = LeftOut> + use<> {
+        let why = LeftOutReason::NoRoom;
+        let no_room = self.no_room.take().map(|from| LeftOut { from, why });
+        no_room.into_iter().chain(self.put_off.take())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cassmail_mail::UnixTime;
+
+    use super::*;
+    use crate::testing::entry;
+
+    fn busy() -> RemoteReply {
+        RemoteReply::new(421, None, "busy")
+    }
+
+    fn position(at: u64) -> DuePosition {
+        DuePosition {
+            at: UnixTime::from_micros(at),
+            id: entry("a@x.example").id,
+        }
+    }
+
+    #[test]
+    fn connections_grow_with_accepted_messages_and_shrink_with_refusals() {
+        let mut flow = Flow::default();
+        let mut sizes = Vec::new();
+        for _ in 0..2 + 3 + 4 + 100 {
+            sizes.push(flow.connections(5));
+            flow.accept(5);
+        }
+        assert_eq!(sizes[..10], [2, 2, 3, 3, 3, 4, 4, 4, 4, 5]);
+        assert_eq!(flow.connections(5), 5);
+        flow.refuse(&busy(), Moment::default());
+        assert_eq!(flow.connections(5), 4);
+        assert_eq!(flow.paused(Moment::default()), None);
+    }
+
+    #[test]
+    fn a_provider_that_refuses_everything_pauses_and_is_then_tried_once() {
+        let mut flow = Flow::default();
+        let mut now = Moment::default();
+        for _ in 0..REFUSALS {
+            assert_eq!(flow.paused(now), None);
+            flow.refuse(&busy(), now);
+        }
+        for minutes in [1, 2, 5] {
+            let rest = Duration::from_mins(minutes);
+            assert_eq!(flow.paused(now), Some((rest, &busy())));
+            now = now.after(rest);
+            assert_eq!((flow.paused(now), flow.connections(10)), (None, 1));
+            flow.refuse(&busy(), now);
+        }
+        flow.accept(10);
+        assert_eq!(flow.paused(now), None);
+    }
+
+    #[test]
+    fn failures_of_other_nodes_count_unless_the_last_reply_here_accepted_mail() {
+        let (mut flow, now) = (Flow::default(), Moment::default());
+        let pause = |minutes: u64| {
+            let until = now.after(Duration::from_mins(minutes));
+            let reason = busy();
+            Some(PauseElsewhere { until, reason })
+        };
+        let ten_minutes = Some((Duration::from_mins(10), &busy()));
+        flow.pause_elsewhere(pause(10), now);
+        assert_eq!(
+            (flow.paused(now), flow.paused_here(now)),
+            (ten_minutes, None)
+        );
+        assert_eq!(flow.paused(now.after(Duration::from_mins(10))), None);
+        flow.accept(10);
+        flow.pause_elsewhere(pause(10), now);
+        assert_eq!(flow.paused(now), None, "it accepts mail of this node");
+        flow.refuse(&busy(), now);
+        assert_eq!(flow.paused(now), ten_minutes, "one refusal is enough");
+    }
+
+    #[test]
+    fn a_node_tries_a_provider_itself_after_an_hour_of_pauses_elsewhere() {
+        let (mut flow, start) = (Flow::default(), Moment::default());
+        let mut now = start;
+        let mut avoided = Vec::new();
+        for _ in 0..5 {
+            let until = now.after(Duration::from_mins(30));
+            let reason = busy();
+            flow.pause_elsewhere(Some(PauseElsewhere { until, reason }), now);
+            avoided.push(flow.paused(now).is_some());
+            now = until;
+            flow.pause_elsewhere(None, now);
+        }
+        assert_eq!(avoided, [true, true, false, false, false]);
+    }
+
+    #[test]
+    fn entries_are_fetched_when_another_node_ends_its_pause_early() {
+        let start = Moment::default();
+        let (until, reason) = (start.after(Duration::from_mins(10)), busy());
+        for (now, is_early) in [(start, true), (until, false)] {
+            let mut flow = Flow::default();
+            let pause = PauseElsewhere {
+                until,
+                reason: reason.clone(),
+            };
+            flow.pause_elsewhere(Some(pause), start);
+            flow.leave_out(position(7), LeftOutReason::NoAnswer);
+            assert!(!flow.has_left_out(false));
+            assert_eq!(flow.pause_elsewhere(None, now), is_early);
+            assert_eq!(flow.has_left_out(false), is_early);
+        }
+    }
+
+    #[test]
+    fn entries_of_a_silent_provider_are_fetched_when_it_answers() {
+        let mut flow = Flow::default();
+        flow.leave_out(position(7), LeftOutReason::NoAnswer);
+        assert!(!flow.has_left_out(false));
+        flow.accept(10);
+        assert!(flow.has_left_out(false) && !flow.has_left_out(true));
+        let (from, why) = (position(7), LeftOutReason::AnswersAgain);
+        assert_eq!(flow.take_left_out(false), Some(LeftOut { from, why }));
+        assert!(!flow.has_left_out(false));
+    }
+
+    #[test]
+    fn entries_that_are_due_are_read_even_if_others_were_put_off() {
+        let mut flow = Flow::default();
+        flow.leave_out(position(7), LeftOutReason::NoRoom);
+        flow.leave_out(position(3), LeftOutReason::NoAnswer);
+        let (from, why) = (position(7), LeftOutReason::NoRoom);
+        assert_eq!(flow.take_left_out(true), Some(LeftOut { from, why }));
+        assert_eq!(flow.take_left_out(true), None);
+        flow.leave_out(position(7), LeftOutReason::NoRoom);
+        flow.accept(10);
+        let (from, why) = (position(3), LeftOutReason::AnswersAgain);
+        assert_eq!(flow.take_left_out(false), Some(LeftOut { from, why }));
+        assert_eq!(flow.take_left_out(false), None);
+    }
+}

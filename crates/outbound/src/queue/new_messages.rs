@@ -1,0 +1,196 @@
+//! Keeps small new messages in memory until they were tried once, so that nothing has to be read
+//! from the store. All of it may be lost: the store has everything.
+
+use std::collections::{HashMap, VecDeque};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cassmail_mail::{Delivery, EntryId, MessageId, Moment};
+use cassmail_store::{BodyReader, QueueEntry, Work};
+
+use crate::Outbound;
+use crate::options::OutboundMode;
+
+/// The octets of all messages, at most.
+const ALL: usize = 32 * 1024 * 1024;
+
+/// Entries that are older are read from the store: another process may have taken them over.
+const YOUNG: Duration = Duration::from_secs(30);
+
+/// New messages.
+#[derive(Debug, Default)]
+pub(crate) struct NewMessages {
+    messages: HashMap<MessageId, NewMessage>,
+    octets: usize,
+}
+
+#[derive(Debug)]
+struct NewMessage {
+    /// Those that were not tried yet.
+    entries: Vec<QueueEntry>,
+    /// The number of entries whose first attempt has not ended.
+    open: usize,
+    /// The text as it is sent, in pieces.
+    text: [Bytes; 2],
+    accepted_at: Moment,
+    /// The actions of administrators until then.
+    seen_actions: u64,
+}
+
+/// Reads a text from memory.
+#[derive(Debug)]
+pub(crate) struct TextPieces(VecDeque<Bytes>);
+
+impl NewMessage {
+    fn octets(&self) -> usize {
+        self.text.iter().map(Bytes::len).sum()
+    }
+}
+
+impl NewMessages {
+    fn add(&mut self, id: MessageId, message: NewMessage) {
+        let octets = self.octets + message.octets();
+        if octets <= ALL {
+            self.octets = octets;
+            self.messages.insert(id, message);
+        }
+    }
+
+    /// An entry before its first attempt, if no administrator has changed any since.
+    pub(crate) fn take_entry(
+        &mut self,
+        id: EntryId,
+        actions: u64,
+        now: Moment,
+    ) -> Option<QueueEntry> {
+        let message = self.messages.get_mut(&id.message)?;
+        let place = message.entries.iter().position(|entry| entry.id == id)?;
+        let entry = message.entries.swap_remove(place);
+        let is_young = now.since(message.accepted_at) < YOUNG;
+        (is_young && message.seen_actions == actions).then_some(entry)
+    }
+
+    /// The text of a message.
+    pub(crate) fn text(&self, id: MessageId) -> Option<TextPieces> {
+        let message = self.messages.get(&id)?;
+        Some(TextPieces(message.text.iter().cloned().collect()))
+    }
+
+    /// The attempt for an entry has ended. With the last one, the message is forgotten.
+    pub(crate) fn finish(&mut self, id: EntryId) {
+        let Some(message) = self.messages.get_mut(&id.message) else {
+            return;
+        };
+        message.open = message.open.saturating_sub(1);
+        if message.open == 0 {
+            self.forget(id.message);
+        }
+    }
+
+    /// Forgets messages that wait for too long.
+    pub(crate) fn forget_old(&mut self, now: Moment) {
+        let is_old = |message: &NewMessage| now.since(message.accepted_at) >= YOUNG;
+        let all = self.messages.iter();
+        let old = all
+            .filter(|(_, message)| is_old(message))
+            .map(|(&id, _)| id);
+        for id in old.collect::<Vec<_>>() {
+            self.forget(id);
+        }
+    }
+
+    fn forget(&mut self, id: MessageId) {
+        if let Some(message) = self.messages.remove(&id) {
+            self.octets = self.octets.saturating_sub(message.octets());
+        }
+    }
+}
+
+impl BodyReader for TextPieces {
+    fn next(&mut self) -> Work<'_, Option<Bytes>> {
+        let next = self.0.pop_front();
+        Box::pin(async move { Ok(next) })
+    }
+}
+
+impl Outbound {
+    /// Keeps a message for its first attempt. `text` is all that was stored. Call it before
+    /// [`Outbound::accepted`].
+    pub fn keep(&self, id: MessageId, delivery: &Delivery, text: &Bytes) {
+        let Some(remote) = &delivery.remote else {
+            return;
+        };
+        if self.options.mode != OutboundMode::On {
+            return;
+        }
+        let entries = QueueEntry::of_message(id, delivery, text.len() as u64);
+        let skipped = usize::try_from(remote.skipped).unwrap_or(usize::MAX);
+        let sent = text.slice(skipped.min(text.len())..);
+        let message = NewMessage {
+            open: entries.len(),
+            entries,
+            text: [Bytes::copy_from_slice(&remote.prepended), sent],
+            accepted_at: self.now(),
+            seen_actions: self.seen_actions(),
+        };
+        self.state().new_messages.add(id, message);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::entry;
+
+    /// A message with this number that has as many octets.
+    fn message(number: u8, octets: usize) -> (EntryId, NewMessage) {
+        let mut entry = entry("a@far.example");
+        entry.id.message = MessageId::from_key([number; 16]);
+        let message = NewMessage {
+            open: 1,
+            text: [Bytes::new(), vec![b'x'; octets].into()],
+            accepted_at: Moment::default(),
+            seen_actions: 7,
+            entries: vec![entry.clone()],
+        };
+        (entry.id, message)
+    }
+
+    #[test]
+    fn an_entry_in_memory_is_used_once_and_not_after_an_action_or_half_a_minute() {
+        let now = Moment::default();
+        let taken = |actions, now| {
+            let (mut messages, (id, message)) = (NewMessages::default(), message(1, 1));
+            messages.add(id.message, message);
+            let first = messages.take_entry(id, actions, now).is_some();
+            assert!(messages.take_entry(id, actions, now).is_none());
+            first
+        };
+        assert!(taken(7, now));
+        assert!(!taken(8, now));
+        assert!(!taken(7, now.after(YOUNG)));
+    }
+
+    #[test]
+    fn the_memory_for_new_messages_is_limited_and_freed() {
+        let mut messages = NewMessages::default();
+        let mut ids = Vec::new();
+        for number in 0..3 {
+            let (id, message) = message(number, ALL / 2);
+            messages.add(id.message, message);
+            ids.push(id);
+        }
+        let has = |messages: &NewMessages| -> Vec<bool> {
+            let texts = ids.iter().map(|id| messages.text(id.message));
+            texts.map(|text| text.is_some()).collect()
+        };
+        assert_eq!(has(&messages), [true, true, false]);
+        messages.finish(ids[0]);
+        assert_eq!(
+            (has(&messages), messages.octets),
+            (vec![false, true, false], ALL / 2)
+        );
+        messages.forget_old(Moment::default().after(YOUNG));
+        assert_eq!((messages.messages.len(), messages.octets), (0, 0));
+    }
+}

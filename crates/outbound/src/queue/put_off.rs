@@ -1,0 +1,193 @@
+//! Puts entries off whose servers want no mail, or do not answer.
+//!
+//! In a long queue, most entries are for such servers, and after a start all of them may be due. So
+//! they are changed together, and mostly without being read. Between two steps, the store has time
+//! for other work: the mail for mailboxes here.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_mail::{EntryId, Moment, RecipientResult, RemoteReply};
+use cassmail_store::DueEntry;
+use futures_util::{StreamExt as _, stream};
+
+use super::batch::{Batch, HELD};
+use super::dispatch;
+use super::flow::LeftOutReason;
+use super::scheduler::Servers;
+use crate::deliver::conclusion::AttemptFacts;
+use crate::events::queue_failed;
+use crate::{Outbound, State};
+
+/// Entries that are put off in one step, at most: new mail has to wait for that.
+const TOGETHER: usize = 100;
+
+/// After a step, nothing is put off for this many times as long as it took. So it slows local
+/// deliveries by a twentieth at most.
+const REST: u32 = 19;
+
+/// The same after a step that had to wait for the store.
+const LONGEST_REST: Duration = Duration::from_secs(10);
+
+/// An entry that has to be put off. The scheduler knows it until that is done.
+#[derive(Debug)]
+pub(crate) struct PutOff {
+    id: EntryId,
+    /// Its servers want no mail until then.
+    until: Moment,
+    reason: Arc<RemoteReply>,
+}
+
+impl State {
+    /// Lets those entries be tried that were to be put off, since the reason may have ended.
+    pub(crate) fn keep_due(&mut self) {
+        let entries: Vec<_> = self.put_off.drain(..).map(|entry| entry.id).collect();
+        dispatch::put_back(self, &entries);
+    }
+}
+
+impl Outbound {
+    /// Lets entries be put off whose servers want no mail for this time.
+    pub(crate) fn put_off(
+        &self,
+        state: &mut State,
+        entries: Vec<EntryId>,
+        (pause, reason): (Duration, RemoteReply),
+    ) {
+        let (until, reason) = (self.now().after(pause), Arc::new(reason));
+        state.put_off.extend(entries.into_iter().map(|id| PutOff {
+            id,
+            until,
+            reason: Arc::clone(&reason),
+        }));
+        self.has_put_off.notify_one();
+    }
+
+    /// The same for all that wait for servers which do not answer.
+    pub(crate) fn put_off_others(&self, servers: Servers, pause: Duration, reason: &RemoteReply) {
+        let mut state = self.state();
+        state.scheduler.flow(servers.provider).fail(reason);
+        let others = state.scheduler.take_waiting(servers);
+        self.put_off(&mut state, others, (pause, reason.clone()));
+    }
+
+    /// The same for all that wait for the destinations of a batch, unless it failed for good.
+    pub(crate) fn put_off_rest(&self, batch: &Batch, reason: &RemoteReply) {
+        if reason.is_permanent() {
+            return;
+        }
+        let mut state = self.state();
+        for entry in &batch.entries {
+            let others = state.scheduler.take_waiting_for(entry.hint.destination);
+            self.put_off(&mut state, others, (Duration::ZERO, reason.clone()));
+        }
+    }
+
+    /// Puts entries off until this process stops. The others are still due at the next start.
+    pub(crate) async fn put_entries_off(&self) {
+        while !self.is_stopping() {
+            let next = self.next_put_off();
+            if next.is_empty() {
+                tokio::select! {
+                    () = self.has_put_off.notified() => {}
+                    () = self.stopped() => {}
+                }
+                continue;
+            }
+            let began = self.now();
+            self.change_together(next).await;
+            let took = self.now().since(began);
+            tokio::select! {
+                () = self.clock.sleep(took.saturating_mul(REST).min(LONGEST_REST)) => {}
+                () = self.stopped() => {}
+            }
+        }
+    }
+
+    fn next_put_off(&self) -> Vec<PutOff> {
+        let mut state = self.state();
+        let most = state.put_off.len().min(TOGETHER);
+        state.put_off.drain(..most).collect()
+    }
+
+    /// Changes entries without reading them, unless their senders may have to be told.
+    async fn change_together(&self, entries: Vec<PutOff>) {
+        let (rules, random) = (self.rules(), self.random());
+        let (now, time) = (self.now(), self.time());
+        let (mut postponed, mut others) = (Vec::new(), Vec::new());
+        for entry in entries {
+            let pause = entry.until.since(now);
+            let listed = self.state().scheduler.listed(entry.id);
+            // One that is held may have been released.
+            let listed = listed.filter(|due| due.hint != HELD);
+            match listed.and_then(|due| rules.next_unread(due, time, pause, random)) {
+                Some(next) => postponed.push(next),
+                None => others.push(entry),
+            }
+        }
+        self.postpone(postponed).await;
+        self.defer_each(&others, now).await;
+    }
+
+    /// Changes when entries are due that were not read.
+    async fn postpone(&self, entries: Vec<DueEntry>) {
+        if entries.is_empty() {
+            return;
+        }
+        let postpone = || async { self.queue()?.postpone(entries.clone()).await };
+        let postponed = self.until_certain(postpone).await;
+        let ids: Vec<_> = entries.iter().map(|entry| entry.position.id).collect();
+        if let Err(error) = postponed {
+            queue_failed(&error);
+            return self.leave_in_store(&ids);
+        }
+        self.leave_out(entries);
+        self.finish_all(&ids);
+    }
+
+    /// Reads entries, and records for each message why it was not sent.
+    async fn defer_each(&self, entries: &[PutOff], now: Moment) {
+        let is_same = |one: &PutOff, other: &PutOff| {
+            one.id.message == other.id.message && Arc::ptr_eq(&one.reason, &other.reason)
+        };
+        let messages = entries.chunk_by(is_same).filter_map(|message| {
+            let PutOff { until, reason, .. } = message.first()?;
+            let ids: Vec<_> = message.iter().map(|entry| entry.id).collect();
+            Some((ids, until.since(now), Arc::clone(reason)))
+        });
+        let messages = stream::iter(messages.collect::<Vec<_>>());
+        let defer = async |(ids, pause, reason): (Vec<EntryId>, Duration, Arc<RemoteReply>)| {
+            if let Some(batch) = self.read_batch(ids).await {
+                self.defer(batch, pause, &reason).await;
+            }
+        };
+        messages.for_each_concurrent(TOGETHER, defer).await;
+    }
+
+    /// Puts a batch off that was not tried, and records why.
+    pub(crate) async fn defer(&self, batch: Batch, pause: Duration, reason: &RemoteReply) {
+        let entries = batch.entries.iter();
+        let hints: HashMap<_, _> = entries.map(|entry| (entry.id, entry.hint)).collect();
+        let results = batch.all(|| RecipientResult::Deferred(reason.clone()));
+        let facts = AttemptFacts {
+            pause,
+            ..AttemptFacts::default()
+        };
+        let due = self.settle(batch, results, &facts).await.into_iter();
+        self.leave_out(due.filter_map(|position| {
+            let hint = *hints.get(&position.id)?;
+            Some(DueEntry { position, hint })
+        }));
+    }
+
+    /// Lets entries be read when their servers answer again, before they are due.
+    fn leave_out(&self, entries: impl IntoIterator<Item = DueEntry>) {
+        let mut state = self.state();
+        for DueEntry { position, hint } in entries {
+            let provider = state.scheduler.servers(hint.destination).provider;
+            let flow = state.scheduler.flow(provider);
+            flow.leave_out(position, LeftOutReason::NoAnswer);
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! Reads entries that are due from the store's queue.
+
+use std::collections::HashMap;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use cassmail_mail::{EntryId, MessageId, Moment, UnixTime};
+use cassmail_store::{DueEntry, DuePosition, StoreResult};
+
+use super::flow::{LeftOut, LeftOutReason};
+use super::retry::{LONGEST_WAIT, later};
+use super::scheduler::Admission;
+use crate::Outbound;
+use crate::events::queue_failed;
+
+/// The time between two readings. New mail does not wait for them.
+const EVERY: Duration = Duration::from_secs(10);
+
+/// The time between two readings from the beginning. They find entries that other processes have
+/// left, and those that a wrong clock has put in front of the others.
+const FROM_THE_BEGINNING: Duration = Duration::from_mins(10);
+
+/// New entries may be due this much earlier than those that were there before.
+const SLACK: Duration = Duration::from_hours(1);
+
+/// Entries that are read at once.
+pub(crate) const PAGE: usize = 1000;
+
+/// Where the next reading continues. The entries before have been seen, and most have left traces
+/// that slow a reading down.
+#[derive(Debug, Default)]
+struct Place {
+    after: Option<DuePosition>,
+    began: Option<Moment>,
+}
+
+impl Outbound {
+    /// Reads the queue until this process stops.
+    pub(crate) async fn read_queue(&self) {
+        let mut place = Place::default();
+        while !self.is_stopping() {
+            if let Err(error) = self.read_all(&mut place).await {
+                queue_failed(&error);
+            }
+            let now = self.now();
+            self.state().new_messages.forget_old(now);
+            let is_cut_off = self.state().hosts.is_cut_off(now);
+            self.events.unreachable(is_cut_off);
+            tokio::select! {
+                () = self.clock.sleep(EVERY) => {}
+                () = self.has_left_out.notified() => {}
+                () = self.stopped() => {}
+            }
+        }
+    }
+
+    async fn read_all(&self, place: &mut Place) -> StoreResult<()> {
+        if self.may_send() {
+            self.read_due(place).await?;
+            self.read_left_out().await?;
+        }
+        // A fenced process may be allowed to send again.
+        self.dispatch(&mut self.state());
+        Ok(())
+    }
+
+    /// Reads all entries that are due and were not read before.
+    async fn read_due(&self, place: &mut Place) -> StoreResult<()> {
+        let (now, until) = (self.now(), self.time());
+        let is_old = place
+            .began
+            .is_none_or(|began| now.since(began) >= FROM_THE_BEGINNING);
+        let is_ahead = place.after.is_some_and(|after| after.at > until);
+        if self.is_rescan_due.swap(false, Ordering::SeqCst) || is_old || is_ahead {
+            *place = Place {
+                after: None,
+                began: Some(now),
+            };
+        }
+        loop {
+            let page = self.queue()?.due(place.after, until, PAGE).await?;
+            if place.after.is_none() {
+                self.note_front(page.first().map_or(until, |first| first.position.at));
+            }
+            let Some(last) = page.last() else {
+                return Ok(());
+            };
+            place.after = Some(last.position);
+            let mut state = self.state();
+            for &due in &page {
+                // One without room is read again when there is some.
+                state.scheduler.add(due);
+            }
+            self.dispatch(&mut state);
+        }
+    }
+
+    fn note_front(&self, at: UnixTime) {
+        let mut front = self.front.lock();
+        *front = Some(at);
+    }
+
+    /// A place in front of nearly all entries. In front of it are the traces of those that were
+    /// sent, and perhaps a few entries from a time when the clock was wrong: they are found at the
+    /// next reading from the beginning.
+    pub(crate) fn front(&self) -> Option<DuePosition> {
+        let front = *self.front.lock();
+        let slack = u64::try_from(SLACK.as_micros()).unwrap_or(u64::MAX);
+        let message = MessageId::from_key([0; 16]);
+        Some(DuePosition {
+            at: UnixTime::from_micros(front?.as_micros().saturating_sub(slack)),
+            id: EntryId { message, part: 0 },
+        })
+    }
+
+    /// Reads entries that had no room in memory, and those of providers that answer again: once for
+    /// all providers, since their entries are mixed.
+    async fn read_left_out(&self) -> StoreResult<()> {
+        loop {
+            let mut wanted = self.state().scheduler.take_left_out(self.now());
+            if wanted.is_empty() {
+                return Ok(());
+            }
+            let read = self.read_entries_of(&mut wanted).await;
+            for (provider, left_out) in wanted {
+                let mut state = self.state();
+                let flow = state.scheduler.flow(provider);
+                flow.leave_out(left_out.from, left_out.why);
+            }
+            read?;
+        }
+    }
+
+    /// Reads the entries of these providers until there is no more room for them. Leaves those
+    /// whose entries were not all read.
+    async fn read_entries_of(&self, wanted: &mut HashMap<u64, LeftOut>) -> StoreResult<()> {
+        let (now, places) = (self.time(), wanted.values());
+        let until = places.clone().map(|left_out| left_out.until(now)).max();
+        let first = places.map(|left_out| left_out.from).min();
+        let mut after = first.and_then(before);
+        while !wanted.is_empty() && !self.state().scheduler.is_full() {
+            let page = self.queue()?.due(after, until.unwrap_or(now), PAGE).await?;
+            let Some(last) = page.last().map(|last| last.position) else {
+                wanted.clear();
+                break;
+            };
+            self.add_wanted(&page, wanted, now);
+            for left_out in wanted.values_mut() {
+                left_out.from = left_out.from.max(last);
+            }
+            after = Some(last);
+        }
+        Ok(())
+    }
+
+    /// Adds the entries of these providers. Those that have no more room are left out again.
+    fn add_wanted(&self, page: &[DueEntry], wanted: &mut HashMap<u64, LeftOut>, now: UnixTime) {
+        let mut state = self.state();
+        for &due in page {
+            let at = due.position;
+            let provider = state.scheduler.servers(due.hint.destination).provider;
+            let Some(&left_out) = wanted.get(&provider) else {
+                continue;
+            };
+            let is_wanted = left_out.from <= at && at.at <= left_out.until(now);
+            if is_wanted && state.scheduler.add(due) == Admission::NoRoom {
+                wanted.remove(&provider);
+                state.scheduler.flow(provider).leave_out(at, left_out.why);
+            }
+        }
+        self.dispatch(&mut state);
+    }
+}
+
+impl LeftOut {
+    /// The last time at which the entries are due that are read `now`.
+    fn until(&self, now: UnixTime) -> UnixTime {
+        match self.why {
+            LeftOutReason::NoRoom => now,
+            LeftOutReason::AnswersAgain | LeftOutReason::NoAnswer => later(now, LONGEST_WAIT),
+        }
+    }
+}
+
+/// A place directly in front of this one.
+fn before(position: DuePosition) -> Option<DuePosition> {
+    let at = position.at.as_micros().checked_sub(1)?;
+    Some(DuePosition {
+        at: UnixTime::from_micros(at),
+        ..position
+    })
+}

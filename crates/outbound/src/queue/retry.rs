@@ -1,0 +1,261 @@
+//! When an entry is tried again, and when it is given up.
+
+use std::time::Duration;
+
+use cassmail_mail::{LateMail, ReversePath, UnixTime};
+use cassmail_store::QueueEntry;
+
+/// The minutes between two attempts; the last number is repeated.
+///
+/// The first ones are for greylisting, the next for short outages (RFC 5321 4.5.4.1: two attempts
+/// in the first hour), and then each attempt costs little.
+const WAITS: [u64; 7] = [5, 10, 20, 40, 60, 120, 240];
+
+/// The wait after the first attempt.
+pub(crate) const FIRST_WAIT: Duration = Duration::from_mins(WAITS[0]);
+
+/// No entry is due later than this from now on.
+pub(crate) const LONGEST_WAIT: Duration = Duration::from_hours(4);
+
+/// Reports are tried for this time: they are of no use later.
+const REPORT_LIFETIME: Duration = Duration::from_hours(24);
+
+/// No entry is tried for longer than this after its acceptance: stores remove what has been left in
+/// a queue for nine days.
+const LONGEST_STAY: Duration = Duration::from_hours(8 * 24);
+
+/// How long entries are tried.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RetryRule {
+    /// From the acceptance of a message until its sender is told that it has failed.
+    pub(crate) lifetime: Duration,
+}
+
+impl RetryRule {
+    /// When an entry fails for good if its servers have not accepted it.
+    pub(crate) fn expiry(self, entry: &QueueEntry) -> UnixTime {
+        let lifetime = match entry.reverse_path {
+            ReversePath::Null => self.lifetime.min(REPORT_LIFETIME),
+            ReversePath::Mailbox(_) => self.lifetime,
+        };
+        let last = later(begun_at(entry), LONGEST_STAY);
+        let expiry = later(released_at(entry), lifetime).min(last);
+        deadline(entry).map_or(expiry, |deadline| deadline.min(expiry))
+    }
+
+    /// When the entry is due again after an attempt that ends now. `random` spreads entries that
+    /// failed together by a tenth of the time; `pause` is how long its servers want no mail.
+    pub(crate) fn next(
+        self,
+        entry: &QueueEntry,
+        now: UnixTime,
+        pause: Duration,
+        random: u64,
+    ) -> UnixTime {
+        let wait = wait(now.since(begun_at(entry)), entry.attempts);
+        let due = later(now, spread(wait, pause, random));
+        let expiry = self.expiry(entry);
+        // The last attempt is made at the end of the lifetime.
+        if expiry > now { due.min(expiry) } else { due }
+    }
+
+    /// The same for an entry that was not read, by the time when its message was accepted. None if
+    /// it has to be read, since it may expire before its next attempt.
+    pub(crate) fn next_unread(
+        self,
+        accepted_at: UnixTime,
+        now: UnixTime,
+        pause: Duration,
+        random: u64,
+    ) -> Option<UnixTime> {
+        let age = now.since(accepted_at);
+        let lifetime = self.lifetime.min(REPORT_LIFETIME);
+        let is_young = age.saturating_add(LONGEST_WAIT) < lifetime;
+        is_young.then(|| later(now, spread(wait(age, u32::MAX), pause, random)))
+    }
+}
+
+/// The time until the next attempt. `random` adds up to a tenth of the wait, and never shortens it:
+/// most servers greylist for five minutes.
+fn spread(wait: Duration, pause: Duration, random: u64) -> Duration {
+    let tenth = u64::try_from(wait.as_micros() / 10).unwrap_or(u64::MAX);
+    let spread = Duration::from_micros(random % tenth.max(1));
+    wait.max(pause).saturating_add(spread).min(LONGEST_WAIT)
+}
+
+/// When the first attempt could be made: senders can hold their messages back (RFC 4865).
+pub(crate) fn released_at(entry: &QueueEntry) -> UnixTime {
+    let begun_at = begun_at(entry);
+    let release_at = entry.options.release_at;
+    release_at.map_or(begun_at, |release_at| release_at.max(begun_at))
+}
+
+/// Whether the sender does not want a message to be delivered any more (RFC 2852).
+pub(crate) fn is_late(entry: &QueueEntry, now: UnixTime) -> bool {
+    deadline(entry).is_some_and(|deadline| now >= deadline)
+}
+
+fn deadline(entry: &QueueEntry) -> Option<UnixTime> {
+    let by = entry.options.message.deliver_by?;
+    let is_returned = by.late == LateMail::Return;
+    is_returned.then(|| later(begun_at(entry), by.left()))
+}
+
+/// When a message was accepted. Its ID has the time by what the store knows, so a clock that is set
+/// by years makes no message old. If it was ahead when the message was accepted, the first attempt
+/// tells the right time.
+pub(crate) fn begun_at(entry: &QueueEntry) -> UnixTime {
+    let accepted = entry.id.message.minted_at();
+    let first = entry.history.first();
+    first.map_or(accepted, |first| accepted.min(first.at))
+}
+
+/// The time `by` later.
+pub fn later(time: UnixTime, by: Duration) -> UnixTime {
+    let by = u64::try_from(by.as_micros()).unwrap_or(u64::MAX);
+    UnixTime::from_micros(time.as_micros().saturating_add(by))
+}
+
+/// The wait after an attempt, by the age of the message or the number of attempts before, whichever
+/// is shorter. Servers that take few recipients at once need many attempts in a minute, and an
+/// entry that had to wait for its first attempt may meet greylisting.
+fn wait(age: Duration, attempts: u32) -> Duration {
+    let last = WAITS.len() - 1;
+    let by_attempts = usize::try_from(attempts).unwrap_or(last).min(last);
+    let mut sum = Duration::ZERO;
+    let is_over = |minutes: &u64| {
+        sum += Duration::from_mins(*minutes);
+        age >= sum
+    };
+    let by_age = WAITS.iter().copied().take_while(is_over).count().min(last);
+    Duration::from_mins(WAITS[by_attempts.min(by_age)])
+}
+
+#[cfg(test)]
+mod tests {
+    use cassmail_mail::RemoteReply;
+    use cassmail_store::AttemptRecord;
+
+    use super::*;
+    use crate::testing::{ACCEPTED_AT, entry};
+
+    const RULE: RetryRule = RetryRule {
+        lifetime: Duration::from_hours(120),
+    };
+
+    /// The attempts of an entry that always fails, in minutes after its acceptance.
+    fn attempts(entry: &mut QueueEntry, random: u64) -> Vec<u64> {
+        let begun = begun_at(entry);
+        let mut now = begun;
+        let mut minutes = Vec::new();
+        while now < RULE.expiry(entry) {
+            minutes.push(now.since(begun).as_secs() / 60);
+            now = RULE.next(entry, now, Duration::ZERO, random);
+            entry.attempts += 1;
+        }
+        minutes
+    }
+
+    /// RFC 5321 4.5.4.1.
+    #[test]
+    fn attempts_are_frequent_at_first_and_then_every_four_hours() {
+        let minutes = attempts(&mut entry("a@far.example"), 0);
+        assert_eq!(minutes[..7], [0, 5, 15, 35, 75, 135, 255]);
+        assert!((30..=40).contains(&minutes.len()), "{}", minutes.len());
+        for random in [0, u64::MAX] {
+            let minutes = attempts(&mut entry("a@far.example"), random);
+            assert!((30..=40).contains(&minutes.len()), "{}", minutes.len());
+            assert!(minutes.windows(2).all(|two| two[1] - two[0] <= 240));
+        }
+    }
+
+    #[test]
+    fn many_attempts_in_the_first_minute_do_not_delay_the_next_one() {
+        let mut entry = entry("a@far.example");
+        entry.attempts = 99;
+        let now = later(begun_at(&entry), Duration::from_secs(50));
+        let due = RULE.next(&entry, now, Duration::ZERO, 0);
+        assert_eq!(due.since(now), Duration::from_mins(5));
+    }
+
+    #[test]
+    fn the_first_refusal_of_an_old_entry_may_be_greylisting() {
+        let entry = entry("a@far.example");
+        let now = later(begun_at(&entry), Duration::from_hours(3));
+        let due = RULE.next(&entry, now, Duration::ZERO, 0);
+        assert_eq!(due.since(now), Duration::from_mins(5));
+    }
+
+    #[test]
+    fn an_entry_is_not_due_before_its_servers_want_mail_again() {
+        let entry = entry("a@far.example");
+        let now = begun_at(&entry);
+        let due = RULE.next(&entry, now, Duration::from_mins(30), 7);
+        assert!(due.since(now) >= Duration::from_mins(30));
+    }
+
+    #[test]
+    fn an_entry_that_is_not_read_is_due_at_the_same_time_until_it_is_old() {
+        let mut entry = entry("a@far.example");
+        let accepted = begun_at(&entry);
+        for hours in [0, 1, 3, 19] {
+            entry.attempts = 99;
+            let now = later(accepted, Duration::from_hours(hours));
+            let pause = Duration::from_mins(20);
+            let due = RULE.next_unread(accepted, now, pause, 77);
+            assert_eq!(due, Some(RULE.next(&entry, now, pause, 77)), "{hours}");
+        }
+        let now = later(accepted, Duration::from_hours(20));
+        assert_eq!(RULE.next_unread(accepted, now, Duration::ZERO, 0), None);
+    }
+
+    #[test]
+    fn a_report_is_given_up_after_a_day() {
+        let mut report = entry("a@far.example");
+        report.reverse_path = ReversePath::Null;
+        let lifetime = RULE.expiry(&report).since(begun_at(&report));
+        assert_eq!(lifetime, Duration::from_hours(24));
+    }
+
+    /// RFC 2852.
+    #[test]
+    fn a_message_with_a_deadline_is_returned_then_and_not_delivered() {
+        let mut entry = entry("a@far.example");
+        let at = |minutes| later(ACCEPTED_AT, Duration::from_mins(minutes));
+        for (by, expiry) in [
+            ("3600;R", at(60)),
+            ("3600;N", at(120 * 60)),
+            ("999999999;R", at(120 * 60)),
+        ] {
+            entry.options.message.deliver_by = by.parse().ok();
+            assert_eq!(RULE.expiry(&entry), expiry, "{by}");
+            assert_eq!(is_late(&entry, at(60)), by == "3600;R", "{by}");
+            assert!(!is_late(&entry, at(59)));
+        }
+    }
+
+    /// RFC 4865.
+    #[test]
+    fn the_lifetime_of_a_message_that_was_held_back_begins_with_its_release() {
+        let mut entry = entry("a@far.example");
+        let at = |hours| later(ACCEPTED_AT, Duration::from_hours(hours));
+        entry.options.release_at = Some(at(48));
+        assert_eq!(RULE.expiry(&entry), at(48 + 120));
+        let longer = RetryRule {
+            lifetime: Duration::from_hours(168),
+        };
+        assert_eq!(longer.expiry(&entry), at(192));
+    }
+
+    #[test]
+    fn a_message_from_a_wrong_future_is_as_old_as_its_first_attempt() {
+        let mut entry = entry("a@far.example");
+        let right = UnixTime::from_micros(1_000_000);
+        entry.history.push(AttemptRecord {
+            at: right,
+            server: String::new(),
+            reply: RemoteReply::new(450, None, ""),
+        });
+        assert_eq!(begun_at(&entry), right);
+    }
+}

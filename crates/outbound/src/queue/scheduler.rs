@@ -1,0 +1,605 @@
+//! Decides which entry is sent next, and on which connection.
+//!
+//! Providers with mail take turns, then the senders to a provider. Each provider has as many
+//! connections as it can take. A connection that is idle gets the next entry for the same servers,
+//! or makes room for one to others.
+//!
+//! A part of the queue is in memory. No provider and no sender may have more of it than is left for
+//! the others, so there is always room for the mail of those who have little.
+
+use std::cmp::Reverse;
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::time::Duration;
+
+use cassmail_mail::{EnhancedStatus, EntryId, LruMap, Moment, QueueHint, QueuePart, RemoteReply};
+use cassmail_store::{DueEntry, DuePosition};
+
+use super::batch::HELD;
+use super::connections::{ConnectionId, ConnectionState, Connections};
+use super::fair_queue::{FairQueue, Rank, WaitingEntry};
+use super::flow::{Flow, LeftOut, LeftOutReason, PauseElsewhere};
+use crate::route::provider::first_provider;
+use crate::route::router::provider_key;
+
+/// An entry that is due this long after its message was accepted has failed before.
+const RETRIED: Duration = Duration::from_mins(4);
+
+/// Entries for a provider that an administrator has paused are put off for this time, at least.
+const PAUSE: Duration = Duration::from_mins(30);
+
+/// Entries are read from the store if a provider has room for this part of all entries: reading is
+/// cheaper for many.
+const READ: usize = 200;
+
+/// The limits of the scheduler.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SchedulerLimits {
+    /// Connections to all servers.
+    pub(crate) connections: usize,
+    /// Connections to the servers of one provider.
+    pub(crate) per_provider: usize,
+    /// Entries in memory.
+    pub(crate) entries: usize,
+    /// The same of one provider.
+    pub(crate) entries_per_provider: usize,
+    /// Providers and destinations that are remembered, each.
+    pub(crate) remembered: usize,
+}
+
+/// The servers of a destination, as digests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Servers {
+    /// Their operator. Limits are for each provider.
+    pub(crate) provider: u64,
+    /// The hosts. Destinations with the same ones share connections.
+    pub(crate) hosts: u64,
+    /// Whether the configuration names them. Only such a server gets the recipients of several
+    /// domains in one transaction: mail hosts may have rules for each domain, as Google's do.
+    pub(crate) is_smarthost: bool,
+}
+
+/// What to do next. Entries that are sent are of one message and go to the same servers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Dispatch {
+    /// Open a connection and send them.
+    Open(ConnectionId, Vec<EntryId>),
+    /// Send them on this idle connection.
+    Send(ConnectionId, Vec<EntryId>),
+    /// Close this idle connection: others need its place.
+    Close(ConnectionId),
+    /// Put these off, since their provider wants no mail for this time.
+    Defer(Vec<EntryId>, Duration, RemoteReply),
+}
+
+/// Whether an entry is in memory now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Admission {
+    Added,
+    /// It was there already.
+    Known,
+    /// It has to wait in the store.
+    NoRoom,
+}
+
+/// The part of the queue that is in memory, and the open connections.
+#[derive(Debug)]
+pub(crate) struct Scheduler {
+    limits: SchedulerLimits,
+    entries: HashMap<EntryId, KnownEntry>,
+    /// Providers with entries.
+    providers: HashMap<u64, Provider>,
+    /// Providers with waiting entries; the next one is in front.
+    turns: VecDeque<u64>,
+    /// Waiting entries that never failed.
+    new_entries: usize,
+    /// How much mail providers take.
+    flows: LruMap<u64, Flow>,
+    /// Providers that get no mail until an administrator allows it.
+    paused: HashSet<u64>,
+    /// The servers of destinations, as far as they are known.
+    routes: LruMap<u64, Option<Servers>>,
+    connections: Connections,
+}
+
+/// An entry, from its admission until its attempt is recorded.
+#[derive(Debug, Clone, Copy)]
+struct KnownEntry {
+    due: DueEntry,
+    /// The provider for which it counts.
+    provider: u64,
+}
+
+#[derive(Debug, Default)]
+struct Provider {
+    waiting: FairQueue,
+    /// All its entries in memory, also those that are being sent.
+    entries: usize,
+}
+
+impl Servers {
+    /// Until its route is known, a destination is a provider of its own.
+    fn unknown(destination: u64) -> Self {
+        Self {
+            provider: destination,
+            hosts: destination,
+            is_smarthost: false,
+        }
+    }
+}
+
+/// Entries.
+impl Scheduler {
+    pub(crate) fn new(limits: SchedulerLimits) -> Self {
+        Self {
+            limits,
+            entries: HashMap::new(),
+            providers: HashMap::new(),
+            turns: VecDeque::new(),
+            new_entries: 0,
+            flows: LruMap::at_most(limits.remembered),
+            paused: HashSet::new(),
+            routes: LruMap::at_most(limits.remembered),
+            connections: Connections::default(),
+        }
+    }
+
+    /// Takes an entry that is due, if there is room.
+    pub(crate) fn add(&mut self, due: DueEntry) -> Admission {
+        let DueEntry { position, hint } = due;
+        if self.entries.contains_key(&position.id) {
+            return Admission::Known;
+        }
+        let provider = self.servers(hint.destination).provider;
+        if !self.has_room(provider, hint.sender_digest()) {
+            let flow = self.flows.entry(&provider);
+            flow.leave_out(position, LeftOutReason::NoRoom);
+            return Admission::NoRoom;
+        }
+        self.enqueue(due);
+        Admission::Added
+    }
+
+    /// Whether there is room for an entry. A sender may have half of what its provider may have.
+    fn has_room(&self, provider: u64, sender: u64) -> bool {
+        let (used, of_sender) = match self.providers.get(&provider) {
+            Some(provider) => (provider.entries, provider.waiting.count(sender)),
+            None => (0, 0),
+        };
+        of_sender < self.share(used).saturating_sub(used)
+    }
+
+    /// The entries that a provider may have, of which it has `used`: half of what the others leave.
+    fn share(&self, used: usize) -> usize {
+        let others = self.entries.len().saturating_sub(used);
+        let left = self.limits.entries.saturating_sub(others);
+        left.div_ceil(2).min(self.limits.entries_per_provider)
+    }
+
+    /// How the entry was listed; none if it is not in memory.
+    pub(crate) fn listed(&self, id: EntryId) -> Option<DueEntry> {
+        self.entries.get(&id).map(|known| known.due)
+    }
+
+    /// Lets an entry wait again that was taken and not tried.
+    pub(crate) fn put_back(&mut self, id: EntryId) {
+        if let Some(known) = self.forget(id) {
+            self.enqueue(known.due);
+        }
+    }
+
+    /// The same for an entry that was listed with a wrong hint.
+    pub(crate) fn put_back_as(&mut self, id: EntryId, hint: QueueHint) {
+        if let Some(KnownEntry { due, .. }) = self.forget(id) {
+            self.enqueue(DueEntry { hint, ..due });
+        }
+    }
+
+    /// The entry is completed, or due later: the store has all that is known about it. Returns
+    /// whether the store has further entries for its provider, and there is room for them now.
+    pub(crate) fn finish(&mut self, id: EntryId, now: Moment) -> bool {
+        let known = self.forget(id);
+        known.is_some_and(|known| self.can_take_left_out(known.provider, now))
+    }
+
+    fn enqueue(&mut self, due: DueEntry) {
+        let DueEntry { position, hint } = due;
+        let key = self.servers(hint.destination).provider;
+        let provider = self.providers.entry(key).or_default();
+        if provider.waiting.is_empty() {
+            self.turns.push_back(key);
+        }
+        provider.entries += 1;
+        let has_failed = has_failed(position);
+        self.new_entries += usize::from(!has_failed);
+        provider.waiting.push(WaitingEntry {
+            sender: hint.sender_digest(),
+            rank: Rank {
+                has_failed,
+                priority: Reverse(hint.priority()),
+                due: position,
+            },
+            destination: hint.destination,
+        });
+        let known = KnownEntry { due, provider: key };
+        self.entries.insert(position.id, known);
+    }
+
+    fn forget(&mut self, id: EntryId) -> Option<KnownEntry> {
+        let known = self.entries.remove(&id)?;
+        if let Some(provider) = self.providers.get_mut(&known.provider) {
+            provider.entries -= 1;
+            if provider.entries == 0 {
+                self.providers.remove(&known.provider);
+            }
+        }
+        Some(known)
+    }
+}
+
+/// The next step.
+impl Scheduler {
+    /// Decides what to do next; none if everything has to wait for an event.
+    pub(crate) fn next(&mut self, now: Moment) -> Option<Dispatch> {
+        if self.is_blocked() {
+            return None;
+        }
+        for _ in 0..self.turns.len() {
+            let key = self.turns.pop_front()?;
+            let next = self.next_of(key, now);
+            let provider = self.providers.get(&key);
+            if provider.is_some_and(|provider| !provider.waiting.is_empty()) {
+                self.turns.push_back(key);
+            }
+            if next.is_some() {
+                return next;
+            }
+        }
+        None
+    }
+
+    /// Whether no provider can be served, however many wait.
+    fn is_blocked(&self) -> bool {
+        let is_full = self.connections.len() >= self.limits.connections;
+        let has_idle = || self.connections.idle(|_| true).is_some();
+        (is_full && !has_idle()) || (self.new_entries == 0 && !self.may_retry())
+    }
+
+    /// Entries that failed before get half of the connections, so that dead servers do not delay
+    /// new mail.
+    fn may_retry(&self) -> bool {
+        self.connections.retries() < (self.limits.connections / 2).max(1)
+    }
+
+    fn next_of(&mut self, key: u64, now: Moment) -> Option<Dispatch> {
+        if let Some((rest, reason)) = self.pause(key, now) {
+            let entries = self.take_each(key, |_, _| true);
+            return Some(Dispatch::Defer(entries, rest, reason));
+        }
+        let most = self.flows.entry(&key).connections(self.limits.per_provider);
+        let first = self.providers.get(&key)?.waiting.first(self.may_retry())?;
+        let servers = self.servers(first.destination);
+        let state = ConnectionState::Busy {
+            has_failed: first.rank.has_failed,
+        };
+        let open = self.connections.of_provider(key);
+        let idle = self.connections.idle(|other| other == servers);
+        if let Some(id) = idle.filter(|_| open <= most) {
+            self.connections.set_state(id, state);
+            return Some(Dispatch::Send(id, self.take(key, first)));
+        }
+        // Connections that others need are closed first.
+        if open >= most {
+            let idle = self.connections.close_idle(|other| other.provider == key);
+            return idle.map(Dispatch::Close);
+        }
+        if self.connections.len() >= self.limits.connections {
+            return self.connections.close_idle(|_| true).map(Dispatch::Close);
+        }
+        let id = self.connections.open(servers, first.rank.has_failed);
+        Some(Dispatch::Open(id, self.take(key, first)))
+    }
+
+    /// How long a provider gets no mail, and why; none if it gets some.
+    pub(crate) fn pause(&self, provider: u64, now: Moment) -> Option<(Duration, RemoteReply)> {
+        if self.is_stopped(provider) {
+            return Some((PAUSE, paused_by_hand()));
+        }
+        self.refusal(provider, now)
+    }
+
+    /// The same without what administrators have paused.
+    pub(crate) fn refusal(&self, provider: u64, now: Moment) -> Option<(Duration, RemoteReply)> {
+        let paused = self.flows.peek(&provider)?.paused(now);
+        paused.map(|(rest, reason)| (rest, reason.clone()))
+    }
+
+    /// The providers that have refused mail of this node, and pause.
+    pub(crate) fn pauses_here(
+        &self,
+        now: Moment,
+    ) -> impl Iterator<Item = (&str, Duration, &RemoteReply)> {
+        self.flows.iter().filter_map(move |(_, flow)| {
+            let (rest, reason) = flow.paused_here(now)?;
+            Some((&*flow.name, rest, reason))
+        })
+    }
+
+    /// The name of a provider that has got mail.
+    pub(crate) fn provider_name(&self, is_meant: impl Fn(&str) -> bool) -> Option<String> {
+        let mut names = self.flows.iter().map(|(_, flow)| &*flow.name);
+        names.find(|name| is_meant(name)).map(str::to_owned)
+    }
+
+    /// Takes an entry with the others of its message that can share its transaction.
+    fn take(&mut self, key: u64, first: WaitingEntry) -> Vec<EntryId> {
+        let own = self.servers(first.destination);
+        let routes = &self.routes;
+        let shares = |destination: u64| {
+            destination == first.destination
+                || (own.is_smarthost && servers(routes, destination) == own)
+        };
+        let provider = self.providers.get_mut(&key);
+        let taken = provider.map_or_else(Vec::new, |provider| {
+            provider.waiting.take(first, QueuePart::MOST, shares)
+        });
+        if !first.rank.has_failed {
+            self.new_entries = self.new_entries.saturating_sub(taken.len());
+        }
+        taken
+    }
+}
+
+/// Entries that are put off together.
+impl Scheduler {
+    /// Takes all entries that wait for these servers.
+    pub(crate) fn take_waiting(&mut self, of: Servers) -> Vec<EntryId> {
+        let taken = self.take_each(of.provider, |_, servers| servers == of);
+        self.end_turn(of.provider);
+        taken
+    }
+
+    /// Takes all entries that wait for a destination.
+    pub(crate) fn take_waiting_for(&mut self, destination: u64) -> Vec<EntryId> {
+        let provider = self.servers(destination).provider;
+        let taken = self.take_each(provider, |other, _| other == destination);
+        self.end_turn(provider);
+        taken
+    }
+
+    /// Takes entries that wait for a provider, by their destination and its servers.
+    fn take_each(
+        &mut self,
+        provider: u64,
+        is_meant: impl Fn(u64, Servers) -> bool,
+    ) -> Vec<EntryId> {
+        let routes = &self.routes;
+        let Some(known) = self.providers.get_mut(&provider) else {
+            return Vec::new();
+        };
+        let taken = known.waiting.take_each(|entry| {
+            let destination = entry.destination;
+            is_meant(destination, servers(routes, destination))
+        });
+        let new = taken.iter().filter(|entry| !entry.rank.has_failed).count();
+        self.new_entries = self.new_entries.saturating_sub(new);
+        taken.iter().map(|entry| entry.rank.due.id).collect()
+    }
+
+    /// A provider without waiting entries has no turn.
+    fn end_turn(&mut self, provider: u64) {
+        let known = self.providers.get(&provider);
+        if known.is_none_or(|known| known.waiting.is_empty()) {
+            self.turns.retain(|&key| key != provider);
+        }
+    }
+}
+
+/// Connections.
+impl Scheduler {
+    /// The route for a connection that is being opened is known. Whether it may be opened:
+    /// otherwise its provider pauses, has enough connections, or an idle one to the same servers.
+    pub(crate) fn may_connect(&mut self, id: ConnectionId, servers: Servers, now: Moment) -> bool {
+        if self.pause(servers.provider, now).is_some() {
+            return false;
+        }
+        let before = self
+            .connections
+            .get(id)
+            .map(|connection| connection.servers);
+        if before == Some(servers) {
+            return true;
+        }
+        let most = self.flows.entry(&servers.provider);
+        let most = most.connections(self.limits.per_provider);
+        let is_counted = before.is_some_and(|before| before.provider == servers.provider);
+        let has_place = is_counted || self.connections.of_provider(servers.provider) < most;
+        let has_idle = self.connections.idle(|other| other == servers).is_some();
+        if has_place && !has_idle {
+            self.connections.redirect(id, servers);
+        }
+        has_place && !has_idle
+    }
+
+    /// The connection can take another message.
+    pub(crate) fn rest(&mut self, id: ConnectionId) {
+        self.connections.set_state(id, ConnectionState::Idle);
+    }
+
+    /// The connection wants to end since it was idle for long. Not possible if it has got entries
+    /// just now.
+    pub(crate) fn may_leave(&mut self, id: ConnectionId) -> bool {
+        let state = self.connections.get(id).map(|connection| connection.state);
+        let is_busy = matches!(state, Some(ConnectionState::Busy { .. }));
+        if !is_busy {
+            self.connections.set_state(id, ConnectionState::Closing);
+        }
+        !is_busy
+    }
+
+    /// The connection has ended.
+    pub(crate) fn close(&mut self, id: ConnectionId) {
+        self.connections.close(id);
+    }
+
+    /// The number of connections to a provider that are not idle.
+    pub(crate) fn connections_of(&self, provider: u64) -> usize {
+        self.connections.busy_of_provider(provider)
+    }
+}
+
+/// What is learned about providers.
+impl Scheduler {
+    /// The servers of a destination.
+    pub(crate) fn servers(&self, destination: u64) -> Servers {
+        servers(&self.routes, destination)
+    }
+
+    /// Notes the servers of a destination. Its entries count for their provider from now on.
+    pub(crate) fn learn(&mut self, destination: u64, servers: Servers) {
+        *self.routes.entry(&destination) = Some(servers);
+        if servers.provider == destination {
+            return;
+        }
+        let alone = self.flows.find(&destination);
+        let left_out = alone.map(Flow::take_all_left_out);
+        for left_out in left_out.into_iter().flatten() {
+            let flow = self.flows.entry(&servers.provider);
+            flow.leave_out(left_out.from, left_out.why);
+        }
+        let alone = self.providers.get_mut(&destination);
+        let moved = alone.map_or_else(Vec::new, |provider| provider.waiting.drain());
+        if !moved.is_empty() {
+            self.turns.retain(|&key| key != destination);
+        }
+        for entry in moved {
+            self.new_entries -= usize::from(!entry.rank.has_failed);
+            if let Some(KnownEntry { due, .. }) = self.forget(entry.rank.due.id) {
+                self.enqueue(due);
+            }
+        }
+    }
+
+    /// The servers of a destination have changed: its next entry finds the new ones.
+    pub(crate) fn unlearn(&mut self, destination: u64) {
+        *self.routes.entry(&destination) = None;
+    }
+
+    /// How a provider takes mail.
+    pub(crate) fn flow(&mut self, provider: u64) -> &mut Flow {
+        self.flows.entry(&provider)
+    }
+
+    /// A provider has accepted a message.
+    pub(crate) fn accepted(&mut self, provider: u64) {
+        let most = self.limits.per_provider;
+        self.flow(provider).accept(most);
+    }
+
+    /// Pauses these providers and no others. Returns whether some get mail again: what was put off
+    /// of theirs is due behind `from`.
+    pub(crate) fn set_paused(&mut self, providers: HashSet<u64>, from: DuePosition) -> bool {
+        let before = std::mem::replace(&mut self.paused, providers);
+        let mut is_any_resumed = false;
+        for provider in before.difference(&self.paused) {
+            self.flows.entry(provider).resume(from);
+            for (_, flow) in self
+                .flows
+                .iter_mut()
+                .filter(|(_, flow)| first_key(flow) == *provider)
+            {
+                flow.resume(from);
+            }
+            is_any_resumed = true;
+        }
+        is_any_resumed
+    }
+
+    /// Notes which providers pause for other nodes, with their names. Returns whether some accept
+    /// mail again.
+    pub(crate) fn set_pauses_elsewhere(
+        &mut self,
+        mut pauses: HashMap<u64, (String, PauseElsewhere)>,
+        now: Moment,
+    ) -> bool {
+        let mut accepts_any = false;
+        for (provider, flow) in self.flows.iter_mut() {
+            let pause = pauses.remove(provider).map(|(_, pause)| pause);
+            accepts_any |= flow.pause_elsewhere(pause, now);
+        }
+        for (provider, (name, pause)) in pauses {
+            let flow = self.flows.entry(&provider);
+            flow.name = name.into();
+            flow.pause_elsewhere(Some(pause), now);
+        }
+        accepts_any
+    }
+
+    /// Takes the providers whose entries in the store have to be read, and for which there is room
+    /// now, with the places of these entries. Those that find no room have to be noted again.
+    pub(crate) fn take_left_out(&mut self, now: Moment) -> HashMap<u64, LeftOut> {
+        let providers = self.flows.iter().map(|(&provider, _)| provider);
+        let ready = providers.filter(|&provider| self.can_take_left_out(provider, now));
+        let mut taken = HashMap::new();
+        for provider in ready.collect::<Vec<_>>() {
+            let is_paused = self.is_paused(provider, now);
+            let flow = self.flows.find(&provider);
+            let left_out = flow.and_then(|flow| flow.take_left_out(is_paused));
+            taken.extend(left_out.map(|left_out| (provider, left_out)));
+        }
+        taken
+    }
+
+    /// Not before most of what is in memory has been sent: reading is cheaper for many.
+    fn can_take_left_out(&self, provider: u64, now: Moment) -> bool {
+        let is_paused = self.is_paused(provider, now);
+        let flow = self.flows.peek(&provider);
+        if !flow.is_some_and(|flow| flow.has_left_out(is_paused)) {
+            return false;
+        }
+        let known = self.providers.get(&provider);
+        let used = known.map_or(0, |provider| provider.entries);
+        let share = self.share(used);
+        share >= (self.limits.entries / READ).max(1) && used <= share / 4
+    }
+
+    fn is_paused(&self, provider: u64, now: Moment) -> bool {
+        let flow = self.flows.peek(&provider);
+        self.is_stopped(provider) || flow.is_some_and(|flow| flow.paused(now).is_some())
+    }
+
+    /// Whether an administrator lets no mail be sent: that of a provider, or what is held.
+    fn is_stopped(&self, provider: u64) -> bool {
+        let is_first_paused = |flow: &Flow| self.paused.contains(&first_key(flow));
+        provider == HELD.destination
+            || self.paused.contains(&provider)
+            || (!self.paused.is_empty() && self.flows.peek(&provider).is_some_and(is_first_paused))
+    }
+
+    /// Whether no further entry has room, for whatever provider.
+    pub(crate) fn is_full(&self) -> bool {
+        self.entries.len() >= self.limits.entries
+    }
+}
+
+/// Why a provider gets no mail that an administrator has paused.
+pub(crate) fn paused_by_hand() -> RemoteReply {
+    RemoteReply::missing(EnhancedStatus::new(4, 3, 2), "paused by an administrator")
+}
+
+/// The key under which an administrator pauses a provider.
+fn first_key(flow: &Flow) -> u64 {
+    provider_key(first_provider(&flow.name))
+}
+
+fn servers(routes: &LruMap<u64, Option<Servers>>, destination: u64) -> Servers {
+    let known = routes.peek(&destination).copied().flatten();
+    known.unwrap_or_else(|| Servers::unknown(destination))
+}
+
+/// Retries are due minutes after the message was accepted, new mail is due at once.
+fn has_failed(position: DuePosition) -> bool {
+    position.at.since(position.id.message.minted_at()) >= RETRIED
+}
+
+#[cfg(test)]
+mod tests;

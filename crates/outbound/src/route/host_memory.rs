@@ -1,0 +1,257 @@
+//! Remembers which servers do not answer, and which do not have the TLS that mail needs.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use cassmail_mail::{LruMap, Moment, RemoteReply};
+use cassmail_wire::ConnectFailure;
+
+use crate::queue::backoff::Backoff;
+
+/// After this time, IPv6 is tried again on a machine without it.
+const WITHOUT_IPV6: Duration = Duration::from_hours(1);
+
+/// The port for mail between servers. Many hosting companies block it.
+const SMTP_PORT: u16 = 25;
+
+/// No server can be reached if as many in different networks have failed ...
+const UNREACHABLE_NETWORKS: usize = 5;
+
+/// ... and none has answered for this time.
+const UNREACHABLE_FOR: Duration = Duration::from_mins(10);
+
+/// What is known about the addresses of other servers.
+#[derive(Debug)]
+pub(crate) struct HostMemory {
+    hosts: LruMap<SocketAddr, Pause>,
+    /// The servers that do not have the TLS that some mail needs, by the name under which they have
+    /// to prove it. A domain that names a certificate wrongly must not delay the mail of others on
+    /// the same server.
+    unproved: LruMap<(SocketAddr, String), Pause>,
+    /// The networks whose servers have failed since one has last answered.
+    failed: BTreeSet<IpAddr>,
+    failing_since: Moment,
+    /// This machine had no route for IPv6.
+    without_ipv6_until: Moment,
+}
+
+/// Why a server is not tried for a while.
+#[derive(Debug, Default)]
+struct Pause {
+    backoff: Backoff,
+    failure: Option<RemoteReply>,
+}
+
+impl HostMemory {
+    pub(crate) fn new(remembered: usize) -> Self {
+        Self {
+            hosts: LruMap::at_most(remembered),
+            unproved: LruMap::at_most(remembered),
+            failed: BTreeSet::new(),
+            failing_since: Moment::default(),
+            without_ipv6_until: Moment::default(),
+        }
+    }
+
+    /// No connection to a server could be opened.
+    pub(crate) fn fail_to_connect(
+        &mut self,
+        address: SocketAddr,
+        (cause, reply): (ConnectFailure, &RemoteReply),
+        now: Moment,
+    ) {
+        match cause {
+            ConnectFailure::Local => return,
+            ConnectFailure::NoRoute if address.is_ipv6() => {
+                self.without_ipv6_until = now.after(WITHOUT_IPV6);
+            }
+            ConnectFailure::NoRoute => {}
+            ConnectFailure::Refused | ConnectFailure::TimedOut => {
+                self.count_unreachable(address, now);
+            }
+        }
+        self.fail(address, reply, now);
+    }
+
+    fn count_unreachable(&mut self, address: SocketAddr, now: Moment) {
+        if address.port() != SMTP_PORT {
+            return;
+        }
+        if self.failed.is_empty() {
+            self.failing_since = now;
+        }
+        if self.failed.len() < UNREACHABLE_NETWORKS {
+            self.failed.insert(network(address.ip()));
+        }
+    }
+
+    /// A server takes no mail at all for now.
+    pub(crate) fn fail(&mut self, address: SocketAddr, reply: &RemoteReply, now: Moment) {
+        self.hosts.entry(&address).begin(reply, now);
+    }
+
+    /// A server does not have the TLS that it needs under this name. It still gets other mail.
+    pub(crate) fn fail_to_prove(
+        &mut self,
+        address: SocketAddr,
+        name: &str,
+        reply: &RemoteReply,
+        now: Moment,
+    ) {
+        let server = (address, name.to_owned());
+        self.unproved.entry(&server).begin(reply, now);
+    }
+
+    /// Whether this machine seems to have IPv6.
+    pub(crate) fn has_ipv6(&self, now: Moment) -> bool {
+        now >= self.without_ipv6_until
+    }
+
+    /// A server takes mail, and has proved its TLS under this name if there is one.
+    pub(crate) fn answer(&mut self, address: SocketAddr, proved: Option<&str>) {
+        if let Some(pause) = self.hosts.find(&address) {
+            *pause = Pause::default();
+        }
+        let server = proved.map(|name| (address, name.to_owned()));
+        if let Some(pause) = server.and_then(|server| self.unproved.find(&server)) {
+            *pause = Pause::default();
+        }
+        if address.port() == SMTP_PORT {
+            self.failed.clear();
+        }
+    }
+
+    /// Lets all servers be tried again.
+    pub(crate) fn end_pauses(&mut self) {
+        for (_, pause) in self.hosts.iter_mut() {
+            *pause = Pause::default();
+        }
+        for (_, pause) in self.unproved.iter_mut() {
+            *pause = Pause::default();
+        }
+    }
+
+    /// Why a server is not tried now, and for how long. It may have to prove its TLS under a name.
+    pub(crate) fn failure(
+        &self,
+        address: SocketAddr,
+        to_prove: Option<&str>,
+        now: Moment,
+    ) -> Option<(Duration, &RemoteReply)> {
+        let host = self.hosts.peek(&address);
+        let unproved = || {
+            let server = (address, to_prove?.to_owned());
+            self.unproved.peek(&server)?.rest(now)
+        };
+        host.and_then(|pause| pause.rest(now)).or_else(unproved)
+    }
+
+    /// Whether this machine can reach no other server, mostly since its port 25 is blocked.
+    pub(crate) fn is_cut_off(&self, now: Moment) -> bool {
+        let is_long = now.since(self.failing_since) >= UNREACHABLE_FOR;
+        self.failed.len() >= UNREACHABLE_NETWORKS && is_long
+    }
+}
+
+impl Pause {
+    fn begin(&mut self, reply: &RemoteReply, now: Moment) {
+        self.backoff.fail(now);
+        self.failure = Some(reply.clone());
+    }
+
+    fn rest(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
+        let failure = self.failure.as_ref()?;
+        let rest = self.backoff.rest(now);
+        self.backoff.is_pausing(now).then_some((rest, failure))
+    }
+}
+
+/// The network of an address, as large as that of a provider.
+fn network(address: IpAddr) -> IpAddr {
+    match address {
+        IpAddr::V4(address) => Ipv4Addr::from(u32::from(address) & 0xFFFF_0000).into(),
+        IpAddr::V6(address) => Ipv6Addr::from(u128::from(address) >> 96 << 96).into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cassmail_mail::EnhancedStatus;
+
+    use super::*;
+
+    fn timeout() -> RemoteReply {
+        RemoteReply::missing(EnhancedStatus::new(4, 4, 1), "timeout")
+    }
+
+    fn address(network: u8) -> SocketAddr {
+        SocketAddr::from(([192, network, 2, 1], 25))
+    }
+
+    #[test]
+    fn a_silent_server_is_tried_again_after_a_pause() {
+        let mut memory = HostMemory::new(10);
+        let now = Moment::default();
+        memory.fail(address(0), &timeout(), now);
+        let minute = Duration::from_mins(1);
+        let failure = memory.failure(address(0), None, now);
+        assert_eq!(failure, Some((minute, &timeout())));
+        assert_eq!(memory.failure(address(1), None, now), None);
+        assert_eq!(memory.failure(address(0), None, now.after(minute)), None);
+        memory.fail(address(0), &timeout(), now.after(minute));
+        memory.answer(address(0), None);
+        assert_eq!(memory.failure(address(0), None, now.after(minute)), None);
+    }
+
+    #[test]
+    fn a_server_without_the_required_tls_still_gets_other_mail() {
+        let mut memory = HostMemory::new(10);
+        let now = Moment::default();
+        let (wrong, other) = (Some("mx.wrong.example"), Some("mx.other.example"));
+        memory.fail_to_prove(address(0), "mx.wrong.example", &timeout(), now);
+        memory.answer(address(0), None);
+        memory.answer(address(0), other);
+        assert!(memory.failure(address(0), wrong, now).is_some());
+        assert_eq!(memory.failure(address(0), other, now), None);
+        assert_eq!(memory.failure(address(0), None, now), None);
+        memory.answer(address(0), wrong);
+        assert_eq!(memory.failure(address(0), wrong, now), None);
+    }
+
+    #[test]
+    fn a_machine_is_cut_off_if_no_server_of_several_networks_answers_for_long() {
+        let mut memory = HostMemory::new(10);
+        let now = Moment::default().after(UNREACHABLE_FOR);
+        let later = now.after(UNREACHABLE_FOR);
+        let failure = (ConnectFailure::TimedOut, &timeout());
+        for _ in 0..9 {
+            memory.fail_to_connect(address(1), failure, now);
+        }
+        assert!(
+            !memory.is_cut_off(later),
+            "it may be the fault of one network"
+        );
+        for network in 2..9 {
+            memory.fail_to_connect(address(network), failure, now);
+        }
+        assert!(!memory.is_cut_off(now));
+        assert!(memory.is_cut_off(later));
+        memory.answer(address(3), None);
+        assert!(!memory.is_cut_off(later));
+    }
+
+    #[test]
+    fn a_machine_without_ipv6_is_not_cut_off() {
+        let mut memory = HostMemory::new(10);
+        let now = Moment::default();
+        for network in 0..9 {
+            let address = SocketAddr::from(([0x2a00, network, 0, 0, 0, 0, 0, 1], 25));
+            let failure = (ConnectFailure::NoRoute, &timeout());
+            memory.fail_to_connect(address, failure, now);
+        }
+        assert!(!memory.is_cut_off(now.after(UNREACHABLE_FOR)));
+        assert!(!memory.has_ipv6(now));
+        assert!(memory.has_ipv6(now.after(WITHOUT_IPV6)));
+    }
+}

@@ -1,0 +1,126 @@
+//! Finds out which TLS each mail host of a domain needs, by what the domain has published.
+
+use std::collections::BTreeMap;
+
+use cassmail_dns::{LookupError, MailHost};
+use cassmail_mail::{Domain, TlsNeed};
+use cassmail_wire::CertificateCheck;
+use futures_util::future::join_all;
+
+use super::router::Router;
+use super::tls_rule::{Distrust, ServerTrust, TlsRule};
+use crate::options::OutboundOptions;
+
+/// The rules for the mail hosts of a domain.
+#[derive(Debug)]
+pub(crate) struct HostRules {
+    rules: BTreeMap<Domain, Result<TlsRule, Distrust>>,
+    need: TlsNeed,
+}
+
+impl HostRules {
+    /// The rule for a host; none if it must not get the message.
+    pub(crate) fn of(&self, host: &MailHost) -> Option<TlsRule> {
+        self.rules.get(&host.name)?.as_ref().ok().cloned()
+    }
+
+    /// The first of these hosts that must not get the message, and why.
+    pub(crate) fn distrust(&self, hosts: &[MailHost]) -> Option<(Domain, Distrust)> {
+        hosts.iter().find_map(|host| {
+            let rule = self.rules.get(&host.name)?;
+            Some((host.name.clone(), *rule.as_ref().err()?))
+        })
+    }
+
+    /// What two connections have in common if they can carry the same mail: the hosts, and the rule
+    /// for each of them.
+    pub(crate) fn marks(&self) -> Vec<String> {
+        let rules = self.rules.iter().map(|(host, rule)| match rule {
+            Ok(rule) => format!("{host} {}", rule.mark()),
+            Err(_) => format!("{host} none"),
+        });
+        rules.chain([need_mark(self.need).to_owned()]).collect()
+    }
+}
+
+/// Only some servers take mail with REQUIRETLS, so it has connections of its own.
+pub(crate) fn need_mark(need: TlsNeed) -> &'static str {
+    match need {
+        TlsNeed::Required => "REQUIRETLS",
+        TlsNeed::Usual | TlsNeed::Optional => "",
+    }
+}
+
+impl Router {
+    /// Finds the rules for a message with this need.
+    pub(crate) async fn rules(
+        &self,
+        domain: &Domain,
+        hosts: &[MailHost],
+        need: TlsNeed,
+        options: &OutboundOptions,
+    ) -> HostRules {
+        let trusts = match need {
+            TlsNeed::Optional => vec![ServerTrust::Unknown; hosts.len()],
+            TlsNeed::Usual | TlsNeed::Required => self.trusts(domain, hosts, options).await,
+        };
+        let rules = hosts.iter().zip(trusts);
+        let rules = rules.map(|(host, trust)| (host.name.clone(), TlsRule::of(trust, need)));
+        HostRules {
+            rules: rules.collect(),
+            need,
+        }
+    }
+
+    /// Why each of these hosts is the right one for a domain. DANE goes before MTA-STS (RFC 8461
+    /// 2).
+    async fn trusts(
+        &self,
+        domain: &Domain,
+        hosts: &[MailHost],
+        options: &OutboundOptions,
+    ) -> Vec<ServerTrust> {
+        let policy = async {
+            if !options.mta_sts {
+                return Err(None);
+            }
+            match self.policies.of(domain).await {
+                Some(policy) => Ok(policy),
+                None => Err(self.policies.fault(domain).await),
+            }
+        };
+        let published = hosts.iter().map(|host| async move {
+            if options.dane {
+                self.published(domain, &host.name).await
+            } else {
+                None
+            }
+        });
+        let (policy, published) = tokio::join!(policy, join_all(published));
+        let by_policy = |host: &MailHost| match &policy {
+            Ok(policy) => policy.trust(&host.name),
+            Err(Some(fault)) => ServerTrust::HiddenPolicy(*fault),
+            Err(None) => ServerTrust::Unknown,
+        };
+        let trusts = hosts.iter().zip(published);
+        trusts
+            .map(|(host, published)| published.unwrap_or_else(|| by_policy(host)))
+            .collect()
+    }
+
+    /// What the DNS proves about a host; none if it proves nothing.
+    async fn published(&self, domain: &Domain, host: &Domain) -> Option<ServerTrust> {
+        let found = self.resolver.certificates(domain, host).await;
+        match found.result {
+            Ok(found) if found.records.is_empty() => {
+                Some(ServerTrust::Dane(CertificateCheck::None))
+            }
+            Ok(found) => Some(ServerTrust::Dane(CertificateCheck::Records {
+                records: found.records.into(),
+                names: found.names.into(),
+            })),
+            Err(LookupError::Failed(failure)) => Some(ServerTrust::Forged(failure)),
+            Err(_) => None,
+        }
+    }
+}

@@ -1,0 +1,367 @@
+//! The table of all cases of TLS to other servers. The first row that fits applies:
+//!
+//! | what is known | TLS | certificate | if a server cannot do that |
+//! |---|---|---|---|
+//! | an administrator has named the server | as configured | for that name | the mail waits |
+//! | the message has `TLS-Required: No` | if offered | any | it gets the mail in clear |
+//! | the DNS proves what its certificate is (DANE) | always | that one | the next one, or wait |
+//! | the DNS proves that it has some certificate | always | any | the next one, or wait |
+//! | someone may have forged what the DNS says | | | the next one, or wait |
+//! | the domain enforces a policy that lists it | always | for its name | the next one, or wait |
+//! | the policy does not list it | | | the next one, or wait |
+//! | anything else | if offered | any | it gets the mail in clear |
+//!
+//! A policy that the domain only tries out, or that cannot be fetched, changes nothing but the
+//! report to the domain.
+//!
+//! A message with REQUIRETLS needs a server whose certificate is verified. Without one it fails.
+
+use std::fmt;
+
+use cassmail_dns::DnsFailure;
+use cassmail_mail::{EnhancedStatus, TlsNeed, TlsaUsage};
+use cassmail_smtp::client::TlsUse;
+use cassmail_wire::CertificateCheck;
+
+use super::mta_sts::PolicyFault;
+
+/// Why a server is the right one for a message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum ServerTrust {
+    /// An administrator has named it, with this use of TLS.
+    Configured(TlsUse),
+    /// The DNS proves that the domain has named it, and how its certificate is verified.
+    Dane(CertificateCheck),
+    /// The DNS would have to prove something, but does not.
+    Forged(DnsFailure),
+    /// The MTA-STS policy of the domain may name it.
+    MtaSts { is_enforced: bool, is_listed: bool },
+    /// The same as unknown: the domain has such a policy, but does not show it.
+    HiddenPolicy(PolicyFault),
+    /// Only the DNS names it, where anyone on the way can forge answers.
+    Unknown,
+}
+
+/// The TLS that a server needs to get a message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct TlsRule {
+    pub(crate) usage: TlsUse,
+    pub(crate) certificate: CertificateCheck,
+    pub(crate) source: RuleSource,
+    /// A policy from which nothing follows, except for the report to the domain.
+    pub(crate) idle_policy: Option<IdlePolicy>,
+}
+
+/// Why nothing follows from a policy (RFC 8461 6).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IdlePolicy {
+    /// The domain tries it out. It may list the server.
+    Tested { is_listed: bool },
+    /// It cannot be fetched.
+    Hidden(PolicyFault),
+}
+
+/// Where a rule comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RuleSource {
+    /// From the configuration of this server.
+    Configuration,
+    /// From the DNS records of the domain.
+    Dane,
+    /// From the policy of the domain.
+    MtaSts,
+    /// There is none: TLS is better than cleartext, and cleartext is better than no mail.
+    Opportunity,
+}
+
+/// Why a server must not get a message, whatever TLS it has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Distrust {
+    /// Someone may have forged what the DNS says about it.
+    Forged(DnsFailure),
+    /// The policy of the domain does not list it.
+    Unlisted,
+    /// The sender requires TLS, and nothing proves that this is the right server.
+    Unproved,
+    /// The sender requires TLS, and the server is configured without.
+    Cleartext,
+}
+
+impl TlsRule {
+    /// TLS if the server offers it, with any certificate (RFC 7435 3).
+    pub(crate) const OPPORTUNITY: Self = Self {
+        usage: TlsUse::IfOffered,
+        certificate: CertificateCheck::None,
+        source: RuleSource::Opportunity,
+        idle_policy: None,
+    };
+
+    /// Looks up the table.
+    pub(crate) fn of(server: ServerTrust, need: TlsNeed) -> Result<Self, Distrust> {
+        match (server, need) {
+            (ServerTrust::Configured(TlsUse::Never), TlsNeed::Required) => Err(Distrust::Cleartext),
+            (ServerTrust::Configured(usage), _) => Ok(Self {
+                usage,
+                certificate: CertificateCheck::Authorities,
+                source: RuleSource::Configuration,
+                idle_policy: None,
+            }),
+            (_, TlsNeed::Optional) | (ServerTrust::Unknown, TlsNeed::Usual) => {
+                Ok(Self::OPPORTUNITY)
+            }
+            (
+                ServerTrust::MtaSts {
+                    is_enforced: false,
+                    is_listed,
+                },
+                TlsNeed::Usual,
+            ) => Ok(Self {
+                certificate: CertificateCheck::Observed,
+                idle_policy: Some(IdlePolicy::Tested { is_listed }),
+                ..Self::OPPORTUNITY
+            }),
+            (ServerTrust::HiddenPolicy(fault), TlsNeed::Usual) => Ok(Self {
+                idle_policy: Some(IdlePolicy::Hidden(fault)),
+                ..Self::OPPORTUNITY
+            }),
+            (ServerTrust::Forged(failure), _) => Err(Distrust::Forged(failure)),
+            (
+                ServerTrust::MtaSts {
+                    is_listed: true, ..
+                },
+                _,
+            ) => Ok(Self {
+                usage: TlsUse::Required,
+                certificate: CertificateCheck::Authorities,
+                source: RuleSource::MtaSts,
+                idle_policy: None,
+            }),
+            (ServerTrust::MtaSts { .. }, _) => Err(Distrust::Unlisted),
+            (ServerTrust::Unknown | ServerTrust::HiddenPolicy(_), _)
+            | (ServerTrust::Dane(CertificateCheck::None), TlsNeed::Required) => {
+                Err(Distrust::Unproved)
+            }
+            (ServerTrust::Dane(certificate), _) => Ok(Self {
+                usage: TlsUse::Required,
+                certificate,
+                source: RuleSource::Dane,
+                idle_policy: None,
+            }),
+        }
+    }
+
+    /// Whether a server without the right TLS gets nothing.
+    pub(crate) fn is_strict(&self) -> bool {
+        matches!(self.usage, TlsUse::Required | TlsUse::Immediate)
+    }
+
+    /// Tells connections apart that must not carry the same mail. A certificate of a published
+    /// authority may be for one domain alone.
+    pub(crate) fn mark(&self) -> String {
+        let source = self.source.as_str();
+        match &self.certificate {
+            CertificateCheck::Records { records, names }
+                if records.iter().any(|one| one.usage == TlsaUsage::Authority) =>
+            {
+                format!("{source} {}", names.join(" "))
+            }
+            _ => source.to_owned(),
+        }
+    }
+
+    /// What went wrong with TLS, and why the mail is not sent all the same.
+    pub(crate) fn explain(&self, failure: &str) -> String {
+        match self.source {
+            RuleSource::Dane => format!(
+                "{failure}; the domain requires TLS with a certificate that it names in the DNS \
+                 (DANE, see outbound.dane)"
+            ),
+            RuleSource::MtaSts => format!(
+                "{failure}; the domain requires TLS with a valid certificate (MTA-STS, see \
+                 outbound.mta_sts)"
+            ),
+            RuleSource::Configuration | RuleSource::Opportunity => failure.to_owned(),
+        }
+    }
+}
+
+impl RuleSource {
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Configuration => "configuration",
+            Self::Dane => "DANE",
+            Self::MtaSts => "MTA-STS",
+            Self::Opportunity => "",
+        }
+    }
+}
+
+impl Distrust {
+    /// The status of mail that waits or fails because of it.
+    pub(crate) fn status(self, need: TlsNeed) -> EnhancedStatus {
+        match self {
+            Self::Forged(_) => unprotected(TlsNeed::Usual),
+            Self::Unlisted | Self::Unproved | Self::Cleartext => unprotected(need),
+        }
+    }
+}
+
+impl fmt::Display for Distrust {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Forged(failure) => {
+                return write!(
+                    f,
+                    "the DNS does not prove the certificates of its mail servers (DANE, see \
+                     outbound.dane): {failure}"
+                );
+            }
+            Self::Unlisted => "its MTA-STS policy lists none of its mail servers",
+            Self::Unproved => {
+                "the sender requires TLS (REQUIRETLS), but the domain has published nothing by \
+                 which its mail servers can be verified (MTA-STS or DANE)"
+            }
+            Self::Cleartext => {
+                "the sender requires TLS (REQUIRETLS), but this server is configured to send \
+                 without TLS"
+            }
+        })
+    }
+}
+
+/// The status of mail that is not sent because of its rule: a message whose sender requires TLS
+/// fails (RFC 8689 4.2.1), others wait.
+pub(crate) fn unprotected(need: TlsNeed) -> EnhancedStatus {
+    match need {
+        TlsNeed::Required => EnhancedStatus::new(5, 7, 30),
+        TlsNeed::Usual | TlsNeed::Optional => EnhancedStatus::new(4, 7, 5),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn policy(is_enforced: bool, is_listed: bool) -> ServerTrust {
+        ServerTrust::MtaSts {
+            is_enforced,
+            is_listed,
+        }
+    }
+
+    /// RFC 7672 2.2, RFC 8461 2, RFC 8461 5, RFC 8689 3, RFC 8689 4.2.
+    #[test]
+    fn the_table_has_a_row_for_every_case() {
+        use Distrust::{Cleartext, Forged, Unlisted, Unproved};
+        use RuleSource::{Configuration, Dane, MtaSts, Opportunity};
+        let certificate = CertificateCheck::Records {
+            records: Vec::new().into(),
+            names: Vec::new().into(),
+        };
+        let failure = DnsFailure::ServerFailure;
+        let configured = ServerTrust::Configured;
+        for (server, usual, required, optional) in [
+            (
+                configured(TlsUse::Immediate),
+                Ok(Configuration),
+                Ok(Configuration),
+                Ok(Configuration),
+            ),
+            (
+                configured(TlsUse::Never),
+                Ok(Configuration),
+                Err(Cleartext),
+                Ok(Configuration),
+            ),
+            (
+                ServerTrust::Dane(certificate),
+                Ok(Dane),
+                Ok(Dane),
+                Ok(Opportunity),
+            ),
+            (
+                ServerTrust::Dane(CertificateCheck::None),
+                Ok(Dane),
+                Err(Unproved),
+                Ok(Opportunity),
+            ),
+            (
+                ServerTrust::Forged(failure),
+                Err(Forged(failure)),
+                Err(Forged(failure)),
+                Ok(Opportunity),
+            ),
+            (policy(true, true), Ok(MtaSts), Ok(MtaSts), Ok(Opportunity)),
+            (
+                policy(true, false),
+                Err(Unlisted),
+                Err(Unlisted),
+                Ok(Opportunity),
+            ),
+            (
+                policy(false, true),
+                Ok(Opportunity),
+                Ok(MtaSts),
+                Ok(Opportunity),
+            ),
+            (
+                policy(false, false),
+                Ok(Opportunity),
+                Err(Unlisted),
+                Ok(Opportunity),
+            ),
+            (
+                ServerTrust::Unknown,
+                Ok(Opportunity),
+                Err(Unproved),
+                Ok(Opportunity),
+            ),
+            (
+                ServerTrust::HiddenPolicy(PolicyFault::NotFetched),
+                Ok(Opportunity),
+                Err(Unproved),
+                Ok(Opportunity),
+            ),
+        ] {
+            for (need, expected) in [
+                (TlsNeed::Usual, usual),
+                (TlsNeed::Required, required),
+                (TlsNeed::Optional, optional),
+            ] {
+                let rule = TlsRule::of(server.clone(), need);
+                let found = rule
+                    .as_ref()
+                    .map(|rule| rule.source)
+                    .map_err(|error| *error);
+                assert_eq!(found, expected, "{server:?} {need:?}");
+                let is_strict = rule.is_ok_and(|rule| rule.is_strict());
+                let is_clear = server == configured(TlsUse::Never);
+                let expected = matches!(expected, Ok(Configuration | Dane | MtaSts)) && !is_clear;
+                assert_eq!(is_strict, expected, "{server:?} {need:?}");
+            }
+        }
+    }
+
+    /// RFC 8461 5, RFC 8461 6.
+    #[test]
+    fn a_policy_that_is_tried_out_is_only_observed() {
+        let rule = TlsRule::of(policy(false, true), TlsNeed::Usual).unwrap();
+        assert_eq!(rule.usage, TlsUse::IfOffered);
+        assert_eq!(rule.certificate, CertificateCheck::Observed);
+        let tested = IdlePolicy::Tested { is_listed: true };
+        assert_eq!(rule.idle_policy, Some(tested));
+        assert_eq!(rule.mark(), TlsRule::OPPORTUNITY.mark());
+    }
+
+    #[test]
+    fn a_strict_rule_asks_for_a_certificate_and_says_why() {
+        let rule = TlsRule::of(policy(true, true), TlsNeed::Usual).unwrap();
+        assert_eq!(rule.usage, TlsUse::Required);
+        assert_eq!(rule.certificate, CertificateCheck::Authorities);
+        assert!(
+            rule.explain("expired")
+                .starts_with("expired; the domain requires TLS")
+        );
+        assert_eq!(TlsRule::OPPORTUNITY.explain("expired"), "expired");
+    }
+}

@@ -1,0 +1,19 @@
+//! Web servers that other domains name, for their policies and for reports.
+
+use std::net::SocketAddr;
+
+use cassmail_dns::{LookupError, Resolver};
+use cassmail_mail::Domain;
+
+const HTTPS: u16 = 443;
+
+/// The addresses of a web server at the usual port, as far as cassmail may connect to them.
+pub(crate) async fn web_addresses(
+    resolver: &dyn Resolver,
+    host: &Domain,
+) -> Result<Vec<SocketAddr>, LookupError> {
+    let addresses = resolver.allowed_addresses(host).await.result?.into_iter();
+    Ok(addresses
+        .map(|address| SocketAddr::new(address, HTTPS))
+        .collect())
+}

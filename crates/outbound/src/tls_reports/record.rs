@@ -1,0 +1,220 @@
+//! The DNS record with which a domain asks for reports (RFC 8460 3).
+
+use std::fmt;
+use std::str::FromStr;
+
+use cassmail_mail::{Address, Domain};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+/// Where a domain wants its reports.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TlsReportRecord {
+    /// At least one place, in the order of the record. A report goes to one of them.
+    pub(super) places: Vec<ReportPlace>,
+}
+
+/// A place for reports.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum ReportPlace {
+    /// A mailbox.
+    Mailbox(Address),
+    /// A web server, at the usual port.
+    Web { host: Domain, path: String },
+}
+
+/// The text asks for no reports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum TlsReportRecordError {
+    /// It is another record.
+    #[error("the record does not begin with v=TLSRPTv1;")]
+    Version,
+    /// It has no mailto or https URI that can be used.
+    #[error("the field rua is missing, or has no usable URI")]
+    Places,
+}
+
+/// At most this many places are tried.
+const MOST: usize = 4;
+
+/// Octets of a path, at most.
+const LONGEST_PATH: usize = 1000;
+
+/// What is not encoded in the address of a `mailto` URI.
+const ADDRESS: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'@')
+    .remove(b'.')
+    .remove(b'-')
+    .remove(b'_');
+
+impl TlsReportRecord {
+    /// Finds the record among the texts of a domain. It must be the only one.
+    pub(super) fn among(texts: &[String]) -> Option<Self> {
+        let mut records = texts.iter().filter(|text| fields(text).is_some());
+        let (record, None) = (records.next()?, records.next()) else {
+            return None;
+        };
+        record.parse().ok()
+    }
+}
+
+/// What follows the version.
+fn fields(text: &str) -> Option<&str> {
+    text.strip_prefix("v=TLSRPTv1")?
+        .trim_start()
+        .strip_prefix(';')
+}
+
+impl FromStr for TlsReportRecord {
+    type Err = TlsReportRecordError;
+
+    /// Unknown fields and URIs are ignored.
+    fn from_str(text: &str) -> Result<Self, TlsReportRecordError> {
+        let fields = fields(text).ok_or(TlsReportRecordError::Version)?;
+        let mut fields = fields.split(';').map(str::trim);
+        let uris = fields.find_map(|field| field.strip_prefix("rua="));
+        let uris = uris.ok_or(TlsReportRecordError::Places)?;
+        let places = uris.split(',').filter_map(|uri| uri.trim().parse().ok());
+        let places: Vec<_> = places.take(MOST).collect();
+        if places.is_empty() {
+            return Err(TlsReportRecordError::Places);
+        }
+        Ok(Self { places })
+    }
+}
+
+impl FromStr for ReportPlace {
+    type Err = TlsReportRecordError;
+
+    fn from_str(uri: &str) -> Result<Self, TlsReportRecordError> {
+        let place =
+            uri.split_once(':')
+                .and_then(|(scheme, rest)| match &scheme.to_ascii_lowercase()[..] {
+                    "mailto" => mailbox(rest),
+                    "https" => web(rest),
+                    _ => None,
+                });
+        place.ok_or(TlsReportRecordError::Places)
+    }
+}
+
+/// Reads the address of a `mailto` URI. Its header fields are ignored.
+fn mailbox(rest: &str) -> Option<ReportPlace> {
+    let encoded = rest.split('?').next()?;
+    let address = percent_decode_str(encoded).decode_utf8().ok()?;
+    let address: Address = address.parse().ok()?;
+    (!address.domain().is_literal()).then_some(ReportPlace::Mailbox(address))
+}
+
+/// Reads an `https` URI. Other ports than the usual one could be those of servers that do not
+/// expect reports.
+fn web(rest: &str) -> Option<ReportPlace> {
+    let rest = rest.strip_prefix("//")?;
+    let rest = rest.split('#').next()?;
+    let end = rest.find(['/', '?']).unwrap_or(rest.len());
+    let (host, path) = rest.split_at(end);
+    let host = host.strip_suffix(":443").unwrap_or(host);
+    let is_name = !host.contains(['@', ':', '[']);
+    let host: Domain = host.parse().ok().filter(|_| is_name)?;
+    let path = if path.starts_with('/') {
+        path.to_owned()
+    } else {
+        format!("/{path}")
+    };
+    let is_path = path.len() <= LONGEST_PATH && path.bytes().all(|octet| octet.is_ascii_graphic());
+    is_path.then(|| ReportPlace::Web {
+        host: host.canonical(),
+        path,
+    })
+}
+
+impl fmt::Display for TlsReportRecord {
+    /// Writes the record as a domain would publish it.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("v=TLSRPTv1; rua=")?;
+        for (number, place) in self.places.iter().enumerate() {
+            let comma = if number == 0 { "" } else { "," };
+            write!(f, "{comma}{place}")?;
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for ReportPlace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Mailbox(address) => {
+                let address = address.to_string();
+                write!(f, "mailto:{}", utf8_percent_encode(&address, ADDRESS))
+            }
+            Self::Web { host, path } => write!(f, "https://{host}{path}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The places that a record names, as URIs.
+    fn places(texts: &[&str]) -> Vec<String> {
+        let texts: Vec<String> = texts.iter().map(|&text| text.to_owned()).collect();
+        let record = TlsReportRecord::among(&texts);
+        let places = record.iter().flat_map(|record| &record.places);
+        places.map(ToString::to_string).collect()
+    }
+
+    /// RFC 8460 3.
+    #[test]
+    fn a_record_names_mailboxes_and_web_servers() {
+        for (record, expected) in [
+            (
+                "v=TLSRPTv1;rua=mailto:reports@far.example",
+                vec!["mailto:reports@far.example"],
+            ),
+            (
+                "v=TLSRPTv1 ; x=1; rua=HTTPS://Far.example:443/v1?a=b#c , \
+                 MAILTO:b%C3%BCro%2Btls@far.example?subject=x;",
+                vec![
+                    "https://far.example/v1?a=b",
+                    "mailto:b%C3%BCro%2Btls@far.example",
+                ],
+            ),
+            (
+                "v=TLSRPTv1; rua=https://far.example?x",
+                vec!["https://far.example/?x"],
+            ),
+        ] {
+            assert_eq!(places(&[record, "v=spf1 -all"]), expected, "{record}");
+            let read: TlsReportRecord = record.parse().unwrap();
+            assert_eq!(read.to_string().parse(), Ok(read));
+        }
+    }
+
+    /// RFC 8460 3.
+    #[test]
+    fn a_domain_without_exactly_one_usable_record_gets_no_reports() {
+        let good = "v=TLSRPTv1; rua=mailto:reports@far.example";
+        assert_eq!(places(&[good]).len(), 1);
+        for none in [
+            &[][..],
+            &[good, good],
+            &[good, "v=TLSRPTv1; x=y"],
+            &["v=TLSRPTv2; rua=mailto:reports@far.example"],
+            &["v=TLSRPTv1"],
+            &["v=TLSRPTv1; RUA=mailto:reports@far.example"],
+            &["v=TLSRPTv1; rua="],
+            &["v=TLSRPTv1; rua=mailto:reports"],
+            &["v=TLSRPTv1; rua=mailto:reports@[192.0.2.1]"],
+            &["v=TLSRPTv1; rua=http://far.example/"],
+            &["v=TLSRPTv1; rua=https://far.example:25/"],
+            &["v=TLSRPTv1; rua=https://user@far.example/"],
+            &["v=TLSRPTv1; rua=https://[::1]/"],
+            &["v=TLSRPTv1; rua=https:far.example"],
+            &["v=TLSRPTv1; rua=https://far.example/a b"],
+        ] {
+            assert_eq!(places(none), [""; 0], "{none:?}");
+        }
+        let many = format!("{good}{}", ",mailto:x@far.example".repeat(9));
+        assert_eq!(places(&[&many]).len(), MOST);
+    }
+}

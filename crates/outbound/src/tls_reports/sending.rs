@@ -1,0 +1,261 @@
+//! Sends the reports: by mail, or to a web server.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use cassmail_dns::LookupError;
+use cassmail_mail::{Address, Delivery, Domain, ReversePath, TlsNeed};
+use cassmail_store::{
+    DomainEntry, ErrorKind, Records as _, StoreError, StoreResult, Timeout, TlsDay,
+};
+use cassmail_wire::{HttpsError, HttpsFile, HttpsRequest};
+
+use super::record::ReportPlace;
+use super::report::{MEDIA_TYPE, PublishedPolicy, TlsReport};
+use super::sessions::PolicyKind;
+use crate::Outbound;
+use crate::dsn::reporting::{remote_report, store_report};
+use crate::events::{queue_failed, tls_report_failed, tls_report_sent};
+use crate::options::OutboundMode;
+use crate::route::web_server::web_addresses;
+
+/// The time between two visits.
+const EVERY: Duration = Duration::from_mins(10);
+
+/// Nodes that have started together visit the store at different times, within this span.
+const SPREAD: u64 = 60;
+
+/// How long it may take to store a message, or to send a file.
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// The answer of a web server is not read any further.
+const LARGEST_ANSWER: usize = 64 * 1024;
+
+/// Why a report was not sent to a place.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ReportError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("the DNS does not answer")]
+    Lookup(#[from] LookupError),
+    #[error(transparent)]
+    Https(#[from] HttpsError),
+    #[error("the file could not be compressed")]
+    Compress(#[from] std::io::Error),
+    #[error("reports by mail need a sender, and this server does not serve the domain of its name")]
+    NoSubmitter,
+    #[error("the domain of this server has published no DKIM key; see cassmail domain records")]
+    Unsigned,
+    #[error("mail to other servers is deferred until all nodes are upgraded")]
+    Upgrading,
+}
+
+impl Outbound {
+    /// Counts, stores and reports how TLS has worked, until this process stops.
+    pub(crate) async fn report_tls(&self) {
+        if !self.options.tls_reports {
+            return;
+        }
+        while !self.is_stopping() {
+            let wait = EVERY + Duration::from_secs(self.random() % SPREAD);
+            let wait = async {
+                self.clock.sleep(wait).await;
+                self.tls_reports.complete().await;
+            };
+            tokio::select! {
+                () = wait => {}
+                () = self.stopped() => {}
+            }
+            // It is never interrupted, so that nothing is lost or counted twice.
+            self.tls_reports.save().await;
+            tokio::select! {
+                biased;
+                () = self.stopped() => {}
+                () = self.send_tls_reports() => {}
+            }
+        }
+    }
+
+    /// Sends all reports that are due.
+    async fn send_tls_reports(&self) {
+        if self.options.mode != OutboundMode::On {
+            return;
+        }
+        match self.tls_reports.due().await {
+            Ok(due) => {
+                for day in due {
+                    self.finish_tls_report(&day).await;
+                }
+            }
+            Err(error) => queue_failed(&error),
+        }
+    }
+
+    /// Sends a report and notes that, or lets it wait.
+    async fn finish_tls_report(&self, day: &TlsDay) {
+        match self.send_tls_report(day).await {
+            Ok(()) => {
+                if let Err(error) = self.tls_reports.finish(day).await {
+                    queue_failed(&error);
+                }
+            }
+            Err(error) => {
+                if self.tls_reports.put_off(day) {
+                    tls_report_failed(&day.domain, &error);
+                }
+            }
+        }
+    }
+
+    /// Sends a report to the first place that takes it (RFC 8460 3), if the domain still wants it.
+    async fn send_tls_report(&self, day: &TlsDay) -> Result<(), ReportError> {
+        let Some(record) = self.tls_reports.record(&day.domain).await? else {
+            return Ok(());
+        };
+        let submitter = self.submitter().await?;
+        let policies = self.published_policies(day).await;
+        let report = TlsReport {
+            day,
+            submitter: submitter.as_ref().unwrap_or(&self.options.hostname),
+            policies: &policies,
+        };
+        let mut failure = None;
+        for place in &record.places {
+            let sent = match place {
+                ReportPlace::Mailbox(_) if submitter.is_none() => Err(ReportError::NoSubmitter),
+                ReportPlace::Mailbox(address) => self.mail_report(&report, address).await,
+                ReportPlace::Web { host, path } => self.post_report(&report, host, path).await,
+            };
+            match sent {
+                Ok(()) => {
+                    tls_report_sent(&day.domain, place);
+                    return Ok(());
+                }
+                Err(error) => failure = failure.or(Some(error)),
+            }
+        }
+        failure.map_or(Ok(()), Err)
+    }
+
+    /// The domain in whose name this server reports: the closest one to its own name that is served
+    /// here. Others may belong to customers.
+    async fn submitter(&self) -> StoreResult<Option<Domain>> {
+        let hostname = self.options.hostname.canonical();
+        let mut name = Some(hostname.as_str());
+        while let Some(one) = name {
+            if let Ok(domain) = one.parse::<Domain>()
+                && self
+                    .store
+                    .get_record::<DomainEntry>(&domain)
+                    .await?
+                    .is_some()
+            {
+                return Ok(Some(domain));
+            }
+            name = one.split_once('.').map(|(_, parent)| parent);
+        }
+        Ok(None)
+    }
+
+    /// Puts a report into the queue.
+    async fn mail_report(&self, report: &TlsReport<'_>, to: &Address) -> Result<(), ReportError> {
+        if !self.queue()?.accepts_messages() {
+            return Err(ReportError::Upgrading);
+        }
+        let body = report.message(to, &self.options.hostname)?;
+        let recipients = std::slice::from_ref(to);
+        let Some(mut remote) = remote_report(recipients, &body, TlsNeed::Optional) else {
+            return Ok(());
+        };
+        let body = Bytes::from(body);
+        let signature = self.sign_report(report.submitter, &body).await;
+        remote.prepended = signature.ok_or(ReportError::Unsigned)?;
+        let received_at = self.clock.wall();
+        let delivery = Delivery {
+            reverse_path: ReversePath::Null,
+            received_at,
+            surrogate_size: None,
+            owners: Vec::new(),
+            remote: Some(Box::new(remote.clone())),
+        };
+        let id = report.message_id();
+        let stored = store_report(&*self.store, id, body, delivery, Timeout(TIMEOUT));
+        match stored.await {
+            Ok(()) => self.accepted(id, received_at, &remote),
+            // It was stored before, and that was not noted.
+            Err(error) if error.kind() == ErrorKind::Conflict => {}
+            Err(error) => return Err(error.into()),
+        }
+        Ok(())
+    }
+
+    /// Sends a report to a web server (RFC 8460 5.4).
+    async fn post_report(
+        &self,
+        report: &TlsReport<'_>,
+        host: &Domain,
+        path: &str,
+    ) -> Result<(), ReportError> {
+        let Some(web) = &self.web else {
+            let reason = "HTTPS is not available".to_owned();
+            return Err(HttpsError::NotConnected(reason).into());
+        };
+        let request = HttpsRequest {
+            to: web_addresses(&*self.router.resolver, host).await?,
+            host: host.to_string(),
+            path: path.to_owned(),
+            most_octets: LARGEST_ANSWER,
+            timeout: TIMEOUT,
+        };
+        let file = HttpsFile {
+            media_type: MEDIA_TYPE.to_owned(),
+            content: Bytes::from(report.file()?),
+        };
+        Ok(web.post(request, file).await?)
+    }
+}
+
+/// What a domain has published.
+impl Outbound {
+    /// The policies of a domain as they are now, as far as its report is about them.
+    async fn published_policies(&self, day: &TlsDay) -> Vec<PublishedPolicy> {
+        let mut published = Vec::new();
+        for sessions in &day.policies {
+            if sessions.policy == PolicyKind::Sts.as_str() {
+                published.extend(self.sts_policy(&day.domain).await);
+            } else if sessions.policy == PolicyKind::Tlsa.as_str() {
+                published.push(self.tlsa_records(&day.domain).await);
+            }
+        }
+        published
+    }
+
+    async fn sts_policy(&self, domain: &Domain) -> Option<PublishedPolicy> {
+        let policy = self.router.policies.of(domain).await?;
+        let lines = policy.to_string();
+        let hosts = lines.lines().filter_map(|line| line.strip_prefix("mx: "));
+        Some(PublishedPolicy {
+            kind: PolicyKind::Sts.as_str(),
+            hosts: hosts.map(str::to_owned).collect(),
+            lines: lines.lines().map(str::to_owned).collect(),
+        })
+    }
+
+    async fn tlsa_records(&self, domain: &Domain) -> PublishedPolicy {
+        let mut policy = PublishedPolicy {
+            kind: PolicyKind::Tlsa.as_str(),
+            ..PublishedPolicy::default()
+        };
+        let resolver = &self.router.resolver;
+        let found = resolver.mail_hosts(domain, 0).await.result;
+        for host in found.unwrap_or_default() {
+            let found = resolver.certificates(domain, &host.name).await.result;
+            let records = found.map_or_else(|_| Vec::new(), |found| found.records);
+            if !records.is_empty() {
+                policy.hosts.push(host.name.to_string());
+                policy.lines.extend(records.iter().map(ToString::to_string));
+            }
+        }
+        policy
+    }
+}

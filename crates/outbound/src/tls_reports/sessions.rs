@@ -1,0 +1,207 @@
+//! Adds up how TLS has worked, for each domain and day.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+
+use cassmail_mail::{Domain, UnixTime};
+use cassmail_store::{TlsDay, TlsFailures, TlsSessions};
+use cassmail_wire::TlsFailure;
+
+use crate::route::mta_sts::PolicyFault;
+
+/// Domains with new connections, at most. Those of further ones are not counted.
+const DOMAINS: usize = 10_000;
+
+/// Failures of which more than the number is known, for all domains, before the store has them.
+const EXPLAINED: usize = 20_000;
+
+/// Octets of a reason.
+const LONGEST_REASON: usize = 200;
+
+/// The policy that applied to a connection (RFC 8460 4.4).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PolicyKind {
+    /// DNS records: DANE.
+    Tlsa,
+    /// A file on a web server: MTA-STS.
+    Sts,
+    /// The domain has published none.
+    None,
+}
+
+/// Why a connection does not have the TLS that the policy asks for (RFC 8460 4.3).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ResultType {
+    NoStartTls,
+    Certificate(TlsFailure),
+    /// The DNS does not prove what it says.
+    ForgedDns,
+    /// The policy does not list the server.
+    Unlisted,
+    /// The policy cannot be used.
+    Policy(PolicyFault),
+}
+
+/// What has gone wrong on a connection.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SessionFailure {
+    pub(crate) result: ResultType,
+    /// In words.
+    pub(crate) reason: String,
+    /// The address of this server, if it is configured.
+    pub(crate) from: Option<IpAddr>,
+    /// The mail server.
+    pub(crate) host: String,
+    /// Its address, if there was a connection.
+    pub(crate) to: Option<IpAddr>,
+}
+
+/// The numbers that the store does not have yet (RFC 8460 4.2).
+#[derive(Debug, Default)]
+pub(super) struct NewSessions {
+    days: HashMap<(u64, Domain), Vec<TlsSessions>>,
+    /// The number of failures.
+    failed: usize,
+}
+
+impl PolicyKind {
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Tlsa => "tlsa",
+            Self::Sts => "sts",
+            Self::None => "no-policy-found",
+        }
+    }
+}
+
+impl ResultType {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::NoStartTls => "starttls-not-supported",
+            Self::Certificate(TlsFailure::OtherCertificate) => "certificate-host-mismatch",
+            Self::Certificate(TlsFailure::Expired) => "certificate-expired",
+            Self::Certificate(TlsFailure::Untrusted) => "certificate-not-trusted",
+            Self::Certificate(TlsFailure::Handshake) | Self::Unlisted => "validation-failure",
+            Self::ForgedDns => "dnssec-invalid",
+            Self::Policy(PolicyFault::NotFetched) => "sts-policy-fetch-error",
+            Self::Policy(PolicyFault::Unproved) => "sts-webpki-invalid",
+            Self::Policy(PolicyFault::Invalid) => "sts-policy-invalid",
+        }
+    }
+
+    /// Whether the name alone says too little. Other reasons differ from day to day.
+    fn needs_reason(self) -> bool {
+        matches!(
+            self.as_str(),
+            "certificate-not-trusted" | "validation-failure"
+        )
+    }
+}
+
+impl SessionFailure {
+    fn counted(self) -> TlsFailures {
+        let end = self.reason.floor_char_boundary(LONGEST_REASON);
+        let reason = self.reason.get(..end).unwrap_or_default();
+        let reason = if self.result.needs_reason() {
+            reason
+        } else {
+            ""
+        };
+        TlsFailures {
+            result: self.result.as_str().to_owned(),
+            reason: reason.to_owned(),
+            from: self.from,
+            host: self.host,
+            to: self.to,
+            count: 1,
+        }
+    }
+}
+
+impl NewSessions {
+    /// Counts a connection.
+    pub(super) fn count(
+        &mut self,
+        day: u64,
+        domain: &Domain,
+        policy: PolicyKind,
+        failure: Option<SessionFailure>,
+    ) {
+        let key = (day, domain.canonical());
+        if self.days.len() >= DOMAINS && !self.days.contains_key(&key) {
+            return;
+        }
+        let has_failed = failure.is_some();
+        self.failed += usize::from(has_failed);
+        let explained = failure.filter(|_| self.failed <= EXPLAINED);
+        let sessions = TlsSessions {
+            policy: policy.as_str().to_owned(),
+            successful: u64::from(!has_failed),
+            failed: u64::from(has_failed),
+            failures: explained.map(SessionFailure::counted).into_iter().collect(),
+        };
+        sessions.add_to(self.days.entry(key).or_default());
+    }
+
+    /// The domains that are in use.
+    pub(super) fn domains(&self) -> Vec<Domain> {
+        let domains = self.days.keys().map(|(_, domain)| domain.clone());
+        domains.collect()
+    }
+
+    /// Forgets a domain that wants no reports.
+    pub(super) fn forget(&mut self, domain: &Domain) {
+        self.days.retain(|(_, other), _| other != domain);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.days.is_empty()
+    }
+
+    /// Adds what could not be stored.
+    pub(super) fn put_back(&mut self, other: Self) {
+        self.failed += other.failed;
+        for (key, sessions) in other.days {
+            let own = self.days.entry(key).or_default();
+            for one in sessions {
+                one.add_to(own);
+            }
+        }
+    }
+
+    /// Says from which address this server has connected where that is not known.
+    pub(super) fn set_sender(&mut self, addresses: &[IpAddr]) {
+        let sessions = self.days.values_mut().flatten();
+        for failure in sessions.flat_map(|sessions| &mut sessions.failures) {
+            let Some(to) = failure.to.filter(|_| failure.from.is_none()) else {
+                continue;
+            };
+            let is_same = |own: &&IpAddr| own.is_ipv4() == to.is_ipv4();
+            failure.from = addresses.iter().find(is_same).copied();
+        }
+    }
+
+    /// The counts, as the store takes them.
+    pub(super) fn days(&self) -> Vec<TlsDay> {
+        let days = self.days.iter().map(|((day, domain), policies)| TlsDay {
+            day: *day,
+            domain: domain.clone(),
+            is_reported: false,
+            policies: policies.clone(),
+        });
+        days.collect()
+    }
+}
+
+/// The day of a time, counted from 1970-01-01 (UTC).
+pub(super) fn day_of(time: UnixTime) -> u64 {
+    time.as_secs() / SECONDS
+}
+
+/// When a day begins.
+pub(super) fn beginning(day: u64) -> UnixTime {
+    UnixTime::from_micros(day.saturating_mul(SECONDS * 1_000_000))
+}
+
+/// Those of a day.
+pub(super) const SECONDS: u64 = 24 * 60 * 60;
