@@ -1,34 +1,15 @@
 //! The binary: only the command line and the composition root.
 //!
-//! To see how the parts are connected, read `serve.rs` from top to bottom. `wiring.rs` turns
+//! To see how the parts are connected, read `server/serve.rs` from top to bottom. `wiring/` turns
 //! settings into the options of the crates.
 
-mod acceptors;
-mod admin_ports;
 mod cli;
-mod cluster;
 mod commands;
-mod connect;
-mod dev;
-mod domain_advice;
 mod exit;
-mod helper;
-mod http;
-mod listeners;
-mod old_servers;
-mod outbound;
 mod paths;
-mod pickup;
-mod pop3_client;
 mod print;
-mod process_control;
-mod reload;
-mod salt;
-mod serve;
+mod server;
 mod settings;
-mod signals;
-mod store_maintenance;
-mod store_owner;
 mod wiring;
 
 use std::process::ExitCode;
@@ -38,8 +19,10 @@ use clap::Parser as _;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::{Cli, Command};
+use crate::commands::{connect, helper};
 use crate::exit::{Failure, Outcome};
-use crate::signals::Signals;
+use crate::server::serve;
+use crate::server::signals::Signals;
 
 /// Returns memory to the system when connections end. The allocator of the C library keeps the
 /// memory of thousands of connections, since something small always lives above it: see ADR 22.

@@ -14,10 +14,11 @@ use jiff::civil::DateTime;
 use tokio::runtime::Runtime;
 
 use super::quota::size;
+use super::{connect, store_owner};
 use crate::cli::Target;
 use crate::exit::{Failure, Outcome};
 use crate::paths::is_store;
-use crate::{connect, print, settings, store_owner};
+use crate::{print, settings};
 
 /// The name of a backup: its time in UTC, so that names sort by age.
 const NAME: &str = "%Y-%m-%dT%H%M%SZ";

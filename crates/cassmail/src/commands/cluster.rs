@@ -10,8 +10,8 @@ use cassmail_store_cassandra::{
 use serde_json::{Value, json};
 
 use crate::cli::{Switch, Target};
-use crate::cluster;
 use crate::exit::{Failure, Outcome};
+use crate::wiring::cluster;
 use crate::{print, settings};
 
 /// The format of a report.

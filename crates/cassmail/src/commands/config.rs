@@ -6,14 +6,15 @@ use std::path::Path;
 use cassmail_config::{DEFAULT, Loaded, ShownSettings, StoreKind, show};
 use cassmail_net::ProcessClock;
 
+use super::helper::{Helper, Job};
+use super::store_owner::{self, StoreOwner};
 use crate::cli::{ConfigCommand, Target};
 use crate::exit::{Failure, Outcome};
-use crate::helper::{Helper, Job};
-use crate::outbound::Passwords;
 use crate::paths::INSTALLED_CONFIGURATION;
-use crate::settings::Source;
-use crate::store_owner::{self, StoreOwner};
-use crate::{cluster, outbound, print, salt, settings, wiring};
+use crate::print;
+use crate::settings::{self, Source};
+use crate::wiring::outbound::{self, Passwords};
+use crate::wiring::{self, cluster, salt};
 
 /// Runs a `config` command.
 pub(crate) fn run(target: &Target, command: ConfigCommand) -> Outcome {

@@ -10,10 +10,11 @@ use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tokio::runtime::Runtime;
 
+use super::{connect, store_owner};
 use crate::cli::{CopyArgs, Target};
-use crate::cluster::MissingSchema;
 use crate::exit::{Failure, Outcome};
-use crate::{connect, print, settings, store_owner, wiring};
+use crate::wiring::cluster::MissingSchema;
+use crate::{print, settings, wiring};
 
 /// Messages copied at the same time: enough for group commits, and for a cluster.
 const AT_ONCE: usize = 16;

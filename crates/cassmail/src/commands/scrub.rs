@@ -17,9 +17,10 @@ use serde_json::{Map, Value, json};
 use tokio::runtime::Runtime;
 
 use crate::cli::{self, Target};
-use crate::cluster::{self, MissingSchema};
 use crate::exit::{Failure, Outcome};
-use crate::{print, settings, wiring};
+use crate::wiring;
+use crate::wiring::cluster::{self, MissingSchema};
+use crate::{print, settings};
 
 /// Runs the `scrub` command.
 pub(crate) fn run(runtime: &Runtime, target: &Target, how: &cli::ScrubArgs) -> Outcome {

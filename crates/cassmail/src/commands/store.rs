@@ -12,12 +12,13 @@ use cassmail_store_cassandra::init;
 use cassmail_store_embedded::OpenError;
 use tokio::runtime::Runtime;
 
+use super::api::call;
+use super::cluster::{Consent, ReportFormat};
+use super::{cluster as cluster_commands, connect, store_owner};
 use crate::cli::{StoreCommand, Target};
-use crate::cluster;
-use crate::commands::api::call;
-use crate::commands::cluster::{self as cluster_commands, Consent, ReportFormat};
 use crate::exit::{Failure, Outcome};
-use crate::{connect, print, settings, store_owner};
+use crate::wiring::cluster;
+use crate::{print, settings};
 
 /// Runs a `store` command.
 pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> Outcome {

@@ -21,8 +21,9 @@ use crate::cli::OldServerArgs;
 use crate::commands::import::PasswordTable;
 use crate::commands::password::PasswordSource;
 use crate::exit::{Failure, Outcome};
-use crate::pop3_client::run_session;
-use crate::{outbound, print};
+use crate::print;
+use crate::wiring::outbound;
+use crate::wiring::pop3_client::run_session;
 
 /// How long the old server may take for an answer.
 const TIMEOUT: Duration = Duration::from_mins(5);

@@ -15,7 +15,7 @@ use cassmail_telemetry::event;
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, watch};
 
-use crate::admin_ports::{AppContext, bind_tcp};
+use super::admin_ports::{AppContext, bind_tcp};
 use crate::exit::{Failure, Outcome};
 use crate::wiring;
 

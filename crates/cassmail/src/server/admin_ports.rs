@@ -19,11 +19,11 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use super::http::{self, ServingTask};
+use super::process_control::ProcessControl;
 use crate::exit::{Failure, Outcome};
-use crate::http::ServingTask;
-use crate::process_control::ProcessControl;
+use crate::settings;
 use crate::wiring::OpenStore;
-use crate::{http, settings};
 
 /// At shutdown, running requests to the admin API may take this long to end.
 const LAST_ANSWERS: Duration = Duration::from_secs(5);

@@ -14,20 +14,21 @@ use cassmail_store::{Health, Store};
 use cassmail_telemetry::{Metrics, chain, event, logs, panics};
 use tokio::runtime::Handle;
 
-use crate::admin_ports::{AdminPorts, AppContext};
+use super::admin_ports::{AdminPorts, AppContext};
+use super::dev::{self, Folder, Ports};
+use super::listeners::listen;
+use super::pickup::{self, PickupThread};
+use super::process_control::{ProcessControl, ReloadRequests};
+use super::reload::{Reloadable, Reloader, watch_certificates};
+use super::signals::{SignalAction, Signals};
+use super::{domain_advice, old_servers};
 use crate::cli::{ServeArgs, Target};
-use crate::cluster::MissingSchema;
-use crate::dev::{self, Folder, Ports};
+use crate::commands::connect;
 use crate::exit::{Failure, Outcome};
-use crate::listeners::listen;
-use crate::outbound::{self, Passwords};
-use crate::pickup::{self, PickupThread};
-use crate::process_control::{ProcessControl, ReloadRequests};
-use crate::reload::{Reloadable, Reloader, watch_certificates};
 use crate::settings::{self, Override};
-use crate::signals::{SignalAction, Signals};
+use crate::wiring::cluster::MissingSchema;
+use crate::wiring::outbound::{self, Passwords};
 use crate::wiring::{self, OpenStore};
-use crate::{connect, domain_advice, old_servers};
 
 /// After the store has failed, sessions may send their last replies for this long.
 const LAST_REPLIES: Duration = Duration::from_secs(1);

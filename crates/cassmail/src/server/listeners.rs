@@ -10,9 +10,9 @@ use cassmail_net::{
 use cassmail_service::Services;
 use cassmail_telemetry::{Protocol, chain, event};
 
-use crate::acceptors::{MetricsObserver, Pop3Acceptor, SmtpAcceptor};
+use super::acceptors::{MetricsObserver, Pop3Acceptor, SmtpAcceptor};
+use super::reload::{Reloadable, RunningListener};
 use crate::exit::{Failure, Outcome};
-use crate::reload::{Reloadable, RunningListener};
 use crate::settings;
 use crate::wiring::{self, TlsAvailability};
 

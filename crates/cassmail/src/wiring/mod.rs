@@ -1,5 +1,11 @@
 //! Turns settings into the options of the crates, and connects the services.
 
+pub(crate) mod cluster;
+pub(crate) mod outbound;
+pub(crate) mod pop3_client;
+pub(crate) mod salt;
+pub(crate) mod store_maintenance;
+
 use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::Arc;
@@ -25,11 +31,10 @@ use cassmail_telemetry::Metrics;
 use cassmail_wire::sasl::{BearerOffer, Offer, ScramOffer};
 use cassmail_wire::{BareLf, Rate};
 
-use crate::cluster::{self, MissingSchema};
 use crate::exit::{Failure, Outcome};
-use crate::outbound::{recipient_check, signing};
-use crate::salt;
-use crate::store_maintenance::{StoreByKind, StoreMaintenance};
+use cluster::MissingSchema;
+use outbound::{recipient_check, signing};
+use store_maintenance::{StoreByKind, StoreMaintenance};
 
 /// The configured store, with its maintenance.
 pub(crate) struct OpenStore {

@@ -13,7 +13,7 @@ use cassmail_net::Certificates;
 use cassmail_service::OAuthTokens;
 use cassmail_telemetry::{Metrics, event, logs};
 
-use crate::acceptors::{Pop3Acceptor, SmtpAcceptor};
+use super::acceptors::{Pop3Acceptor, SmtpAcceptor};
 use crate::cli::Target;
 use crate::exit::{Failure, Outcome};
 use crate::settings::{self, Override};

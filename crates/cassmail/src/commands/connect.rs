@@ -21,14 +21,14 @@ use tokio::runtime::Runtime;
 use tokio::sync::OnceCell;
 use tokio::time::sleep;
 
+use super::helper::{self, Helper, HelperError};
+use super::store_owner::{self, StoreOwner};
 use crate::cli::Target;
-use crate::cluster::MissingSchema;
 use crate::exit::{Failure, Outcome};
-use crate::helper::{self, Helper, HelperError};
-use crate::outbound::{self, Passwords};
 use crate::print;
 use crate::settings::{self, Source};
-use crate::store_owner::{self, StoreOwner};
+use crate::wiring::cluster::MissingSchema;
+use crate::wiring::outbound::{self, Passwords};
 use crate::wiring::{self, OpenStore};
 
 /// Calls `work` with a client of the selected service or store. The store has to exist: a new one

@@ -23,11 +23,11 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
+use super::connect::{LocalStore, MissingFolder, is_in_use};
+use super::store_owner::StoreOwner;
 use crate::cli::Target;
-use crate::connect::{LocalStore, MissingFolder, is_in_use};
 use crate::exit::{Failure, Outcome};
 use crate::settings::Source;
-use crate::store_owner::StoreOwner;
 use crate::{commands, print};
 
 /// The hidden command of the helper. Completion scripts have it, so it begins like no other one.

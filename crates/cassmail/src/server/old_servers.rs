@@ -10,8 +10,8 @@ use cassmail_pop3::client::{Failure as SessionFailure, FailureKind, Login, Optio
 use cassmail_service::{FetchHandler, OldMailboxes, OldServerSession, OldServers};
 
 use crate::exit::Outcome;
-use crate::outbound::tls;
-use crate::pop3_client::run_session;
+use crate::wiring::outbound::tls;
+use crate::wiring::pop3_client::run_session;
 
 /// How long an old server may take for an answer.
 const TIMEOUT: Duration = Duration::from_mins(1);

@@ -17,8 +17,8 @@ use cassmail_store::StoreSecret;
 use cassmail_telemetry::chain;
 use cassmail_wire::sasl::Credentials;
 
+use super::salt::random_secret;
 use crate::exit::{Failure, Outcome};
-use crate::salt::random_secret;
 
 /// Whether the passwords for other servers are read. Commands that only look at the queue do not
 /// need them, and their user may not be allowed to.

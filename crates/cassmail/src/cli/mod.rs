@@ -190,7 +190,7 @@ pub(crate) enum Command {
         all: Option<PathBuf>,
     },
     /// Work for a command of root as the owner of the store; only cassmail starts this
-    #[command(name = crate::helper::COMMAND, hide = true)]
+    #[command(name = crate::commands::helper::COMMAND, hide = true)]
     Helper,
     /// Print the version
     Version,
