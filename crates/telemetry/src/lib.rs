@@ -16,6 +16,7 @@ mod documentation;
 pub mod event;
 mod kind;
 mod labels;
+mod log_levels;
 pub mod logs;
 pub mod panics;
 mod process;

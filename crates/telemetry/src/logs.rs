@@ -16,13 +16,13 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
-use tracing_subscriber::filter::{LevelFilter, ParseError, Targets};
 use tracing_subscriber::fmt::{self, MakeWriter};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Layer, Registry, reload};
 
 use crate::kind::Counter;
+pub use crate::log_levels::{Level, OLD_TARGETS, parse_level};
 
 /// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,9 +56,6 @@ impl LogGuard {
     }
 }
 
-/// The log level, for the whole process or for single targets.
-pub type Level = Targets;
-
 /// Changes the log level while the process runs.
 #[derive(Debug, Clone)]
 pub struct Levels(reload::Handle<Level, Registry>);
@@ -69,65 +66,6 @@ impl Levels {
         // It fails only after logging has ended.
         let _ = self.0.reload(level);
     }
-}
-
-/// Log targets of earlier versions and what they are called now, the most specific first.
-pub const OLD_TARGETS: [(&str, &str); 8] = [
-    (
-        "cassmail_office::retention::janitor",
-        "cassmail_service::policy::retention::worker",
-    ),
-    (
-        "cassmail_office::retention",
-        "cassmail_service::policy::retention",
-    ),
-    ("cassmail_office::quota", "cassmail_service::policy::quota"),
-    (
-        "cassmail_office::mailboxes",
-        "cassmail_service::administration::mailboxes",
-    ),
-    (
-        "cassmail_office::recorder",
-        "cassmail_service::trace_recorder",
-    ),
-    ("cassmail_office::maildrop", "cassmail_service::pop3"),
-    ("cassmail_office::intake", "cassmail_service::smtp"),
-    ("cassmail_office", "cassmail_service"),
-];
-
-/// The present name of a log target, if it has another one now.
-fn present_name(target: &str) -> Option<String> {
-    OLD_TARGETS.iter().find_map(|(old, new)| {
-        let rest = target.strip_prefix(old)?;
-        (rest.is_empty() || rest.starts_with("::")).then(|| format!("{new}{rest}"))
-    })
-}
-
-/// Applies levels for old names to the present names, too, so that saved filters keep working. A
-/// level for the present name itself comes first.
-fn with_present_names(targets: Targets) -> Targets {
-    let is_given = |name: &str| targets.iter().any(|(target, _)| target == name);
-    let renamed: Vec<(String, LevelFilter)> = targets
-        .iter()
-        .filter_map(|(target, level)| Some((present_name(target)?, level)))
-        .filter(|(name, _)| !is_given(name))
-        .collect();
-    targets.with_targets(renamed)
-}
-
-/// Reads a level such as `info`, or levels for targets such as `warn,cassmail_net=debug`. The
-/// Cassandra driver logs every connection, so only its warnings are shown unless the text names it.
-///
-/// # Errors
-/// The text is neither.
-pub fn parse_level(text: &str) -> Result<Level, ParseError> {
-    const DRIVER: &str = "scylla";
-    let targets = with_present_names(text.parse()?);
-    let most = targets.default_level().unwrap_or(LevelFilter::OFF);
-    if targets.iter().any(|(target, _)| target.starts_with(DRIVER)) {
-        return Ok(targets);
-    }
-    Ok(targets.with_target(DRIVER, most.min(LevelFilter::WARN)))
 }
 
 /// Sends the log of the whole process to standard error.
@@ -461,23 +399,5 @@ mod tests {
         assert_eq!(lines("warn,cassmail_net=debug"), 2);
         assert_eq!(lines("off"), 0);
         assert!(parse_level("loud=very").is_err());
-    }
-
-    #[test]
-    fn levels_for_targets_of_earlier_versions_apply_to_their_present_names() {
-        let shows = |level: &str, target: &str| {
-            let level = parse_level(level).unwrap();
-            level.would_enable(target, &tracing::Level::DEBUG)
-        };
-        assert!(shows(
-            "warn,cassmail_office=debug",
-            "cassmail_service::login"
-        ));
-        let only_smtp = "warn,cassmail_office::intake=debug";
-        assert!(shows(only_smtp, "cassmail_service::smtp::connection"));
-        assert!(!shows(only_smtp, "cassmail_service::pop3"));
-        let both = "cassmail_office=debug,cassmail_service=warn";
-        assert!(!shows(both, "cassmail_service::login"));
-        assert!(!shows("warn,cassmail_officer=debug", "cassmail_service"));
     }
 }

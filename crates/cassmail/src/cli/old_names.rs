@@ -12,7 +12,8 @@ type OldName = [String; 3];
 /// The old names that the program still accepts.
 fn accepted_old_names() -> BTreeSet<OldName> {
     let settings = cassmail_config::OLD_NAMES.map(|names| ("setting", names));
-    let targets = cassmail_telemetry::logs::OLD_TARGETS.map(|names| ("log target", names));
+    let targets = cassmail_telemetry::logs::OLD_TARGETS.concat();
+    let targets = targets.into_iter().map(|names| ("log target", names));
     let named = settings.into_iter().chain(targets);
     let mut all: BTreeSet<OldName> = named
         .map(|(kind, (old, present))| [kind, old, present].map(str::to_owned))
