@@ -14,12 +14,13 @@ mod wiring;
 
 use std::process::ExitCode;
 
+use cassmail_admin::Client;
 use cassmail_sendmail::Mode;
 use clap::Parser as _;
 use tokio::runtime::{Builder, Runtime};
 
-use crate::cli::{Cli, Command};
-use crate::commands::{connect, helper};
+use crate::cli::{Cli, Command, Target};
+use crate::commands::{administrators, connect, directory, helper};
 use crate::exit::{Failure, Outcome};
 use crate::server::serve;
 use crate::server::signals::Signals;
@@ -58,13 +59,14 @@ fn run(cli: Cli) -> Outcome {
             settings::mention_store_here(&target);
         }
     }
+    let target = &target;
     match cli.command {
-        Command::Setup(args) => commands::setup::run(&target, &args),
+        Command::Setup(args) => commands::setup::run(target, &args),
         Command::Serve(how) => {
             // Before anything else, so that no signal is missed.
             let signals = Signals::listen()?;
             let (runtime, admin_runtime) = (runtime()?, admin_runtime()?);
-            let served = serve::serve(&target, how, signals, admin_runtime.handle());
+            let served = serve::serve(target, how, signals, admin_runtime.handle());
             let served = runtime.block_on(served);
             // Work on threads of its own, such as opening a store after a signal, could take hours.
             // It ends with the process.
@@ -72,81 +74,55 @@ fn run(cli: Cli) -> Outcome {
             runtime.shutdown_background();
             served
         }
-        Command::Config(command) => commands::config::run(&target, command),
+        Command::Config(command) => commands::config::run(target, command),
         Command::Domain(command @ cli::DomainCommand::Add { .. }) => {
-            connect::with_client_of_new(&runtime()?, &target, async |client| {
-                commands::directory::domain(client, command).await
+            connect::with_client_of_new(&runtime()?, target, async |client| {
+                directory::domain(client, command).await
             })
         }
-        Command::Domain(command) => connect::with_client(&runtime()?, &target, async |client| {
-            commands::directory::domain(client, command).await
-        }),
+        Command::Domain(command) => call(target, directory::domain, command),
         Command::Account(command) => {
-            commands::directory::check(&command)?;
-            connect::with_client(&runtime()?, &target, async |client| {
-                commands::directory::account(client, command).await
-            })
+            directory::check(&command)?;
+            call(target, directory::account, command)
         }
-        Command::Alias(command) => connect::with_client(&runtime()?, &target, async |client| {
-            commands::directory::alias(client, command).await
-        }),
+        Command::Alias(command) => call(target, directory::alias, command),
         Command::Mailbox(command) => {
             if matches!(command, cli::MailboxCommand::Import(_)) {
                 lower_priority(IMPORT_NICENESS);
             }
-            connect::with_client_and_settings(&runtime()?, &target, async |client, settings| {
+            connect::with_client_and_settings(&runtime()?, target, async |client, settings| {
                 commands::mailbox::run(client, settings, command).await
             })
         }
         Command::Admin(cli::AdminCommand::Scopes) => {
-            commands::administrators::scopes();
+            administrators::scopes();
             Ok(())
         }
         Command::Admin(command) => {
-            commands::administrators::check(&command)?;
-            connect::with_client(&runtime()?, &target, async |client| {
-                commands::administrators::admin(client, command).await
-            })
+            administrators::check(&command)?;
+            call(target, administrators::admin, command)
         }
-        Command::Token(command) => connect::with_client(&runtime()?, &target, async |client| {
-            commands::administrators::token(client, command).await
-        }),
-        Command::Audit(asked) => connect::with_client(&runtime()?, &target, async |client| {
-            commands::administrators::audit(client, asked).await
-        }),
+        Command::Token(command) => call(target, administrators::token, command),
+        Command::Audit(args) => call(target, administrators::audit, args),
         Command::Retention {
             domain,
             all,
             confirm_clock,
-        } => connect::with_client(&runtime()?, &target, async |client| {
+        } => connect::with_client(&runtime()?, target, async |client| {
             if confirm_clock {
                 return commands::retention::confirm_clock(client).await;
             }
             commands::retention::show(client, domain, all).await
         }),
-        Command::Outbound(command) => connect::with_client(&runtime()?, &target, async |client| {
-            commands::dns::outbound(client, command).await
-        }),
+        Command::Outbound(command) => call(target, commands::dns::outbound, command),
         Command::Sendmail(args) => {
-            commands::sendmail::run(Mode::Submit, &args.arguments, target.config)
+            commands::sendmail::run(Mode::Submit, &args.arguments, target.config.clone())
         }
-        Command::Relay(command) => connect::with_client(&runtime()?, &target, async |client| {
-            commands::relay::run(client, command).await
-        }),
-        Command::Node(command) => connect::with_client(&runtime()?, &target, async |client| {
-            commands::server::node(client, command).await
-        }),
-        Command::Ban(command) => connect::with_client(&runtime()?, &target, async |client| {
-            commands::server::ban(client, command).await
-        }),
-        Command::Session(command) => connect::with_client(&runtime()?, &target, async |client| {
-            commands::server::session(client, command).await
-        }),
-        Command::Certificate(command) => {
-            connect::with_client(&runtime()?, &target, async |client| {
-                commands::server::certificate(client, command).await
-            })
-        }
+        Command::Relay(command) => call(target, commands::relay::run, command),
+        Command::Node(command) => call(target, commands::server::node, command),
+        Command::Ban(command) => call(target, commands::server::ban, command),
+        Command::Session(command) => call(target, commands::server::session, command),
+        Command::Certificate(command) => call(target, commands::server::certificate, command),
         Command::Completions { shell } => {
             commands::help::completions(shell);
             Ok(())
@@ -155,23 +131,26 @@ fn run(cli: Cli) -> Outcome {
             all: Some(folder), ..
         } => commands::help::manuals(&folder),
         Command::Man { words, all: None } => commands::help::manual(&words),
-        Command::Message(cli::MessageCommand::Trace(trace)) => {
-            connect::with_client(&runtime()?, &target, async |client| {
-                commands::message::trace(client, &trace).await
-            })
+        Command::Message(cli::MessageCommand::Trace(args)) => {
+            call(target, commands::message::trace, &args)
         }
-        Command::Queue(args) => connect::with_client(&runtime()?, &target, async |client| {
-            commands::queue::run(client, args).await
-        }),
-        Command::Store(command) => commands::store::run(&runtime()?, &target, command),
+        Command::Queue(args) => call(target, commands::queue::run, args),
+        Command::Store(command) => commands::store::run(&runtime()?, target, command),
         Command::Copy(what) => commands::copy::run(&runtime()?, &what),
-        Command::Scrub(how) => commands::scrub::run(&runtime()?, &target, &how),
-        Command::Helper => helper::run(&runtime()?, target),
+        Command::Scrub(how) => commands::scrub::run(&runtime()?, target, &how),
+        Command::Helper => helper::run(&runtime()?, target.clone()),
         Command::Version => {
             print::data(concat!("cassmail ", env!("CARGO_PKG_VERSION")));
             Ok(())
         }
     }
+}
+
+/// Runs a command that is a client of the admin API.
+fn call<A>(target: &Target, command: impl AsyncFnOnce(&Client, A) -> Outcome, args: A) -> Outcome {
+    connect::with_client(&runtime()?, target, async |client| {
+        command(client, args).await
+    })
 }
 
 /// Half of the processors serve sessions; the store, the log and password hashes have threads of
