@@ -3,7 +3,7 @@
 //! ```text
 //!  accepted() --+                                                +--> settle: report, record
 //!               v                                                |
-//!  queue --> Scheduler --> errands: entry, route --> OutboundHandler <--> smtp::client::Session
+//!  queue --> Scheduler --> tasks: entry, route --> OutboundHandler <--> smtp::client::Session
 //! ```
 //!
 //! A message is in the store's queue from its acceptance on. So all that is in memory here can be
@@ -53,7 +53,7 @@ use control::activity::Activity;
 use control::census::Census;
 use control::other_nodes::OtherNodes;
 use control::queue_view::NextEntries;
-use deliver::errands::Errand;
+use deliver::tasks::Task;
 use events::OutboundEvents;
 use queue::connections::ConnectionId;
 use queue::new_messages::NewMessages;
@@ -112,8 +112,8 @@ pub struct Outbound {
     options: OutboundOptions,
     events: OutboundEvents,
     state: Mutex<State>,
-    /// There are errands.
-    has_errands: Notify,
+    /// There are tasks.
+    has_tasks: Notify,
     /// There are entries to put off.
     has_put_off: Notify,
     /// The queue has to be read now.
@@ -154,7 +154,7 @@ struct State {
     next_entries: NextEntries,
     /// Spreads retries, and chooses between equal servers.
     random: Random,
-    errands: VecDeque<Errand>,
+    tasks: VecDeque<Task>,
     put_off: VecDeque<PutOff>,
     /// What the connections wait for that are not ready for a transaction.
     activities: HashMap<ConnectionId, Activity>,
@@ -201,12 +201,12 @@ impl Outbound {
                 new_messages: NewMessages::default(),
                 next_entries: NextEntries::new(),
                 random: Random::new(seed),
-                errands: VecDeque::new(),
+                tasks: VecDeque::new(),
                 put_off: VecDeque::new(),
                 activities: HashMap::new(),
                 idle: HashMap::new(),
             }),
-            has_errands: Notify::new(),
+            has_tasks: Notify::new(),
             has_put_off: Notify::new(),
             has_left_out: Notify::new(),
             is_rescan_due: AtomicBool::new(false),
@@ -236,7 +236,7 @@ impl Outbound {
         self.read_stops().await;
         tokio::join!(
             self.read_queue(),
-            self.run_errands(&local),
+            self.run_tasks(&local),
             self.put_entries_off(),
             self.count_queue(),
             self.follow_stops(),

@@ -19,7 +19,7 @@ use super::sender_watch::{Judgement, Suspicion};
 use crate::Outbound;
 use crate::control::queue_control::QueueAction;
 use crate::deliver::conclusion::{AttemptFacts, Results};
-use crate::deliver::errands::Errand;
+use crate::deliver::tasks::Task;
 use crate::events::{queue_failed, sender_held};
 use crate::queue::queue_reader::PAGE;
 use crate::route::provider::first_provider;
@@ -134,9 +134,9 @@ impl Outbound {
             state.senders.note(account, provider, judgement, now)
         });
         if let Some(suspicion) = suspicion {
-            let hold = Errand::HoldSender(account, entry.reverse_path.clone(), suspicion);
-            state.errands.push_back(hold);
-            self.has_errands.notify_one();
+            let hold = Task::HoldSender(account, entry.reverse_path.clone(), suspicion);
+            state.tasks.push_back(hold);
+            self.has_tasks.notify_one();
         }
     }
 

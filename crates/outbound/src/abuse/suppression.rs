@@ -8,7 +8,7 @@ use cassmail_store::{SendingStops, StoreResult, SuppressedRecipient, sending_sto
 
 use crate::Outbound;
 use crate::deliver::conclusion::Results;
-use crate::deliver::errands::Errand;
+use crate::deliver::tasks::Task;
 use crate::events::queue_failed;
 use crate::queue::retry::later;
 
@@ -79,8 +79,8 @@ impl Outbound {
         for (to, result) in results {
             let to = to.canonical();
             if let Some(reply) = state.unknown.note(&to, result, now) {
-                state.errands.push_back(Errand::Suppress(to, reply));
-                self.has_errands.notify_one();
+                state.tasks.push_back(Task::Suppress(to, reply));
+                self.has_tasks.notify_one();
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Hands the entries that the scheduler chooses to connections and errands.
+//! Hands the entries that the scheduler chooses to connections and tasks.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 
 use super::connections::ConnectionId;
 use super::scheduler::Dispatch;
-use crate::deliver::errands::Errand;
+use crate::deliver::tasks::Task;
 use crate::options::OutboundMode;
 use crate::route::router::configured_servers;
 use crate::{Outbound, State};
@@ -51,7 +51,7 @@ impl Outbound {
         while let Some(next) = state.scheduler.next(self.now()) {
             match next {
                 Dispatch::Open(id, entries) => {
-                    state.errands.push_back(Errand::Open(id, entries));
+                    state.tasks.push_back(Task::Open(id, entries));
                 }
                 Dispatch::Defer(entries, pause, reason) => {
                     self.put_off(state, entries, (pause, reason));
@@ -68,8 +68,8 @@ impl Outbound {
                 }
             }
         }
-        if !state.errands.is_empty() {
-            self.has_errands.notify_one();
+        if !state.tasks.is_empty() {
+            self.has_tasks.notify_one();
         }
     }
 

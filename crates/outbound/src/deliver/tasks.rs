@@ -20,12 +20,12 @@ use crate::queue::connections::ConnectionId;
 use crate::queue::scheduler::Servers;
 use crate::route::router::{Host, NoRoute, RemoteRoute, Route};
 
-/// Errands at the same time, at most. Most wait for the DNS or the store.
+/// Tasks at the same time, at most. Most wait for the DNS or the store.
 const AT_ONCE: usize = 64;
 
 /// Work that needs no open connection.
 #[derive(Debug)]
-pub(crate) enum Errand {
+pub(crate) enum Task {
     /// Open a connection for these entries.
     Open(ConnectionId, Vec<EntryId>),
     /// Let this account, which has used this sender, send nothing further.
@@ -35,33 +35,33 @@ pub(crate) enum Errand {
 }
 
 impl Outbound {
-    /// Does errands until this process stops.
-    pub(crate) async fn run_errands(self: &Arc<Self>, local: &impl LocalServer) {
+    /// Does tasks until this process stops.
+    pub(crate) async fn run_tasks(self: &Arc<Self>, local: &impl LocalServer) {
         let mut running = FuturesUnordered::new();
         loop {
             while running.len() < AT_ONCE && !self.is_stopping() {
-                let next = self.state().errands.pop_front();
-                let Some(errand) = next else { break };
-                running.push(self.run_errand(errand, local));
+                let next = self.state().tasks.pop_front();
+                let Some(task) = next else { break };
+                running.push(self.run_task(task, local));
             }
             if running.is_empty() && self.is_stopping() {
                 return;
             }
             tokio::select! {
                 Some(()) = running.next() => {}
-                () = self.has_errands.notified() => {}
+                () = self.has_tasks.notified() => {}
                 () = self.stopped(), if !self.is_stopping() => {}
             }
         }
     }
 
-    async fn run_errand(self: &Arc<Self>, errand: Errand, local: &impl LocalServer) {
-        match errand {
-            Errand::Open(id, entries) => self.open(id, entries, local).await,
-            Errand::HoldSender(account, sender, suspicion) => {
+    async fn run_task(self: &Arc<Self>, task: Task, local: &impl LocalServer) {
+        match task {
+            Task::Open(id, entries) => self.open(id, entries, local).await,
+            Task::HoldSender(account, sender, suspicion) => {
                 self.hold_sender(account, &sender, suspicion).await;
             }
-            Errand::Suppress(address, reply) => self.suppress(address, reply).await,
+            Task::Suppress(address, reply) => self.suppress(address, reply).await,
         }
     }
 
