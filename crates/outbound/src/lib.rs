@@ -50,7 +50,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 use abuse::sender_watch::SenderWatch;
 use abuse::suppression::UnknownRecipients;
 use control::activity::Activity;
-use control::census::Census;
+use control::counts::QueueCounts;
 use control::other_nodes::OtherNodes;
 use control::queue_view::NextEntries;
 use deliver::tasks::Task;
@@ -64,7 +64,7 @@ use route::router::Router;
 use tls_reports::TlsReports;
 
 pub use context::{EndReservation, MailboxQuotas, OutboundContext, OutboundSetup, TraceSink};
-pub use control::census::WaitingByAge;
+pub use control::counts::WaitingByAge;
 pub use control::queue_control::QueueAction;
 pub use control::queue_control::may_be_for;
 pub use control::queue_view::{DestinationLine, DestinationState, QueueView};
@@ -122,7 +122,7 @@ pub struct Outbound {
     is_rescan_due: AtomicBool,
     /// How often an administrator has changed the queue.
     actions: AtomicU64,
-    census: Mutex<Census>,
+    counts: Mutex<QueueCounts>,
     /// When the first entry was due at the last reading from the beginning.
     front: Mutex<Option<UnixTime>>,
     /// What may not be sent, as the store had it lately.
@@ -211,7 +211,7 @@ impl Outbound {
             has_left_out: Notify::new(),
             is_rescan_due: AtomicBool::new(false),
             actions: AtomicU64::new(0),
-            census: Mutex::default(),
+            counts: Mutex::default(),
             front: Mutex::default(),
             stops: Mutex::default(),
             changing_stops: tokio::sync::Mutex::default(),

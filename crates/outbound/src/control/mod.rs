@@ -1,7 +1,7 @@
 //! Shows the queue to administrators, and applies their changes.
 
 pub(crate) mod activity;
-pub(crate) mod census;
+pub(crate) mod counts;
 pub(crate) mod node_note;
 pub(crate) mod other_nodes;
 pub(crate) mod queue_control;

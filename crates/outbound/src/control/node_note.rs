@@ -6,7 +6,7 @@
 use cassmail_mail::{RemoteReply, UnixTime};
 use serde::{Deserialize, Serialize};
 
-use super::census::WaitingByAge;
+use super::counts::WaitingByAge;
 use super::queue_view::{DestinationLine, DestinationState, QueueView};
 
 /// What a node tells the others.

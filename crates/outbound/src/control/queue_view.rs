@@ -7,7 +7,7 @@ use std::time::Duration;
 use cassmail_mail::{Address, EnhancedStatus, RemoteReply, UnixTime};
 use cassmail_store::{DuePosition, QueueEntry, StoreResult};
 
-use super::census::{Census, WaitingByAge};
+use super::counts::{QueueCounts, WaitingByAge};
 use crate::queue::batch::HELD;
 use crate::queue::retry::later;
 use crate::queue::scheduler::paused_by_hand;
@@ -131,11 +131,11 @@ impl Outbound {
 impl Outbound {
     /// The queue of this node, without what administrators have paused.
     pub(crate) async fn view_of_node(&self) -> StoreResult<QueueView> {
-        if self.census.lock().took <= QUICK {
-            self.take_census().await?;
+        if self.counts.lock().took <= QUICK {
+            self.count_entries().await?;
         }
-        let census = self.census.lock().clone();
-        let mut groups = self.groups(&census);
+        let counts = self.counts.lock().clone();
+        let mut groups = self.groups(&counts);
         groups.sort_by_key(|group| Reverse(sum(group.waiting)));
         let rest = groups.split_off(groups.len().min(SHOWN));
         let others = rest.iter().map(|group| group.waiting);
@@ -147,21 +147,21 @@ impl Outbound {
             destinations.extend(self.line(group).await?);
         }
         Ok(QueueView {
-            counted_at: census.counted_at,
+            counted_at: counts.counted_at,
             destinations,
-            others: others.fold(census.others, add),
-            held: census.held(),
+            others: others.fold(counts.others, add),
+            held: counts.held(),
             missing_nodes: 0,
         })
     }
 
     /// Adds the destinations of each provider up.
-    fn groups(&self, census: &Census) -> Vec<Group> {
+    fn groups(&self, counts: &QueueCounts) -> Vec<Group> {
         let (now, time) = (self.now(), self.time());
         let paused_names = self.paused_names();
         let mut groups: HashMap<u64, Group> = HashMap::new();
         let mut state = self.state();
-        let destinations = census.destinations.iter();
+        let destinations = counts.destinations.iter();
         for (&destination, waiting) in destinations.filter(|(key, _)| **key != HELD.destination) {
             let provider = state.scheduler.servers(destination).provider;
             let group = groups.entry(provider).or_insert_with(|| Group {

@@ -29,7 +29,7 @@ pub type WaitingByAge = [u64; 4];
 
 /// All entries at one time.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Census {
+pub(crate) struct QueueCounts {
     pub(crate) destinations: HashMap<u64, Waiting>,
     /// Those of all further destinations.
     pub(crate) others: WaitingByAge,
@@ -48,7 +48,7 @@ pub(crate) struct Waiting {
     pub(crate) next: DuePosition,
 }
 
-impl Census {
+impl QueueCounts {
     fn count(&mut self, due: &DueEntry, now: UnixTime) {
         let accepted_at = due.position.id.message.minted_at();
         self.oldest = Some(
@@ -91,10 +91,10 @@ impl Outbound {
     /// Counts the queue now and then, until this process stops.
     pub(crate) async fn count_queue(&self) {
         while !self.is_stopping() {
-            if let Err(error) = self.take_census().await {
+            if let Err(error) = self.count_entries().await {
                 queue_failed(&error);
             }
-            let took = self.census.lock().took;
+            let took = self.counts.lock().took;
             tokio::select! {
                 () = self.clock.sleep(EVERY.max(took * SHARE)) => {}
                 () = self.stopped() => {}
@@ -103,11 +103,11 @@ impl Outbound {
     }
 
     /// Counts all entries.
-    pub(crate) async fn take_census(&self) -> StoreResult<()> {
+    pub(crate) async fn count_entries(&self) -> StoreResult<()> {
         let (began, now) = (self.now(), self.time());
-        let mut census = Census {
+        let mut counts = QueueCounts {
             counted_at: now,
-            ..Census::default()
+            ..QueueCounts::default()
         };
         let mut after = self.front();
         loop {
@@ -116,13 +116,13 @@ impl Outbound {
             let Some(last) = page.last() else { break };
             after = Some(last.position);
             for due in &page {
-                census.count(due, now);
+                counts.count(due, now);
             }
             self.correct_future(&page, now);
         }
-        census.took = self.now().since(began);
-        self.show(&census, now);
-        *self.census.lock() = census;
+        counts.took = self.now().since(began);
+        self.show(&counts, now);
+        *self.counts.lock() = counts;
         Ok(())
     }
 
@@ -138,10 +138,10 @@ impl Outbound {
         self.dispatch(&mut state);
     }
 
-    fn show(&self, census: &Census, now: UnixTime) {
-        let held = census.held().iter().sum();
-        let waiting = census.total().saturating_sub(held);
-        let oldest = census
+    fn show(&self, counts: &QueueCounts, now: UnixTime) {
+        let held = counts.held().iter().sum();
+        let waiting = counts.total().saturating_sub(held);
+        let oldest = counts
             .oldest
             .map_or(0, |oldest| now.since(oldest).as_secs());
         self.events.metrics.queue(waiting, held, oldest);
