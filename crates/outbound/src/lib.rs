@@ -56,8 +56,8 @@ use control::queue_view::NextEntries;
 use deliver::tasks::Task;
 use events::OutboundEvents;
 use queue::connections::ConnectionId;
+use queue::defer::Deferral;
 use queue::new_messages::NewMessages;
-use queue::put_off::PutOff;
 use queue::scheduler::{Scheduler, SchedulerLimits};
 use route::host_memory::HostMemory;
 use route::router::Router;
@@ -115,7 +115,7 @@ pub struct Outbound {
     /// There are tasks.
     has_tasks: Notify,
     /// There are entries to put off.
-    has_put_off: Notify,
+    has_deferrals: Notify,
     /// The queue has to be read now.
     has_left_out: Notify,
     /// The queue has to be read from its beginning.
@@ -155,7 +155,7 @@ struct State {
     /// Spreads retries, and chooses between equal servers.
     random: Random,
     tasks: VecDeque<Task>,
-    put_off: VecDeque<PutOff>,
+    deferrals: VecDeque<Deferral>,
     /// What the connections wait for that are not ready for a transaction.
     activities: HashMap<ConnectionId, Activity>,
     /// Idle connections that wait for entries.
@@ -202,12 +202,12 @@ impl Outbound {
                 next_entries: NextEntries::new(),
                 random: Random::new(seed),
                 tasks: VecDeque::new(),
-                put_off: VecDeque::new(),
+                deferrals: VecDeque::new(),
                 activities: HashMap::new(),
                 idle: HashMap::new(),
             }),
             has_tasks: Notify::new(),
-            has_put_off: Notify::new(),
+            has_deferrals: Notify::new(),
             has_left_out: Notify::new(),
             is_rescan_due: AtomicBool::new(false),
             actions: AtomicU64::new(0),
@@ -237,7 +237,7 @@ impl Outbound {
         tokio::join!(
             self.read_queue(),
             self.run_tasks(&local),
-            self.put_entries_off(),
+            self.run_deferrals(),
             self.count_queue(),
             self.follow_stops(),
             self.keep_policies(),

@@ -109,7 +109,7 @@ impl Outbound {
 
     /// Ends an attempt for which there is no server.
     async fn refuse(&self, id: ConnectionId, batch: Batch, reply: &RemoteReply) {
-        self.put_off_rest(&batch, reply);
+        self.defer_rest(&batch, reply);
         let results = batch.all(|| RecipientResult::refused(reply.clone()));
         self.settle(batch, results, &AttemptFacts::default()).await;
         self.close(id);
@@ -133,7 +133,7 @@ impl Outbound {
             return self.close(id);
         };
         if let Some((pause, reply)) = self.pause_of_all(&route.hosts) {
-            self.put_off_others(servers, pause, &reply);
+            self.defer_others(servers, pause, &reply);
             self.defer(batch, pause, &reply).await;
             return self.close(id);
         }

@@ -54,7 +54,7 @@ impl Outbound {
                     state.tasks.push_back(Task::Open(id, entries));
                 }
                 Dispatch::Defer(entries, pause, reason) => {
-                    self.put_off(state, entries, (pause, reason));
+                    self.schedule_deferral(state, entries, (pause, reason));
                 }
                 Dispatch::Close(id) => drop(state.idle.remove(&id)),
                 Dispatch::Send(id, entries) => {

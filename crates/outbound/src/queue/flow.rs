@@ -38,7 +38,7 @@ pub(crate) struct Flow {
     /// The first entry that is due and had no room in memory.
     no_room: Option<DuePosition>,
     /// Entries that were put off since it wanted no mail.
-    put_off: Option<LeftOut>,
+    deferred: Option<LeftOut>,
     /// The name of the provider, for administrators.
     pub(crate) name: Box<str>,
 }
@@ -81,7 +81,7 @@ impl Default for Flow {
             elsewhere: None,
             avoided_since: None,
             no_room: None,
-            put_off: None,
+            deferred: None,
             name: Box::default(),
         }
     }
@@ -112,8 +112,8 @@ impl Flow {
 
     /// Its entries can be read that were put off because it did not answer.
     fn answer_again(&mut self) {
-        if let Some(put_off) = &mut self.put_off {
-            put_off.why = LeftOutReason::AnswersAgain;
+        if let Some(deferred) = &mut self.deferred {
+            deferred.why = LeftOutReason::AnswersAgain;
         }
     }
 
@@ -167,8 +167,8 @@ impl Flow {
     /// An administrator lets it get mail again. What was put off meanwhile is due behind `from`.
     pub(crate) fn resume(&mut self, from: DuePosition) {
         self.end_pause();
-        let before = self.put_off.map_or(from, |put_off| put_off.from);
-        self.put_off = Some(LeftOut {
+        let before = self.deferred.map_or(from, |deferred| deferred.from);
+        self.deferred = Some(LeftOut {
             from: before.min(from),
             why: LeftOutReason::AnswersAgain,
         });
@@ -200,8 +200,8 @@ impl Flow {
             self.no_room = Some(self.no_room.map_or(at, |before| before.min(at)));
             return;
         }
-        let before = self.put_off.unwrap_or(LeftOut { from: at, why });
-        self.put_off = Some(LeftOut {
+        let before = self.deferred.unwrap_or(LeftOut { from: at, why });
+        self.deferred = Some(LeftOut {
             from: before.from.min(at),
             why: before.why.max(why),
         });
@@ -216,28 +216,28 @@ impl Flow {
     /// Where to look for them. Those that are still left out afterwards have to be noted again.
     pub(crate) fn take_left_out(&mut self, is_paused: bool) -> Option<LeftOut> {
         let no_room = self.no_room.take();
-        let Some(put_off) = self.answers_again(is_paused) else {
+        let Some(deferred) = self.answers_again(is_paused) else {
             let why = LeftOutReason::NoRoom;
             return no_room.map(|from| LeftOut { from, why });
         };
-        self.put_off = None;
+        self.deferred = None;
         Some(LeftOut {
-            from: no_room.map_or(put_off.from, |from| from.min(put_off.from)),
-            ..put_off
+            from: no_room.map_or(deferred.from, |from| from.min(deferred.from)),
+            ..deferred
         })
     }
 
     /// The entries that were put off and could be sent now.
     fn answers_again(&self, is_paused: bool) -> Option<LeftOut> {
-        let put_off = self.put_off.filter(|_| !is_paused);
-        put_off.filter(|put_off| put_off.why == LeftOutReason::AnswersAgain)
+        let deferred = self.deferred.filter(|_| !is_paused);
+        deferred.filter(|deferred| deferred.why == LeftOutReason::AnswersAgain)
     }
 
     /// Takes all that is known of such entries: they belong to another provider.
     pub(crate) fn take_all_left_out(&mut self) -> impl Iterator<Item = LeftOut> + use<> {
         let why = LeftOutReason::NoRoom;
         let no_room = self.no_room.take().map(|from| LeftOut { from, why });
-        no_room.into_iter().chain(self.put_off.take())
+        no_room.into_iter().chain(self.deferred.take())
     }
 }
 
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_are_due_are_read_even_if_others_were_put_off() {
+    fn entries_that_are_due_are_read_even_if_others_were_deferred() {
         let mut flow = Flow::default();
         flow.leave_out(position(7), LeftOutReason::NoRoom);
         flow.leave_out(position(3), LeftOutReason::NoAnswer);

@@ -3,11 +3,11 @@
 pub(crate) mod backoff;
 pub(crate) mod batch;
 pub(crate) mod connections;
+pub(crate) mod defer;
 pub(crate) mod dispatch;
 pub(crate) mod fair_queue;
 pub(crate) mod flow;
 pub(crate) mod new_messages;
-pub(crate) mod put_off;
 pub(crate) mod queue_reader;
 pub(crate) mod retry;
 pub(crate) mod scheduler;

@@ -208,7 +208,7 @@ impl TlsReports {
     }
 
     /// Lets a report wait that could not be sent. Returns whether the domain got its last one.
-    fn put_off(&self, day: &TlsDay) -> bool {
+    fn schedule_deferral(&self, day: &TlsDay) -> bool {
         let mut failed = self.failed.lock();
         let backoff = failed.entry(&day.domain);
         let is_new = !backoff.has_failed();

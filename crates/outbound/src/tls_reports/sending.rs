@@ -100,7 +100,7 @@ impl Outbound {
                 }
             }
             Err(error) => {
-                if self.tls_reports.put_off(day) {
+                if self.tls_reports.schedule_deferral(day) {
                     tls_report_failed(&day.domain, &error);
                 }
             }

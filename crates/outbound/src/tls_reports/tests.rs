@@ -113,7 +113,7 @@ async fn a_report_is_due_on_the_next_day_until_it_was_sent() {
     let both = reports.due().await.unwrap();
     assert_eq!(both.len(), 2);
     reports.finish(&both[0]).await.unwrap();
-    assert!(reports.put_off(&both[1]));
+    assert!(reports.schedule_deferral(&both[1]));
     assert_eq!(due().await, 0);
     clock.advance(Duration::from_hours(1));
     assert_eq!(reports.due().await.unwrap(), both[1..]);

@@ -40,7 +40,7 @@ async fn due_now(world: &World) -> usize {
 }
 
 #[tokio::test]
-async fn entries_for_a_dead_server_are_put_off_together_and_unread() {
+async fn entries_for_a_dead_server_are_deferred_together_and_unread() {
     const MESSAGES: usize = 2000;
     for (recipient, wait) in [(ANN, Duration::ZERO), (ANN, 5 * MINUTE), (NO_DNS, HOUR)] {
         let mut world = all_due(MESSAGES, recipient, wait).await;
@@ -69,7 +69,7 @@ async fn the_store_has_time_for_other_work_between_two_steps() {
 }
 
 #[tokio::test]
-async fn a_retry_takes_effect_at_once_while_other_entries_are_put_off() {
+async fn a_retry_takes_effect_at_once_while_other_entries_are_deferred() {
     let mut world = all_due(300, ANN, HOUR).await;
     let first = world.script.hold(At::Nth(Verb::Postpone, 1), Side::Before);
     world.settle();

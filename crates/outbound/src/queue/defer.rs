@@ -32,7 +32,7 @@ const LONGEST_REST: Duration = Duration::from_secs(10);
 
 /// An entry that has to be put off. The scheduler knows it until that is done.
 #[derive(Debug)]
-pub(crate) struct PutOff {
+pub(crate) struct Deferral {
     id: EntryId,
     /// Its servers want no mail until then.
     until: Moment,
@@ -42,55 +42,57 @@ pub(crate) struct PutOff {
 impl State {
     /// Lets those entries be tried that were to be put off, since the reason may have ended.
     pub(crate) fn keep_due(&mut self) {
-        let entries: Vec<_> = self.put_off.drain(..).map(|entry| entry.id).collect();
+        let entries: Vec<_> = self.deferrals.drain(..).map(|entry| entry.id).collect();
         dispatch::put_back(self, &entries);
     }
 }
 
 impl Outbound {
     /// Lets entries be put off whose servers want no mail for this time.
-    pub(crate) fn put_off(
+    pub(crate) fn schedule_deferral(
         &self,
         state: &mut State,
         entries: Vec<EntryId>,
         (pause, reason): (Duration, RemoteReply),
     ) {
         let (until, reason) = (self.now().after(pause), Arc::new(reason));
-        state.put_off.extend(entries.into_iter().map(|id| PutOff {
-            id,
-            until,
-            reason: Arc::clone(&reason),
-        }));
-        self.has_put_off.notify_one();
+        state
+            .deferrals
+            .extend(entries.into_iter().map(|id| Deferral {
+                id,
+                until,
+                reason: Arc::clone(&reason),
+            }));
+        self.has_deferrals.notify_one();
     }
 
     /// The same for all that wait for servers which do not answer.
-    pub(crate) fn put_off_others(&self, servers: Servers, pause: Duration, reason: &RemoteReply) {
+    pub(crate) fn defer_others(&self, servers: Servers, pause: Duration, reason: &RemoteReply) {
         let mut state = self.state();
         state.scheduler.flow(servers.provider).fail(reason);
         let others = state.scheduler.take_waiting(servers);
-        self.put_off(&mut state, others, (pause, reason.clone()));
+        self.schedule_deferral(&mut state, others, (pause, reason.clone()));
     }
 
     /// The same for all that wait for the destinations of a batch, unless it failed for good.
-    pub(crate) fn put_off_rest(&self, batch: &Batch, reason: &RemoteReply) {
+    pub(crate) fn defer_rest(&self, batch: &Batch, reason: &RemoteReply) {
         if reason.is_permanent() {
             return;
         }
         let mut state = self.state();
         for entry in &batch.entries {
             let others = state.scheduler.take_waiting_for(entry.hint.destination);
-            self.put_off(&mut state, others, (Duration::ZERO, reason.clone()));
+            self.schedule_deferral(&mut state, others, (Duration::ZERO, reason.clone()));
         }
     }
 
     /// Puts entries off until this process stops. The others are still due at the next start.
-    pub(crate) async fn put_entries_off(&self) {
+    pub(crate) async fn run_deferrals(&self) {
         while !self.is_stopping() {
-            let next = self.next_put_off();
+            let next = self.next_deferral();
             if next.is_empty() {
                 tokio::select! {
-                    () = self.has_put_off.notified() => {}
+                    () = self.has_deferrals.notified() => {}
                     () = self.stopped() => {}
                 }
                 continue;
@@ -105,14 +107,14 @@ impl Outbound {
         }
     }
 
-    fn next_put_off(&self) -> Vec<PutOff> {
+    fn next_deferral(&self) -> Vec<Deferral> {
         let mut state = self.state();
-        let most = state.put_off.len().min(TOGETHER);
-        state.put_off.drain(..most).collect()
+        let most = state.deferrals.len().min(TOGETHER);
+        state.deferrals.drain(..most).collect()
     }
 
     /// Changes entries without reading them, unless their senders may have to be told.
-    async fn change_together(&self, entries: Vec<PutOff>) {
+    async fn change_together(&self, entries: Vec<Deferral>) {
         let (rules, random) = (self.rules(), self.random());
         let (now, time) = (self.now(), self.time());
         let (mut postponed, mut others) = (Vec::new(), Vec::new());
@@ -147,12 +149,12 @@ impl Outbound {
     }
 
     /// Reads entries, and records for each message why it was not sent.
-    async fn defer_each(&self, entries: &[PutOff], now: Moment) {
-        let is_same = |one: &PutOff, other: &PutOff| {
+    async fn defer_each(&self, entries: &[Deferral], now: Moment) {
+        let is_same = |one: &Deferral, other: &Deferral| {
             one.id.message == other.id.message && Arc::ptr_eq(&one.reason, &other.reason)
         };
         let messages = entries.chunk_by(is_same).filter_map(|message| {
-            let PutOff { until, reason, .. } = message.first()?;
+            let Deferral { until, reason, .. } = message.first()?;
             let ids: Vec<_> = message.iter().map(|entry| entry.id).collect();
             Some((ids, until.since(now), Arc::clone(reason)))
         });
