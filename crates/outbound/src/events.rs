@@ -12,7 +12,7 @@ use cassmail_store::{
 use cassmail_telemetry::{DeliveryResult, Metrics, chain, event as name};
 
 use crate::context::TraceSink;
-use crate::deliver::conclusion::Results;
+use crate::deliver::outcome::Results;
 use crate::queue::retry::released_at;
 use crate::route::mta_sts::FetchError;
 use crate::tls_reports::{ReportError, ReportPlace};
@@ -99,7 +99,8 @@ impl OutboundEvents {
         let recipients = recipients.iter().map(|(to, _)| to);
         tracing::info!(
             event = name::OUTBOUND_NOTIFIED, message.id = %entry.id.message,
-            mail.from = %entry.reverse_path, mail.to = %recipient_list(recipients.clone().map(Some)),
+            mail.from = %entry.reverse_path,
+            mail.to = %recipient_list(recipients.clone().map(Some)),
             report.id = %report
         );
         self.record(|| {

@@ -18,7 +18,7 @@ use cassmail_store::{
 use super::sender_watch::{Judgement, Suspicion};
 use crate::Outbound;
 use crate::control::queue_control::QueueAction;
-use crate::deliver::conclusion::{AttemptFacts, Results};
+use crate::deliver::outcome::{AttemptFacts, Results};
 use crate::deliver::tasks::Task;
 use crate::events::{queue_failed, sender_held};
 use crate::queue::queue_reader::PAGE;

@@ -7,7 +7,7 @@ use cassmail_mail::{Address, EnhancedStatus, LruMap, Moment, RecipientResult, Re
 use cassmail_store::{SendingStops, StoreResult, SuppressedRecipient, sending_stops};
 
 use crate::Outbound;
-use crate::deliver::conclusion::Results;
+use crate::deliver::outcome::Results;
 use crate::deliver::tasks::Task;
 use crate::events::queue_failed;
 use crate::queue::retry::later;

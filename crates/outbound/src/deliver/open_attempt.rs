@@ -7,7 +7,7 @@ use std::time::Duration;
 use cassmail_mail::{Address, EnhancedStatus, Moment, RecipientResult, RemoteReply, UnixTime};
 use cassmail_smtp::client::Stage;
 
-use super::conclusion::{AttemptFacts, Results};
+use super::outcome::{AttemptFacts, Results};
 use super::verdict::{Action, Verdict};
 use crate::queue::batch::Batch;
 use crate::route::host_memory::HostMemory;

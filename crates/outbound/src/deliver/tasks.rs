@@ -9,9 +9,9 @@ use cassmail_mail::{
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
-use super::conclusion::AttemptFacts;
 use super::handler::OutboundHandler;
 use super::loopback::{self, LocalServer};
+use super::outcome::AttemptFacts;
 use crate::Outbound;
 use crate::abuse::sender_watch::Suspicion;
 use crate::events::queue_failed;
@@ -111,7 +111,8 @@ impl Outbound {
     async fn refuse(&self, id: ConnectionId, batch: Batch, reply: &RemoteReply) {
         self.defer_rest(&batch, reply);
         let results = batch.all(|| RecipientResult::refused(reply.clone()));
-        self.settle(batch, results, &AttemptFacts::default()).await;
+        self.finish_attempt(batch, results, &AttemptFacts::default())
+            .await;
         self.close(id);
     }
 

@@ -16,7 +16,7 @@ use cassmail_store::{
 
 use super::report::{self, HeaderCopy, Report, ReportKind, Returned};
 use crate::Outbound;
-use crate::deliver::conclusion::Conclusion;
+use crate::deliver::outcome::AttemptOutcome;
 use crate::enqueue::line_folder::LineFolder;
 use crate::enqueue::remote_recipients::queue_parts;
 use crate::enqueue::signing::TextToSign;
@@ -50,7 +50,7 @@ impl Outbound {
         entry: &mut QueueEntry,
         kind: ReportKind,
         recipients: &[(Address, RemoteReply)],
-        conclusion: &Conclusion,
+        outcome: &AttemptOutcome,
     ) -> StoreResult<bool> {
         let Some(to) = self.report_recipient(entry).await? else {
             return Ok(false);
@@ -69,7 +69,7 @@ impl Outbound {
         let domain = self.report_domain(entry).await?;
         // Without an attempt of its own, an entry has the reply that its servers gave last.
         let earlier = entry.history.iter().rev().map(|attempt| &attempt.server);
-        let mut servers = std::iter::once(&conclusion.attempt.server).chain(earlier);
+        let mut servers = std::iter::once(&outcome.attempt.server).chain(earlier);
         let has_reply = recipients.iter().any(|(_, reply)| reply.code().is_some());
         let server = servers.find(|server| !has_reply || !server.is_empty());
         let report = Report {
@@ -85,7 +85,7 @@ impl Outbound {
             is_smarthost: recipients
                 .iter()
                 .any(|(to, _)| !self.options.is_direct(to.domain())),
-            at: conclusion.attempt.at,
+            at: outcome.attempt.at,
             returned: match &message {
                 Some(message) => Returned::Message(message),
                 None => Returned::Header(&header),

@@ -10,7 +10,7 @@ use cassmail_store::{ErrorKind, QueueEntry, StoreResult, delivered_size};
 use super::report::ReportKind;
 use super::reporting::TIMEOUT;
 use crate::Outbound;
-use crate::deliver::conclusion::{AttemptFacts, Conclusion};
+use crate::deliver::outcome::{AttemptFacts, AttemptOutcome};
 use crate::deliver::verdict::Blame;
 use crate::enqueue::return_address::is_return_address;
 
@@ -25,12 +25,12 @@ impl Outbound {
     pub(crate) async fn report_failures(
         &self,
         entry: &mut QueueEntry,
-        conclusion: &Conclusion,
+        outcome: &AttemptOutcome,
         facts: &AttemptFacts,
     ) -> StoreResult<()> {
-        let Conclusion {
+        let AttemptOutcome {
             failed, suspect, ..
-        } = conclusion;
+        } = outcome;
         // The report takes the same way, and a smarthost that refuses a forward may refuse it, too.
         let is_at_risk = |(to, _): &&(Address, RemoteReply)| {
             entry.account.is_none()
@@ -46,7 +46,7 @@ impl Outbound {
         }
         let is_known = failed.is_empty()
             || self
-                .send_report(entry, ReportKind::Failed, &failed, conclusion)
+                .send_report(entry, ReportKind::Failed, &failed, outcome)
                 .await?
             || is_kept
             || self.keep_forward(entry, &failed).await?;

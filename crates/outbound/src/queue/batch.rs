@@ -13,7 +13,7 @@ use cassmail_store::{DueEntry, DuePosition, EntryState, Queue, QueueEntry, Store
 use super::retry::{FIRST_WAIT, LONGEST_WAIT, begun_at, is_late, later, released_at};
 use super::scheduler::Servers;
 use crate::Outbound;
-use crate::deliver::conclusion::{AttemptFacts, Results};
+use crate::deliver::outcome::{AttemptFacts, Results};
 use crate::events::queue_failed;
 use crate::route::router::{Host, NoRoute};
 
@@ -269,7 +269,8 @@ impl Outbound {
         let batch = Batch::of_entry(entry);
         let reply = RemoteReply::missing(status, why);
         let results = batch.all(|| RecipientResult::Rejected(reply.clone()));
-        self.settle(batch, results, &AttemptFacts::default()).await;
+        self.finish_attempt(batch, results, &AttemptFacts::default())
+            .await;
     }
 
     /// Whether the batch may still be sent: no administrator has stopped it, and no other process

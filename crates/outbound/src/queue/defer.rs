@@ -16,7 +16,7 @@ use super::batch::{Batch, HELD};
 use super::dispatch;
 use super::flow::LeftOutReason;
 use super::scheduler::Servers;
-use crate::deliver::conclusion::AttemptFacts;
+use crate::deliver::outcome::AttemptFacts;
 use crate::events::queue_failed;
 use crate::{Outbound, State};
 
@@ -176,7 +176,10 @@ impl Outbound {
             pause,
             ..AttemptFacts::default()
         };
-        let due = self.settle(batch, results, &facts).await.into_iter();
+        let due = self
+            .finish_attempt(batch, results, &facts)
+            .await
+            .into_iter();
         self.leave_out(due.filter_map(|position| {
             let hint = *hints.get(&position.id)?;
             Some(DueEntry { position, hint })

@@ -5,8 +5,8 @@ use cassmail_smtp::client::{Outcome, Stage};
 use cassmail_store::ErrorKind;
 
 use super::{Ending, Interruption, OutboundHandler};
-use crate::deliver::conclusion::{AttemptFacts, Results};
 use crate::deliver::open_attempt::KnownHosts;
+use crate::deliver::outcome::{AttemptFacts, Results};
 use crate::deliver::verdict::{Action, Blame, Pause, Refusal, Verdict};
 use crate::events::tls_failed;
 use crate::route::router::HostKind;
@@ -153,7 +153,7 @@ impl OutboundHandler {
             };
             attempt.finish(&mut results, &mut facts, known, time)
         };
-        self.outbound.settle(batch, results, &facts).await;
+        self.outbound.finish_attempt(batch, results, &facts).await;
     }
 
     /// Ends an attempt whose transaction this server has broken off before the final dot.
@@ -170,7 +170,7 @@ impl OutboundHandler {
                 let reply = RemoteReply::missing(status, "the stored message is damaged");
                 let results = batch.all(|| RecipientResult::Deferred(reply.clone()));
                 let facts = self.attempt_facts();
-                self.outbound.settle(batch, results, &facts).await;
+                self.outbound.finish_attempt(batch, results, &facts).await;
             }
             Interruption::Unreadable(_) => self.outbound.leave_in_store(&batch.ids()),
         }

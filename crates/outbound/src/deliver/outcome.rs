@@ -77,7 +77,7 @@ impl AttemptFacts {
 
 /// What follows from an attempt.
 #[derive(Debug)]
-pub(crate) struct Conclusion {
+pub(crate) struct AttemptOutcome {
     pub(crate) attempt: Attempt,
     /// The sender is told that the message has failed for these.
     pub(crate) failed: Vec<(Address, RemoteReply)>,
@@ -90,7 +90,7 @@ pub(crate) struct Conclusion {
     pub(crate) arrived: Vec<(Address, RemoteReply)>,
 }
 
-impl Conclusion {
+impl AttemptOutcome {
     /// Draws the conclusion from an attempt that ends `now`. Recipients without a result were not
     /// tried.
     pub(crate) fn new(
@@ -106,7 +106,7 @@ impl Conclusion {
             .into_iter()
             .map(|(to, result)| (to, if is_over { given_up(result) } else { result }))
             .collect();
-        let mut conclusion = Self {
+        let mut outcome = Self {
             failed: Vec::new(),
             suspect: Vec::new(),
             delayed: Vec::new(),
@@ -127,8 +127,8 @@ impl Conclusion {
                 hint: entry.hint,
             },
         };
-        conclusion.tell(entry, facts, rules);
-        conclusion
+        outcome.tell(entry, facts, rules);
+        outcome
     }
 
     /// Decides what the sender is told, by what they want to know (RFC 3461 5.2.5, RFC 3461 5.2.6).
@@ -245,18 +245,22 @@ mod tests {
         RecipientResult::Rejected(RemoteReply::new(550, status.parse().ok(), "no"))
     }
 
-    fn conclude(entry: &QueueEntry, results: Vec<RecipientResult>, now: UnixTime) -> Conclusion {
+    fn decide_outcome(
+        entry: &QueueEntry,
+        results: Vec<RecipientResult>,
+        now: UnixTime,
+    ) -> AttemptOutcome {
         let facts = AttemptFacts::default();
         let recipients = entry.waiting().cloned();
         let results = recipients.zip(results).collect();
-        Conclusion::new(entry, results, &facts, &RULES, (now, 7))
+        AttemptOutcome::new(entry, results, &facts, &RULES, (now, 7))
     }
 
     /// What the sender is told, and whether recipients are left.
     fn told(entry: &QueueEntry, result: RecipientResult, now: UnixTime) -> (usize, usize, bool) {
-        let conclusion = conclude(entry, vec![result], now);
-        let is_open = conclusion.is_open(entry);
-        (conclusion.failed.len(), conclusion.delayed.len(), is_open)
+        let outcome = decide_outcome(entry, vec![result], now);
+        let is_open = outcome.is_open(entry);
+        (outcome.failed.len(), outcome.delayed.len(), is_open)
     }
 
     #[test]
@@ -297,11 +301,11 @@ mod tests {
     #[test]
     fn recipients_that_were_not_tried_are_due_at_once() {
         let entry = entry(BOTH);
-        let conclusion = conclude(&entry, vec![rejected("5.1.1")], hours(1));
-        assert!(conclusion.is_open(&entry));
-        assert_eq!(conclusion.attempt.due, hours(1));
-        let conclusion = conclude(&entry, vec![rejected("5.1.1"), deferred()], hours(1));
-        assert!(conclusion.is_open(&entry) && conclusion.attempt.due > hours(1));
+        let outcome = decide_outcome(&entry, vec![rejected("5.1.1")], hours(1));
+        assert!(outcome.is_open(&entry));
+        assert_eq!(outcome.attempt.due, hours(1));
+        let outcome = decide_outcome(&entry, vec![rejected("5.1.1"), deferred()], hours(1));
+        assert!(outcome.is_open(&entry) && outcome.attempt.due > hours(1));
     }
 
     /// RFC 3461 5.2.5, RFC 3461 5.2.6.
@@ -322,7 +326,7 @@ mod tests {
             };
             entry.options.recipients.insert(A.parse().unwrap(), options);
             let results = [rejected("5.1.1"), deferred(), RecipientResult::Sent(sent())];
-            let told = results.map(|result| conclude(&entry, vec![result], hours(5)));
+            let told = results.map(|result| decide_outcome(&entry, vec![result], hours(5)));
             let [failed, delayed, arrived] = told;
             let told = (
                 failed.failed.len(),
@@ -342,7 +346,8 @@ mod tests {
         assert_eq!(told(&entry, deferred(), hours(1)), (0, 1, true));
         let sent =
             || RecipientResult::Sent(Sent::asserted_accepted(RemoteReply::new(250, None, "")));
-        let arrived = |entry: &QueueEntry| conclude(entry, vec![sent()], hours(0)).arrived.len();
+        let arrived =
+            |entry: &QueueEntry| decide_outcome(entry, vec![sent()], hours(0)).arrived.len();
         assert_eq!(arrived(&entry), 1);
         entry.options.message.deliver_by = "3600;R".parse().ok();
         assert_eq!(arrived(&entry), 0, "the server knows it, or gets nothing");
@@ -360,8 +365,8 @@ mod tests {
     fn an_unconfirmed_message_that_is_given_up_may_have_arrived() {
         let lost = RemoteReply::missing("4.4.2".parse().unwrap(), "connection lost");
         let result = RecipientResult::Unanswered(lost);
-        let conclusion = conclude(&entry(A), vec![result], hours(120));
-        let (_, reply) = &conclusion.failed[0];
+        let outcome = decide_outcome(&entry(A), vec![result], hours(120));
+        let (_, reply) = &outcome.failed[0];
         assert!(
             reply
                 .text()

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cassmail_mail::{Address, RecipientResult, UnixTime};
 use cassmail_store::{Attempt, DuePosition, ErrorKind, QueueEntry, Reason, StoreResult};
 
-use super::conclusion::{AttemptFacts, Conclusion, Results, Rules};
+use super::outcome::{AttemptFacts, AttemptOutcome, Results, Rules};
 use crate::Outbound;
 use crate::dsn::report::ReportKind;
 use crate::events::queue_failed;
@@ -36,7 +36,7 @@ impl Outbound {
     ///
     /// It waits until the store has recorded the results: if they were forgotten, mail would be
     /// sent twice.
-    pub(crate) async fn settle(
+    pub(crate) async fn finish_attempt(
         &self,
         batch: Batch,
         mut results: Results,
@@ -51,7 +51,7 @@ impl Outbound {
                 self.put_back(&[entry.id]);
                 continue;
             }
-            due.extend(self.settle_entry(entry, own, facts, moment).await);
+            due.extend(self.finish_entry(entry, own, facts, moment).await);
         }
         due
     }
@@ -68,11 +68,12 @@ impl Outbound {
         for mut entry in std::mem::take(&mut batch.entries) {
             let own = take_results(&entry, &mut results);
             if own.len() == entry.waiting().count() {
-                self.settle_entry(entry, own, facts, moment).await;
+                self.finish_entry(entry, own, facts, moment).await;
                 continue;
             }
             if !own.is_empty() {
-                let Some((attempt, _)) = self.conclude(&mut entry, own, facts, moment).await else {
+                let Some((attempt, _)) = self.decide_outcome(&mut entry, own, facts, moment).await
+                else {
                     continue;
                 };
                 // The history stays: it says whether the notice of a delay is due.
@@ -87,14 +88,16 @@ impl Outbound {
     }
 
     /// Ends the attempt for an entry. Returns when it is due again, unless that is now or never.
-    async fn settle_entry(
+    async fn finish_entry(
         &self,
         mut entry: QueueEntry,
         results: Results,
         facts: &AttemptFacts,
         moment: (UnixTime, u64),
     ) -> Option<DuePosition> {
-        let (attempt, is_open) = self.conclude(&mut entry, results, facts, moment).await?;
+        let (attempt, is_open) = self
+            .decide_outcome(&mut entry, results, facts, moment)
+            .await?;
         let (id, at) = (entry.id, attempt.due);
         if is_open && at <= attempt.at {
             self.put_back(&[id]);
@@ -108,7 +111,7 @@ impl Outbound {
     ///
     /// None if they could not be recorded. The entry then stays with the scheduler, so that this
     /// process does not try it again.
-    async fn conclude(
+    async fn decide_outcome(
         &self,
         entry: &mut QueueEntry,
         results: Results,
@@ -123,10 +126,10 @@ impl Outbound {
             }
             self.watch_recipients(&results);
         }
-        let mut conclusion = Conclusion::new(entry, results, facts, &self.rules(), moment);
-        if let Err(error) = self.report_failures(entry, &conclusion, facts).await {
+        let mut outcome = AttemptOutcome::new(entry, results, facts, &self.rules(), moment);
+        if let Err(error) = self.report_failures(entry, &outcome, facts).await {
             queue_failed(&error);
-            conclusion.keep_open();
+            outcome.keep_open();
         }
         let expiry = self.rules().retry.expiry(entry);
         let arrival = if facts.is_local {
@@ -135,17 +138,17 @@ impl Outbound {
             ReportKind::Relayed
         };
         for (kind, recipients) in [
-            (ReportKind::Delayed { until: expiry }, &conclusion.delayed),
-            (arrival, &conclusion.arrived),
+            (ReportKind::Delayed { until: expiry }, &outcome.delayed),
+            (arrival, &outcome.arrived),
         ] {
             if !recipients.is_empty()
-                && let Err(error) = self.send_report(entry, kind, recipients, &conclusion).await
+                && let Err(error) = self.send_report(entry, kind, recipients, &outcome).await
             {
                 queue_failed(&error);
             }
         }
-        let (id, is_open) = (entry.id, conclusion.is_open(entry));
-        let attempt = Arc::new(conclusion.attempt);
+        let (id, is_open) = (entry.id, outcome.is_open(entry));
+        let attempt = Arc::new(outcome.attempt);
         let record = || {
             let attempt = attempt.clone();
             async move { self.queue()?.record(id, attempt).await }
@@ -199,7 +202,7 @@ fn take_results(entry: &QueueEntry, results: &mut Results) -> Results {
     entry.waiting().filter_map(take).collect()
 }
 
-impl Conclusion {
+impl AttemptOutcome {
     /// The sender could not be told, so the recipients do not count as failed yet.
     fn keep_open(&mut self) {
         for (_, result) in &mut self.attempt.results {
