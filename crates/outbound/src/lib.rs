@@ -117,7 +117,7 @@ pub struct Outbound {
     /// There are entries to put off.
     has_deferrals: Notify,
     /// The queue has to be read now.
-    has_left_out: Notify,
+    has_not_loaded: Notify,
     /// The queue has to be read from its beginning.
     is_rescan_due: AtomicBool,
     /// How often an administrator has changed the queue.
@@ -208,7 +208,7 @@ impl Outbound {
             }),
             has_tasks: Notify::new(),
             has_deferrals: Notify::new(),
-            has_left_out: Notify::new(),
+            has_not_loaded: Notify::new(),
             is_rescan_due: AtomicBool::new(false),
             actions: AtomicU64::new(0),
             counts: Mutex::default(),
@@ -285,7 +285,7 @@ impl Outbound {
         self.actions.fetch_add(1, Ordering::SeqCst);
         self.state().keep_due();
         self.rescan();
-        self.has_left_out.notify_one();
+        self.has_not_loaded.notify_one();
     }
 
     /// Whether mail for a domain goes to a server that is configured without TLS.

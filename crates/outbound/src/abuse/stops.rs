@@ -64,7 +64,7 @@ impl Outbound {
         let mut state = self.state();
         if state.scheduler.set_paused(paused, from) {
             state.keep_due();
-            self.has_left_out.notify_one();
+            self.has_not_loaded.notify_one();
         }
     }
 

@@ -37,7 +37,7 @@ impl Outbound {
         if let Some((_, reason)) = state.scheduler.pause(provider, now) {
             return Some(format!("its servers are paused: {reason}"));
         }
-        let failure = state.scheduler.flow(provider).last_failure();
+        let failure = state.scheduler.window(provider).last_failure();
         let failure = failure.filter(|_| entry.history.is_empty());
         failure.map(|failure| format!("its servers have failed: {failure}"))
     }

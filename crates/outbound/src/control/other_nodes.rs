@@ -12,7 +12,7 @@ use super::queue_view::QueueView;
 use crate::Outbound;
 use crate::events::queue_failed;
 use crate::queue::backoff::LONGEST_PAUSE;
-use crate::queue::flow::PauseElsewhere;
+use crate::queue::concurrency::PauseElsewhere;
 use crate::queue::retry::later;
 use crate::route::router::provider_key;
 
@@ -129,7 +129,7 @@ impl Outbound {
         let mut state = self.state();
         if state.scheduler.set_pauses_elsewhere(pauses, now) {
             state.keep_due();
-            self.has_left_out.notify_one();
+            self.has_not_loaded.notify_one();
         }
         drop(state);
         *self.other_nodes.lock() = others;

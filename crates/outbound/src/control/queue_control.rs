@@ -93,7 +93,7 @@ impl Outbound {
         for entry in entries {
             let destination = hint_of(entry).destination;
             let provider = state.scheduler.servers(destination).provider;
-            state.scheduler.flow(provider).end_pause();
+            state.scheduler.window(provider).end_pause();
         }
     }
 

@@ -176,11 +176,11 @@ impl Outbound {
         }
         for (&provider, group) in &mut groups {
             let connections = state.scheduler.connections_of(provider);
-            let flow = state.scheduler.flow(provider);
-            group.last_failure = flow.last_failure().cloned();
+            let window = state.scheduler.window(provider);
+            group.last_failure = window.last_failure().cloned();
             group.name = match paused_names.get(&provider) {
                 Some(name) => name.clone(),
-                None => flow.name.to_string(),
+                None => window.name.to_string(),
             };
             group.state = match state.scheduler.refusal(provider, now) {
                 Some((rest, reason)) => Some(DestinationState::Paused {

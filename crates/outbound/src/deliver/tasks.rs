@@ -163,7 +163,7 @@ impl Outbound {
         if let Some(first) = batch.entries.first() {
             state.scheduler.learn(first.hint.destination, servers);
         }
-        state.scheduler.flow(servers.provider).name = provider.into();
+        state.scheduler.window(servers.provider).name = provider.into();
         state.scheduler.may_connect(id, servers, self.now())
     }
 }

@@ -13,8 +13,8 @@ use cassmail_store::DueEntry;
 use futures_util::{StreamExt as _, stream};
 
 use super::batch::{Batch, HELD};
+use super::concurrency::NotLoadedReason;
 use super::dispatch;
-use super::flow::LeftOutReason;
 use super::scheduler::Servers;
 use crate::deliver::outcome::AttemptFacts;
 use crate::events::queue_failed;
@@ -69,7 +69,7 @@ impl Outbound {
     /// The same for all that wait for servers which do not answer.
     pub(crate) fn defer_others(&self, servers: Servers, pause: Duration, reason: &RemoteReply) {
         let mut state = self.state();
-        state.scheduler.flow(servers.provider).fail(reason);
+        state.scheduler.window(servers.provider).fail(reason);
         let others = state.scheduler.take_waiting(servers);
         self.schedule_deferral(&mut state, others, (pause, reason.clone()));
     }
@@ -144,7 +144,7 @@ impl Outbound {
             queue_failed(&error);
             return self.leave_in_store(&ids);
         }
-        self.leave_out(entries);
+        self.note_not_loaded(entries);
         self.finish_all(&ids);
     }
 
@@ -180,19 +180,19 @@ impl Outbound {
             .finish_attempt(batch, results, &facts)
             .await
             .into_iter();
-        self.leave_out(due.filter_map(|position| {
+        self.note_not_loaded(due.filter_map(|position| {
             let hint = *hints.get(&position.id)?;
             Some(DueEntry { position, hint })
         }));
     }
 
     /// Lets entries be read when their servers answer again, before they are due.
-    fn leave_out(&self, entries: impl IntoIterator<Item = DueEntry>) {
+    fn note_not_loaded(&self, entries: impl IntoIterator<Item = DueEntry>) {
         let mut state = self.state();
         for DueEntry { position, hint } in entries {
             let provider = state.scheduler.servers(hint.destination).provider;
-            let flow = state.scheduler.flow(provider);
-            flow.leave_out(position, LeftOutReason::NoAnswer);
+            let window = state.scheduler.window(provider);
+            window.note_not_loaded(position, NotLoadedReason::NoAnswer);
         }
     }
 }

@@ -130,7 +130,7 @@ impl Outbound {
         for &id in ids {
             state.new_messages.finish(id);
             if state.scheduler.finish(id, now) {
-                self.has_left_out.notify_one();
+                self.has_not_loaded.notify_one();
             }
         }
         self.dispatch(&mut state);

@@ -2,11 +2,11 @@
 
 pub(crate) mod backoff;
 pub(crate) mod batch;
+pub(crate) mod concurrency;
 pub(crate) mod connections;
 pub(crate) mod defer;
 pub(crate) mod dispatch;
 pub(crate) mod fair_queue;
-pub(crate) mod flow;
 pub(crate) mod new_messages;
 pub(crate) mod queue_reader;
 pub(crate) mod retry;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cassmail_mail::{EntryId, MessageId, Moment, UnixTime};
 use cassmail_store::{DueEntry, DuePosition, StoreResult};
 
-use super::flow::{LeftOut, LeftOutReason};
+use super::concurrency::{NotLoaded, NotLoadedReason};
 use super::retry::{LONGEST_WAIT, later};
 use super::scheduler::Admission;
 use crate::Outbound;
@@ -48,7 +48,7 @@ impl Outbound {
             self.events.unreachable(is_cut_off);
             tokio::select! {
                 () = self.clock.sleep(EVERY) => {}
-                () = self.has_left_out.notified() => {}
+                () = self.has_not_loaded.notified() => {}
                 () = self.stopped() => {}
             }
         }
@@ -57,7 +57,7 @@ impl Outbound {
     async fn read_all(&self, place: &mut Place) -> StoreResult<()> {
         if self.may_send() {
             self.read_due(place).await?;
-            self.read_left_out().await?;
+            self.read_not_loaded().await?;
         }
         // A fenced process may be allowed to send again.
         self.dispatch(&mut self.state());
@@ -115,17 +115,17 @@ impl Outbound {
 
     /// Reads entries that had no room in memory, and those of providers that answer again: once for
     /// all providers, since their entries are mixed.
-    async fn read_left_out(&self) -> StoreResult<()> {
+    async fn read_not_loaded(&self) -> StoreResult<()> {
         loop {
-            let mut wanted = self.state().scheduler.take_left_out(self.now());
+            let mut wanted = self.state().scheduler.take_not_loaded(self.now());
             if wanted.is_empty() {
                 return Ok(());
             }
             let read = self.read_entries_of(&mut wanted).await;
-            for (provider, left_out) in wanted {
+            for (provider, not_loaded) in wanted {
                 let mut state = self.state();
-                let flow = state.scheduler.flow(provider);
-                flow.leave_out(left_out.from, left_out.why);
+                let window = state.scheduler.window(provider);
+                window.note_not_loaded(not_loaded.from, not_loaded.why);
             }
             read?;
         }
@@ -133,10 +133,10 @@ impl Outbound {
 
     /// Reads the entries of these providers until there is no more room for them. Leaves those
     /// whose entries were not all read.
-    async fn read_entries_of(&self, wanted: &mut HashMap<u64, LeftOut>) -> StoreResult<()> {
+    async fn read_entries_of(&self, wanted: &mut HashMap<u64, NotLoaded>) -> StoreResult<()> {
         let (now, places) = (self.time(), wanted.values());
-        let until = places.clone().map(|left_out| left_out.until(now)).max();
-        let first = places.map(|left_out| left_out.from).min();
+        let until = places.clone().map(|not_loaded| not_loaded.until(now)).max();
+        let first = places.map(|not_loaded| not_loaded.from).min();
         let mut after = first.and_then(before);
         while !wanted.is_empty() && !self.state().scheduler.is_full() {
             let page = self.queue()?.due(after, until.unwrap_or(now), PAGE).await?;
@@ -145,8 +145,8 @@ impl Outbound {
                 break;
             };
             self.add_wanted(&page, wanted, now);
-            for left_out in wanted.values_mut() {
-                left_out.from = left_out.from.max(last);
+            for not_loaded in wanted.values_mut() {
+                not_loaded.from = not_loaded.from.max(last);
             }
             after = Some(last);
         }
@@ -154,30 +154,33 @@ impl Outbound {
     }
 
     /// Adds the entries of these providers. Those that have no more room are left out again.
-    fn add_wanted(&self, page: &[DueEntry], wanted: &mut HashMap<u64, LeftOut>, now: UnixTime) {
+    fn add_wanted(&self, page: &[DueEntry], wanted: &mut HashMap<u64, NotLoaded>, now: UnixTime) {
         let mut state = self.state();
         for &due in page {
             let at = due.position;
             let provider = state.scheduler.servers(due.hint.destination).provider;
-            let Some(&left_out) = wanted.get(&provider) else {
+            let Some(&not_loaded) = wanted.get(&provider) else {
                 continue;
             };
-            let is_wanted = left_out.from <= at && at.at <= left_out.until(now);
+            let is_wanted = not_loaded.from <= at && at.at <= not_loaded.until(now);
             if is_wanted && state.scheduler.add(due) == Admission::NoRoom {
                 wanted.remove(&provider);
-                state.scheduler.flow(provider).leave_out(at, left_out.why);
+                state
+                    .scheduler
+                    .window(provider)
+                    .note_not_loaded(at, not_loaded.why);
             }
         }
         self.dispatch(&mut state);
     }
 }
 
-impl LeftOut {
+impl NotLoaded {
     /// The last time at which the entries are due that are read `now`.
     fn until(&self, now: UnixTime) -> UnixTime {
         match self.why {
-            LeftOutReason::NoRoom => now,
-            LeftOutReason::AnswersAgain | LeftOutReason::NoAnswer => later(now, LONGEST_WAIT),
+            NotLoadedReason::NoRoom => now,
+            NotLoadedReason::AnswersAgain | NotLoadedReason::NoAnswer => later(now, LONGEST_WAIT),
         }
     }
 }

@@ -15,9 +15,9 @@ use cassmail_mail::{EnhancedStatus, EntryId, LruMap, Moment, QueueHint, QueuePar
 use cassmail_store::{DueEntry, DuePosition};
 
 use super::batch::HELD;
+use super::concurrency::{NotLoaded, NotLoadedReason, PauseElsewhere, ProviderWindow};
 use super::connections::{ConnectionId, ConnectionState, Connections};
 use super::fair_queue::{FairQueue, Rank, WaitingEntry};
-use super::flow::{Flow, LeftOut, LeftOutReason, PauseElsewhere};
 use crate::route::provider::first_provider;
 use crate::route::router::provider_key;
 
@@ -93,7 +93,7 @@ pub(crate) struct Scheduler {
     /// Waiting entries that never failed.
     new_entries: usize,
     /// How much mail providers take.
-    flows: LruMap<u64, Flow>,
+    windows: LruMap<u64, ProviderWindow>,
     /// Providers that get no mail until an administrator allows it.
     paused: HashSet<u64>,
     /// The servers of destinations, as far as they are known.
@@ -136,7 +136,7 @@ impl Scheduler {
             providers: HashMap::new(),
             turns: VecDeque::new(),
             new_entries: 0,
-            flows: LruMap::at_most(limits.remembered),
+            windows: LruMap::at_most(limits.remembered),
             paused: HashSet::new(),
             routes: LruMap::at_most(limits.remembered),
             connections: Connections::default(),
@@ -151,8 +151,8 @@ impl Scheduler {
         }
         let provider = self.servers(hint.destination).provider;
         if !self.has_room(provider, hint.sender_digest()) {
-            let flow = self.flows.entry(&provider);
-            flow.leave_out(position, LeftOutReason::NoRoom);
+            let window = self.windows.entry(&provider);
+            window.note_not_loaded(position, NotLoadedReason::NoRoom);
             return Admission::NoRoom;
         }
         self.enqueue(due);
@@ -198,7 +198,7 @@ impl Scheduler {
     /// whether the store has further entries for its provider, and there is room for them now.
     pub(crate) fn finish(&mut self, id: EntryId, now: Moment) -> bool {
         let known = self.forget(id);
-        known.is_some_and(|known| self.can_take_left_out(known.provider, now))
+        known.is_some_and(|known| self.can_take_not_loaded(known.provider, now))
     }
 
     fn enqueue(&mut self, due: DueEntry) {
@@ -275,7 +275,10 @@ impl Scheduler {
             let entries = self.take_each(key, |_, _| true);
             return Some(Dispatch::Defer(entries, rest, reason));
         }
-        let most = self.flows.entry(&key).connections(self.limits.per_provider);
+        let most = self
+            .windows
+            .entry(&key)
+            .connections(self.limits.per_provider);
         let first = self.providers.get(&key)?.waiting.first(self.may_retry())?;
         let servers = self.servers(first.destination);
         let state = ConnectionState::Busy {
@@ -309,7 +312,7 @@ impl Scheduler {
 
     /// The same without what administrators have paused.
     pub(crate) fn refusal(&self, provider: u64, now: Moment) -> Option<(Duration, RemoteReply)> {
-        let paused = self.flows.peek(&provider)?.paused(now);
+        let paused = self.windows.peek(&provider)?.paused(now);
         paused.map(|(rest, reason)| (rest, reason.clone()))
     }
 
@@ -318,15 +321,15 @@ impl Scheduler {
         &self,
         now: Moment,
     ) -> impl Iterator<Item = (&str, Duration, &RemoteReply)> {
-        self.flows.iter().filter_map(move |(_, flow)| {
-            let (rest, reason) = flow.paused_here(now)?;
-            Some((&*flow.name, rest, reason))
+        self.windows.iter().filter_map(move |(_, window)| {
+            let (rest, reason) = window.paused_here(now)?;
+            Some((&*window.name, rest, reason))
         })
     }
 
     /// The name of a provider that has got mail.
     pub(crate) fn provider_name(&self, is_meant: impl Fn(&str) -> bool) -> Option<String> {
-        let mut names = self.flows.iter().map(|(_, flow)| &*flow.name);
+        let mut names = self.windows.iter().map(|(_, window)| &*window.name);
         names.find(|name| is_meant(name)).map(str::to_owned)
     }
 
@@ -409,7 +412,7 @@ impl Scheduler {
         if before == Some(servers) {
             return true;
         }
-        let most = self.flows.entry(&servers.provider);
+        let most = self.windows.entry(&servers.provider);
         let most = most.connections(self.limits.per_provider);
         let is_counted = before.is_some_and(|before| before.provider == servers.provider);
         let has_place = is_counted || self.connections.of_provider(servers.provider) < most;
@@ -460,11 +463,11 @@ impl Scheduler {
         if servers.provider == destination {
             return;
         }
-        let alone = self.flows.find(&destination);
-        let left_out = alone.map(Flow::take_all_left_out);
-        for left_out in left_out.into_iter().flatten() {
-            let flow = self.flows.entry(&servers.provider);
-            flow.leave_out(left_out.from, left_out.why);
+        let alone = self.windows.find(&destination);
+        let not_loaded = alone.map(ProviderWindow::take_all_not_loaded);
+        for not_loaded in not_loaded.into_iter().flatten() {
+            let window = self.windows.entry(&servers.provider);
+            window.note_not_loaded(not_loaded.from, not_loaded.why);
         }
         let alone = self.providers.get_mut(&destination);
         let moved = alone.map_or_else(Vec::new, |provider| provider.waiting.drain());
@@ -485,14 +488,14 @@ impl Scheduler {
     }
 
     /// How a provider takes mail.
-    pub(crate) fn flow(&mut self, provider: u64) -> &mut Flow {
-        self.flows.entry(&provider)
+    pub(crate) fn window(&mut self, provider: u64) -> &mut ProviderWindow {
+        self.windows.entry(&provider)
     }
 
     /// A provider has accepted a message.
     pub(crate) fn accepted(&mut self, provider: u64) {
         let most = self.limits.per_provider;
-        self.flow(provider).accept(most);
+        self.window(provider).accept(most);
     }
 
     /// Pauses these providers and no others. Returns whether some get mail again: what was put off
@@ -501,13 +504,13 @@ impl Scheduler {
         let before = std::mem::replace(&mut self.paused, providers);
         let mut is_any_resumed = false;
         for provider in before.difference(&self.paused) {
-            self.flows.entry(provider).resume(from);
-            for (_, flow) in self
-                .flows
+            self.windows.entry(provider).resume(from);
+            for (_, window) in self
+                .windows
                 .iter_mut()
-                .filter(|(_, flow)| first_key(flow) == *provider)
+                .filter(|(_, window)| first_key(window) == *provider)
             {
-                flow.resume(from);
+                window.resume(from);
             }
             is_any_resumed = true;
         }
@@ -522,38 +525,38 @@ impl Scheduler {
         now: Moment,
     ) -> bool {
         let mut accepts_any = false;
-        for (provider, flow) in self.flows.iter_mut() {
+        for (provider, window) in self.windows.iter_mut() {
             let pause = pauses.remove(provider).map(|(_, pause)| pause);
-            accepts_any |= flow.pause_elsewhere(pause, now);
+            accepts_any |= window.pause_elsewhere(pause, now);
         }
         for (provider, (name, pause)) in pauses {
-            let flow = self.flows.entry(&provider);
-            flow.name = name.into();
-            flow.pause_elsewhere(Some(pause), now);
+            let window = self.windows.entry(&provider);
+            window.name = name.into();
+            window.pause_elsewhere(Some(pause), now);
         }
         accepts_any
     }
 
     /// Takes the providers whose entries in the store have to be read, and for which there is room
     /// now, with the places of these entries. Those that find no room have to be noted again.
-    pub(crate) fn take_left_out(&mut self, now: Moment) -> HashMap<u64, LeftOut> {
-        let providers = self.flows.iter().map(|(&provider, _)| provider);
-        let ready = providers.filter(|&provider| self.can_take_left_out(provider, now));
+    pub(crate) fn take_not_loaded(&mut self, now: Moment) -> HashMap<u64, NotLoaded> {
+        let providers = self.windows.iter().map(|(&provider, _)| provider);
+        let ready = providers.filter(|&provider| self.can_take_not_loaded(provider, now));
         let mut taken = HashMap::new();
         for provider in ready.collect::<Vec<_>>() {
             let is_paused = self.is_paused(provider, now);
-            let flow = self.flows.find(&provider);
-            let left_out = flow.and_then(|flow| flow.take_left_out(is_paused));
-            taken.extend(left_out.map(|left_out| (provider, left_out)));
+            let window = self.windows.find(&provider);
+            let not_loaded = window.and_then(|window| window.take_not_loaded(is_paused));
+            taken.extend(not_loaded.map(|not_loaded| (provider, not_loaded)));
         }
         taken
     }
 
     /// Not before most of what is in memory has been sent: reading is cheaper for many.
-    fn can_take_left_out(&self, provider: u64, now: Moment) -> bool {
+    fn can_take_not_loaded(&self, provider: u64, now: Moment) -> bool {
         let is_paused = self.is_paused(provider, now);
-        let flow = self.flows.peek(&provider);
-        if !flow.is_some_and(|flow| flow.has_left_out(is_paused)) {
+        let window = self.windows.peek(&provider);
+        if !window.is_some_and(|window| window.has_not_loaded(is_paused)) {
             return false;
         }
         let known = self.providers.get(&provider);
@@ -563,16 +566,17 @@ impl Scheduler {
     }
 
     fn is_paused(&self, provider: u64, now: Moment) -> bool {
-        let flow = self.flows.peek(&provider);
-        self.is_stopped(provider) || flow.is_some_and(|flow| flow.paused(now).is_some())
+        let window = self.windows.peek(&provider);
+        self.is_stopped(provider) || window.is_some_and(|window| window.paused(now).is_some())
     }
 
     /// Whether an administrator lets no mail be sent: that of a provider, or what is held.
     fn is_stopped(&self, provider: u64) -> bool {
-        let is_first_paused = |flow: &Flow| self.paused.contains(&first_key(flow));
+        let is_first_paused = |window: &ProviderWindow| self.paused.contains(&first_key(window));
         provider == HELD.destination
             || self.paused.contains(&provider)
-            || (!self.paused.is_empty() && self.flows.peek(&provider).is_some_and(is_first_paused))
+            || (!self.paused.is_empty()
+                && self.windows.peek(&provider).is_some_and(is_first_paused))
     }
 
     /// Whether no further entry has room, for whatever provider.
@@ -587,8 +591,8 @@ pub(crate) fn paused_by_hand() -> RemoteReply {
 }
 
 /// The key under which an administrator pauses a provider.
-fn first_key(flow: &Flow) -> u64 {
-    provider_key(first_provider(&flow.name))
+fn first_key(window: &ProviderWindow) -> u64 {
+    provider_key(first_provider(&window.name))
 }
 
 fn servers(routes: &LruMap<u64, Option<Servers>>, destination: u64) -> Servers {

@@ -112,8 +112,8 @@ impl OutboundHandler {
         let (now, mut state) = (self.outbound.now(), self.outbound.state());
         match (pause, &self.session.host) {
             (Pause::Provider, _) => {
-                let flow = state.scheduler.flow(self.route.servers.provider);
-                flow.refuse(reply, now);
+                let window = state.scheduler.window(self.route.servers.provider);
+                window.refuse(reply, now);
             }
             (Pause::Host, Some(host)) => state.hosts.fail(host.address, reply, now),
             (Pause::None | Pause::Host, _) => {}

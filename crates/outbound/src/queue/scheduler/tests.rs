@@ -127,8 +127,8 @@ impl World {
                         self.scheduler.finish(id, self.now);
                         let due = self.stored[&id];
                         let provider = servers_of(due.hint.destination).provider;
-                        let flow = self.scheduler.flow(provider);
-                        flow.leave_out(due.position, LeftOutReason::NoAnswer);
+                        let window = self.scheduler.window(provider);
+                        window.note_not_loaded(due.position, NotLoadedReason::NoAnswer);
                     }
                 }
             }
@@ -169,7 +169,7 @@ impl World {
         let provider = servers_of(destination).provider;
         if self.random.below_u64(100) < refuses {
             let reply = RemoteReply::new(421, None, "busy");
-            self.scheduler.flow(provider).refuse(&reply, self.now);
+            self.scheduler.window(provider).refuse(&reply, self.now);
             self.put_back(&entries);
             self.scheduler.close(id);
         } else {
@@ -183,23 +183,23 @@ impl World {
             self.scheduler.rest(id);
             self.idle.insert(id);
         }
-        self.read_left_out();
+        self.read_not_loaded();
         self.check();
     }
 
     /// What the queue's reader does.
-    fn read_left_out(&mut self) {
+    fn read_not_loaded(&mut self) {
         loop {
-            let mut wanted = self.scheduler.take_left_out(self.now);
-            let Some(first) = wanted.values().map(|left_out| left_out.from).min() else {
+            let mut wanted = self.scheduler.take_not_loaded(self.now);
+            let Some(first) = wanted.values().map(|not_loaded| not_loaded.from).min() else {
                 return;
             };
             for &position in self.due.range(first..) {
                 let due = self.stored[&position.id];
                 let provider = self.scheduler.servers(due.hint.destination).provider;
-                let left_out = wanted.get(&provider).copied();
-                let left_out = left_out.filter(|left_out| left_out.from <= position);
-                if left_out.is_some() && self.scheduler.add(due) == Admission::NoRoom {
+                let not_loaded = wanted.get(&provider).copied();
+                let not_loaded = not_loaded.filter(|not_loaded| not_loaded.from <= position);
+                if not_loaded.is_some() && self.scheduler.add(due) == Admission::NoRoom {
                     wanted.remove(&provider);
                 }
             }
@@ -364,12 +364,12 @@ fn entries_in_the_store_are_read_for_all_providers_together() {
         }
     }
     assert!(
-        world.scheduler.take_left_out(world.now).is_empty(),
+        world.scheduler.take_not_loaded(world.now).is_empty(),
         "no room"
     );
     let known: Vec<_> = world.scheduler.entries.keys().copied().collect();
     for id in known {
         world.scheduler.finish(id, world.now);
     }
-    assert_eq!(world.scheduler.take_left_out(world.now).len(), 5);
+    assert_eq!(world.scheduler.take_not_loaded(world.now).len(), 5);
 }

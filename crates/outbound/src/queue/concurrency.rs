@@ -20,7 +20,7 @@ const TRUSTED: Duration = Duration::from_hours(1);
 
 /// How much mail a provider takes at the moment.
 #[derive(Debug)]
-pub(crate) struct Flow {
+pub(crate) struct ProviderWindow {
     /// The connections that it can serve, by its last replies.
     window: usize,
     /// Messages that it has accepted since the window has changed.
@@ -38,7 +38,7 @@ pub(crate) struct Flow {
     /// The first entry that is due and had no room in memory.
     no_room: Option<DuePosition>,
     /// Entries that were put off since it wanted no mail.
-    deferred: Option<LeftOut>,
+    deferred: Option<NotLoaded>,
     /// The name of the provider, for administrators.
     pub(crate) name: Box<str>,
 }
@@ -52,15 +52,15 @@ pub(crate) struct PauseElsewhere {
 
 /// Entries of a provider that are in the store, although they could be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct LeftOut {
+pub(crate) struct NotLoaded {
     /// The first of them is not before this place.
     pub(crate) from: DuePosition,
-    pub(crate) why: LeftOutReason,
+    pub(crate) why: NotLoadedReason,
 }
 
 /// Why entries are in the store only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum LeftOutReason {
+pub(crate) enum NotLoadedReason {
     /// There was no room in memory. They are due.
     NoRoom,
     /// The provider answers again. They are due later, since they failed while it did not.
@@ -69,7 +69,7 @@ pub(crate) enum LeftOutReason {
     NoAnswer,
 }
 
-impl Default for Flow {
+impl Default for ProviderWindow {
     fn default() -> Self {
         Self {
             window: FIRST,
@@ -87,7 +87,7 @@ impl Default for Flow {
     }
 }
 
-impl Flow {
+impl ProviderWindow {
     /// The connections that the provider may have now, of at most `most`. After a pause, a single
     /// one finds out whether it accepts mail again.
     pub(crate) fn connections(&self, most: usize) -> usize {
@@ -113,7 +113,7 @@ impl Flow {
     /// Its entries can be read that were put off because it did not answer.
     fn answer_again(&mut self) {
         if let Some(deferred) = &mut self.deferred {
-            deferred.why = LeftOutReason::AnswersAgain;
+            deferred.why = NotLoadedReason::AnswersAgain;
         }
     }
 
@@ -168,9 +168,9 @@ impl Flow {
     pub(crate) fn resume(&mut self, from: DuePosition) {
         self.end_pause();
         let before = self.deferred.map_or(from, |deferred| deferred.from);
-        self.deferred = Some(LeftOut {
+        self.deferred = Some(NotLoaded {
             from: before.min(from),
-            why: LeftOutReason::AnswersAgain,
+            why: NotLoadedReason::AnswersAgain,
         });
     }
 
@@ -195,13 +195,13 @@ impl Flow {
     }
 
     /// An entry of the provider is in the store only.
-    pub(crate) fn leave_out(&mut self, at: DuePosition, why: LeftOutReason) {
-        if why == LeftOutReason::NoRoom {
+    pub(crate) fn note_not_loaded(&mut self, at: DuePosition, why: NotLoadedReason) {
+        if why == NotLoadedReason::NoRoom {
             self.no_room = Some(self.no_room.map_or(at, |before| before.min(at)));
             return;
         }
-        let before = self.deferred.unwrap_or(LeftOut { from: at, why });
-        self.deferred = Some(LeftOut {
+        let before = self.deferred.unwrap_or(NotLoaded { from: at, why });
+        self.deferred = Some(NotLoaded {
             from: before.from.min(at),
             why: before.why.max(why),
         });
@@ -209,34 +209,34 @@ impl Flow {
 
     /// Whether there are such entries that have to be read now. Those that are due are read even if
     /// the provider pauses: their senders may have to be told.
-    pub(crate) fn has_left_out(&self, is_paused: bool) -> bool {
+    pub(crate) fn has_not_loaded(&self, is_paused: bool) -> bool {
         self.no_room.is_some() || self.answers_again(is_paused).is_some()
     }
 
     /// Where to look for them. Those that are still left out afterwards have to be noted again.
-    pub(crate) fn take_left_out(&mut self, is_paused: bool) -> Option<LeftOut> {
+    pub(crate) fn take_not_loaded(&mut self, is_paused: bool) -> Option<NotLoaded> {
         let no_room = self.no_room.take();
         let Some(deferred) = self.answers_again(is_paused) else {
-            let why = LeftOutReason::NoRoom;
-            return no_room.map(|from| LeftOut { from, why });
+            let why = NotLoadedReason::NoRoom;
+            return no_room.map(|from| NotLoaded { from, why });
         };
         self.deferred = None;
-        Some(LeftOut {
+        Some(NotLoaded {
             from: no_room.map_or(deferred.from, |from| from.min(deferred.from)),
             ..deferred
         })
     }
 
     /// The entries that were put off and could be sent now.
-    fn answers_again(&self, is_paused: bool) -> Option<LeftOut> {
+    fn answers_again(&self, is_paused: bool) -> Option<NotLoaded> {
         let deferred = self.deferred.filter(|_| !is_paused);
-        deferred.filter(|deferred| deferred.why == LeftOutReason::AnswersAgain)
+        deferred.filter(|deferred| deferred.why == NotLoadedReason::AnswersAgain)
     }
 
     /// Takes all that is known of such entries: they belong to another provider.
-    pub(crate) fn take_all_left_out(&mut self) -> impl Iterator<Item = LeftOut> + use<> {
-        let why = LeftOutReason::NoRoom;
-        let no_room = self.no_room.take().map(|from| LeftOut { from, why });
+    pub(crate) fn take_all_not_loaded(&mut self) -> impl Iterator<Item = NotLoaded> + use<> {
+        let why = NotLoadedReason::NoRoom;
+        let no_room = self.no_room.take().map(|from| NotLoaded { from, why });
         no_room.into_iter().chain(self.deferred.take())
     }
 }
@@ -261,72 +261,72 @@ mod tests {
 
     #[test]
     fn connections_grow_with_accepted_messages_and_shrink_with_refusals() {
-        let mut flow = Flow::default();
+        let mut window = ProviderWindow::default();
         let mut sizes = Vec::new();
         for _ in 0..2 + 3 + 4 + 100 {
-            sizes.push(flow.connections(5));
-            flow.accept(5);
+            sizes.push(window.connections(5));
+            window.accept(5);
         }
         assert_eq!(sizes[..10], [2, 2, 3, 3, 3, 4, 4, 4, 4, 5]);
-        assert_eq!(flow.connections(5), 5);
-        flow.refuse(&busy(), Moment::default());
-        assert_eq!(flow.connections(5), 4);
-        assert_eq!(flow.paused(Moment::default()), None);
+        assert_eq!(window.connections(5), 5);
+        window.refuse(&busy(), Moment::default());
+        assert_eq!(window.connections(5), 4);
+        assert_eq!(window.paused(Moment::default()), None);
     }
 
     #[test]
     fn a_provider_that_refuses_everything_pauses_and_is_then_tried_once() {
-        let mut flow = Flow::default();
+        let mut window = ProviderWindow::default();
         let mut now = Moment::default();
         for _ in 0..REFUSALS {
-            assert_eq!(flow.paused(now), None);
-            flow.refuse(&busy(), now);
+            assert_eq!(window.paused(now), None);
+            window.refuse(&busy(), now);
         }
         for minutes in [1, 2, 5] {
             let rest = Duration::from_mins(minutes);
-            assert_eq!(flow.paused(now), Some((rest, &busy())));
+            assert_eq!(window.paused(now), Some((rest, &busy())));
             now = now.after(rest);
-            assert_eq!((flow.paused(now), flow.connections(10)), (None, 1));
-            flow.refuse(&busy(), now);
+            assert_eq!((window.paused(now), window.connections(10)), (None, 1));
+            window.refuse(&busy(), now);
         }
-        flow.accept(10);
-        assert_eq!(flow.paused(now), None);
+        window.accept(10);
+        assert_eq!(window.paused(now), None);
     }
 
     #[test]
     fn failures_of_other_nodes_count_unless_the_last_reply_here_accepted_mail() {
-        let (mut flow, now) = (Flow::default(), Moment::default());
+        let (mut window, now) = (ProviderWindow::default(), Moment::default());
         let pause = |minutes: u64| {
             let until = now.after(Duration::from_mins(minutes));
             let reason = busy();
             Some(PauseElsewhere { until, reason })
         };
         let ten_minutes = Some((Duration::from_mins(10), &busy()));
-        flow.pause_elsewhere(pause(10), now);
+        window.pause_elsewhere(pause(10), now);
         assert_eq!(
-            (flow.paused(now), flow.paused_here(now)),
+            (window.paused(now), window.paused_here(now)),
             (ten_minutes, None)
         );
-        assert_eq!(flow.paused(now.after(Duration::from_mins(10))), None);
-        flow.accept(10);
-        flow.pause_elsewhere(pause(10), now);
-        assert_eq!(flow.paused(now), None, "it accepts mail of this node");
-        flow.refuse(&busy(), now);
-        assert_eq!(flow.paused(now), ten_minutes, "one refusal is enough");
+        assert_eq!(window.paused(now.after(Duration::from_mins(10))), None);
+        window.accept(10);
+        window.pause_elsewhere(pause(10), now);
+        assert_eq!(window.paused(now), None, "it accepts mail of this node");
+        window.refuse(&busy(), now);
+        assert_eq!(window.paused(now), ten_minutes, "one refusal is enough");
     }
 
     #[test]
     fn a_node_tries_a_provider_itself_after_an_hour_of_pauses_elsewhere() {
-        let (mut flow, start) = (Flow::default(), Moment::default());
+        let (mut window, start) = (ProviderWindow::default(), Moment::default());
         let mut now = start;
         let mut avoided = Vec::new();
         for _ in 0..5 {
             let until = now.after(Duration::from_mins(30));
             let reason = busy();
-            flow.pause_elsewhere(Some(PauseElsewhere { until, reason }), now);
-            avoided.push(flow.paused(now).is_some());
+            window.pause_elsewhere(Some(PauseElsewhere { until, reason }), now);
+            avoided.push(window.paused(now).is_some());
             now = until;
-            flow.pause_elsewhere(None, now);
+            window.pause_elsewhere(None, now);
         }
         assert_eq!(avoided, [true, true, false, false, false]);
     }
@@ -336,43 +336,43 @@ mod tests {
         let start = Moment::default();
         let (until, reason) = (start.after(Duration::from_mins(10)), busy());
         for (now, is_early) in [(start, true), (until, false)] {
-            let mut flow = Flow::default();
+            let mut window = ProviderWindow::default();
             let pause = PauseElsewhere {
                 until,
                 reason: reason.clone(),
             };
-            flow.pause_elsewhere(Some(pause), start);
-            flow.leave_out(position(7), LeftOutReason::NoAnswer);
-            assert!(!flow.has_left_out(false));
-            assert_eq!(flow.pause_elsewhere(None, now), is_early);
-            assert_eq!(flow.has_left_out(false), is_early);
+            window.pause_elsewhere(Some(pause), start);
+            window.note_not_loaded(position(7), NotLoadedReason::NoAnswer);
+            assert!(!window.has_not_loaded(false));
+            assert_eq!(window.pause_elsewhere(None, now), is_early);
+            assert_eq!(window.has_not_loaded(false), is_early);
         }
     }
 
     #[test]
     fn entries_of_a_silent_provider_are_fetched_when_it_answers() {
-        let mut flow = Flow::default();
-        flow.leave_out(position(7), LeftOutReason::NoAnswer);
-        assert!(!flow.has_left_out(false));
-        flow.accept(10);
-        assert!(flow.has_left_out(false) && !flow.has_left_out(true));
-        let (from, why) = (position(7), LeftOutReason::AnswersAgain);
-        assert_eq!(flow.take_left_out(false), Some(LeftOut { from, why }));
-        assert!(!flow.has_left_out(false));
+        let mut window = ProviderWindow::default();
+        window.note_not_loaded(position(7), NotLoadedReason::NoAnswer);
+        assert!(!window.has_not_loaded(false));
+        window.accept(10);
+        assert!(window.has_not_loaded(false) && !window.has_not_loaded(true));
+        let (from, why) = (position(7), NotLoadedReason::AnswersAgain);
+        assert_eq!(window.take_not_loaded(false), Some(NotLoaded { from, why }));
+        assert!(!window.has_not_loaded(false));
     }
 
     #[test]
     fn entries_that_are_due_are_read_even_if_others_were_deferred() {
-        let mut flow = Flow::default();
-        flow.leave_out(position(7), LeftOutReason::NoRoom);
-        flow.leave_out(position(3), LeftOutReason::NoAnswer);
-        let (from, why) = (position(7), LeftOutReason::NoRoom);
-        assert_eq!(flow.take_left_out(true), Some(LeftOut { from, why }));
-        assert_eq!(flow.take_left_out(true), None);
-        flow.leave_out(position(7), LeftOutReason::NoRoom);
-        flow.accept(10);
-        let (from, why) = (position(3), LeftOutReason::AnswersAgain);
-        assert_eq!(flow.take_left_out(false), Some(LeftOut { from, why }));
-        assert_eq!(flow.take_left_out(false), None);
+        let mut window = ProviderWindow::default();
+        window.note_not_loaded(position(7), NotLoadedReason::NoRoom);
+        window.note_not_loaded(position(3), NotLoadedReason::NoAnswer);
+        let (from, why) = (position(7), NotLoadedReason::NoRoom);
+        assert_eq!(window.take_not_loaded(true), Some(NotLoaded { from, why }));
+        assert_eq!(window.take_not_loaded(true), None);
+        window.note_not_loaded(position(7), NotLoadedReason::NoRoom);
+        window.accept(10);
+        let (from, why) = (position(3), NotLoadedReason::AnswersAgain);
+        assert_eq!(window.take_not_loaded(false), Some(NotLoaded { from, why }));
+        assert_eq!(window.take_not_loaded(false), None);
     }
 }
