@@ -59,7 +59,7 @@ use queue::connections::ConnectionId;
 use queue::defer::Deferral;
 use queue::new_messages::NewMessages;
 use queue::scheduler::{Scheduler, SchedulerLimits};
-use route::host_memory::HostMemory;
+use route::host_status::HostStatusCache;
 use route::router::Router;
 use tls_reports::TlsReports;
 
@@ -147,7 +147,7 @@ type OutboundRequest = ConnectionRequest<Session, OutboundHandler>;
 /// What changes with each decision.
 struct State {
     scheduler: Scheduler,
-    hosts: HostMemory,
+    hosts: HostStatusCache,
     senders: SenderWatch,
     unknown: UnknownRecipients,
     new_messages: NewMessages,
@@ -195,7 +195,7 @@ impl Outbound {
             },
             state: Mutex::new(State {
                 scheduler: Scheduler::new(limits),
-                hosts: HostMemory::new(REMEMBERED),
+                hosts: HostStatusCache::new(REMEMBERED),
                 senders: SenderWatch::new(REMEMBERED),
                 unknown: UnknownRecipients::new(REMEMBERED),
                 new_messages: NewMessages::default(),

@@ -10,7 +10,7 @@ use cassmail_smtp::client::Stage;
 use super::outcome::{AttemptFacts, Results};
 use super::verdict::{Action, Verdict};
 use crate::queue::batch::Batch;
-use crate::route::host_memory::HostMemory;
+use crate::route::host_status::HostStatusCache;
 use crate::route::router::Host;
 
 /// Addresses that the first attempt tries at most, so that a dead destination does not hold its
@@ -60,7 +60,7 @@ struct HostRefusal {
 /// What is known about hosts at this time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct KnownHosts<'a> {
-    pub(crate) memory: &'a HostMemory,
+    pub(crate) memory: &'a HostStatusCache,
     pub(crate) now: Moment,
 }
 

@@ -16,7 +16,7 @@ use cassmail_wire::Source;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq as _;
 
-use crate::login::PasswordMemory;
+use crate::login::PasswordCache;
 use crate::login::password::{PasswordError, Passwords};
 use crate::login::throttle::{AttemptOutcome, LoginThrottle, ThrottleOptions, ThrottledName};
 
@@ -93,7 +93,7 @@ pub enum AdminLoginFailure {
 pub struct AdminLogins {
     store: Arc<dyn Store>,
     passwords: Arc<Passwords>,
-    verified: PasswordMemory,
+    verified: PasswordCache,
     throttle: LoginThrottle,
     clock: Arc<dyn Clock>,
     options: ThrottleOptions,
@@ -157,7 +157,7 @@ impl AdminLogins {
         Ok(Self {
             store,
             passwords,
-            verified: PasswordMemory::new(REMEMBERED)?,
+            verified: PasswordCache::new(REMEMBERED)?,
             throttle: LoginThrottle::new(options)?,
             clock,
             options,

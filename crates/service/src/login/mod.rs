@@ -11,7 +11,7 @@ pub(crate) mod login_delay;
 pub(crate) mod oauth;
 pub(crate) mod open_logins;
 pub(crate) mod password;
-mod password_memory;
+mod password_cache;
 pub(crate) mod salt;
 pub(crate) mod throttle;
 mod upgrades;
@@ -35,7 +35,7 @@ use crate::old_server::{OldMailboxes, OldServerError};
 use oauth::OAuthTokens;
 use open_logins::{LoginBasis, OpenLogin, OpenLogins};
 use password::{PasswordError, Passwords};
-pub(crate) use password_memory::PasswordMemory;
+pub(crate) use password_cache::PasswordCache;
 use throttle::{AttemptOutcome, LoginThrottle, ThrottleOptions, ThrottledName};
 use upgrades::{CredentialUpgrades, OutdatedCredentials};
 
@@ -96,7 +96,7 @@ pub struct Logins {
     store: Arc<dyn Store>,
     directory: Directory,
     passwords: Arc<Passwords>,
-    verified: PasswordMemory,
+    verified: PasswordCache,
     upgrades: CredentialUpgrades,
     throttle: LoginThrottle,
     old_mailboxes: Arc<OldMailboxes>,
@@ -144,7 +144,7 @@ impl Logins {
         clock: Arc<dyn Clock>,
         options: LoginOptions,
     ) -> Result<Self, getrandom::Error> {
-        let verified = PasswordMemory::new(options.remembered)?;
+        let verified = PasswordCache::new(options.remembered)?;
         let throttle = LoginThrottle::new(options.throttle)?;
         Ok(Self {
             upgrades: CredentialUpgrades::new(store.clone(), passwords.clone()),

@@ -32,7 +32,7 @@ fn walk(refusers: &[Refuser], attempts: u32) -> String {
     let hosts = refusers.iter().enumerate().map(host).collect();
     let mut attempt = OpenAttempt::new(Batch::of_entry(entry), hosts);
     let known = KnownHosts {
-        memory: &HostMemory::new(10),
+        memory: &HostStatusCache::new(10),
         now: Moment::default(),
     };
     let mut words = Vec::new();

@@ -23,7 +23,7 @@ const UNREACHABLE_FOR: Duration = Duration::from_mins(10);
 
 /// What is known about the addresses of other servers.
 #[derive(Debug)]
-pub(crate) struct HostMemory {
+pub(crate) struct HostStatusCache {
     hosts: LruMap<SocketAddr, Pause>,
     /// The servers that do not have the TLS that some mail needs, by the name under which they have
     /// to prove it. A domain that names a certificate wrongly must not delay the mail of others on
@@ -43,7 +43,7 @@ struct Pause {
     failure: Option<RemoteReply>,
 }
 
-impl HostMemory {
+impl HostStatusCache {
     pub(crate) fn new(remembered: usize) -> Self {
         Self {
             hosts: LruMap::at_most(remembered),
@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn a_silent_server_is_tried_again_after_a_pause() {
-        let mut memory = HostMemory::new(10);
+        let mut memory = HostStatusCache::new(10);
         let now = Moment::default();
         memory.fail(address(0), &timeout(), now);
         let minute = Duration::from_mins(1);
@@ -206,7 +206,7 @@ mod tests {
 
     #[test]
     fn a_server_without_the_required_tls_still_gets_other_mail() {
-        let mut memory = HostMemory::new(10);
+        let mut memory = HostStatusCache::new(10);
         let now = Moment::default();
         let (wrong, other) = (Some("mx.wrong.example"), Some("mx.other.example"));
         memory.fail_to_prove(address(0), "mx.wrong.example", &timeout(), now);
@@ -221,7 +221,7 @@ mod tests {
 
     #[test]
     fn a_machine_is_cut_off_if_no_server_of_several_networks_answers_for_long() {
-        let mut memory = HostMemory::new(10);
+        let mut memory = HostStatusCache::new(10);
         let now = Moment::default().after(UNREACHABLE_FOR);
         let later = now.after(UNREACHABLE_FOR);
         let failure = (ConnectFailure::TimedOut, &timeout());
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn a_machine_without_ipv6_is_not_cut_off() {
-        let mut memory = HostMemory::new(10);
+        let mut memory = HostStatusCache::new(10);
         let now = Moment::default();
         for network in 0..9 {
             let address = SocketAddr::from(([0x2a00, network, 0, 0, 0, 0, 0, 1], 25));

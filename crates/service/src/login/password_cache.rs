@@ -10,13 +10,13 @@ use sha2::{Digest, Sha256};
 ///
 /// It keeps a digest of the password, the stored hash, and a key that is random for each process.
 /// So a digest proves nothing elsewhere, and another hash has another digest.
-pub(crate) struct PasswordMemory {
+pub(crate) struct PasswordCache {
     key: [u8; 32],
     digests: Mutex<HashSet<[u8; 32]>>,
     limit: usize,
 }
 
-impl PasswordMemory {
+impl PasswordCache {
     pub(crate) fn new(limit: usize) -> Result<Self, getrandom::Error> {
         let mut key = [0; 32];
         getrandom::fill(&mut key)?;
