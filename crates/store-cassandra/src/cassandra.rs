@@ -31,7 +31,7 @@ use crate::rows::row;
 use crate::schema::upgrade::UpgradeState;
 use crate::scrub::{KEY, LastScrub, read_last};
 use crate::statements::Cql;
-use crate::usages::LastNote;
+use crate::usages::LastRecordTime;
 
 /// A store on Apache Cassandra.
 #[derive(Clone)]
@@ -80,7 +80,7 @@ pub(crate) struct Core {
     pub(crate) membership: Membership,
     pub(crate) open_records: OpenRecords,
     pub(crate) swept_nodes: SweptNodes,
-    pub(crate) last_note: LastNote,
+    pub(crate) last_note: LastRecordTime,
     /// For IDs of bodies, apart from those of messages.
     minter: Mutex<IdMinter>,
     pub(crate) deferral: Deferral,
@@ -233,7 +233,7 @@ impl Core {
             membership: Membership::new(&options.data_center, [random()?, random()?]),
             open_records: OpenRecords::default(),
             swept_nodes: SweptNodes::default(),
-            last_note: LastNote::default(),
+            last_note: LastRecordTime::default(),
             minter: Mutex::new(IdMinter::new(NodeId::from_random(random()?))),
             deferral: Deferral::default(),
             queue: NodeQueue::default(),

@@ -11,7 +11,7 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use cassmail_mail::AccountId;
-use cassmail_store::{CountingNode, MailboxCount, StoreResult, Usage, UsageNotes, Usages, Work};
+use cassmail_store::{CountingNode, MailboxCount, StoreResult, Usage, UsageRecords, Usages, Work};
 
 use crate::Cassandra;
 use crate::cassandra::Core;
@@ -33,9 +33,9 @@ type UsageCells = (Option<i64>, Option<Vec<u8>>, Option<Vec<u8>>, Option<i64>);
 
 /// The time of this process's last note.
 #[derive(Default)]
-pub(crate) struct LastNote(AtomicI64);
+pub(crate) struct LastRecordTime(AtomicI64);
 
-impl LastNote {
+impl LastRecordTime {
     /// A time for the next note: now, but later than that of the last one.
     fn next(&self, now: Micros) -> Micros {
         let later = |last: i64| Some(now.0.max(last.saturating_add(1)));
@@ -51,11 +51,11 @@ impl Core {
         &self,
         verb: Verb,
         account: AccountId,
-    ) -> StoreResult<(UsageNotes, Option<i64>)> {
+    ) -> StoreResult<(UsageRecords, Option<i64>)> {
         let read = self
             .session
             .read::<UsageCells>(verb, Cql::ReadUsage, row![account]);
-        let mut notes = UsageNotes::default();
+        let mut notes = UsageRecords::default();
         let mut written_at = None;
         for (node, brought, counted, counted_at) in read.await? {
             if let Some(counted) = counted {
@@ -86,7 +86,7 @@ impl Usages for Cassandra {
         None
     }
 
-    fn usage(&self, account: AccountId) -> Work<'_, UsageNotes> {
+    fn usage(&self, account: AccountId) -> Work<'_, UsageRecords> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(READ)?;
             Ok(self.core.usage(READ, account).await?.0)
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn each_note_is_later_than_the_last_whatever_the_clock_says() {
-        let last = LastNote::default();
+        let last = LastRecordTime::default();
         let times = [100, 100, 50, 200].map(|now| last.next(Micros(now)).0);
         assert_eq!(times, [100, 101, 102, 200]);
     }

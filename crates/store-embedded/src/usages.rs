@@ -1,7 +1,7 @@
 //! Stores the usage of maildrops: one row for each, with all notes about it.
 
 use cassmail_mail::AccountId;
-use cassmail_store::{CountingNode, MailboxCount, Usage, UsageNotes, Usages, Work};
+use cassmail_store::{CountingNode, MailboxCount, Usage, UsageRecords, Usages, Work};
 
 use crate::Embedded;
 use crate::index::Space;
@@ -17,13 +17,13 @@ impl Usages for Embedded {
         Some(self.usage_of(account))
     }
 
-    fn usage(&self, account: AccountId) -> Work<'_, UsageNotes> {
+    fn usage(&self, account: AccountId) -> Work<'_, UsageRecords> {
         const VERB: Verb = "read the quota usage";
         Box::pin(async move {
             let (space, key) = usage_key(account);
             let found = self.shared.snapshot(VERB)?.get(space, &key);
             let found = found.map_err(|error| unreadable(VERB, error))?;
-            Ok(found.map_or_else(UsageNotes::default, |row| UsageNotes::decode(&row)))
+            Ok(found.map_or_else(UsageRecords::default, |row| UsageRecords::decode(&row)))
         })
     }
 
@@ -51,7 +51,7 @@ impl Embedded {
         &self,
         verb: Verb,
         account: AccountId,
-        change: impl FnOnce(&mut UsageNotes) + Send + 'static,
+        change: impl FnOnce(&mut UsageRecords) + Send + 'static,
     ) -> Work<'_, ()> {
         let step = move |group: &mut Group<'_>| -> Result<(), StepError> {
             let profile = account_key(Space::Profile, account);
@@ -60,7 +60,8 @@ impl Embedded {
             }
             let key = usage_key(account);
             let found = group.batch.get(&key)?;
-            let mut notes = found.map_or_else(UsageNotes::default, |row| UsageNotes::decode(&row));
+            let mut notes =
+                found.map_or_else(UsageRecords::default, |row| UsageRecords::decode(&row));
             change(&mut notes);
             group.batch.put(key, notes.encode());
             Ok(())

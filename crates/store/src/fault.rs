@@ -21,7 +21,7 @@ use crate::{
     CountingNode, Credentials, ErrorKind, Health, ItemSet, ItemSets, Items, ListedKind,
     MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue, ReadScope,
     Reason, RecordKind, RecordRows, Store, StoreError, Timeout, TraceEvent, TraceQuery, Traces,
-    Usage, UsageNotes, Usages, Work,
+    Usage, UsageRecords, Usages, Work,
 };
 
 /// Wraps another store and follows a [`Script`].
@@ -142,7 +142,7 @@ pub enum Verb {
     Postpone,
     Control,
     PutNote,
-    OtherNotes,
+    OtherStatuses,
     KnownTimes,
     Close,
 }
@@ -326,7 +326,7 @@ impl Verb {
             Self::Postpone => "postpone queue entries",
             Self::Control => "change the queue entry",
             Self::PutNote => "write the note of this node",
-            Self::OtherNotes => "read the notes of other nodes",
+            Self::OtherStatuses => "read the notes of other nodes",
             Self::KnownTimes => "read the latest times of the store",
             Self::Close => "close the store",
         }
@@ -463,7 +463,7 @@ impl Usages for FaultyStore {
         Some(self.run(Verb::ExactUsage, usage))
     }
 
-    fn usage(&self, account: AccountId) -> Work<'_, UsageNotes> {
+    fn usage(&self, account: AccountId) -> Work<'_, UsageRecords> {
         self.run(Verb::Usage, self.inner.usage(account))
     }
 

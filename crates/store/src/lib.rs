@@ -72,7 +72,7 @@ pub use item_sets::{ItemSet, ItemSets, Items, ReadScope, apply_item_changes, ite
 pub use maildrops::{BodyReader, Maildrops, MessageWriter, Timeout};
 pub use memory::MemoryStore;
 pub use queue::{
-    Attempt, AttemptRecord, DueEntry, DuePosition, EntryState, NodeNotes, Notify, OtherNotes,
+    Attempt, AttemptRecord, DueEntry, DuePosition, EntryState, NodeStatuses, Notify, OtherStatuses,
     Queue, QueueEntry, QueuedBody, QueuedRecipient, RecipientState, StoredAttempt,
 };
 pub use quota::Quota;
@@ -101,4 +101,4 @@ pub use traces::{
     RemoteAttempt, RemovedBy, ResolvedRecipient, Search, SenderNotice, SmtpDetails, TraceEvent,
     TraceKey, TraceQuery, Traces, pack, unpack,
 };
-pub use usages::{CountingNode, MailboxCount, Usage, UsageNotes, Usages};
+pub use usages::{CountingNode, MailboxCount, Usage, UsageRecords, Usages};

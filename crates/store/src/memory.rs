@@ -27,7 +27,7 @@ use crate::{
     Credentials, DeliveredBody, ErrorKind, EventId, Health, ItemSet, ItemSets, Items, ListedKind,
     MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue, QueueEntry,
     ReadScope, Reason, RecordKind, RecordRows, Renaming, Search, Store, StoreError, StoreResult,
-    Timeout, TraceEvent, TraceQuery, Traces, Usage, UsageNotes, Usages, Work, apply_item_changes,
+    Timeout, TraceEvent, TraceQuery, Traces, Usage, UsageRecords, Usages, Work, apply_item_changes,
     delivered_size, delivered_surrogate_size,
 };
 
@@ -85,7 +85,7 @@ struct StoredData {
     item_sets: BTreeMap<String, Items>,
     /// Ordered by kind, then name.
     records: BTreeMap<(RecordKind, String), Vec<u8>>,
-    usage: BTreeMap<AccountId, UsageNotes>,
+    usage: BTreeMap<AccountId, UsageRecords>,
     audit: BTreeMap<MessageId, AuditRecord>,
     traces: BTreeMap<EventId, TraceEvent>,
     /// Bytes of bodies that fit, if there is a limit.
@@ -597,7 +597,7 @@ impl Usages for MemoryStore {
         (!self.is_shared).then_some(usage)
     }
 
-    fn usage(&self, account: AccountId) -> Work<'_, UsageNotes> {
+    fn usage(&self, account: AccountId) -> Work<'_, UsageRecords> {
         self.verb("read the quota usage", move |data| {
             Ok(data.usage.get(&account).cloned().unwrap_or_default())
         })
@@ -627,7 +627,7 @@ impl Usages for MemoryStore {
 
 impl StoredData {
     /// Changes the notes of an account; an account that does not exist has none.
-    fn note_usage(&mut self, account: AccountId, step: impl FnOnce(&mut UsageNotes)) {
+    fn note_usage(&mut self, account: AccountId, step: impl FnOnce(&mut UsageRecords)) {
         if self.accounts.contains_key(&account) {
             step(self.usage.entry(account).or_default());
         }

@@ -14,7 +14,7 @@ pub use entry::{
     Attempt, AttemptRecord, EntryState, Notify, QueueEntry, QueuedRecipient, RecipientState,
     StoredAttempt,
 };
-pub use notes::{NodeNotes, OtherNotes};
+pub use notes::{NodeStatuses, OtherStatuses};
 
 use std::sync::Arc;
 
@@ -115,7 +115,7 @@ pub trait Queue: Send + Sync {
     }
 
     /// What the nodes that share the queue tell each other; none if a single process uses it.
-    fn node_notes(&self) -> Option<&dyn NodeNotes> {
+    fn node_notes(&self) -> Option<&dyn NodeStatuses> {
         None
     }
 }

@@ -45,7 +45,7 @@ pub struct MailboxCount {
 
 /// The notes about one maildrop.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UsageNotes {
+pub struct UsageRecords {
     /// The last count; none if there was none recently.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counted: Option<MailboxCount>,
@@ -71,7 +71,7 @@ pub trait Usages: Send + Sync {
     /// *Promise*: the last count and the last note of each node that were acknowledged before the
     /// call, or later ones; notes that were not renewed for weeks may be removed, and those that
     /// cannot be read may be left out. A new account has none. *Cancel*: harmless.
-    fn usage(&self, account: AccountId) -> Work<'_, UsageNotes>;
+    fn usage(&self, account: AccountId) -> Work<'_, UsageRecords>;
 
     /// Notes what a node has delivered in total, and replaces its last note.
     ///
@@ -153,7 +153,7 @@ impl MailboxCount {
     }
 }
 
-impl UsageNotes {
+impl UsageRecords {
     /// Encodes all notes as one record, for stores that have one for each maildrop.
     pub fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()
@@ -190,7 +190,7 @@ mod tests {
             seen: [(CountingNode(1), usage(4, 400))].into(),
             ..MailboxCount::default()
         };
-        let mut notes = UsageNotes {
+        let mut notes = UsageRecords {
             counted: Some(counted),
             delivered: [
                 (CountingNode(1), usage(5, 450)),
@@ -218,12 +218,12 @@ mod tests {
             MailboxCount::decode(&counted.encode()),
             Some(counted.clone())
         );
-        let notes = UsageNotes {
+        let notes = UsageRecords {
             counted: Some(counted),
             delivered: [(CountingNode(7), usage(8, 9))].into(),
         };
-        assert_eq!(UsageNotes::decode(&notes.encode()), notes);
+        assert_eq!(UsageRecords::decode(&notes.encode()), notes);
         assert_eq!(MailboxCount::decode(b"{"), None);
-        assert_eq!(UsageNotes::decode(b"\xff"), UsageNotes::default());
+        assert_eq!(UsageRecords::decode(b"\xff"), UsageRecords::default());
     }
 }

@@ -1,13 +1,13 @@
 //! Tests of the usage of maildrops, and of the notes about it.
 
 use cassmail_mail::{AccountId, MaildropEntry, Owner};
-use cassmail_store::{CountingNode, MailboxCount, Store, Usage, UsageNotes};
+use cassmail_store::{CountingNode, MailboxCount, Store, Usage, UsageRecords};
 
 use crate::Bench;
 use crate::bench::{submit, together};
 use crate::fixtures::{TIMEOUT, address, hello, noise, owner};
 
-async fn notes(bench: &Bench, account: AccountId) -> UsageNotes {
+async fn notes(bench: &Bench, account: AccountId) -> UsageRecords {
     bench.store().usage(account).await.expect("notes")
 }
 
@@ -111,9 +111,9 @@ pub async fn the_exact_usage_has_all_changes_made_at_once(bench: Bench) {
 /// Usages::usage, Promise: a new account has none.
 pub async fn a_new_account_has_no_notes(bench: Bench) {
     let alice = bench.account("alice").await;
-    assert_eq!(notes(&bench, alice).await, UsageNotes::default());
+    assert_eq!(notes(&bench, alice).await, UsageRecords::default());
     let unknown = AccountId::from_key([9; 16]);
-    assert_eq!(notes(&bench, unknown).await, UsageNotes::default());
+    assert_eq!(notes(&bench, unknown).await, UsageRecords::default());
 }
 
 /// Usages::usage, Promise: the last note of each node, also of those with the largest ids;
@@ -219,8 +219,8 @@ pub async fn a_re_created_account_has_no_notes(bench: Bench) {
     removed.expect("a removal");
     let second = bench.account("alice").await;
     assert_ne!(first, second);
-    assert_eq!(notes(&bench, second).await, UsageNotes::default());
+    assert_eq!(notes(&bench, second).await, UsageRecords::default());
     // A late note for the old account does no harm.
     deliver(&bench, first, 7, 6).await;
-    assert_eq!(notes(&bench, second).await, UsageNotes::default());
+    assert_eq!(notes(&bench, second).await, UsageRecords::default());
 }

@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use cassmail_mail::Moment;
-use cassmail_store::{NodeNotes, OtherNotes, Queue, StoreResult};
+use cassmail_store::{NodeStatuses, OtherStatuses, Queue, StoreResult};
 
-use super::node_note::{NodeNote, ProviderPause};
+use super::node_status::{NodeStatus, ProviderPause};
 use super::queue_view::QueueView;
 use crate::Outbound;
 use crate::events::queue_failed;
@@ -28,17 +28,17 @@ const PAUSES: usize = 200;
 /// What the other nodes have said lately.
 #[derive(Debug, Default)]
 pub(crate) struct OtherNodes {
-    notes: Vec<NodeNote>,
+    notes: Vec<NodeStatus>,
     /// The number of those that have said nothing, or nothing that can be read.
     missing: usize,
 }
 
 impl OtherNodes {
-    fn read(others: &OtherNotes) -> Self {
+    fn read(others: &OtherStatuses) -> Self {
         let notes = others
             .notes
             .iter()
-            .filter_map(|note| NodeNote::decode(note));
+            .filter_map(|note| NodeStatus::decode(note));
         let notes: Vec<_> = notes.collect();
         Self {
             missing: others.missing + others.notes.len() - notes.len(),
@@ -66,7 +66,7 @@ impl Outbound {
         }
     }
 
-    fn node_notes(&self) -> Option<&dyn NodeNotes> {
+    fn node_notes(&self) -> Option<&dyn NodeStatuses> {
         self.store.queue().and_then(Queue::node_notes)
     }
 
@@ -78,7 +78,7 @@ impl Outbound {
             return Ok(());
         }
         let pauses = self.pauses();
-        let note = NodeNote { view, pauses }.encode();
+        let note = NodeStatus { view, pauses }.encode();
         if let Some(notes) = self.node_notes() {
             notes.put_note(note).await?;
         }

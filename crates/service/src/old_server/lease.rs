@@ -19,7 +19,7 @@ const RENEWED_EVERY: Duration = Duration::from_secs(30);
 
 /// The lease as it is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct LeaseNote {
+struct LeaseRecord {
     /// A random number for each import.
     holder: u64,
     /// When it was renewed, in microseconds since 1970.
@@ -32,10 +32,10 @@ pub(super) struct ImportLease {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
     account: AccountId,
-    note: LeaseNote,
+    note: LeaseRecord,
 }
 
-impl LeaseNote {
+impl LeaseRecord {
     /// Whether another import is running. A time far in the future comes from a wrong clock.
     fn excludes(self, holder: u64, now: UnixTime) -> bool {
         let at = UnixTime::from_micros(self.at);
@@ -57,7 +57,7 @@ impl ImportLease {
             store,
             clock,
             account,
-            note: LeaseNote { holder, at },
+            note: LeaseRecord { holder, at },
         };
         if lease.is_lost(now).await? {
             return Ok(None);
@@ -90,7 +90,7 @@ impl ImportLease {
     async fn is_lost(&self, now: UnixTime) -> Result<bool, StoreError> {
         let row = self.store.get_row(RecordKind::WorkerState, self.name());
         let row = row.await?.unwrap_or_default();
-        let there: Option<LeaseNote> = serde_json::from_slice(&row).ok();
+        let there: Option<LeaseRecord> = serde_json::from_slice(&row).ok();
         Ok(there.is_some_and(|there| there.excludes(self.note.holder, now)))
     }
 
@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn a_lease_ends_if_it_is_not_renewed() {
         let at = |seconds: u64| UnixTime::from_micros(seconds * 1_000_000);
-        let note = LeaseNote {
+        let note = LeaseRecord {
             holder: 1,
             at: at(1000).as_micros(),
         };

@@ -46,7 +46,7 @@ use std::sync::Arc;
 
 use cassmail_mail::{EntryId, MessageId, UnixTime};
 use cassmail_store::{
-    Attempt, BodyReader, DueEntry, DuePosition, EntryState, NodeNotes, Queue, QueueEntry, Work,
+    Attempt, BodyReader, DueEntry, DuePosition, EntryState, NodeStatuses, Queue, QueueEntry, Work,
 };
 
 use crate::Cassandra;
@@ -122,7 +122,7 @@ impl Queue for Cassandra {
         self.core.membership.is_fenced(now)
     }
 
-    fn node_notes(&self) -> Option<&dyn NodeNotes> {
+    fn node_notes(&self) -> Option<&dyn NodeStatuses> {
         Some(self)
     }
 }

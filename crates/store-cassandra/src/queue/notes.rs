@@ -4,7 +4,7 @@
 //! that has ended is out of date, and its successor counts some of that mail, too. So such a node
 //! is missing until its queue is closed.
 
-use cassmail_store::{NodeNotes, OtherNotes, Work};
+use cassmail_store::{NodeStatuses, OtherStatuses, Work};
 use uuid::Uuid;
 
 use crate::Cassandra;
@@ -26,7 +26,7 @@ const NAME: &str = "queue";
 const KEPT: i32 = 180;
 
 /// It is refused if many requests wait: mail goes first.
-impl NodeNotes for Cassandra {
+impl NodeStatuses for Cassandra {
     fn put_note(&self, note: Vec<u8>) -> Work<'_, ()> {
         Box::pin(async move {
             let core = &self.core;
@@ -39,7 +39,7 @@ impl NodeNotes for Cassandra {
         })
     }
 
-    fn other_notes(&self) -> Work<'_, OtherNotes> {
+    fn other_notes(&self) -> Work<'_, OtherStatuses> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(READ)?;
             let read = self
@@ -56,7 +56,7 @@ type NoteCells = (String, Option<Vec<u8>>);
 
 impl Core {
     /// Selects the notes of the nodes that still have their queues.
-    fn current_notes(&self, rows: Vec<NoteCells>) -> OtherNotes {
+    fn current_notes(&self, rows: Vec<NoteCells>) -> OtherStatuses {
         let own = self.membership.node();
         let rows = rows
             .into_iter()
@@ -69,7 +69,7 @@ impl Core {
             let missing = others
                 .all()
                 .filter(|last| has_queue(last) && is_missing(last));
-            OtherNotes {
+            OtherStatuses {
                 missing: missing.count(),
                 notes: rows.iter().map(|(_, note)| note.clone()).collect(),
             }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_store::{NodeNotes, OtherNotes, Store as _};
+use cassmail_store::{NodeStatuses, OtherStatuses, Store as _};
 use cassmail_store_cassandra::Cassandra;
 
 use crate::succession::{next_to, pass, queue};
@@ -17,12 +17,12 @@ async fn pair() -> (TestServer, Cassandra) {
     (server, other)
 }
 
-async fn read(node: &Cassandra) -> OtherNotes {
+async fn read(node: &Cassandra) -> OtherStatuses {
     node.other_notes().await.expect("the notes")
 }
 
-fn notes(notes: &[&str], missing: usize) -> OtherNotes {
-    OtherNotes {
+fn notes(notes: &[&str], missing: usize) -> OtherStatuses {
+    OtherStatuses {
         notes: notes.iter().map(|note| (*note).into()).collect(),
         missing,
     }

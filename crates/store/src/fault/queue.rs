@@ -6,7 +6,7 @@ use cassmail_mail::{EntryId, MessageId, UnixTime};
 
 use super::{FaultyReader, FaultyStore, Verb};
 use crate::{
-    Attempt, BodyReader, DueEntry, DuePosition, EntryState, ErrorKind, NodeNotes, OtherNotes,
+    Attempt, BodyReader, DueEntry, DuePosition, EntryState, ErrorKind, NodeStatuses, OtherStatuses,
     Queue, QueueEntry, Reason, StoreError, Work,
 };
 
@@ -29,7 +29,7 @@ impl FaultyStore {
     fn on_notes<'a, T: Default + Send + 'a>(
         &'a self,
         verb: Verb,
-        ask: impl FnOnce(&'a dyn NodeNotes) -> Work<'a, T>,
+        ask: impl FnOnce(&'a dyn NodeStatuses) -> Work<'a, T>,
     ) -> Work<'a, T> {
         let none = || -> Work<'a, T> { Box::pin(std::future::ready(Ok(T::default()))) };
         let notes = self.inner.queue().and_then(Queue::node_notes);
@@ -81,18 +81,18 @@ impl Queue for FaultyStore {
         self.script.state().is_fenced || self.inner.queue().is_some_and(Queue::is_fenced)
     }
 
-    fn node_notes(&self) -> Option<&dyn NodeNotes> {
+    fn node_notes(&self) -> Option<&dyn NodeStatuses> {
         let notes = self.inner.queue()?.node_notes();
-        notes.map(|_| self as &dyn NodeNotes)
+        notes.map(|_| self as &dyn NodeStatuses)
     }
 }
 
-impl NodeNotes for FaultyStore {
+impl NodeStatuses for FaultyStore {
     fn put_note(&self, note: Vec<u8>) -> Work<'_, ()> {
         self.on_notes(Verb::PutNote, |notes| notes.put_note(note))
     }
 
-    fn other_notes(&self) -> Work<'_, OtherNotes> {
-        self.on_notes(Verb::OtherNotes, |notes| notes.other_notes())
+    fn other_notes(&self) -> Work<'_, OtherStatuses> {
+        self.on_notes(Verb::OtherStatuses, |notes| notes.other_notes())
     }
 }

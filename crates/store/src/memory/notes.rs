@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::MemoryStore;
-use crate::{NodeNotes, OtherNotes, Work};
+use crate::{NodeStatuses, OtherStatuses, Work};
 
 /// The place of one node among the notes of all.
 #[derive(Debug, Clone)]
@@ -30,8 +30,8 @@ impl NotePlace {
         }
     }
 
-    fn others(&self) -> OtherNotes {
-        let mut others = OtherNotes::default();
+    fn others(&self) -> OtherStatuses {
+        let mut others = OtherStatuses::default();
         for (node, note) in self.all.lock().iter().enumerate() {
             match note {
                 _ if node == self.node => {}
@@ -43,7 +43,7 @@ impl NotePlace {
     }
 }
 
-impl NodeNotes for MemoryStore {
+impl NodeStatuses for MemoryStore {
     fn put_note(&self, note: Vec<u8>) -> Work<'_, ()> {
         self.verb("write the note of this node", |_| {
             if let Some(place) = &self.notes {
@@ -53,7 +53,7 @@ impl NodeNotes for MemoryStore {
         })
     }
 
-    fn other_notes(&self) -> Work<'_, OtherNotes> {
+    fn other_notes(&self) -> Work<'_, OtherStatuses> {
         self.verb("read the notes of other nodes", |_| {
             Ok(self
                 .notes
@@ -76,7 +76,7 @@ mod tests {
         for note in ["first", "last"] {
             one.put_note(note.into()).await.unwrap();
         }
-        let expected = |notes: &[&str], missing| OtherNotes {
+        let expected = |notes: &[&str], missing| OtherStatuses {
             notes: notes.iter().map(|note| (*note).into()).collect(),
             missing,
         };

@@ -6,7 +6,7 @@ use cassmail_mail::{EntryId, MessageId, UnixTime};
 
 use super::{MemoryStore, StoredData};
 use crate::{
-    Attempt, BodyReader, DueEntry, DuePosition, EntryState, ErrorKind, NodeNotes, Queue,
+    Attempt, BodyReader, DueEntry, DuePosition, EntryState, ErrorKind, NodeStatuses, Queue,
     QueueEntry, QueuedBody, Work,
 };
 
@@ -69,8 +69,8 @@ impl Queue for MemoryStore {
         })
     }
 
-    fn node_notes(&self) -> Option<&dyn NodeNotes> {
-        self.notes.as_ref().map(|_| self as &dyn NodeNotes)
+    fn node_notes(&self) -> Option<&dyn NodeStatuses> {
+        self.notes.as_ref().map(|_| self as &dyn NodeStatuses)
     }
 }
 

@@ -4,7 +4,7 @@ use crate::Work;
 
 /// The notes of all nodes, one for each. They are shown, and save attempts that would fail; nothing
 /// is lost without them.
-pub trait NodeNotes: Send + Sync {
+pub trait NodeStatuses: Send + Sync {
     /// Replaces the note of this node.
     ///
     /// *Promise*: the other nodes read it soon, and for some minutes, or as long as it is written
@@ -15,12 +15,12 @@ pub trait NodeNotes: Send + Sync {
     ///
     /// *Promise*: each node that may have mail has one or is counted as missing; none is from a
     /// node whose queue another one has taken over. *Cancel*: harmless.
-    fn other_notes(&self) -> Work<'_, OtherNotes>;
+    fn other_notes(&self) -> Work<'_, OtherStatuses>;
 }
 
 /// What a node knows of the others.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct OtherNotes {
+pub struct OtherStatuses {
     /// Their notes, always in the same order.
     pub notes: Vec<Vec<u8>>,
     /// The number of nodes that may have mail and have written no note lately.

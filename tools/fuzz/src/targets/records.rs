@@ -4,7 +4,7 @@
 use cassmail_mail::{MessageId, ReversePath};
 use cassmail_store::{
     AddressEntry, Credentials, DomainEntry, EventId, EventKind, MailboxCount, Profile, Record as _,
-    RefusedCommand, RejectReason, TraceEvent, UsageNotes, pack, unpack,
+    RefusedCommand, RejectReason, TraceEvent, UsageRecords, pack, unpack,
 };
 
 use super::Target;
@@ -90,9 +90,9 @@ fn run(data: &[u8]) {
     if let Some(counted) = MailboxCount::decode(data) {
         assert_eq!(MailboxCount::decode(&counted.encode()), Some(counted));
     }
-    let notes = UsageNotes::decode(data);
+    let notes = UsageRecords::decode(data);
     let _ = notes.estimate();
-    assert_eq!(UsageNotes::decode(&notes.encode()), notes);
+    assert_eq!(UsageRecords::decode(&notes.encode()), notes);
     if let Ok(credentials) = Credentials::decode(data) {
         assert_eq!(
             Credentials::decode(&credentials.encode()).ok(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::Moment;
-use cassmail_store::{CountingNode, MailboxCount, Usage, UsageNotes};
+use cassmail_store::{CountingNode, MailboxCount, Usage, UsageRecords};
 use tokio::sync::Mutex;
 
 use super::ReservedRoom;
@@ -24,7 +24,7 @@ pub(super) struct UsageEstimate {
     pub(super) limits: QuotaLimits,
     /// The notes that were last read from the store, with the counts made here since; none before
     /// that. This node's own note in it is ignored.
-    notes: Option<UsageNotes>,
+    notes: Option<UsageRecords>,
     read_at: Moment,
     /// When this node last counted.
     counted_at: Option<Moment>,
@@ -111,7 +111,7 @@ impl UsageEstimate {
     }
 
     /// Replaces the stored note of this node by what it has delivered by now.
-    pub(super) fn correct(&self, notes: &mut UsageNotes, own: CountingNode) {
+    pub(super) fn correct(&self, notes: &mut UsageRecords, own: CountingNode) {
         if self.notes.is_some() {
             notes.delivered.insert(own, self.delivered);
         }
@@ -207,7 +207,7 @@ impl UsageEstimate {
     pub(super) fn take(
         &mut self,
         own: CountingNode,
-        mut read: UsageNotes,
+        mut read: UsageRecords,
         asked: Usage,
         now: Moment,
     ) {
@@ -336,7 +336,7 @@ impl ReservedRoom for UsageEstimate {
 }
 
 /// The usage by the notes, with `delivered` for this node; none without a count.
-fn estimate(notes: &UsageNotes, own: CountingNode, delivered: Usage) -> Option<Usage> {
+fn estimate(notes: &UsageRecords, own: CountingNode, delivered: Usage) -> Option<Usage> {
     let counted = notes.counted.as_ref()?;
     let seen = |node| counted.seen.get(node).copied().unwrap_or_default();
     let others = notes.delivered.iter().filter(|(node, _)| **node != own);
@@ -364,8 +364,8 @@ mod tests {
         Moment::default().after(Duration::from_secs(seconds))
     }
 
-    fn notes(counted: Option<u64>, delivered: &[(CountingNode, u64)]) -> UsageNotes {
-        UsageNotes {
+    fn notes(counted: Option<u64>, delivered: &[(CountingNode, u64)]) -> UsageRecords {
+        UsageRecords {
             counted: counted.map(|messages| MailboxCount {
                 usage: usage(messages),
                 ..MailboxCount::default()

@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 use cassmail_mail::{Address, Domain, UnixTime};
 use cassmail_store::{
     AccountState, AddressEntry, DomainEntry, MailboxCount, Quota, Records as _, Store, StoreError,
-    Usage, UsageNotes,
+    Usage, UsageRecords,
 };
 
 use super::rule::{Fullness, QuotaLimits};
@@ -95,7 +95,7 @@ pub async fn recount(
 }
 
 /// A count that says what was there, and which notes it includes.
-fn count(limits: QuotaLimits, notes: &UsageNotes, usage: Usage, at: UnixTime) -> MailboxCount {
+fn count(limits: QuotaLimits, notes: &UsageRecords, usage: Usage, at: UnixTime) -> MailboxCount {
     let at = at.as_micros();
     let before = notes.counted.as_ref().and_then(|before| before.full_since);
     let is_full = limits.are_as_good_as_reached(usage);

@@ -53,14 +53,14 @@ pub struct ClockCheck {
 /// The time as it was at one moment of the steady clock.
 #[derive(Clone)]
 struct ClockState {
-    note: ClockNote,
+    note: ClockRecord,
     at: Moment,
     doubt: Option<ClockDoubt>,
 }
 
 /// What is noted in the store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct ClockNote {
+struct ClockRecord {
     #[serde(flatten)]
     timeline: Timeline,
     /// How often an operator has confirmed a clock. Nodes follow the highest number.
@@ -113,10 +113,10 @@ impl TrustedClock {
             .store
             .get_row(RecordKind::WorkerState, NAME.to_owned())
             .await?;
-        let noted: Option<ClockNote> = noted.and_then(|note| serde_json::from_slice(&note).ok());
+        let noted: Option<ClockRecord> = noted.and_then(|note| serde_json::from_slice(&note).ok());
         let begin = match &noted {
             Some(noted) => noted.clone(),
-            None => ClockNote::of(self.first_timeline().await?),
+            None => ClockRecord::of(self.first_timeline().await?),
         };
         let known = self.compare_with(begin);
         // If this fails, less is proven after the next start, and mail stays longer.
@@ -151,7 +151,7 @@ impl TrustedClock {
         (self.clock.now(), self.clock.wall())
     }
 
-    async fn put(&self, note: &ClockNote) -> Result<(), StoreError> {
+    async fn put(&self, note: &ClockRecord) -> Result<(), StoreError> {
         let (name, row) = (
             NAME.to_owned(),
             serde_json::to_vec(note).unwrap_or_default(),
@@ -176,7 +176,7 @@ impl TrustedClock {
         ))
     }
 
-    fn compare_with(&self, noted: ClockNote) -> ClockState {
+    fn compare_with(&self, noted: ClockRecord) -> ClockState {
         let mut slot = self.known.lock();
         let mut known = match slot.take() {
             Some(known) if known.note.confirmed >= noted.confirmed => known,
@@ -246,7 +246,7 @@ impl TrustedClock {
 }
 
 impl ClockState {
-    fn at_the_start(note: ClockNote, began: (Moment, UnixTime), trust: &ClockTrust) -> Self {
+    fn at_the_start(note: ClockRecord, began: (Moment, UnixTime), trust: &ClockTrust) -> Self {
         let (at, _) = began;
         let doubt = None;
         let mut known = Self { note, at, doubt };
@@ -270,7 +270,7 @@ impl ClockState {
     }
 }
 
-impl ClockNote {
+impl ClockRecord {
     fn of(timeline: Timeline) -> Self {
         Self {
             timeline,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock, QueueHint, UnixTime};
 use cassmail_simulation::cassandra::{Cql, CqlValue, Failure, Fault};
-use cassmail_store::{DueEntry, DuePosition, ErrorKind, NodeNotes, Queue};
+use cassmail_store::{DueEntry, DuePosition, ErrorKind, NodeStatuses, Queue};
 use cassmail_store_cassandra::QueueRole::Send;
 
 use super::{Node, RECOVERY, cluster, entry_of, seconds, waiting_on};

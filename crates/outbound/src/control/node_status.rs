@@ -11,7 +11,7 @@ use super::queue_view::{DestinationLine, DestinationState, QueueView};
 
 /// What a node tells the others.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct NodeNote {
+pub(crate) struct NodeStatus {
     /// Its part of the queue.
     pub(crate) view: QueueView,
     /// The providers that have refused its mail.
@@ -66,7 +66,7 @@ struct PauseJson {
 #[derive(Serialize, Deserialize)]
 struct ReplyJson(Option<u16>, Option<String>, String);
 
-impl NodeNote {
+impl NodeStatus {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let QueueView {
             counted_at,
@@ -198,7 +198,7 @@ mod tests {
             next_at: at(8),
             reason,
         };
-        let note = NodeNote {
+        let note = NodeStatus {
             view: QueueView {
                 counted_at: at(7),
                 destinations: vec![
@@ -228,16 +228,16 @@ mod tests {
             \"others\":[5,0,0,0],\"held\":[0,6,0,0],\
             \"pauses\":[{\"provider\":\"b\",\"until\":9,\"reason\":[421,\"4.7.0\",\"busy\"]}]}";
         assert_eq!(std::str::from_utf8(&encoded).unwrap(), expected);
-        assert_eq!(NodeNote::decode(&encoded), Some(note));
+        assert_eq!(NodeStatus::decode(&encoded), Some(note));
     }
 
     #[test]
     fn notes_of_other_versions_are_read_and_damaged_ones_are_not() {
-        let later = NodeNote::decode(b"{\"counted_at\":7,\"new\":[1]}").unwrap();
+        let later = NodeStatus::decode(b"{\"counted_at\":7,\"new\":[1]}").unwrap();
         assert_eq!(later.view.counted_at, UnixTime::from_micros(7));
         assert!(later.view.destinations.is_empty() && later.pauses.is_empty());
         for damaged in ["", "{}", "{\"counted_at\":7,\"pauses\":[{}]}"] {
-            assert_eq!(NodeNote::decode(damaged.as_bytes()), None, "{damaged}");
+            assert_eq!(NodeStatus::decode(damaged.as_bytes()), None, "{damaged}");
         }
     }
 }
