@@ -67,7 +67,7 @@ pub use context::{EndReservation, MailboxQuotas, OutboundContext, OutboundSetup,
 pub use control::counts::WaitingByAge;
 pub use control::queue_control::QueueAction;
 pub use control::queue_control::may_be_for;
-pub use control::queue_view::{DestinationLine, DestinationState, QueueView};
+pub use control::queue_view::{DestinationState, DestinationSummary, QueueView};
 pub use cpu_work::CpuWork;
 pub use deliver::handler::OutboundHandler;
 pub use dns_check::{DnsCheck, DnsRecord, RecipientRoute, RecordState, RouteHost};

@@ -34,18 +34,18 @@ mod trace_recorder;
 
 pub use administration::{ADVISED_PASSWORD_LENGTH, is_short_password};
 pub use administration::{
-    AccountLine, AccountRequest, AddressPattern, AddressPatternError, AdminAccounts,
+    AccountRequest, AccountSummary, AddressPattern, AddressPatternError, AdminAccounts,
     AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins,
-    AdminState, Administration, AdministrationError, AliasLine, AppPasswordLine, AuditFilter,
+    AdminState, Administration, AdministrationError, AliasSummary, AppPasswordSummary, AuditFilter,
     AuditLog, AuditedChange, LiveStatus, LoginKind, MailQueue, MailboxExport, MailboxReport,
-    MessageHeader, MessageLine, MessageLocation, MessageTrace, NewPassword, NewToken,
-    PasswordVersion, Principal, QueueChange, QueueFilter, QueueLine, QueuePage, QueueRange,
-    QuotaChange, QuotaReport, RetentionChange, SendersChange, SessionLine, SourceRange,
-    SourceRangeError, StoredPassword, ThrottleTarget, ThrottledLine, TraceCriteria, TracePage,
+    MessageHeader, MessageLocation, MessageSummary, MessageTrace, NewPassword, NewToken,
+    PasswordVersion, Principal, QueueChange, QueueEntrySummary, QueueFilter, QueuePage, QueueRange,
+    QuotaChange, QuotaReport, RetentionChange, SendersChange, SessionSummary, SourceRange,
+    SourceRangeError, StoredPassword, ThrottleSummary, ThrottleTarget, TraceCriteria, TracePage,
     TraceSearch, draw_secret,
 };
 pub use administration::{
-    AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RelayLine,
+    AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RelaySummary,
     RenamedDomain, SendingLimitsChange, SendingLimitsReport,
 };
 pub use administration::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};

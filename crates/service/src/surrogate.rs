@@ -7,7 +7,7 @@
 
 use bytes::Bytes;
 use cassmail_headers::{Names, Surrogate, SurrogateSizer};
-use cassmail_store::{BodyReader, StoreResult, Work};
+use cassmail_store::{BodyReader, StoreFuture, StoreResult};
 
 /// Reads the surrogate of a body.
 pub(crate) struct SurrogateReader {
@@ -58,7 +58,7 @@ impl SurrogateReader {
 }
 
 impl BodyReader for SurrogateReader {
-    fn next(&mut self) -> Work<'_, Option<Bytes>> {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(self.next_piece())
     }
 }

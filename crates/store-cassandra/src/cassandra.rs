@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Clock, IdMinter, MessageId, NodeId, UnixTime};
-use cassmail_store::{Health, Queue, Store, StoreError, StoreResult, Work};
+use cassmail_store::{Health, Queue, Store, StoreError, StoreFuture, StoreResult};
 use parking_lot::Mutex;
 
 use crate::Options;
@@ -272,7 +272,11 @@ impl Core {
     }
 
     /// Finishes the work of a verb even if the caller goes away.
-    pub(crate) fn carry_out<T, F, W>(self: &Arc<Self>, verb: Verb, work: F) -> Work<'static, T>
+    pub(crate) fn carry_out<T, F, W>(
+        self: &Arc<Self>,
+        verb: Verb,
+        work: F,
+    ) -> StoreFuture<'static, T>
     where
         T: Send + 'static,
         F: FnOnce(Arc<Self>) -> W + Send + 'static,
@@ -369,14 +373,14 @@ impl Store for Cassandra {
         }
     }
 
-    fn upgrade_restriction(&self) -> Work<'_, Option<String>> {
+    fn upgrade_restriction(&self) -> StoreFuture<'_, Option<String>> {
         Box::pin(async {
             let _guard = self.core.session.enter("look for older nodes")?;
             self.core.upgrade_restriction().await
         })
     }
 
-    fn is_upgrade_pending(&self) -> Work<'_, bool> {
+    fn is_upgrade_pending(&self) -> StoreFuture<'_, bool> {
         Box::pin(async {
             let _guard = self.core.session.enter("look for older nodes")?;
             if !self.core.is_upgrade_finished() {
@@ -387,7 +391,7 @@ impl Store for Cassandra {
     }
 
     /// The last beats of other processes, dead ones too.
-    fn known_times(&self) -> Work<'_, Vec<UnixTime>> {
+    fn known_times(&self) -> StoreFuture<'_, Vec<UnixTime>> {
         Box::pin(async {
             let nodes = self.nodes().await?;
             let beats = nodes.iter().filter(|node| !node.is_this);
@@ -403,7 +407,7 @@ impl Store for Cassandra {
         Box::pin(std::future::pending())
     }
 
-    fn close(&self) -> Work<'_, ()> {
+    fn close(&self) -> StoreFuture<'_, ()> {
         Box::pin(async {
             let in_flight = &self.core.session.in_flight;
             // Not behind a wait: the store closes even if the caller goes away at once.

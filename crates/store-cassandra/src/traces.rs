@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use cassmail_mail::{MessageId, UnixTime};
 use cassmail_store::{
-    ErrorKind, EventId, Page, Reason, Search, StoreError, StoreResult, TraceEvent, TraceKey,
-    TraceQuery, Traces, Work, pack, unpack,
+    ErrorKind, EventId, Page, Reason, Search, StoreError, StoreFuture, StoreResult, TraceEvent,
+    TraceKey, TraceQuery, Traces, pack, unpack,
 };
 use scylla::value::CqlTimeuuid;
 
@@ -58,7 +58,7 @@ struct BatchHit {
 }
 
 impl Traces for Cassandra {
-    fn record(&self, events: Arc<[TraceEvent]>, keep: Duration) -> Work<'_, ()> {
+    fn record(&self, events: Arc<[TraceEvent]>, keep: Duration) -> StoreFuture<'_, ()> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(RECORD)?;
             if self.core.is_full() {
@@ -75,7 +75,7 @@ impl Traces for Cassandra {
         })
     }
 
-    fn find_traces(&self, query: TraceQuery) -> Work<'_, Vec<TraceEvent>> {
+    fn find_traces(&self, query: TraceQuery) -> StoreFuture<'_, Vec<TraceEvent>> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(FIND)?;
             let mut search = Search::new(query);
@@ -90,7 +90,7 @@ impl Traces for Cassandra {
     }
 
     /// Nothing to do: rows expire by their time to live.
-    fn expire_traces(&self, _before: UnixTime) -> Work<'_, ()> {
+    fn expire_traces(&self, _before: UnixTime) -> StoreFuture<'_, ()> {
         Box::pin(async move { self.core.session.enter(EXPIRE).map(drop) })
     }
 }

@@ -11,7 +11,9 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use cassmail_mail::AccountId;
-use cassmail_store::{CountingNode, MailboxCount, StoreResult, Usage, UsageRecords, Usages, Work};
+use cassmail_store::{
+    CountingNode, MailboxCount, StoreFuture, StoreResult, Usage, UsageRecords, Usages,
+};
 
 use crate::Cassandra;
 use crate::cassandra::Core;
@@ -82,11 +84,11 @@ fn is_too_old(written_at: i64, now: Micros) -> bool {
 
 impl Usages for Cassandra {
     /// Other nodes deliver and remove, too.
-    fn exact_usage(&self, _account: AccountId) -> Option<Work<'_, Usage>> {
+    fn exact_usage(&self, _account: AccountId) -> Option<StoreFuture<'_, Usage>> {
         None
     }
 
-    fn usage(&self, account: AccountId) -> Work<'_, UsageRecords> {
+    fn usage(&self, account: AccountId) -> StoreFuture<'_, UsageRecords> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(READ)?;
             Ok(self.core.usage(READ, account).await?.0)
@@ -98,7 +100,7 @@ impl Usages for Cassandra {
         account: AccountId,
         node: CountingNode,
         brought: Usage,
-    ) -> Work<'_, ()> {
+    ) -> StoreFuture<'_, ()> {
         self.core.carry_out(PUT_BROUGHT, move |core| async move {
             let node = i64::from_be_bytes(node.0.to_be_bytes());
             let at = core.last_note.next(core.later_than(None));
@@ -111,7 +113,7 @@ impl Usages for Cassandra {
         })
     }
 
-    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> Work<'_, ()> {
+    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> StoreFuture<'_, ()> {
         self.core.carry_out(PUT_COUNTED, move |core| async move {
             let (_, written_at) = core.usage(PUT_COUNTED, account).await?;
             let at = core.later_than(written_at);

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::{
     Accounts, AddressEntry, AddressFilter, Adoption, Credentials, NewAccount, NewAlias, Profile,
-    RecordError, Renaming, StoreResult, Work,
+    RecordError, Renaming, StoreFuture, StoreResult,
 };
 
 use crate::Embedded;
@@ -65,13 +65,13 @@ impl Embedded {
         &self,
         verb: Verb,
         step: impl FnOnce(&mut Group<'_>) -> Result<T, StepError> + Send + 'static,
-    ) -> Work<'_, T> {
+    ) -> StoreFuture<'_, T> {
         Box::pin(self.shared.change(verb, OCTETS, step))
     }
 }
 
 impl Accounts for Embedded {
-    fn resolve(&self, address: Address) -> Work<'_, Option<AddressEntry>> {
+    fn resolve(&self, address: Address) -> StoreFuture<'_, Option<AddressEntry>> {
         let key = address_key(&address);
         Box::pin(async move { self.read("resolve the address", &key, AddressEntry::decode) })
     }
@@ -82,7 +82,7 @@ impl Accounts for Embedded {
         filter: AddressFilter,
         after: Option<LocalPart>,
         limit: usize,
-    ) -> Work<'_, Vec<(Address, AddressEntry)>> {
+    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>> {
         const VERB: Verb = "list the addresses";
         Box::pin(async move {
             let prefix = address_prefix(&domain);
@@ -99,19 +99,19 @@ impl Accounts for Embedded {
         })
     }
 
-    fn create_account(&self, new: NewAccount) -> Work<'_, AccountId> {
+    fn create_account(&self, new: NewAccount) -> StoreFuture<'_, AccountId> {
         self.change_row("create the account", move |group| {
             create_account(group, &new)
         })
     }
 
-    fn remove_account(&self, address: Address) -> Work<'_, ()> {
+    fn remove_account(&self, address: Address) -> StoreFuture<'_, ()> {
         self.change_row("remove the account", move |group| {
             remove_account(group, &address)
         })
     }
 
-    fn account(&self, id: AccountId) -> Work<'_, Option<(Profile, Credentials)>> {
+    fn account(&self, id: AccountId) -> StoreFuture<'_, Option<(Profile, Credentials)>> {
         const VERB: Verb = "read the account";
         Box::pin(async move {
             let key = account_key(Space::Profile, id);
@@ -124,7 +124,7 @@ impl Accounts for Embedded {
         })
     }
 
-    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> Work<'_, ()> {
+    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> StoreFuture<'_, ()> {
         self.change_row("save the credentials", move |group| {
             must_exist(group, id)?;
             let key = account_key(Space::Credentials, id);
@@ -138,7 +138,7 @@ impl Accounts for Embedded {
         id: AccountId,
         from: Credentials,
         to: Credentials,
-    ) -> Work<'_, ()> {
+    ) -> StoreFuture<'_, ()> {
         self.change_row("upgrade the credentials", move |group| {
             must_exist(group, id)?;
             let key = account_key(Space::Credentials, id);
@@ -149,7 +149,7 @@ impl Accounts for Embedded {
         })
     }
 
-    fn put_profile(&self, id: AccountId, profile: Profile) -> Work<'_, ()> {
+    fn put_profile(&self, id: AccountId, profile: Profile) -> StoreFuture<'_, ()> {
         self.change_row("save the account", move |group| {
             let Profile { address, .. } = existing_profile(group, id)?;
             put_profile(group, id, &Profile { address, ..profile });
@@ -157,13 +157,13 @@ impl Accounts for Embedded {
         })
     }
 
-    fn rename_account(&self, from: Address, to: Address) -> Work<'_, ()> {
+    fn rename_account(&self, from: Address, to: Address) -> StoreFuture<'_, ()> {
         self.change_row("rename the account", move |group| {
             rename_account(group, &from, to)
         })
     }
 
-    fn put_alias(&self, address: Address, alias: NewAlias) -> Work<'_, ()> {
+    fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()> {
         self.change_row("save the alias", move |group| {
             let generation = match entry(group, &address)? {
                 Some(AddressEntry::Account { .. }) => return Err(StepError::CONFLICT),
@@ -175,7 +175,7 @@ impl Accounts for Embedded {
         })
     }
 
-    fn remove_alias(&self, address: Address) -> Work<'_, ()> {
+    fn remove_alias(&self, address: Address) -> StoreFuture<'_, ()> {
         self.change_row("remove the alias", move |group| {
             let Some(AddressEntry::Alias { generation, .. }) = entry(group, &address)? else {
                 return Err(StepError::MISSING);
@@ -190,7 +190,7 @@ impl Accounts for Embedded {
         &self,
         after: Option<Address>,
         limit: usize,
-    ) -> Work<'_, Vec<(Address, AddressEntry)>> {
+    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>> {
         const VERB: Verb = "list the address records";
         Box::pin(async move {
             let after = after.map(|after| address_key(&after).1);
@@ -203,7 +203,7 @@ impl Accounts for Embedded {
         })
     }
 
-    fn adopt(&self, address: Address, adoption: Adoption) -> Work<'_, ()> {
+    fn adopt(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
         self.change_row("copy the address", move |group| {
             adopt(group, &address, &adoption)
         })

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{MessageId, UnixTime};
-use cassmail_store::{Audit, AuditRecord, AuditSpan, Work};
+use cassmail_store::{Audit, AuditRecord, AuditSpan, StoreFuture};
 
 use crate::Embedded;
 use crate::index::go_on_while;
@@ -14,14 +14,14 @@ use crate::shared::{Verb, damaged_row, unreadable};
 use crate::writer::{Group, StepError};
 
 impl Audit for Embedded {
-    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> Work<'_, ()> {
+    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> StoreFuture<'_, ()> {
         self.change_row("write to the audit log", move |group| {
             put_audit(group, &record)?;
             forget_before(group, earlier(record.id.minted_at(), kept_for))
         })
     }
 
-    fn audit(&self, span: AuditSpan) -> Work<'_, Vec<AuditRecord>> {
+    fn audit(&self, span: AuditSpan) -> StoreFuture<'_, Vec<AuditRecord>> {
         const VERB: Verb = "read the audit log";
         Box::pin(async move {
             let snapshot = self.shared.snapshot(VERB)?;

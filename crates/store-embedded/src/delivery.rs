@@ -9,8 +9,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cassmail_mail::{Delivery, MessageId, Stored};
 use cassmail_store::{
-    ErrorKind, MessageWriter, Reason, StoreError, StoreResult, Timeout, Work, delivered_size,
-    delivered_surrogate_size,
+    ErrorKind, MessageWriter, Reason, StoreError, StoreFuture, StoreResult, Timeout,
+    delivered_size, delivered_surrogate_size,
 };
 use tokio::sync::oneshot;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
@@ -218,7 +218,7 @@ fn list(
 }
 
 impl MessageWriter for IncomingMessage {
-    fn write(&mut self, piece: Bytes) -> Work<'_, ()> {
+    fn write(&mut self, piece: Bytes) -> StoreFuture<'_, ()> {
         // Set before the future exists: it may be dropped without ever being polled.
         let had_hole = std::mem::replace(&mut self.has_hole, true);
         Box::pin(async move {
@@ -236,7 +236,11 @@ impl MessageWriter for IncomingMessage {
 
     /// Ignores the timeout of the peer: a local disk answers or fails. If it does neither, the
     /// [`Watchdog`](crate::watchdog::Watchdog) notices.
-    fn commit(self: Box<Self>, delivery: Delivery, _timeout: Timeout) -> Work<'static, Stored> {
+    fn commit(
+        self: Box<Self>,
+        delivery: Delivery,
+        _timeout: Timeout,
+    ) -> StoreFuture<'static, Stored> {
         Box::pin(self.commit_with(delivery))
     }
 }

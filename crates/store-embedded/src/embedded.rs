@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 
 use cassmail_mail::{MessageId, UnixTime};
-use cassmail_store::{Health, Queue, Store, StoreError, Work};
+use cassmail_store::{Health, Queue, Store, StoreError, StoreFuture};
 use parking_lot::Mutex;
 
 use crate::disk::{Ballast, Disk, FolderDisk};
@@ -298,7 +298,7 @@ impl Store for Embedded {
         Some(self)
     }
 
-    fn known_times(&self) -> Work<'_, Vec<UnixTime>> {
+    fn known_times(&self) -> StoreFuture<'_, Vec<UnixTime>> {
         Box::pin(async {
             let newest = self.newest_message()?;
             Ok(newest.map(MessageId::minted_at).into_iter().collect())
@@ -317,7 +317,7 @@ impl Store for Embedded {
     }
 
     /// Closing starts with the call, not with the first poll of the returned future.
-    fn close(&self) -> Work<'_, ()> {
+    fn close(&self) -> StoreFuture<'_, ()> {
         self.shared.set_state(State::Closing);
         self.shared.write_queue.end(CloseMode::Orderly);
         #[cfg(test)]

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use cassmail_mail::AccountId;
-use cassmail_store::{StoreResult, Usage, Work};
+use cassmail_store::{StoreFuture, StoreResult, Usage};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::Embedded;
@@ -153,7 +153,7 @@ impl Drop for RunningCount<'_> {
 
 impl Embedded {
     /// Keeps the promise of [`Usages::exact_usage`](cassmail_store::Usages::exact_usage).
-    pub(crate) fn usage_of(&self, account: AccountId) -> Work<'_, Usage> {
+    pub(crate) fn usage_of(&self, account: AccountId) -> StoreFuture<'_, Usage> {
         Box::pin(async move {
             drop(self.shared.snapshot(LIST)?);
             if let Some(usage) = self.shared.usage_table.get(account) {

@@ -5,7 +5,8 @@
 use std::collections::BTreeSet;
 
 use cassmail_store::{
-    ItemSet, ItemSets, Items, ReadScope, RecordRows as _, StoreResult, Work, apply_item_changes,
+    ItemSet, ItemSets, Items, ReadScope, RecordRows as _, StoreFuture, StoreResult,
+    apply_item_changes,
 };
 
 use crate::Embedded;
@@ -18,7 +19,7 @@ use crate::writer::{Group, StepError};
 const MAX_ITEMS_PER_STEP: usize = 4096;
 
 impl ItemSets for Embedded {
-    fn items(&self, set: ItemSet, _: ReadScope) -> Work<'_, Items> {
+    fn items(&self, set: ItemSet, _: ReadScope) -> StoreFuture<'_, Items> {
         Box::pin(async move {
             if set.has_packed_form() {
                 return self.read_packed(&set).await;
@@ -33,7 +34,7 @@ impl ItemSets for Embedded {
         })
     }
 
-    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> Work<'_, Items> {
+    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> StoreFuture<'_, Items> {
         Box::pin(async move {
             if set.has_packed_form() {
                 let mut items = self.read_packed(&set).await?;
@@ -53,7 +54,7 @@ impl ItemSets for Embedded {
         })
     }
 
-    fn put_items(&self, set: ItemSet, changes: Items) -> Work<'_, ()> {
+    fn put_items(&self, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
         Box::pin(async move {
             if changes.is_empty() {
                 Ok(())

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use cassmail_mail::{AccountId, MaildropEntry, MessageId, Removed};
 use cassmail_store::{
-    BodyReader, ErrorKind, Maildrops, MessageWriter, Reason, StoreError, StoreResult, Timeout, Work,
+    BodyReader, ErrorKind, Maildrops, MessageWriter, Reason, StoreError, StoreFuture, StoreResult,
+    Timeout,
 };
 
 use crate::Embedded;
@@ -28,7 +29,7 @@ pub(crate) const LISTED_AT_ONCE: usize = 1000;
 const REMOVED_AT_ONCE: usize = 500;
 
 impl Maildrops for Embedded {
-    fn begin(&self, id: MessageId) -> Work<'_, Box<dyn MessageWriter>> {
+    fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
         const VERB: Verb = "receive a message";
         Box::pin(async move {
             drop(self.shared.snapshot(VERB)?);
@@ -41,7 +42,7 @@ impl Maildrops for Embedded {
         })
     }
 
-    fn list(&self, account: AccountId) -> Work<'_, Vec<MaildropEntry>> {
+    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>> {
         Box::pin(async move {
             let cached = self.shared.listing_cache.get(account);
             let snapshot = self.shared.snapshot(LIST)?;
@@ -65,7 +66,7 @@ impl Maildrops for Embedded {
         })
     }
 
-    fn open(&self, account: AccountId, id: MessageId) -> Work<'_, Box<dyn BodyReader>> {
+    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
         Box::pin(reading::open(&self.shared, account, id))
     }
 
@@ -74,7 +75,7 @@ impl Maildrops for Embedded {
         account: AccountId,
         ids: Vec<MessageId>,
         _timeout: Timeout,
-    ) -> Work<'_, Removed> {
+    ) -> StoreFuture<'_, Removed> {
         Box::pin(async move {
             for (n, portion) in ids.chunks(REMOVED_AT_ONCE).enumerate() {
                 let removed = self.remove_at_once(account, portion.to_vec()).await;

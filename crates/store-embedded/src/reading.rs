@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cassmail_mail::{AccountId, MessageId};
 use cassmail_store::{
-    BodyReader, DeliveredBody, ErrorKind, QueuedBody, StoreError, StoreResult, Work,
+    BodyReader, DeliveredBody, ErrorKind, QueuedBody, StoreError, StoreFuture, StoreResult,
 };
 
 use crate::disk::SegmentFile;
@@ -193,7 +193,7 @@ async fn read_aside(
 }
 
 impl BodyReader for SegmentBodyReader {
-    fn next(&mut self) -> Work<'_, Option<Bytes>> {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(self.next_piece())
     }
 }

@@ -1,6 +1,6 @@
 //! Stores small records. `rows.rs` says where each kind of them is.
 
-use cassmail_store::{ListedKind, RecordKind, RecordRows, Work};
+use cassmail_store::{ListedKind, RecordKind, RecordRows, StoreFuture};
 
 use crate::Embedded;
 use crate::rows::{record_key, record_prefix};
@@ -8,7 +8,7 @@ use crate::shared::unreadable;
 use crate::writer::Group;
 
 impl RecordRows for Embedded {
-    fn get_row(&self, kind: RecordKind, name: String) -> Work<'_, Option<Vec<u8>>> {
+    fn get_row(&self, kind: RecordKind, name: String) -> StoreFuture<'_, Option<Vec<u8>>> {
         Box::pin(async move {
             let verb = kind.read_verb();
             let (space, key) = record_key(kind, &name);
@@ -19,7 +19,7 @@ impl RecordRows for Embedded {
         })
     }
 
-    fn list_rows(&self, kind: ListedKind) -> Work<'_, Vec<Vec<u8>>> {
+    fn list_rows(&self, kind: ListedKind) -> StoreFuture<'_, Vec<Vec<u8>>> {
         Box::pin(async move {
             let row = |_: &[u8], value: &[u8]| Some(Some(value.to_vec()));
             let place = record_prefix(kind.into());
@@ -27,7 +27,7 @@ impl RecordRows for Embedded {
         })
     }
 
-    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> Work<'_, ()> {
+    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> StoreFuture<'_, ()> {
         let octets = row.len();
         let step = move |group: &mut Group<'_>| {
             let key = record_key(kind, &name);

@@ -1,7 +1,7 @@
 //! Stores the usage of maildrops: one row for each, with all notes about it.
 
 use cassmail_mail::AccountId;
-use cassmail_store::{CountingNode, MailboxCount, Usage, UsageRecords, Usages, Work};
+use cassmail_store::{CountingNode, MailboxCount, StoreFuture, Usage, UsageRecords, Usages};
 
 use crate::Embedded;
 use crate::index::Space;
@@ -13,11 +13,11 @@ use crate::writer::{Group, StepError};
 const OCTETS: usize = 256;
 
 impl Usages for Embedded {
-    fn exact_usage(&self, account: AccountId) -> Option<Work<'_, Usage>> {
+    fn exact_usage(&self, account: AccountId) -> Option<StoreFuture<'_, Usage>> {
         Some(self.usage_of(account))
     }
 
-    fn usage(&self, account: AccountId) -> Work<'_, UsageRecords> {
+    fn usage(&self, account: AccountId) -> StoreFuture<'_, UsageRecords> {
         const VERB: Verb = "read the quota usage";
         Box::pin(async move {
             let (space, key) = usage_key(account);
@@ -32,13 +32,13 @@ impl Usages for Embedded {
         account: AccountId,
         node: CountingNode,
         delivered: Usage,
-    ) -> Work<'_, ()> {
+    ) -> StoreFuture<'_, ()> {
         self.change_notes("save the quota usage", account, move |notes| {
             notes.delivered.insert(node, delivered);
         })
     }
 
-    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> Work<'_, ()> {
+    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> StoreFuture<'_, ()> {
         self.change_notes("save the counted quota usage", account, move |notes| {
             notes.counted = Some(counted);
         })
@@ -52,7 +52,7 @@ impl Embedded {
         verb: Verb,
         account: AccountId,
         change: impl FnOnce(&mut UsageRecords) + Send + 'static,
-    ) -> Work<'_, ()> {
+    ) -> StoreFuture<'_, ()> {
         let step = move |group: &mut Group<'_>| -> Result<(), StepError> {
             let profile = account_key(Space::Profile, account);
             if group.batch.get(&profile)?.is_none() {

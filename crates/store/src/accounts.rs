@@ -3,7 +3,7 @@
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart, UnixTime};
 
-use crate::Work;
+use crate::StoreFuture;
 use crate::adoption::Adoption;
 use crate::quota::Quota;
 use crate::record::{
@@ -88,7 +88,7 @@ pub trait Accounts: Send + Sync {
     /// The record of an address, if there is one.
     ///
     /// *Promise*: every change that was acknowledged before the call is seen.
-    fn resolve(&self, address: Address) -> Work<'_, Option<AddressEntry>>;
+    fn resolve(&self, address: Address) -> StoreFuture<'_, Option<AddressEntry>>;
 
     /// Lists the addresses of a domain that match the filter, in the order of their local parts,
     /// after `after`, at most `limit`; fewer only at the end. To find aliases, all addresses of the
@@ -99,7 +99,7 @@ pub trait Accounts: Send + Sync {
         filter: AddressFilter,
         after: Option<LocalPart>,
         limit: usize,
-    ) -> Work<'_, Vec<(Address, AddressEntry)>>;
+    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>>;
 
     /// Creates an account with this profile and an empty maildrop, in the next generation of its
     /// address.
@@ -107,24 +107,24 @@ pub trait Accounts: Send + Sync {
     /// *Promise*: durable with the answer. *Retry*: a call with the same credentials returns the
     /// same account (their salt is unique to one call). *Crash*: all of it or nothing. *Errors*:
     /// `Conflict` when the address is an account or an alias. *Cancel*: it may have happened.
-    fn create_account(&self, new: NewAccount) -> Work<'_, AccountId>;
+    fn create_account(&self, new: NewAccount) -> StoreFuture<'_, AccountId>;
 
     /// Removes the account at an address. Its mail is removed in the background.
     ///
     /// *Promise*: with the answer no login succeeds, no mail is delivered, and a new account at the
     /// address starts empty. *Retry*: `Missing`. *Errors*: `Missing` when the address is no
     /// account. *Cancel*: it may have happened.
-    fn remove_account(&self, address: Address) -> Work<'_, ()>;
+    fn remove_account(&self, address: Address) -> StoreFuture<'_, ()>;
 
     /// The profile and credentials of an account, read again each time: a change takes effect at
     /// once.
-    fn account(&self, id: AccountId) -> Work<'_, Option<(Profile, Credentials)>>;
+    fn account(&self, id: AccountId) -> StoreFuture<'_, Option<(Profile, Credentials)>>;
 
     /// Replaces the credentials of an account.
     ///
     /// *Promise*: durable with the answer. *Retry*: harmless. *Errors*: `Missing`. *Cancel*: it may
     /// have happened.
-    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> Work<'_, ()>;
+    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> StoreFuture<'_, ()>;
 
     /// Adds keys to the credentials of an account that can only be created while the password is
     /// known, such as those for another mechanism. No caller depends on it: when the credentials
@@ -138,14 +138,14 @@ pub trait Accounts: Send + Sync {
         id: AccountId,
         from: Credentials,
         to: Credentials,
-    ) -> Work<'_, ()>;
+    ) -> StoreFuture<'_, ()>;
 
     /// Replaces the profile of an account, except for its address: only
     /// [`Accounts::rename_account`] changes that.
     ///
     /// *Promise*: durable with the answer. *Retry*: harmless. *Errors*: `Missing`. *Cancel*: it may
     /// have happened.
-    fn put_profile(&self, id: AccountId, profile: Profile) -> Work<'_, ()>;
+    fn put_profile(&self, id: AccountId, profile: Profile) -> StoreFuture<'_, ()>;
 
     /// Gives the account at `from` the address `to`. It keeps its ID, and with it its mailbox, its
     /// credentials and its settings. `from` becomes an alias of `to`. If `to` is an alias of `from`
@@ -156,19 +156,19 @@ pub trait Accounts: Send + Sync {
     /// completes the rest. *Errors*: `Missing` when `from` is no account, unless it was renamed to
     /// `to`; `Conflict` when `to` is in use in another way. *Cancel*: it may have happened, also in
     /// part.
-    fn rename_account(&self, from: Address, to: Address) -> Work<'_, ()>;
+    fn rename_account(&self, from: Address, to: Address) -> StoreFuture<'_, ()>;
 
     /// Creates an alias, or replaces it.
     ///
     /// *Promise*: durable with the answer. *Retry*: harmless. *Errors*: `Conflict` when the address
     /// is an account. *Cancel*: it may have happened.
-    fn put_alias(&self, address: Address, alias: NewAlias) -> Work<'_, ()>;
+    fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()>;
 
     /// Removes an alias.
     ///
     /// *Promise*: durable with the answer. *Retry*: `Missing`. *Errors*: `Missing` when the address
     /// is no alias. *Cancel*: it may have happened.
-    fn remove_alias(&self, address: Address) -> Work<'_, ()>;
+    fn remove_alias(&self, address: Address) -> StoreFuture<'_, ()>;
 
     /// Lists the records of all addresses, including removed addresses and those of domains that
     /// are not served, after `after`, at most `limit`: for copying a store.
@@ -180,7 +180,7 @@ pub trait Accounts: Send + Sync {
         &self,
         after: Option<Address>,
         limit: usize,
-    ) -> Work<'_, Vec<(Address, AddressEntry)>>;
+    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>>;
 
     /// Creates an address as it was in another store: an account in the same generation, with an
     /// empty maildrop if it did not exist here; an alias; or the record of a removed account.
@@ -190,5 +190,5 @@ pub trait Accounts: Send + Sync {
     /// `Conflict` when the address is in use here in another way (another generation, other
     /// credentials, other targets), or when the account of that generation was removed here.
     /// *Cancel*: it may have happened.
-    fn adopt(&self, address: Address, adoption: Adoption) -> Work<'_, ()>;
+    fn adopt(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()>;
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cassmail_mail::{Domain, MessageId, UnixTime};
 use serde::{Deserialize, Serialize};
 
-use crate::Work;
+use crate::StoreFuture;
 use crate::record::{RecordError, decode, encode, parse};
 
 /// One requested change. It is written before the change is made, and again with the outcome;
@@ -63,13 +63,13 @@ pub trait Audit: Send + Sync {
     /// without. It may be removed when others are added that are more than `kept_for` younger, and
     /// is removed in the end. *Retry*: harmless. *Crash*: before the answer, it is there or not.
     /// *Cancel*: it may have happened.
-    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> Work<'_, ()>;
+    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> StoreFuture<'_, ()>;
 
     /// Lists the records of a time span, the latest first.
     ///
     /// *Promise*: every record that was acknowledged before the call is seen; consecutive pages
     /// have each record once.
-    fn audit(&self, span: AuditSpan) -> Work<'_, Vec<AuditRecord>>;
+    fn audit(&self, span: AuditSpan) -> StoreFuture<'_, Vec<AuditRecord>>;
 }
 
 impl AuditSpan {

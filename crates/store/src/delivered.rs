@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cassmail_mail::{Address, SurrogateSize, delivered_to_length, delivered_to_line};
 
-use crate::{BodyReader, StoreResult, Work};
+use crate::{BodyReader, StoreFuture, StoreResult};
 
 /// The size of a body of `stored` bytes, as the owner with the address `recipient` gets it.
 pub fn delivered_size(stored: u64, recipient: Option<&Address>) -> u64 {
@@ -75,7 +75,7 @@ impl DeliveredBody {
 }
 
 impl BodyReader for DeliveredBody {
-    fn next(&mut self) -> Work<'_, Option<Bytes>> {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(self.next_piece())
     }
 }

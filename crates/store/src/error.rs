@@ -8,7 +8,7 @@ use std::pin::Pin;
 /// A running operation of a store.
 ///
 /// Boxed, so that stores can be trait objects; next to a disk or a network the box costs nothing.
-pub type Work<'a, T> = Pin<Box<dyn Future<Output = StoreResult<T>> + Send + 'a>>;
+pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = StoreResult<T>> + Send + 'a>>;
 
 /// The result of every operation.
 pub type StoreResult<T> = Result<T, StoreError>;

@@ -20,8 +20,8 @@ use crate::{
     Accounts, AddressEntry, AddressFilter, Adoption, Audit, AuditRecord, AuditSpan, BodyReader,
     CountingNode, Credentials, ErrorKind, Health, ItemSet, ItemSets, Items, ListedKind,
     MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue, ReadScope,
-    Reason, RecordKind, RecordRows, Store, StoreError, Timeout, TraceEvent, TraceQuery, Traces,
-    Usage, UsageRecords, Usages, Work,
+    Reason, RecordKind, RecordRows, Store, StoreError, StoreFuture, Timeout, TraceEvent,
+    TraceQuery, Traces, Usage, UsageRecords, Usages,
 };
 
 /// Wraps another store and follows a [`Script`].
@@ -372,7 +372,7 @@ impl Script {
     /// Runs an operation according to the script. The inner future exists already, unpolled:
     /// dropping it has the effect that its *Cancel* describes, so after a failed piece the message
     /// cannot be committed.
-    async fn run<T>(&self, verb: Verb, work: Work<'_, T>) -> Result<T, StoreError> {
+    async fn run<T>(&self, verb: Verb, work: StoreFuture<'_, T>) -> Result<T, StoreError> {
         let plan = self.begin(verb)?;
         plan.pass(Side::Before).await?;
         let answer = work.await?;
@@ -410,27 +410,27 @@ impl FaultyStore {
         }
     }
 
-    fn run<'a, T: Send + 'a>(&'a self, verb: Verb, work: Work<'a, T>) -> Work<'a, T> {
+    fn run<'a, T: Send + 'a>(&'a self, verb: Verb, work: StoreFuture<'a, T>) -> StoreFuture<'a, T> {
         Box::pin(self.script.run(verb, work))
     }
 }
 
 impl RecordRows for FaultyStore {
-    fn get_row(&self, kind: RecordKind, name: String) -> Work<'_, Option<Vec<u8>>> {
+    fn get_row(&self, kind: RecordKind, name: String) -> StoreFuture<'_, Option<Vec<u8>>> {
         self.run(Verb::GetRecord(kind), self.inner.get_row(kind, name))
     }
 
-    fn list_rows(&self, kind: ListedKind) -> Work<'_, Vec<Vec<u8>>> {
+    fn list_rows(&self, kind: ListedKind) -> StoreFuture<'_, Vec<Vec<u8>>> {
         self.run(Verb::ListRecords(kind), self.inner.list_rows(kind))
     }
 
-    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> Work<'_, ()> {
+    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> StoreFuture<'_, ()> {
         self.run(Verb::PutRecord(kind), self.inner.put_row(kind, name, row))
     }
 }
 
 impl ItemSets for FaultyStore {
-    fn items(&self, set: ItemSet, scope: ReadScope) -> Work<'_, Items> {
+    fn items(&self, set: ItemSet, scope: ReadScope) -> StoreFuture<'_, Items> {
         let verb = match scope {
             ReadScope::Local => Verb::Items,
             ReadScope::Everywhere => Verb::ItemsEverywhere,
@@ -438,32 +438,32 @@ impl ItemSets for FaultyStore {
         self.run(verb, self.inner.items(set, scope))
     }
 
-    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> Work<'_, Items> {
+    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> StoreFuture<'_, Items> {
         self.run(Verb::Items, self.inner.find_items(set, keys))
     }
 
-    fn put_items(&self, set: ItemSet, changes: Items) -> Work<'_, ()> {
+    fn put_items(&self, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
         self.run(Verb::PutItems, self.inner.put_items(set, changes))
     }
 }
 
 impl Audit for FaultyStore {
-    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> Work<'_, ()> {
+    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> StoreFuture<'_, ()> {
         self.run(Verb::PutAudit, self.inner.put_audit(record, kept_for))
     }
 
-    fn audit(&self, span: AuditSpan) -> Work<'_, Vec<AuditRecord>> {
+    fn audit(&self, span: AuditSpan) -> StoreFuture<'_, Vec<AuditRecord>> {
         self.run(Verb::Audit, self.inner.audit(span))
     }
 }
 
 impl Usages for FaultyStore {
-    fn exact_usage(&self, account: AccountId) -> Option<Work<'_, Usage>> {
+    fn exact_usage(&self, account: AccountId) -> Option<StoreFuture<'_, Usage>> {
         let usage = self.inner.exact_usage(account)?;
         Some(self.run(Verb::ExactUsage, usage))
     }
 
-    fn usage(&self, account: AccountId) -> Work<'_, UsageRecords> {
+    fn usage(&self, account: AccountId) -> StoreFuture<'_, UsageRecords> {
         self.run(Verb::Usage, self.inner.usage(account))
     }
 
@@ -472,33 +472,33 @@ impl Usages for FaultyStore {
         account: AccountId,
         node: CountingNode,
         delivered: Usage,
-    ) -> Work<'_, ()> {
+    ) -> StoreFuture<'_, ()> {
         let put = self.inner.put_delivered(account, node, delivered);
         self.run(Verb::PutDelivered, put)
     }
 
-    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> Work<'_, ()> {
+    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> StoreFuture<'_, ()> {
         let put = self.inner.put_counted(account, counted);
         self.run(Verb::PutCounted, put)
     }
 }
 
 impl Traces for FaultyStore {
-    fn record(&self, events: Arc<[TraceEvent]>, keep: Duration) -> Work<'_, ()> {
+    fn record(&self, events: Arc<[TraceEvent]>, keep: Duration) -> StoreFuture<'_, ()> {
         self.run(Verb::Record, self.inner.record(events, keep))
     }
 
-    fn find_traces(&self, query: TraceQuery) -> Work<'_, Vec<TraceEvent>> {
+    fn find_traces(&self, query: TraceQuery) -> StoreFuture<'_, Vec<TraceEvent>> {
         self.run(Verb::FindTraces, self.inner.find_traces(query))
     }
 
-    fn expire_traces(&self, before: UnixTime) -> Work<'_, ()> {
+    fn expire_traces(&self, before: UnixTime) -> StoreFuture<'_, ()> {
         self.run(Verb::ExpireTraces, self.inner.expire_traces(before))
     }
 }
 
 impl Accounts for FaultyStore {
-    fn resolve(&self, address: Address) -> Work<'_, Option<AddressEntry>> {
+    fn resolve(&self, address: Address) -> StoreFuture<'_, Option<AddressEntry>> {
         self.run(Verb::Resolve, self.inner.resolve(address))
     }
 
@@ -508,24 +508,24 @@ impl Accounts for FaultyStore {
         filter: AddressFilter,
         after: Option<LocalPart>,
         limit: usize,
-    ) -> Work<'_, Vec<(Address, AddressEntry)>> {
+    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>> {
         let page = self.inner.addresses(domain, filter, after, limit);
         self.run(Verb::Addresses, page)
     }
 
-    fn create_account(&self, new: NewAccount) -> Work<'_, AccountId> {
+    fn create_account(&self, new: NewAccount) -> StoreFuture<'_, AccountId> {
         self.run(Verb::CreateAccount, self.inner.create_account(new))
     }
 
-    fn remove_account(&self, address: Address) -> Work<'_, ()> {
+    fn remove_account(&self, address: Address) -> StoreFuture<'_, ()> {
         self.run(Verb::RemoveAccount, self.inner.remove_account(address))
     }
 
-    fn account(&self, id: AccountId) -> Work<'_, Option<(Profile, Credentials)>> {
+    fn account(&self, id: AccountId) -> StoreFuture<'_, Option<(Profile, Credentials)>> {
         self.run(Verb::Account, self.inner.account(id))
     }
 
-    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> Work<'_, ()> {
+    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> StoreFuture<'_, ()> {
         let put = self.inner.put_credentials(id, credentials);
         self.run(Verb::PutCredentials, put)
     }
@@ -535,24 +535,24 @@ impl Accounts for FaultyStore {
         id: AccountId,
         from: Credentials,
         to: Credentials,
-    ) -> Work<'_, ()> {
+    ) -> StoreFuture<'_, ()> {
         let upgrade = self.inner.upgrade_credentials(id, from, to);
         self.run(Verb::UpgradeCredentials, upgrade)
     }
 
-    fn put_profile(&self, id: AccountId, profile: Profile) -> Work<'_, ()> {
+    fn put_profile(&self, id: AccountId, profile: Profile) -> StoreFuture<'_, ()> {
         self.run(Verb::PutProfile, self.inner.put_profile(id, profile))
     }
 
-    fn rename_account(&self, from: Address, to: Address) -> Work<'_, ()> {
+    fn rename_account(&self, from: Address, to: Address) -> StoreFuture<'_, ()> {
         self.run(Verb::RenameAccount, self.inner.rename_account(from, to))
     }
 
-    fn put_alias(&self, address: Address, alias: NewAlias) -> Work<'_, ()> {
+    fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()> {
         self.run(Verb::PutAlias, self.inner.put_alias(address, alias))
     }
 
-    fn remove_alias(&self, address: Address) -> Work<'_, ()> {
+    fn remove_alias(&self, address: Address) -> StoreFuture<'_, ()> {
         self.run(Verb::RemoveAlias, self.inner.remove_alias(address))
     }
 
@@ -560,17 +560,17 @@ impl Accounts for FaultyStore {
         &self,
         after: Option<Address>,
         limit: usize,
-    ) -> Work<'_, Vec<(Address, AddressEntry)>> {
+    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>> {
         self.run(Verb::Records, self.inner.records(after, limit))
     }
 
-    fn adopt(&self, address: Address, adoption: Adoption) -> Work<'_, ()> {
+    fn adopt(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
         self.run(Verb::Adopt, self.inner.adopt(address, adoption))
     }
 }
 
 impl Maildrops for FaultyStore {
-    fn begin(&self, id: MessageId) -> Work<'_, Box<dyn MessageWriter>> {
+    fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
         let begin = self.run(Verb::Begin, self.inner.begin(id));
         Box::pin(async {
             let writer = FaultyWriter {
@@ -581,11 +581,11 @@ impl Maildrops for FaultyStore {
         })
     }
 
-    fn list(&self, account: AccountId) -> Work<'_, Vec<MaildropEntry>> {
+    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>> {
         self.run(Verb::List, self.inner.list(account))
     }
 
-    fn open(&self, account: AccountId, id: MessageId) -> Work<'_, Box<dyn BodyReader>> {
+    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
         let open = self.run(Verb::Open, self.inner.open(account, id));
         FaultyReader::wrap(open, &self.script)
     }
@@ -595,7 +595,7 @@ impl Maildrops for FaultyStore {
         account: AccountId,
         ids: Vec<MessageId>,
         timeout: Timeout,
-    ) -> Work<'_, Removed> {
+    ) -> StoreFuture<'_, Removed> {
         let remove = self.inner.remove(account, ids, timeout);
         self.run(Verb::Remove, remove)
     }
@@ -607,7 +607,7 @@ struct FaultyWriter {
 }
 
 impl MessageWriter for FaultyWriter {
-    fn write(&mut self, piece: Bytes) -> Work<'_, ()> {
+    fn write(&mut self, piece: Bytes) -> StoreFuture<'_, ()> {
         Box::pin(self.script.run(Verb::Write, self.inner.write(piece)))
     }
 
@@ -615,7 +615,11 @@ impl MessageWriter for FaultyWriter {
         self.inner.held()
     }
 
-    fn commit(self: Box<Self>, delivery: Delivery, timeout: Timeout) -> Work<'static, Stored> {
+    fn commit(
+        self: Box<Self>,
+        delivery: Delivery,
+        timeout: Timeout,
+    ) -> StoreFuture<'static, Stored> {
         let Self { inner, script } = *self;
         let commit = inner.commit(delivery, timeout);
         Box::pin(async move { script.run(Verb::Commit, commit).await })
@@ -629,9 +633,9 @@ struct FaultyReader {
 
 impl FaultyReader {
     fn wrap<'a>(
-        open: Work<'a, Box<dyn BodyReader>>,
+        open: StoreFuture<'a, Box<dyn BodyReader>>,
         script: &'a Script,
-    ) -> Work<'a, Box<dyn BodyReader>> {
+    ) -> StoreFuture<'a, Box<dyn BodyReader>> {
         Box::pin(async {
             let reader = Self {
                 inner: open.await?,
@@ -643,7 +647,7 @@ impl FaultyReader {
 }
 
 impl BodyReader for FaultyReader {
-    fn next(&mut self) -> Work<'_, Option<Bytes>> {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(self.script.run(Verb::Next, self.inner.next()))
     }
 }
@@ -661,14 +665,14 @@ impl Store for FaultyStore {
         self.inner.queue().map(|_| self as &dyn Queue)
     }
 
-    fn is_upgrade_pending(&self) -> Work<'_, bool> {
+    fn is_upgrade_pending(&self) -> StoreFuture<'_, bool> {
         if self.script.state().has_older_process {
             return Box::pin(std::future::ready(Ok(true)));
         }
         self.inner.is_upgrade_pending()
     }
 
-    fn upgrade_restriction(&self) -> Work<'_, Option<String>> {
+    fn upgrade_restriction(&self) -> StoreFuture<'_, Option<String>> {
         if self.script.state().has_older_process {
             let reason = "an older process shares the store".to_owned();
             return Box::pin(std::future::ready(Ok(Some(reason))));
@@ -676,7 +680,7 @@ impl Store for FaultyStore {
         self.inner.upgrade_restriction()
     }
 
-    fn known_times(&self) -> Work<'_, Vec<UnixTime>> {
+    fn known_times(&self) -> StoreFuture<'_, Vec<UnixTime>> {
         self.run(Verb::KnownTimes, self.inner.known_times())
     }
 
@@ -697,7 +701,7 @@ impl Store for FaultyStore {
         })
     }
 
-    fn close(&self) -> Work<'_, ()> {
+    fn close(&self) -> StoreFuture<'_, ()> {
         self.run(Verb::Close, self.inner.close())
     }
 }

@@ -6,7 +6,8 @@ use std::pin::Pin;
 use cassmail_mail::UnixTime;
 
 use crate::{
-    Accounts, Audit, ItemSets, Maildrops, Queue, RecordRows, StoreError, Traces, Usages, Work,
+    Accounts, Audit, ItemSets, Maildrops, Queue, RecordRows, StoreError, StoreFuture, Traces,
+    Usages,
 };
 
 /// The health of a store, in words that may be shown to any client; read from memory, without I/O.
@@ -42,7 +43,7 @@ pub trait Store:
     /// that several processes share has a reason.
     ///
     /// *Cancel*: harmless.
-    fn upgrade_restriction(&self) -> Work<'_, Option<String>> {
+    fn upgrade_restriction(&self) -> StoreFuture<'_, Option<String>> {
         Box::pin(std::future::ready(Ok(None)))
     }
 
@@ -50,7 +51,7 @@ pub trait Store:
     /// processes share has such a time, until an administrator finishes the upgrade.
     ///
     /// *Cancel*: harmless.
-    fn is_upgrade_pending(&self) -> Work<'_, bool> {
+    fn is_upgrade_pending(&self) -> StoreFuture<'_, bool> {
         Box::pin(std::future::ready(Ok(false)))
     }
 
@@ -60,7 +61,7 @@ pub trait Store:
     /// *Promise*: after a restart one of them is at most a minute before the newest message that is
     /// stored, if it had several owners. What this process did itself need not be seen. *Cancel*:
     /// harmless.
-    fn known_times(&self) -> Work<'_, Vec<UnixTime>>;
+    fn known_times(&self) -> StoreFuture<'_, Vec<UnixTime>>;
 
     /// Resolves when the store can promise nothing any more (a failed sync, for example). The
     /// process then stops in an orderly way; all waiting callers were answered with
@@ -74,5 +75,5 @@ pub trait Store:
     /// *Promise*: operations called after this return `Unavailable(Closing)`; when it resolves,
     /// another process can open the store. *Retry*: harmless. *Crash*: as without it. *Cancel*: the
     /// store still closes.
-    fn close(&self) -> Work<'_, ()>;
+    fn close(&self) -> StoreFuture<'_, ()>;
 }

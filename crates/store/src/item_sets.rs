@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use cassmail_mail::{AccountId, Domain};
 
 use crate::{
-    ErrorKind, RecordKind, StoreError, StoreResult, Work, forwarding_keys, imports, sending_stops,
-    signing_keys, sts_policies, tls_sessions,
+    ErrorKind, RecordKind, StoreError, StoreFuture, StoreResult, forwarding_keys, imports,
+    sending_stops, signing_keys, sts_policies, tls_sessions,
 };
 
 /// The values of items by their keys. In a change, an empty value removes its item.
@@ -57,13 +57,13 @@ pub trait ItemSets: Send + Sync {
     /// *Promise*: every change that was acknowledged before the call is seen, or a later one; with
     /// [`ReadScope::Local`], a change that was made during a cut may be missing. *Errors*: with
     /// [`ReadScope::Everywhere`], `Unavailable` while a data center is away. *Cancel*: harmless.
-    fn items(&self, set: ItemSet, scope: ReadScope) -> Work<'_, Items>;
+    fn items(&self, set: ItemSet, scope: ReadScope) -> StoreFuture<'_, Items>;
 
     /// The items of a set that have one of these keys.
     ///
     /// *Promise*: as [`ItemSets::items`] with [`ReadScope::Local`]. For a set without a packed
     /// form, the cost depends on the number of keys, not on its size. *Cancel*: harmless.
-    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> Work<'_, Items>;
+    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> StoreFuture<'_, Items>;
 
     /// Adds or replaces these items, and removes those with an empty value.
     ///
@@ -71,7 +71,7 @@ pub trait ItemSets: Send + Sync {
     /// the same time. Older programs on the same store see all items, also if `changes` is empty.
     /// *Retry*: harmless. *Crash*: before the answer, each item is changed or not. *Cancel*: as a
     /// crash.
-    fn put_items(&self, set: ItemSet, changes: Items) -> Work<'_, ()>;
+    fn put_items(&self, set: ItemSet, changes: Items) -> StoreFuture<'_, ()>;
 }
 
 impl ItemSet {

@@ -56,7 +56,7 @@ pub use administrators::{
 pub use adoption::Adoption;
 pub use audit::{Audit, AuditOutcome, AuditRecord, AuditSpan};
 pub use delivered::{DeliveredBody, delivered_size, delivered_surrogate_size};
-pub use error::{ErrorKind, Reason, StoreError, StoreResult, Work};
+pub use error::{ErrorKind, Reason, StoreError, StoreFuture, StoreResult};
 pub use fault::{At, Barrier, FaultyStore, InjectedFault, Script, Side, Verb};
 pub use forwarding_keys::{ForwardingKey, forwarding_keys, put_forwarding_keys};
 pub use health::{Health, Store};

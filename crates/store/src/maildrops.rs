@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cassmail_mail::{AccountId, Delivery, MaildropEntry, MessageId, Removed, Stored};
 
-use crate::Work;
+use crate::StoreFuture;
 
 /// How long the peer waits for an answer: the deadline of all work for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,7 +18,7 @@ pub trait Maildrops: Send + Sync {
     /// *Promise*: what is written belongs to no account until it is committed, and takes no more
     /// memory than a few pieces. *Retry*: starts over. *Crash*: leaves nothing that is listed.
     /// *Errors*: `Unavailable(Full)` when there is no room for messages. *Cancel*: nothing is left.
-    fn begin(&self, id: MessageId) -> Work<'_, Box<dyn MessageWriter>>;
+    fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>>;
 
     /// Lists the messages of an account, in the order of their ids.
     ///
@@ -26,7 +26,7 @@ pub trait Maildrops: Send + Sync {
     /// not begun is listed, once, with the size of the body that [`Maildrops::open`] returns, and
     /// with that of its surrogate if it was committed with one; an account that does not exist has
     /// no messages. *Errors*: never a partial list. *Cancel*: harmless.
-    fn list(&self, account: AccountId) -> Work<'_, Vec<MaildropEntry>>;
+    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>>;
 
     /// Opens the body of a listed message, as its owner gets it: with the `Delivered-To` line.
     ///
@@ -34,7 +34,7 @@ pub trait Maildrops: Send + Sync {
     /// they are returned; an open reader continues when the message is removed meanwhile. *Errors*:
     /// `Missing` when the account has no such message (any more), `Corrupt` when the bytes do not
     /// verify. *Cancel*: harmless.
-    fn open(&self, account: AccountId, id: MessageId) -> Work<'_, Box<dyn BodyReader>>;
+    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>>;
 
     /// Removes messages of one account permanently.
     ///
@@ -47,7 +47,7 @@ pub trait Maildrops: Send + Sync {
         account: AccountId,
         ids: Vec<MessageId>,
         timeout: Timeout,
-    ) -> Work<'_, Removed>;
+    ) -> StoreFuture<'_, Removed>;
 }
 
 /// A message that is being received. Dropping it without a commit leaves nothing that is listed,
@@ -58,7 +58,7 @@ pub trait MessageWriter: Send {
     /// *Promise*: returns when the store can take more, so a slow store slows the peer down.
     /// *Errors*: after one the message cannot be committed. *Cancel*: the message cannot be
     /// committed, even if the future was never polled, since a piece is missing.
-    fn write(&mut self, piece: Bytes) -> Work<'_, ()>;
+    fn write(&mut self, piece: Bytes) -> StoreFuture<'_, ()>;
 
     /// The number of bytes that it buffers in memory before they reach the engine.
     fn held(&self) -> usize {
@@ -76,7 +76,11 @@ pub trait MessageWriter: Send {
     /// other recipient, for example since the last owner was removed meanwhile;
     /// `Unavailable(Full)`; `Indeterminate`, then it may be there now or later. *Cancel*: as a
     /// crash.
-    fn commit(self: Box<Self>, delivery: Delivery, timeout: Timeout) -> Work<'static, Stored>;
+    fn commit(
+        self: Box<Self>,
+        delivery: Delivery,
+        timeout: Timeout,
+    ) -> StoreFuture<'static, Stored>;
 }
 
 /// Reads a body piece by piece.
@@ -86,5 +90,5 @@ pub trait BodyReader: Send {
     /// *Errors*: `Corrupt`, then the pieces so far are right but the body is incomplete; `Missing`,
     /// when another process has removed the message meanwhile. *Cancel*: a piece may be skipped; do
     /// not continue reading.
-    fn next(&mut self) -> Work<'_, Option<Bytes>>;
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>>;
 }

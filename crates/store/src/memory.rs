@@ -26,9 +26,9 @@ use crate::{
     Accounts, AddressEntry, AddressFilter, Adoption, Audit, AuditRecord, AuditSpan, BodyReader,
     Credentials, DeliveredBody, ErrorKind, EventId, Health, ItemSet, ItemSets, Items, ListedKind,
     MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue, QueueEntry,
-    ReadScope, Reason, RecordKind, RecordRows, Renaming, Search, Store, StoreError, StoreResult,
-    Timeout, TraceEvent, TraceQuery, Traces, Usage, UsageRecords, Usages, Work, apply_item_changes,
-    delivered_size, delivered_surrogate_size,
+    ReadScope, Reason, RecordKind, RecordRows, Renaming, Search, Store, StoreError, StoreFuture,
+    StoreResult, Timeout, TraceEvent, TraceQuery, Traces, Usage, UsageRecords, Usages,
+    apply_item_changes, delivered_size, delivered_surrogate_size,
 };
 
 /// Bytes in a piece that a reader returns, at most.
@@ -161,7 +161,7 @@ impl MemoryStore {
         &'a self,
         verb: &'static str,
         step: impl FnOnce(&mut StoredData) -> Result<T, ErrorKind> + Send + 'a,
-    ) -> Work<'a, T> {
+    ) -> StoreFuture<'a, T> {
         Box::pin(async move { self.handle.step(verb, step) })
     }
 }
@@ -192,7 +192,7 @@ impl StoreHandle {
 }
 
 impl Accounts for MemoryStore {
-    fn resolve(&self, address: Address) -> Work<'_, Option<AddressEntry>> {
+    fn resolve(&self, address: Address) -> StoreFuture<'_, Option<AddressEntry>> {
         self.verb("resolve the address", move |data| {
             Ok(data.addresses.get(&address).cloned())
         })
@@ -204,7 +204,7 @@ impl Accounts for MemoryStore {
         filter: AddressFilter,
         after: Option<LocalPart>,
         limit: usize,
-    ) -> Work<'_, Vec<(Address, AddressEntry)>> {
+    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>> {
         self.verb("list the addresses", move |data| {
             // The map sorts by local part first.
             let page = data
@@ -217,23 +217,23 @@ impl Accounts for MemoryStore {
         })
     }
 
-    fn create_account(&self, new: NewAccount) -> Work<'_, AccountId> {
+    fn create_account(&self, new: NewAccount) -> StoreFuture<'_, AccountId> {
         self.verb("create the account", |data| data.create_account(new))
     }
 
-    fn remove_account(&self, address: Address) -> Work<'_, ()> {
+    fn remove_account(&self, address: Address) -> StoreFuture<'_, ()> {
         self.verb("remove the account", move |data| {
             data.remove_account(&address)
         })
     }
 
-    fn account(&self, id: AccountId) -> Work<'_, Option<(Profile, Credentials)>> {
+    fn account(&self, id: AccountId) -> StoreFuture<'_, Option<(Profile, Credentials)>> {
         self.verb("read the account", move |data| {
             Ok(data.accounts.get(&id).cloned())
         })
     }
 
-    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> Work<'_, ()> {
+    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> StoreFuture<'_, ()> {
         self.verb("save the credentials", move |data| {
             let account = data.accounts.get_mut(&id).ok_or(ErrorKind::Missing)?;
             account.1 = credentials;
@@ -246,7 +246,7 @@ impl Accounts for MemoryStore {
         id: AccountId,
         from: Credentials,
         to: Credentials,
-    ) -> Work<'_, ()> {
+    ) -> StoreFuture<'_, ()> {
         self.verb("upgrade the credentials", move |data| {
             let account = data.accounts.get_mut(&id).ok_or(ErrorKind::Missing)?;
             if account.1 == from {
@@ -256,7 +256,7 @@ impl Accounts for MemoryStore {
         })
     }
 
-    fn put_profile(&self, id: AccountId, profile: Profile) -> Work<'_, ()> {
+    fn put_profile(&self, id: AccountId, profile: Profile) -> StoreFuture<'_, ()> {
         self.verb("save the account", move |data| {
             let account = data.accounts.get_mut(&id).ok_or(ErrorKind::Missing)?;
             let address = account.0.address.clone();
@@ -265,13 +265,13 @@ impl Accounts for MemoryStore {
         })
     }
 
-    fn rename_account(&self, from: Address, to: Address) -> Work<'_, ()> {
+    fn rename_account(&self, from: Address, to: Address) -> StoreFuture<'_, ()> {
         self.verb("rename the account", move |data| {
             data.rename_account(from, to)
         })
     }
 
-    fn put_alias(&self, address: Address, alias: NewAlias) -> Work<'_, ()> {
+    fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()> {
         self.verb("save the alias", move |data| {
             if let Some(AddressEntry::Account { .. }) = data.addresses.get(&address) {
                 return Err(ErrorKind::Conflict);
@@ -283,7 +283,7 @@ impl Accounts for MemoryStore {
         })
     }
 
-    fn remove_alias(&self, address: Address) -> Work<'_, ()> {
+    fn remove_alias(&self, address: Address) -> StoreFuture<'_, ()> {
         self.verb("remove the alias", move |data| {
             let Some(&AddressEntry::Alias { generation, .. }) = data.addresses.get(&address) else {
                 return Err(ErrorKind::Missing);
@@ -298,7 +298,7 @@ impl Accounts for MemoryStore {
         &self,
         after: Option<Address>,
         limit: usize,
-    ) -> Work<'_, Vec<(Address, AddressEntry)>> {
+    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>> {
         self.verb("list the address records", move |data| {
             let behind = after.map_or(Bound::Unbounded, Bound::Excluded);
             let page = data.addresses.range((behind, Bound::Unbounded));
@@ -307,7 +307,7 @@ impl Accounts for MemoryStore {
         })
     }
 
-    fn adopt(&self, address: Address, adoption: Adoption) -> Work<'_, ()> {
+    fn adopt(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
         self.verb("copy the address", move |data| {
             data.adopt(address, adoption)
         })
@@ -386,7 +386,7 @@ impl StoredData {
 }
 
 impl Maildrops for MemoryStore {
-    fn begin(&self, id: MessageId) -> Work<'_, Box<dyn MessageWriter>> {
+    fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
         self.verb("receive a message", move |data| {
             data.check_room(1)?;
             let writer = MemoryWriter {
@@ -399,11 +399,11 @@ impl Maildrops for MemoryStore {
         })
     }
 
-    fn list(&self, account: AccountId) -> Work<'_, Vec<MaildropEntry>> {
+    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>> {
         self.verb("list the mailbox", move |data| Ok(data.list(account)))
     }
 
-    fn open(&self, account: AccountId, id: MessageId) -> Work<'_, Box<dyn BodyReader>> {
+    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
         self.verb("open the message", move |data| data.open(account, id))
     }
 
@@ -412,7 +412,7 @@ impl Maildrops for MemoryStore {
         account: AccountId,
         ids: Vec<MessageId>,
         _timeout: Timeout,
-    ) -> Work<'_, Removed> {
+    ) -> StoreFuture<'_, Removed> {
         self.verb("remove messages", move |data| {
             for id in &ids {
                 data.listed.remove(&(account, *id));
@@ -516,13 +516,13 @@ impl StoredData {
 }
 
 impl RecordRows for MemoryStore {
-    fn get_row(&self, kind: RecordKind, name: String) -> Work<'_, Option<Vec<u8>>> {
+    fn get_row(&self, kind: RecordKind, name: String) -> StoreFuture<'_, Option<Vec<u8>>> {
         self.verb(kind.read_verb(), move |data| {
             Ok(data.records.get(&(kind, name)).cloned())
         })
     }
 
-    fn list_rows(&self, kind: ListedKind) -> Work<'_, Vec<Vec<u8>>> {
+    fn list_rows(&self, kind: ListedKind) -> StoreFuture<'_, Vec<Vec<u8>>> {
         self.verb(kind.list_verb(), move |data| {
             let records = data.records.iter();
             let of_kind = records.filter(|((other, _), _)| *other == kind.into());
@@ -530,7 +530,7 @@ impl RecordRows for MemoryStore {
         })
     }
 
-    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> Work<'_, ()> {
+    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> StoreFuture<'_, ()> {
         self.verb(kind.change_verb(), move |data| {
             if row.is_empty() {
                 data.records.remove(&(kind, name));
@@ -543,13 +543,13 @@ impl RecordRows for MemoryStore {
 }
 
 impl ItemSets for MemoryStore {
-    fn items(&self, set: ItemSet, _: ReadScope) -> Work<'_, Items> {
+    fn items(&self, set: ItemSet, _: ReadScope) -> StoreFuture<'_, Items> {
         self.verb(set.read_verb(), move |data| {
             Ok(data.item_sets.get(&set.name()).cloned().unwrap_or_default())
         })
     }
 
-    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> Work<'_, Items> {
+    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> StoreFuture<'_, Items> {
         self.verb(set.read_verb(), move |data| {
             let items = data.item_sets.get(&set.name());
             let find = |key: &String| Some((key.clone(), items?.get(key)?.clone()));
@@ -557,7 +557,7 @@ impl ItemSets for MemoryStore {
         })
     }
 
-    fn put_items(&self, set: ItemSet, changes: Items) -> Work<'_, ()> {
+    fn put_items(&self, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
         self.verb(set.change_verb(), move |data| {
             apply_item_changes(data.item_sets.entry(set.name()).or_default(), changes);
             Ok(())
@@ -566,7 +566,7 @@ impl ItemSets for MemoryStore {
 }
 
 impl Audit for MemoryStore {
-    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> Work<'_, ()> {
+    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> StoreFuture<'_, ()> {
         self.verb("write to the audit log", move |data| {
             let now = record.id.minted_at();
             data.audit
@@ -580,7 +580,7 @@ impl Audit for MemoryStore {
         })
     }
 
-    fn audit(&self, span: AuditSpan) -> Work<'_, Vec<AuditRecord>> {
+    fn audit(&self, span: AuditSpan) -> StoreFuture<'_, Vec<AuditRecord>> {
         self.verb("read the audit log", move |data| {
             let latest_first = data.audit.values().rev();
             let asked = latest_first.filter(|record| span.has(record.id));
@@ -590,14 +590,14 @@ impl Audit for MemoryStore {
 }
 
 impl Usages for MemoryStore {
-    fn exact_usage(&self, account: AccountId) -> Option<Work<'_, Usage>> {
+    fn exact_usage(&self, account: AccountId) -> Option<StoreFuture<'_, Usage>> {
         let usage = self.verb("read the exact quota usage", move |data| {
             Ok(Usage::of(&data.list(account)))
         });
         (!self.is_shared).then_some(usage)
     }
 
-    fn usage(&self, account: AccountId) -> Work<'_, UsageRecords> {
+    fn usage(&self, account: AccountId) -> StoreFuture<'_, UsageRecords> {
         self.verb("read the quota usage", move |data| {
             Ok(data.usage.get(&account).cloned().unwrap_or_default())
         })
@@ -608,7 +608,7 @@ impl Usages for MemoryStore {
         account: AccountId,
         node: crate::CountingNode,
         delivered: Usage,
-    ) -> Work<'_, ()> {
+    ) -> StoreFuture<'_, ()> {
         self.verb("save the quota usage", move |data| {
             data.note_usage(account, |notes| {
                 notes.delivered.insert(node, delivered);
@@ -617,7 +617,7 @@ impl Usages for MemoryStore {
         })
     }
 
-    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> Work<'_, ()> {
+    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> StoreFuture<'_, ()> {
         self.verb("save the counted quota usage", move |data| {
             data.note_usage(account, |notes| notes.counted = Some(counted));
             Ok(())
@@ -636,7 +636,7 @@ impl StoredData {
 
 /// Ignores how long traces are kept; only `expire_traces` removes them.
 impl Traces for MemoryStore {
-    fn record(&self, events: Arc<[TraceEvent]>, _keep: Duration) -> Work<'_, ()> {
+    fn record(&self, events: Arc<[TraceEvent]>, _keep: Duration) -> StoreFuture<'_, ()> {
         self.verb("write the message trace", move |data| {
             let events = events.iter().map(|event| (event.id, event.clone()));
             data.traces.extend(events);
@@ -644,7 +644,7 @@ impl Traces for MemoryStore {
         })
     }
 
-    fn find_traces(&self, query: TraceQuery) -> Work<'_, Vec<TraceEvent>> {
+    fn find_traces(&self, query: TraceQuery) -> StoreFuture<'_, Vec<TraceEvent>> {
         self.verb("search the message trace", move |data| {
             let mut search = Search::new(query);
             search.offer(data.traces.values().cloned());
@@ -652,7 +652,7 @@ impl Traces for MemoryStore {
         })
     }
 
-    fn expire_traces(&self, before: UnixTime) -> Work<'_, ()> {
+    fn expire_traces(&self, before: UnixTime) -> StoreFuture<'_, ()> {
         self.verb("remove old parts of the message trace", move |data| {
             data.traces.retain(|id, _| id.at() >= before);
             Ok(())
@@ -673,7 +673,7 @@ struct MemoryWriter {
 }
 
 impl MessageWriter for MemoryWriter {
-    fn write(&mut self, piece: Bytes) -> Work<'_, ()> {
+    fn write(&mut self, piece: Bytes) -> StoreFuture<'_, ()> {
         // Set before the future exists: it may be dropped without ever being polled.
         let had_hole = std::mem::replace(&mut self.has_hole, true);
         Box::pin(async move {
@@ -685,7 +685,11 @@ impl MessageWriter for MemoryWriter {
         })
     }
 
-    fn commit(self: Box<Self>, delivery: Delivery, _timeout: Timeout) -> Work<'static, Stored> {
+    fn commit(
+        self: Box<Self>,
+        delivery: Delivery,
+        _timeout: Timeout,
+    ) -> StoreFuture<'static, Stored> {
         Box::pin(async move {
             let Self {
                 handle,
@@ -710,7 +714,7 @@ struct MemoryReader {
 }
 
 impl BodyReader for MemoryReader {
-    fn next(&mut self) -> Work<'_, Option<Bytes>> {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(async {
             let piece = self.rest.split_to(self.rest.len().min(PIECE));
             Ok((!piece.is_empty()).then_some(piece))
@@ -730,7 +734,7 @@ impl Store for MemoryStore {
         Some(self)
     }
 
-    fn known_times(&self) -> Work<'_, Vec<UnixTime>> {
+    fn known_times(&self) -> StoreFuture<'_, Vec<UnixTime>> {
         self.verb("read the latest times of the store", |data| {
             let newest = data.bodies.keys().next_back();
             Ok(newest.map(|id| id.minted_at()).into_iter().collect())
@@ -742,7 +746,7 @@ impl Store for MemoryStore {
         Box::pin(std::future::pending())
     }
 
-    fn close(&self) -> Work<'_, ()> {
+    fn close(&self) -> StoreFuture<'_, ()> {
         Box::pin(async {
             self.handle.close();
             Ok(())

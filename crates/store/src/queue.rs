@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use cassmail_mail::{EntryId, MessageId, QueueHint, UnixTime};
 
-use crate::{BodyReader, Work};
+use crate::{BodyReader, StoreFuture};
 
 /// When an entry is due, and how it is sorted until then.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub trait Queue: Send + Sync {
         after: Option<DuePosition>,
         until: UnixTime,
         limit: usize,
-    ) -> Work<'_, Vec<DueEntry>>;
+    ) -> StoreFuture<'_, Vec<DueEntry>>;
 
     /// Reads an entry; none if it is completed. An entry that [`Queue::due`] has listed is also
     /// none if another process sends it now.
@@ -64,7 +64,7 @@ pub trait Queue: Send + Sync {
     /// *Promise*: every change that was acknowledged before the call is seen, except for those that
     /// another process has made within a minute after the message was accepted, before its first
     /// attempt. *Cancel*: harmless.
-    fn entry(&self, id: EntryId) -> Work<'_, Option<QueueEntry>>;
+    fn entry(&self, id: EntryId) -> StoreFuture<'_, Option<QueueEntry>>;
 
     /// Opens a message as it is sent to other servers: the lines in front, then what was stored,
     /// without its `Return-Path` line.
@@ -73,7 +73,7 @@ pub trait Queue: Send + Sync {
     /// reader continues when the last entry is completed meanwhile. *Errors*: `Missing` when the
     /// queue does not own the message (any more), `Corrupt` when the bytes do not verify. *Cancel*:
     /// harmless.
-    fn open_queued(&self, message: MessageId) -> Work<'_, Box<dyn BodyReader>>;
+    fn open_queued(&self, message: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>>;
 
     /// Records an attempt: its results, and when the entry is due again. When no recipient is left,
     /// the entry is completed, and with the last entry of a message the queue releases its body.
@@ -83,19 +83,19 @@ pub trait Queue: Send + Sync {
     /// has set. *Retry*: an attempt whose number was recorded already changes nothing, and neither
     /// does one of an entry that is completed. *Crash*: all of it or nothing. *Errors*:
     /// `Indeterminate`. *Cancel*: it may have happened.
-    fn record(&self, id: EntryId, attempt: Arc<Attempt>) -> Work<'_, ()>;
+    fn record(&self, id: EntryId, attempt: Arc<Attempt>) -> StoreFuture<'_, ()>;
 
     /// Changes when entries are due, without an attempt. Entries that are completed are no error.
     ///
     /// *Promise*: durable with the answer. *Retry*: harmless. *Crash*: before the answer, it is
     /// done for some. *Cancel*: as a crash.
-    fn postpone(&self, entries: Vec<DueEntry>) -> Work<'_, ()>;
+    fn postpone(&self, entries: Vec<DueEntry>) -> StoreFuture<'_, ()>;
 
     /// Changes the state of an entry, and when it is due.
     ///
     /// *Promise*: durable with the answer. *Retry*: harmless. *Errors*: `Missing` when it does not
     /// exist or is completed. *Cancel*: it may have happened.
-    fn control(&self, id: EntryId, state: EntryState, due: UnixTime) -> Work<'_, ()>;
+    fn control(&self, id: EntryId, state: EntryState, due: UnixTime) -> StoreFuture<'_, ()>;
 
     /// Whether messages for other servers can be committed now; read from memory. They cannot while
     /// an older process shares the store: if this one died, that would not send them.

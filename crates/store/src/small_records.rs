@@ -11,7 +11,7 @@
 use std::fmt::Display;
 
 use crate::record::RecordError;
-use crate::{ErrorKind, StoreError, StoreResult, Work};
+use crate::{ErrorKind, StoreError, StoreFuture, StoreResult};
 
 /// The kinds of which there are few records, so that all can be listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -43,19 +43,19 @@ pub trait RecordRows: Send + Sync {
     ///
     /// *Promise*: every change that was acknowledged before the call is seen, or a later one.
     /// *Cancel*: harmless.
-    fn get_row(&self, kind: RecordKind, name: String) -> Work<'_, Option<Vec<u8>>>;
+    fn get_row(&self, kind: RecordKind, name: String) -> StoreFuture<'_, Option<Vec<u8>>>;
 
     /// The rows of all records of a kind, in the order of their names.
     ///
     /// *Promise*: as for [`RecordRows::get_row`]. *Cancel*: harmless.
-    fn list_rows(&self, kind: ListedKind) -> Work<'_, Vec<Vec<u8>>>;
+    fn list_rows(&self, kind: ListedKind) -> StoreFuture<'_, Vec<Vec<u8>>>;
 
     /// Adds a record or replaces it. An empty row removes it.
     ///
     /// *Promise*: durable with the answer. Of two rows that are put at once one stays, unmixed.
     /// *Retry*: harmless. *Crash*: before the answer, it is one row or the other. *Cancel*: it may
     /// have happened.
-    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> Work<'_, ()>;
+    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> StoreFuture<'_, ()>;
 }
 
 /// A record of a kind that can be listed.
@@ -80,7 +80,7 @@ pub trait Record: Sized + Send + 'static {
 /// operation may also return `Corrupt`.
 pub trait Records: RecordRows {
     /// One record, read again each time: a change takes effect at once.
-    fn get_record<R: Record>(&self, name: &R::Name) -> Work<'_, Option<R>> {
+    fn get_record<R: Record>(&self, name: &R::Name) -> StoreFuture<'_, Option<R>> {
         let kind = RecordKind::from(R::KIND);
         let row = self.get_row(kind, name.to_string());
         Box::pin(async move {
@@ -90,7 +90,7 @@ pub trait Records: RecordRows {
     }
 
     /// All records of a kind, in the order of their names. They are few.
-    fn list_records<R: Record>(&self) -> Work<'_, Vec<R>> {
+    fn list_records<R: Record>(&self) -> StoreFuture<'_, Vec<R>> {
         let rows = self.list_rows(R::KIND);
         Box::pin(async move {
             let rows = rows.await?;
@@ -100,13 +100,13 @@ pub trait Records: RecordRows {
     }
 
     /// Adds a record, or replaces the one with its name.
-    fn put_record<R: Record>(&self, record: &R) -> Work<'_, ()> {
+    fn put_record<R: Record>(&self, record: &R) -> StoreFuture<'_, ()> {
         let name = record.name().to_string();
         self.put_row(R::KIND.into(), name, record.encode())
     }
 
     /// Removes a record; one that does not exist is no error.
-    fn remove_record<R: Record>(&self, name: &R::Name) -> Work<'_, ()> {
+    fn remove_record<R: Record>(&self, name: &R::Name) -> StoreFuture<'_, ()> {
         self.put_row(R::KIND.into(), name.to_string(), Vec::new())
     }
 }

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use cassmail_mail::{AccountId, MaildropEntry, UnixTime};
 use serde::{Deserialize, Serialize};
 
-use crate::Work;
+use crate::StoreFuture;
 
 /// A number of messages, and their size as their owner gets them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,14 +64,14 @@ pub trait Usages: Send + Sync {
     ///
     /// *Promise*: the sum over a listing, with every change that was acknowledged before the call.
     /// The first question after an opening may take as long as a listing. *Cancel*: harmless.
-    fn exact_usage(&self, account: AccountId) -> Option<Work<'_, Usage>>;
+    fn exact_usage(&self, account: AccountId) -> Option<StoreFuture<'_, Usage>>;
 
     /// Reads the notes about a maildrop.
     ///
     /// *Promise*: the last count and the last note of each node that were acknowledged before the
     /// call, or later ones; notes that were not renewed for weeks may be removed, and those that
     /// cannot be read may be left out. A new account has none. *Cancel*: harmless.
-    fn usage(&self, account: AccountId) -> Work<'_, UsageRecords>;
+    fn usage(&self, account: AccountId) -> StoreFuture<'_, UsageRecords>;
 
     /// Notes what a node has delivered in total, and replaces its last note.
     ///
@@ -82,14 +82,14 @@ pub trait Usages: Send + Sync {
         account: AccountId,
         node: CountingNode,
         delivered: Usage,
-    ) -> Work<'_, ()>;
+    ) -> StoreFuture<'_, ()>;
 
     /// Notes a count, and replaces the last one.
     ///
     /// *Promise*: durable with the answer, if the account exists; of two that are noted at once one
     /// stays, unmixed; no note of a node is changed. *Retry*: harmless. *Cancel*: it may have
     /// happened.
-    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> Work<'_, ()>;
+    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> StoreFuture<'_, ()>;
 }
 
 impl Usage {

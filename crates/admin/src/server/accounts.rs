@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain, Secret};
 use cassmail_service::{
-    AccountLine, AccountRequest, ForwardingChange, NewPassword, StoredPassword,
+    AccountRequest, AccountSummary, ForwardingChange, NewPassword, StoredPassword,
 };
 use cassmail_store::{AccountState, DomainAccess, Quota};
 use futures_util::StreamExt as _;
@@ -41,7 +41,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 impl AccountInfo {
-    fn of(line: &AccountLine, mode: Mode) -> Self {
+    fn of(line: &AccountSummary, mode: Mode) -> Self {
         let (limits, used, fullness) = match line.quota_usage.and_then(QuotaUsageInfo::of) {
             Some(usage) => (Some(usage.limits), usage.used, Some(usage.fullness)),
             None => (None, None, None),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::Address;
-use cassmail_service::{AliasChange, AliasLine, DeadEnd};
+use cassmail_service::{AliasChange, AliasSummary, DeadEnd};
 use cassmail_store::AliasSenders;
 
 use super::addresses::dead_ends;
@@ -23,7 +23,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 impl AliasInfo {
-    fn of(line: &AliasLine, dead: &BTreeMap<Address, DeadEnd>) -> Self {
+    fn of(line: &AliasSummary, dead: &BTreeMap<Address, DeadEnd>) -> Self {
         Self {
             address: line.address.to_string(),
             targets: line.targets.iter().map(ToString::to_string).collect(),

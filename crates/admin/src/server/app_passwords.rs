@@ -2,7 +2,7 @@
 
 use axum::Json;
 use cassmail_mail::Address;
-use cassmail_service::AppPasswordLine;
+use cassmail_service::AppPasswordSummary;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;
@@ -17,8 +17,8 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(REMOVE, remove)
 }
 
-impl From<AppPasswordLine> for AppPasswordInfo {
-    fn from(line: AppPasswordLine) -> Self {
+impl From<AppPasswordSummary> for AppPasswordInfo {
+    fn from(line: AppPasswordSummary) -> Self {
         Self {
             name: line.name,
             services: line.services,

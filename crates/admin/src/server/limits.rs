@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use cassmail_mail::Address;
-use cassmail_service::{LiveStatus, LoginKind, SessionLine, ThrottleTarget, ThrottledLine};
+use cassmail_service::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
 use cassmail_store::AdminName;
 
 use super::{Api, ApiResult, Call, Routes};
@@ -25,8 +25,8 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(LIST_SESSIONS, list_sessions)
 }
 
-impl From<ThrottledLine> for ThrottledInfo {
-    fn from(line: ThrottledLine) -> Self {
+impl From<ThrottleSummary> for ThrottledInfo {
+    fn from(line: ThrottleSummary) -> Self {
         let (kind, name, of) = match line.target {
             ThrottleTarget::Source(network) => ("source", network.to_string(), None),
             ThrottleTarget::Account(address) => ("account", address.to_string(), None),
@@ -54,8 +54,8 @@ impl From<ThrottledLine> for ThrottledInfo {
     }
 }
 
-impl From<SessionLine> for SessionInfo {
-    fn from(line: SessionLine) -> Self {
+impl From<SessionSummary> for SessionInfo {
+    fn from(line: SessionSummary) -> Self {
         Self {
             address: line.address.to_string(),
             service: line.service,

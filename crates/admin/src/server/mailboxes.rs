@@ -4,7 +4,7 @@ use axum::Json;
 use axum::body::Body;
 use axum::extract::Query;
 use cassmail_mail::{Address, MessageId, UnixTime};
-use cassmail_service::{MailboxReport, MessageLine};
+use cassmail_service::{MailboxReport, MessageSummary};
 use cassmail_store::BodyReader;
 use cassmail_telemetry::chain;
 
@@ -46,8 +46,8 @@ impl From<MailboxReport> for MailboxInfo {
     }
 }
 
-impl From<MessageLine> for MessageInfo {
-    fn from(line: MessageLine) -> Self {
+impl From<MessageSummary> for MessageInfo {
+    fn from(line: MessageSummary) -> Self {
         Self {
             id: line.id.to_string(),
             uidl: line.uidl.to_string(),

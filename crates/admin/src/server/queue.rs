@@ -6,8 +6,8 @@ use axum::Json;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use cassmail_mail::{Address, EntryId, RemoteReply, ReversePath, UnixTime};
-use cassmail_outbound::{DestinationLine, DestinationState, QueueAction, WaitingByAge};
-use cassmail_service::{MailQueue, QueueFilter, QueueLine, QueueRange};
+use cassmail_outbound::{DestinationState, DestinationSummary, QueueAction, WaitingByAge};
+use cassmail_service::{MailQueue, QueueEntrySummary, QueueFilter, QueueRange};
 use cassmail_store::{
     AttemptRecord, DuePosition, EntryState, Notify, QueuedRecipient, RecipientState,
 };
@@ -213,8 +213,8 @@ impl From<WaitingByAge> for WaitingInfo {
     }
 }
 
-impl From<DestinationLine> for DestinationInfo {
-    fn from(line: DestinationLine) -> Self {
+impl From<DestinationSummary> for DestinationInfo {
+    fn from(line: DestinationSummary) -> Self {
         let (state, connections, next_at, reason) = match line.state {
             DestinationState::Sending(connections) => {
                 (DestinationWord::Sending, connections, None, None)
@@ -237,8 +237,8 @@ impl From<DestinationLine> for DestinationInfo {
     }
 }
 
-impl From<QueueLine> for QueueEntryInfo {
-    fn from(line: QueueLine) -> Self {
+impl From<QueueEntrySummary> for QueueEntryInfo {
+    fn from(line: QueueEntrySummary) -> Self {
         let entry = line.entry;
         Self {
             id: entry.id.to_string(),

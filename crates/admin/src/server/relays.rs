@@ -1,7 +1,7 @@
 //! `/v1/relays`.
 
 use axum::Json;
-use cassmail_service::{LocalUser, RelayClient, RelayLine, RelayNetwork};
+use cassmail_service::{LocalUser, RelayClient, RelayNetwork, RelaySummary};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::relays::{
@@ -18,8 +18,8 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(REMOVE_USER, remove_user)
 }
 
-impl From<RelayLine> for RelayInfo {
-    fn from(line: RelayLine) -> Self {
+impl From<RelaySummary> for RelayInfo {
+    fn from(line: RelaySummary) -> Self {
         let (network, user) = match line.client {
             RelayClient::Network(network) => (Some(network.to_string()), None),
             RelayClient::User(user) => (None, Some(user.to_string())),

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cassmail_mail::{AccountId, Address};
 use cassmail_store::{
     AccountState, AddressEntry, Deputy, DomainEntry, NewAlias, Profile, Quota, Records as _,
-    StoreResult, Work,
+    StoreFuture, StoreResult,
 };
 
 use super::{Destinations, Directory, MAX_ALIAS_DEPTH, Reached, Resolution};
@@ -106,7 +106,7 @@ impl<'a> Expansion<'a> {
     }
 
     /// Adds the targets of a forward; returns whether any of them gets the mail.
-    fn add_targets(&mut self, targets: Vec<Address>, depth: usize) -> Work<'_, bool> {
+    fn add_targets(&mut self, targets: Vec<Address>, depth: usize) -> StoreFuture<'_, bool> {
         Box::pin(async move {
             let reached = self.follow(targets).await?;
             let mut arrives = !reached.remote.is_empty();

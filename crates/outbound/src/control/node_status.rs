@@ -7,7 +7,7 @@ use cassmail_mail::{RemoteReply, UnixTime};
 use serde::{Deserialize, Serialize};
 
 use super::counts::WaitingByAge;
-use super::queue_view::{DestinationLine, DestinationState, QueueView};
+use super::queue_view::{DestinationState, DestinationSummary, QueueView};
 
 /// What a node tells the others.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -114,8 +114,8 @@ impl NodeStatus {
     }
 }
 
-impl From<&DestinationLine> for LineJson {
-    fn from(line: &DestinationLine) -> Self {
+impl From<&DestinationSummary> for LineJson {
+    fn from(line: &DestinationSummary) -> Self {
         Self {
             to: line.to.clone(),
             waiting: line.waiting,
@@ -133,8 +133,8 @@ impl From<&DestinationLine> for LineJson {
 }
 
 impl LineJson {
-    fn read(self) -> Option<DestinationLine> {
-        Some(DestinationLine {
+    fn read(self) -> Option<DestinationSummary> {
+        Some(DestinationSummary {
             to: self.to,
             waiting: self.waiting,
             state: match self.state {
@@ -185,7 +185,7 @@ mod tests {
         let at = UnixTime::from_micros;
         let busy = RemoteReply::new(421, "4.7.0".parse().ok(), "busy");
         let timeout = RemoteReply::missing(EnhancedStatus::new(4, 4, 1), "timeout");
-        let line = |to: &str, state| DestinationLine {
+        let line = |to: &str, state| DestinationSummary {
             to: to.to_owned(),
             waiting: [1, 2, 3, 4],
             state,

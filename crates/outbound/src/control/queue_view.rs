@@ -27,7 +27,7 @@ pub struct QueueView {
     /// When it was counted. A long queue is not counted for each view.
     pub counted_at: UnixTime,
     /// The destinations with most entries.
-    pub destinations: Vec<DestinationLine>,
+    pub destinations: Vec<DestinationSummary>,
     /// The entries of all others.
     pub others: WaitingByAge,
     /// The entries that are held.
@@ -39,7 +39,7 @@ pub struct QueueView {
 
 /// The entries for the servers of one provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DestinationLine {
+pub struct DestinationSummary {
     /// The provider, or the domain if its servers are not known.
     pub to: String,
     /// The entries.
@@ -107,7 +107,7 @@ impl Outbound {
 
     /// Shows which providers an administrator has paused, also those for which no mail waits, so
     /// that they are not forgotten.
-    fn show_paused(&self, destinations: &mut Vec<DestinationLine>) {
+    fn show_paused(&self, destinations: &mut Vec<DestinationSummary>) {
         let mut names = self.stops.lock().paused_providers.clone();
         names.sort_unstable();
         for to in names {
@@ -115,13 +115,13 @@ impl Outbound {
                 until: None,
                 reason: paused_by_hand(),
             };
-            let is_meant = |line: &DestinationLine| first_provider(&line.to) == to;
+            let is_meant = |line: &DestinationSummary| first_provider(&line.to) == to;
             for line in destinations.iter_mut().filter(|line| is_meant(line)) {
                 line.state = state.clone();
             }
             if !destinations.iter().any(is_meant) {
                 let waiting = WaitingByAge::default();
-                destinations.push(DestinationLine { to, waiting, state });
+                destinations.push(DestinationSummary { to, waiting, state });
             }
         }
     }
@@ -203,7 +203,7 @@ impl Outbound {
     }
 
     /// Completes a line with what its next entry says; none if that is completed meanwhile.
-    async fn line(&self, group: Group) -> StoreResult<Option<DestinationLine>> {
+    async fn line(&self, group: Group) -> StoreResult<Option<DestinationSummary>> {
         let Group {
             name: to,
             waiting,
@@ -213,7 +213,7 @@ impl Outbound {
         } = group;
         if let (Some(state), false) = (&state, to.is_empty()) {
             let state = state.clone();
-            return Ok(Some(DestinationLine { to, waiting, state }));
+            return Ok(Some(DestinationSummary { to, waiting, state }));
         }
         let Some(entry) = self.next_entry(next).await? else {
             return Ok(None);
@@ -226,7 +226,7 @@ impl Outbound {
         let next_at = next.at;
         let state = state.unwrap_or(DestinationState::Waiting { next_at, reason });
         let to = if to.is_empty() { entry.domain } else { to };
-        Ok(Some(DestinationLine { to, waiting, state }))
+        Ok(Some(DestinationSummary { to, waiting, state }))
     }
 
     async fn next_entry(&self, at: DuePosition) -> StoreResult<Option<NextEntry>> {
@@ -275,7 +275,7 @@ impl QueueView {
     }
 }
 
-impl DestinationLine {
+impl DestinationSummary {
     fn add(&mut self, other: Self) {
         self.waiting = add(self.waiting, other.waiting);
         match (&mut self.state, other.state) {
@@ -324,8 +324,8 @@ fn sum(waiting: WaitingByAge) -> u64 {
 mod tests {
     use super::*;
 
-    fn line(to: &str, waiting: u64, state: DestinationState) -> DestinationLine {
-        DestinationLine {
+    fn line(to: &str, waiting: u64, state: DestinationState) -> DestinationSummary {
+        DestinationSummary {
             to: to.to_owned(),
             waiting: [waiting, 0, 0, 1],
             state,
@@ -346,7 +346,7 @@ mod tests {
         }
     }
 
-    fn view(counted_at: u64, destinations: Vec<DestinationLine>) -> QueueView {
+    fn view(counted_at: u64, destinations: Vec<DestinationSummary>) -> QueueView {
         QueueView {
             counted_at: UnixTime::from_micros(counted_at),
             destinations,
@@ -364,7 +364,7 @@ mod tests {
         let lines = vec![line("c", 9, waiting(1)), line("a", 1, waiting(3))];
         all.add(view(7, lines));
         all.shorten();
-        let a = DestinationLine {
+        let a = DestinationSummary {
             waiting: [2, 0, 0, 2],
             ..line("a", 0, waiting(3))
         };

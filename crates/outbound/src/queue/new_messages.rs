@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{Delivery, EntryId, MessageId, Moment};
-use cassmail_store::{BodyReader, QueueEntry, Work};
+use cassmail_store::{BodyReader, QueueEntry, StoreFuture};
 
 use crate::Outbound;
 use crate::options::OutboundMode;
@@ -107,7 +107,7 @@ impl NewMessages {
 }
 
 impl BodyReader for TextPieces {
-    fn next(&mut self) -> Work<'_, Option<Bytes>> {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         let next = self.0.pop_front();
         Box::pin(async move { Ok(next) })
     }

@@ -86,7 +86,7 @@ pub struct AccountRequest {
 
 /// An account as an administrator sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AccountLine {
+pub struct AccountSummary {
     /// Its address.
     pub address: Address,
     /// Whether it is in service.
@@ -111,7 +111,7 @@ pub struct AccountLine {
     pub sending_limits: SendingLimits,
 }
 
-impl AccountLine {
+impl AccountSummary {
     fn of(profile: Profile, credentials: &Credentials) -> Self {
         Self {
             address: profile.address,
@@ -150,7 +150,7 @@ impl RetentionChange {
 
 /// An app password as an administrator sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AppPasswordLine {
+pub struct AppPasswordSummary {
     /// What its owner calls it.
     pub name: String,
     /// The services that it is valid for.
@@ -342,10 +342,10 @@ impl Administration {
     }
 
     /// The app passwords of an account, in the order of their creation.
-    pub async fn app_passwords(&self, address: &Address) -> AdminResult<Vec<AppPasswordLine>> {
+    pub async fn app_passwords(&self, address: &Address) -> AdminResult<Vec<AppPasswordSummary>> {
         let (_, _, credentials) = self.account(address).await?;
         let apps = credentials.app_passwords.into_iter();
-        let line = |app: AppPassword| AppPasswordLine {
+        let line = |app: AppPassword| AppPasswordSummary {
             name: app.name,
             services: app.services,
             created_at: UnixTime::from_micros(app.created_at),
@@ -393,7 +393,7 @@ impl Administration {
         domain: &Domain,
         after: Option<LocalPart>,
         limit: usize,
-    ) -> AdminResult<Vec<AccountLine>> {
+    ) -> AdminResult<Vec<AccountSummary>> {
         let domain = self.served(domain).await?;
         let of_domain = domain.quota;
         let found = self
@@ -418,24 +418,24 @@ impl Administration {
         address: Address,
         id: AccountId,
         of_domain: Quota,
-    ) -> AdminResult<Option<AccountLine>> {
+    ) -> AdminResult<Option<AccountSummary>> {
         let Some((profile, credentials)) = self.store.account(id).await? else {
             return Ok(None);
         };
         let quota = profile.quota.over(of_domain);
         let quota_usage = self.quotas.quota_usage(Receiver::new(id, quota)).await;
-        Ok(Some(AccountLine {
+        Ok(Some(AccountSummary {
             address,
             // A missing figure must not make the list fail.
             quota_usage: quota_usage.ok(),
-            ..AccountLine::of(profile, &credentials)
+            ..AccountSummary::of(profile, &credentials)
         }))
     }
 
     /// One account without its usage, which changes even if the account is not changed.
-    pub async fn account_line(&self, address: &Address) -> AdminResult<AccountLine> {
+    pub async fn account_line(&self, address: &Address) -> AdminResult<AccountSummary> {
         let (_, profile, credentials) = self.account(address).await?;
-        Ok(AccountLine::of(profile, &credentials))
+        Ok(AccountSummary::of(profile, &credentials))
     }
 
     /// The stored spelling of an address with its entry; without an entry, the spelling that a new

@@ -15,7 +15,7 @@ const MAX_FORWARD_TARGETS: usize = 20;
 
 /// An alias as an administrator sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AliasLine {
+pub struct AliasSummary {
     /// The address of the alias.
     pub address: Address,
     /// The addresses that get its mail.
@@ -51,7 +51,7 @@ impl From<Vec<Address>> for AliasChange {
     }
 }
 
-impl AliasLine {
+impl AliasSummary {
     fn of((address, entry): (Address, AddressEntry)) -> Option<Self> {
         match entry {
             AddressEntry::Alias {
@@ -68,9 +68,9 @@ impl AliasLine {
 
 impl Administration {
     /// One alias.
-    pub async fn alias(&self, address: &Address) -> AdminResult<AliasLine> {
+    pub async fn alias(&self, address: &Address) -> AdminResult<AliasSummary> {
         let (address, entry) = self.kept(address).await?;
-        let line = entry.and_then(|entry| AliasLine::of((address.clone(), entry)));
+        let line = entry.and_then(|entry| AliasSummary::of((address.clone(), entry)));
         line.ok_or(AdministrationError::NoSuchAlias(address))
     }
 
@@ -203,7 +203,7 @@ impl Administration {
         domain: &Domain,
         after: Option<LocalPart>,
         limit: usize,
-    ) -> AdminResult<Vec<AliasLine>> {
+    ) -> AdminResult<Vec<AliasSummary>> {
         let domain = self.served(domain).await?;
         if domain.alias_of.is_some() {
             // Those that are left since the domain was renamed have no effect.
@@ -212,7 +212,11 @@ impl Administration {
         let found = self
             .store
             .addresses(domain.name, AddressFilter::Aliases, after, limit);
-        Ok(found.await?.into_iter().filter_map(AliasLine::of).collect())
+        Ok(found
+            .await?
+            .into_iter()
+            .filter_map(AliasSummary::of)
+            .collect())
     }
 
     /// Removes an alias.

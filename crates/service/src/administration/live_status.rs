@@ -38,7 +38,7 @@ pub struct LiveStatus {
 /// A source or account with failed logins. At the limit, further logins are refused without a
 /// check.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ThrottledLine {
+pub struct ThrottleSummary {
     /// What the failed logins are counted for.
     pub target: ThrottleTarget,
     /// Where the logins failed.
@@ -76,7 +76,7 @@ pub enum LoginKind {
 
 /// The sessions of an account on this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SessionLine {
+pub struct SessionSummary {
     /// The address of the account.
     pub address: Address,
     /// The service that they use.
@@ -91,7 +91,10 @@ const MOST: usize = 1000;
 impl LiveStatus {
     /// Failed logins, those for mail first, each in the order of their number. Access to some
     /// domains shows only the accounts in them.
-    pub async fn throttled(&self, domain_access: &DomainAccess) -> StoreResult<Vec<ThrottledLine>> {
+    pub async fn throttled(
+        &self,
+        domain_access: &DomainAccess,
+    ) -> StoreResult<Vec<ThrottleSummary>> {
         let now = self.clock.now();
         let mut lines = Vec::new();
         for throttled in sorted(self.logins.throttle().throttled(now)) {
@@ -147,7 +150,7 @@ impl LiveStatus {
     }
 
     /// The sessions of accounts in these domains, in the order of their addresses.
-    pub async fn sessions(&self, domain_access: &DomainAccess) -> StoreResult<Vec<SessionLine>> {
+    pub async fn sessions(&self, domain_access: &DomainAccess) -> StoreResult<Vec<SessionSummary>> {
         let fetching = self.pop3.sessions().into_iter();
         let fetching = fetching.map(|(id, open)| (id, LoginService::Pop3, open));
         let sending = self.smtp.sessions().into_iter();
@@ -155,7 +158,7 @@ impl LiveStatus {
         let mut lines = Vec::new();
         for (id, service, open) in fetching.chain(sending).take(MOST) {
             let address = self.address(id).await?;
-            lines.extend(address.map(|address| SessionLine {
+            lines.extend(address.map(|address| SessionSummary {
                 address,
                 service,
                 open,
@@ -178,8 +181,8 @@ fn sorted(mut throttled: Vec<Throttled>) -> Vec<Throttled> {
     throttled
 }
 
-fn line(target: ThrottleTarget, at: LoginKind, throttled: Throttled) -> ThrottledLine {
-    ThrottledLine {
+fn line(target: ThrottleTarget, at: LoginKind, throttled: Throttled) -> ThrottleSummary {
+    ThrottleSummary {
         target,
         at,
         used: throttled.used,

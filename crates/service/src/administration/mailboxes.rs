@@ -10,8 +10,8 @@ use std::time::Duration;
 use cassmail_directory::Receiver;
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
 use cassmail_store::{
-    BodyReader, DomainEntry, ErrorKind, Records as _, RemovedBy, Store, StoreError, Timeout, Usage,
-    Work,
+    BodyReader, DomainEntry, ErrorKind, Records as _, RemovedBy, Store, StoreError, StoreFuture,
+    Timeout, Usage,
 };
 use cassmail_telemetry::{Outcome, event};
 
@@ -43,7 +43,7 @@ pub struct MailboxReport {
 
 /// A message in a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MessageLine {
+pub struct MessageSummary {
     /// Its ID.
     pub id: MessageId,
     /// Its unique ID in POP3.
@@ -54,7 +54,7 @@ pub struct MessageLine {
     pub came_at: UnixTime,
 }
 
-impl MessageLine {
+impl MessageSummary {
     pub(crate) fn of(entry: &MaildropEntry) -> Self {
         Self {
             id: entry.id,
@@ -75,7 +75,7 @@ pub struct MailboxExport {
 
 impl MailboxExport {
     /// Opens a message; `Missing` if it was removed meanwhile. The future can be a task of its own.
-    pub fn open(&self, id: MessageId) -> Work<'static, Box<dyn BodyReader>> {
+    pub fn open(&self, id: MessageId) -> StoreFuture<'static, Box<dyn BodyReader>> {
         let (store, account) = (Arc::clone(&self.store), self.account);
         Box::pin(async move { store.open(account, id).await })
     }
@@ -124,12 +124,12 @@ impl Administration {
         address: &Address,
         after: Option<MessageId>,
         limit: usize,
-    ) -> AdminResult<Vec<MessageLine>> {
+    ) -> AdminResult<Vec<MessageSummary>> {
         let (_, receiver) = self.receiver(address).await?;
         let entries = self.listing(receiver).await?;
         let is_behind = |entry: &&MaildropEntry| after.is_none_or(|after| entry.id > after);
         let lines = entries.iter().filter(is_behind).take(limit);
-        Ok(lines.map(MessageLine::of).collect())
+        Ok(lines.map(MessageSummary::of).collect())
     }
 
     /// Lists a mailbox for an export. That leaves one line in the log, instead of one for each

@@ -30,7 +30,8 @@ mod trace_search;
 
 pub(crate) use accounts::AdminResult;
 pub use accounts::{
-    AccountLine, AccountRequest, Administration, AppPasswordLine, NewPassword, RetentionChange,
+    AccountRequest, AccountSummary, Administration, AppPasswordSummary, NewPassword,
+    RetentionChange,
 };
 pub use admin_login::{
     AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins, AdminState, PasswordVersion,
@@ -38,21 +39,21 @@ pub use admin_login::{
 };
 pub use administrators::{AdminAccounts, AdminAccountsError, NewToken, draw_secret};
 pub use alias_import::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
-pub use aliases::{AliasChange, AliasLine, ForwardingChange};
+pub use aliases::{AliasChange, AliasSummary, ForwardingChange};
 pub use audit_log::{AuditFilter, AuditLog, AuditedChange};
 pub use domains::AddressCounts;
 pub use error::AdministrationError;
-pub use live_status::{LiveStatus, LoginKind, SessionLine, ThrottleTarget, ThrottledLine};
+pub use live_status::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
 pub(crate) use mailboxes::Removal;
-pub use mailboxes::{MailboxExport, MailboxReport, MessageHeader, MessageLine};
+pub use mailboxes::{MailboxExport, MailboxReport, MessageHeader, MessageSummary};
 pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};
 pub use queue::{
-    AddressPattern, AddressPatternError, MailQueue, QueueChange, QueueFilter, QueueLine, QueuePage,
-    QueueRange,
+    AddressPattern, AddressPatternError, MailQueue, QueueChange, QueueEntrySummary, QueueFilter,
+    QueuePage, QueueRange,
 };
 pub use quota::{QuotaChange, QuotaReport};
 pub use references::{DeadEnd, Reference, ReferenceKind};
-pub use relays::RelayLine;
+pub use relays::RelaySummary;
 pub use renaming::RenamedDomain;
 pub use senders::SendersChange;
 pub use sending_limits::{SendingLimitsChange, SendingLimitsReport};

@@ -68,14 +68,14 @@ pub struct QueueRange {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueuePage {
     /// The next ones to be tried come first.
-    pub entries: Vec<QueueLine>,
+    pub entries: Vec<QueueEntrySummary>,
     /// If set, there may be more entries behind this place.
     pub more: Option<DuePosition>,
 }
 
 /// An entry as an administrator sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct QueueLine {
+pub struct QueueEntrySummary {
     /// The entry, with its attempts.
     pub entry: QueueEntry,
     /// When it is tried next; none if it is not sent now.
@@ -145,7 +145,11 @@ impl MailQueue {
     }
 
     /// One entry.
-    pub async fn entry(&self, id: EntryId, visible: &DomainAccess) -> AdminResult<QueueLine> {
+    pub async fn entry(
+        &self,
+        id: EntryId,
+        visible: &DomainAccess,
+    ) -> AdminResult<QueueEntrySummary> {
         let entry = self.find(id, visible).await?;
         let entry = entry.ok_or(AdministrationError::NoSuchEntry(id))?;
         Ok(self.line(entry))
@@ -234,8 +238,8 @@ impl MailQueue {
         Ok(entry.filter(|entry| is_visible(entry, visible)))
     }
 
-    fn line(&self, entry: QueueEntry) -> QueueLine {
-        QueueLine {
+    fn line(&self, entry: QueueEntry) -> QueueEntrySummary {
+        QueueEntrySummary {
             next_attempt: self.outbound.next_attempt(&entry),
             waits_for: self.outbound.waits_for(&entry),
             expires_at: self.outbound.expiry(&entry),

@@ -8,7 +8,7 @@ use crate::relays::RelayClient;
 
 /// A relay as an administrator sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RelayLine {
+pub struct RelaySummary {
     /// The network or the local user.
     pub client: RelayClient,
     /// The account as which the client sends.
@@ -19,10 +19,10 @@ pub struct RelayLine {
 
 impl Administration {
     /// All relays, networks first.
-    pub async fn relays(&self) -> AdminResult<Vec<RelayLine>> {
+    pub async fn relays(&self) -> AdminResult<Vec<RelaySummary>> {
         let mut lines = Vec::new();
         for (client, id) in &*self.relays.read().await? {
-            lines.extend(self.relays.account(*id).await?.map(|account| RelayLine {
+            lines.extend(self.relays.account(*id).await?.map(|account| RelaySummary {
                 client: client.clone(),
                 account: account.address,
                 may_send: account.may_send,

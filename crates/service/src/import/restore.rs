@@ -10,7 +10,7 @@ use cassmail_store::{AddressEntry, ErrorKind, ImportDigest, ImportedMessages, St
 use futures_util::future::try_join_all;
 
 use super::{Importer, list_mailbox};
-use crate::administration::{AdminResult, AdministrationError, MessageLine};
+use crate::administration::{AdminResult, AdministrationError, MessageSummary};
 
 /// Messages that are made durable at once.
 const COMMITS: usize = 16;
@@ -32,7 +32,7 @@ pub struct RestoreRequest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackupMessage {
     /// The message as the backup lists it.
-    pub line: MessageLine,
+    pub line: MessageSummary,
     /// What became of it.
     pub outcome: RestoreOutcome,
 }
@@ -70,7 +70,7 @@ impl Importer {
             if outcome == RestoreOutcome::Restored && !request.is_dry_run {
                 missing.push((place, unique_id));
             }
-            let line = MessageLine::of(entry);
+            let line = MessageSummary::of(entry);
             messages.push(BackupMessage { line, outcome });
         }
         let now = self.administration.clock.wall().as_micros();

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::{
     Accounts, AddressEntry, AddressFilter, Adoption, Credentials, ErrorKind, NewAccount, NewAlias,
-    Profile, Renaming, StoreError, StoreResult, Work,
+    Profile, Renaming, StoreError, StoreFuture, StoreResult,
 };
 use futures_util::future::try_join;
 
@@ -668,7 +668,7 @@ fn missing(verb: Verb) -> StoreError {
 }
 
 impl Accounts for Cassandra {
-    fn resolve(&self, address: Address) -> Work<'_, Option<AddressEntry>> {
+    fn resolve(&self, address: Address) -> StoreFuture<'_, Option<AddressEntry>> {
         const VERB: Verb = "resolve the address";
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(VERB)?;
@@ -682,7 +682,7 @@ impl Accounts for Cassandra {
         filter: AddressFilter,
         after: Option<LocalPart>,
         limit: usize,
-    ) -> Work<'_, Vec<(Address, AddressEntry)>> {
+    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>> {
         const VERB: Verb = "list the addresses";
         Box::pin(async move {
             let _guard = self.core.session.enter(VERB)?;
@@ -691,7 +691,7 @@ impl Accounts for Cassandra {
         })
     }
 
-    fn create_account(&self, new: NewAccount) -> Work<'_, AccountId> {
+    fn create_account(&self, new: NewAccount) -> StoreFuture<'_, AccountId> {
         const VERB: Verb = "create the account";
         self.core.carry_out(
             VERB,
@@ -699,14 +699,14 @@ impl Accounts for Cassandra {
         )
     }
 
-    fn remove_account(&self, address: Address) -> Work<'_, ()> {
+    fn remove_account(&self, address: Address) -> StoreFuture<'_, ()> {
         const VERB: Verb = "remove the account";
         self.core.carry_out(VERB, move |core| async move {
             core.remove_account(VERB, &address).await
         })
     }
 
-    fn account(&self, id: AccountId) -> Work<'_, Option<(Profile, Credentials)>> {
+    fn account(&self, id: AccountId) -> StoreFuture<'_, Option<(Profile, Credentials)>> {
         const VERB: Verb = "read the account";
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(VERB)?;
@@ -715,7 +715,7 @@ impl Accounts for Cassandra {
         })
     }
 
-    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> Work<'_, ()> {
+    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> StoreFuture<'_, ()> {
         const VERB: Verb = "save the credentials";
         self.core.carry_out(VERB, move |core| async move {
             let account_row = core
@@ -733,7 +733,7 @@ impl Accounts for Cassandra {
         id: AccountId,
         from: Credentials,
         to: Credentials,
-    ) -> Work<'_, ()> {
+    ) -> StoreFuture<'_, ()> {
         const VERB: Verb = "upgrade the credentials";
         self.core.carry_out(VERB, move |core| async move {
             let account_row = core
@@ -750,7 +750,7 @@ impl Accounts for Cassandra {
         })
     }
 
-    fn put_profile(&self, id: AccountId, profile: Profile) -> Work<'_, ()> {
+    fn put_profile(&self, id: AccountId, profile: Profile) -> StoreFuture<'_, ()> {
         const VERB: Verb = "save the account";
         self.core.carry_out(VERB, move |core| async move {
             let with_its_address = |there: Profile| Profile {
@@ -761,14 +761,14 @@ impl Accounts for Cassandra {
         })
     }
 
-    fn rename_account(&self, from: Address, to: Address) -> Work<'_, ()> {
+    fn rename_account(&self, from: Address, to: Address) -> StoreFuture<'_, ()> {
         const VERB: Verb = "rename the account";
         self.core.carry_out(VERB, move |core| async move {
             core.rename_account(VERB, &from, &to).await
         })
     }
 
-    fn put_alias(&self, address: Address, alias: NewAlias) -> Work<'_, ()> {
+    fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()> {
         const VERB: Verb = "save the alias";
         self.core.carry_out(VERB, move |core| async move {
             let address_row = core.address_row(VERB, &address).await?;
@@ -785,7 +785,7 @@ impl Accounts for Cassandra {
         })
     }
 
-    fn remove_alias(&self, address: Address) -> Work<'_, ()> {
+    fn remove_alias(&self, address: Address) -> StoreFuture<'_, ()> {
         const VERB: Verb = "remove the alias";
         self.core.carry_out(VERB, move |core| async move {
             let address_row = core.address_row(VERB, &address).await?;
@@ -802,7 +802,7 @@ impl Accounts for Cassandra {
         &self,
         after: Option<Address>,
         limit: usize,
-    ) -> Work<'_, Vec<(Address, AddressEntry)>> {
+    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>> {
         const VERB: Verb = "list the address records";
         Box::pin(async move {
             let _guard = self.core.session.enter(VERB)?;
@@ -810,7 +810,7 @@ impl Accounts for Cassandra {
         })
     }
 
-    fn adopt(&self, address: Address, adoption: Adoption) -> Work<'_, ()> {
+    fn adopt(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
         const VERB: Verb = "copy the address";
         self.core.carry_out(VERB, move |core| async move {
             core.adopt(VERB, &address, adoption).await

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{MessageId, UnixTime};
-use cassmail_store::{Audit, AuditRecord, AuditSpan, StoreResult, Work};
+use cassmail_store::{Audit, AuditRecord, AuditSpan, StoreFuture, StoreResult};
 use scylla::value::CqlTimeuuid;
 
 use crate::Cassandra;
@@ -93,14 +93,14 @@ fn day_of(time: UnixTime) -> i32 {
 }
 
 impl Audit for Cassandra {
-    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> Work<'_, ()> {
+    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> StoreFuture<'_, ()> {
         const VERB: Verb = "write to the audit log";
         self.core.carry_out(VERB, move |core| async move {
             core.put_audit(VERB, record, kept_for).await
         })
     }
 
-    fn audit(&self, span: AuditSpan) -> Work<'_, Vec<AuditRecord>> {
+    fn audit(&self, span: AuditSpan) -> StoreFuture<'_, Vec<AuditRecord>> {
         const VERB: Verb = "read the audit log";
         Box::pin(async move {
             let _guard = self.core.session.enter(VERB)?;

@@ -4,7 +4,7 @@
 //! be lost.
 
 use cassmail_store::{
-    DomainEntry, ListedKind, Record as _, RecordKind, RecordRows, StoreResult, Work,
+    DomainEntry, ListedKind, Record as _, RecordKind, RecordRows, StoreFuture, StoreResult,
 };
 
 use crate::Cassandra;
@@ -83,7 +83,7 @@ impl Core {
 }
 
 impl RecordRows for Cassandra {
-    fn get_row(&self, kind: RecordKind, name: String) -> Work<'_, Option<Vec<u8>>> {
+    fn get_row(&self, kind: RecordKind, name: String) -> StoreFuture<'_, Option<Vec<u8>>> {
         Box::pin(async move {
             let verb = kind.read_verb();
             let _guard = self.core.session.enter_limited(verb)?;
@@ -94,7 +94,7 @@ impl RecordRows for Cassandra {
         })
     }
 
-    fn list_rows(&self, kind: ListedKind) -> Work<'_, Vec<Vec<u8>>> {
+    fn list_rows(&self, kind: ListedKind) -> StoreFuture<'_, Vec<Vec<u8>>> {
         Box::pin(async move {
             let verb = kind.list_verb();
             let _guard = self.core.session.enter(verb)?;
@@ -111,7 +111,7 @@ impl RecordRows for Cassandra {
         })
     }
 
-    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> Work<'_, ()> {
+    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> StoreFuture<'_, ()> {
         self.core
             .carry_out(kind.change_verb(), move |core| async move {
                 core.put_record(kind, &name, row).await

@@ -13,7 +13,7 @@ mod stored_set;
 
 use std::collections::BTreeSet;
 
-use cassmail_store::{ItemSet, ItemSets, Items, ReadScope, StoreResult, Work};
+use cassmail_store::{ItemSet, ItemSets, Items, ReadScope, StoreFuture, StoreResult};
 
 use self::stored_set::{ItemRow, PackedCell, StoredSet};
 use crate::Cassandra;
@@ -40,7 +40,7 @@ const MAX_MIRROR_SIZE: usize = 1_000_000;
 const MAX_MIRROR_WRITES: usize = 3;
 
 impl ItemSets for Cassandra {
-    fn items(&self, set: ItemSet, scope: ReadScope) -> Work<'_, Items> {
+    fn items(&self, set: ItemSet, scope: ReadScope) -> StoreFuture<'_, Items> {
         Box::pin(async move {
             let verb = set.read_verb();
             let guard = self.core.session.enter_limited(verb)?;
@@ -59,7 +59,7 @@ impl ItemSets for Cassandra {
         })
     }
 
-    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> Work<'_, Items> {
+    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> StoreFuture<'_, Items> {
         Box::pin(async move {
             if set.has_packed_form() {
                 let mut items = self.items(set, ReadScope::Local).await?;
@@ -71,7 +71,7 @@ impl ItemSets for Cassandra {
         })
     }
 
-    fn put_items(&self, set: ItemSet, changes: Items) -> Work<'_, ()> {
+    fn put_items(&self, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
         self.core
             .carry_out(set.change_verb(), move |core| async move {
                 core.put_items(&set, changes).await

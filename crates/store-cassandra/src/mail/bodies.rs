@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, Address, MessageId};
-use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreResult, Work};
+use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreFuture, StoreResult};
 use futures_util::future::try_join;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -434,7 +434,7 @@ impl FrameReader {
 }
 
 impl BodyReader for FrameReader {
-    fn next(&mut self) -> Work<'_, Option<Bytes>> {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(self.next_piece())
     }
 }

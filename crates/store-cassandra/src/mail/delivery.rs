@@ -19,8 +19,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cassmail_mail::{AccountId, Delivery, MessageId, Owner, Stored, Uidl};
 use cassmail_store::{
-    ErrorKind, MessageWriter, Reason, StoreError, StoreResult, Timeout, Work, delivered_size,
-    delivered_surrogate_size,
+    ErrorKind, MessageWriter, Reason, StoreError, StoreFuture, StoreResult, Timeout,
+    delivered_size, delivered_surrogate_size,
 };
 use tokio::task::JoinSet;
 use xxhash_rust::xxh3::Xxh3;
@@ -517,7 +517,7 @@ impl Core {
 }
 
 impl MessageWriter for IncomingMessage {
-    fn write(&mut self, piece: Bytes) -> Work<'_, ()> {
+    fn write(&mut self, piece: Bytes) -> StoreFuture<'_, ()> {
         // Set before the future exists: it may be dropped without ever being polled.
         let had_hole = std::mem::replace(&mut self.has_hole, true);
         Box::pin(async move {
@@ -532,7 +532,11 @@ impl MessageWriter for IncomingMessage {
         self.body.plain.capacity()
     }
 
-    fn commit(self: Box<Self>, delivery: Delivery, timeout: Timeout) -> Work<'static, Stored> {
+    fn commit(
+        self: Box<Self>,
+        delivery: Delivery,
+        timeout: Timeout,
+    ) -> StoreFuture<'static, Stored> {
         let Self { body, has_hole } = *self;
         let core = Arc::clone(&body.core);
         core.carry_out(COMMIT, move |core| async move {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use cassmail_mail::{AccountId, MaildropEntry, MessageId, Removed};
 use cassmail_store::{
-    BodyReader, ErrorKind, Maildrops, MessageWriter, Reason, StoreError, StoreResult, Timeout, Work,
+    BodyReader, ErrorKind, Maildrops, MessageWriter, Reason, StoreError, StoreFuture, StoreResult,
+    Timeout,
 };
 
 use crate::Cassandra;
@@ -33,7 +34,7 @@ pub(crate) const IN_A_BATCH: usize = 100;
 const AT_ONCE: usize = 4;
 
 impl Maildrops for Cassandra {
-    fn begin(&self, id: MessageId) -> Work<'_, Box<dyn MessageWriter>> {
+    fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(BEGIN)?;
             self.core.refuse_if_full(BEGIN)?;
@@ -42,7 +43,7 @@ impl Maildrops for Cassandra {
         })
     }
 
-    fn list(&self, account: AccountId) -> Work<'_, Vec<MaildropEntry>> {
+    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(LIST)?;
             let mut listed = self.core.list(LIST, account).await?;
@@ -52,7 +53,7 @@ impl Maildrops for Cassandra {
         })
     }
 
-    fn open(&self, account: AccountId, id: MessageId) -> Work<'_, Box<dyn BodyReader>> {
+    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(OPEN)?;
             self.core.open(account, id).await
@@ -64,7 +65,7 @@ impl Maildrops for Cassandra {
         account: AccountId,
         ids: Vec<MessageId>,
         timeout: Timeout,
-    ) -> Work<'_, Removed> {
+    ) -> StoreFuture<'_, Removed> {
         self.core.carry_out(REMOVE, move |core| async move {
             let deadline = core.session.deadline(timeout);
             let count = ids.len();

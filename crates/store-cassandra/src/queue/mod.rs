@@ -46,7 +46,8 @@ use std::sync::Arc;
 
 use cassmail_mail::{EntryId, MessageId, UnixTime};
 use cassmail_store::{
-    Attempt, BodyReader, DueEntry, DuePosition, EntryState, NodeStatuses, Queue, QueueEntry, Work,
+    Attempt, BodyReader, DueEntry, DuePosition, EntryState, NodeStatuses, Queue, QueueEntry,
+    StoreFuture,
 };
 
 use crate::Cassandra;
@@ -63,35 +64,35 @@ impl Queue for Cassandra {
         after: Option<DuePosition>,
         until: UnixTime,
         limit: usize,
-    ) -> Work<'_, Vec<DueEntry>> {
+    ) -> StoreFuture<'_, Vec<DueEntry>> {
         Box::pin(async move {
             let _guard = self.core.session.enter("list the queue")?;
             Ok(self.core.queue.waiting.due(after, until, limit))
         })
     }
 
-    fn entry(&self, id: EntryId) -> Work<'_, Option<QueueEntry>> {
+    fn entry(&self, id: EntryId) -> StoreFuture<'_, Option<QueueEntry>> {
         Box::pin(async move {
             let _guard = self.core.session.enter("read the queue entry")?;
             self.core.queue_entry(id).await
         })
     }
 
-    fn open_queued(&self, message: MessageId) -> Work<'_, Box<dyn BodyReader>> {
+    fn open_queued(&self, message: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
         Box::pin(async move {
             let _guard = self.core.session.enter("open the queued message")?;
             self.core.open_queued(message).await
         })
     }
 
-    fn record(&self, id: EntryId, attempt: Arc<Attempt>) -> Work<'_, ()> {
+    fn record(&self, id: EntryId, attempt: Arc<Attempt>) -> StoreFuture<'_, ()> {
         self.core
             .carry_out("record the attempt", move |core| async move {
                 core.record_attempt(id, &attempt).await
             })
     }
 
-    fn postpone(&self, entries: Vec<DueEntry>) -> Work<'_, ()> {
+    fn postpone(&self, entries: Vec<DueEntry>) -> StoreFuture<'_, ()> {
         self.core
             .carry_out("postpone queue entries", move |core| async move {
                 let mut changes = Vec::with_capacity(entries.len());
@@ -102,7 +103,7 @@ impl Queue for Cassandra {
             })
     }
 
-    fn control(&self, id: EntryId, state: EntryState, due: UnixTime) -> Work<'_, ()> {
+    fn control(&self, id: EntryId, state: EntryState, due: UnixTime) -> StoreFuture<'_, ()> {
         self.core
             .carry_out("change the queue entry", move |core| async move {
                 core.control_entry(id, state, due).await

@@ -4,7 +4,7 @@
 //! that has ended is out of date, and its successor counts some of that mail, too. So such a node
 //! is missing until its queue is closed.
 
-use cassmail_store::{NodeStatuses, OtherStatuses, Work};
+use cassmail_store::{NodeStatuses, OtherStatuses, StoreFuture};
 use uuid::Uuid;
 
 use crate::Cassandra;
@@ -27,7 +27,7 @@ const KEPT: i32 = 180;
 
 /// It is refused if many requests wait: mail goes first.
 impl NodeStatuses for Cassandra {
-    fn put_note(&self, note: Vec<u8>) -> Work<'_, ()> {
+    fn put_note(&self, note: Vec<u8>) -> StoreFuture<'_, ()> {
         Box::pin(async move {
             let core = &self.core;
             let _guard = core.session.enter_limited(PUT)?;
@@ -39,7 +39,7 @@ impl NodeStatuses for Cassandra {
         })
     }
 
-    fn other_notes(&self) -> Work<'_, OtherStatuses> {
+    fn other_notes(&self) -> StoreFuture<'_, OtherStatuses> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(READ)?;
             let read = self

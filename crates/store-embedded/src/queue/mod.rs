@@ -11,7 +11,8 @@ use std::sync::Arc;
 
 use cassmail_mail::{Delivery, EntryId, MessageId, UnixTime};
 use cassmail_store::{
-    Attempt, BodyReader, DueEntry, DuePosition, EntryState, Queue, QueueEntry, StoreResult, Work,
+    Attempt, BodyReader, DueEntry, DuePosition, EntryState, Queue, QueueEntry, StoreFuture,
+    StoreResult,
 };
 use tokio::runtime::Handle;
 
@@ -40,14 +41,14 @@ impl Queue for Embedded {
         after: Option<DuePosition>,
         until: UnixTime,
         limit: usize,
-    ) -> Work<'_, Vec<DueEntry>> {
+    ) -> StoreFuture<'_, Vec<DueEntry>> {
         Box::pin(async move {
             let snapshot = self.shared.snapshot(LIST)?;
             aside(move || list_due(&*snapshot, after, until, limit)).await
         })
     }
 
-    fn entry(&self, id: EntryId) -> Work<'_, Option<QueueEntry>> {
+    fn entry(&self, id: EntryId) -> StoreFuture<'_, Option<QueueEntry>> {
         Box::pin(async move {
             let (space, key) = entry_key(id);
             let found = self.shared.snapshot(READ)?.get(space, &key);
@@ -59,11 +60,11 @@ impl Queue for Embedded {
         })
     }
 
-    fn open_queued(&self, message: MessageId) -> Work<'_, Box<dyn BodyReader>> {
+    fn open_queued(&self, message: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
         Box::pin(reading::open_queued(&self.shared, message))
     }
 
-    fn record(&self, id: EntryId, attempt: Arc<Attempt>) -> Work<'_, ()> {
+    fn record(&self, id: EntryId, attempt: Arc<Attempt>) -> StoreFuture<'_, ()> {
         let step = move |group: &mut Group<'_>| {
             change_entry(group, id, |entry| entry.record(&attempt))?;
             Ok(())
@@ -72,7 +73,7 @@ impl Queue for Embedded {
         Box::pin(self.shared.change_with(Urgency::Soon, RECORD, OCTETS, step))
     }
 
-    fn postpone(&self, entries: Vec<DueEntry>) -> Work<'_, ()> {
+    fn postpone(&self, entries: Vec<DueEntry>) -> StoreFuture<'_, ()> {
         let size = entries.len().saturating_mul(OCTETS);
         let step = move |group: &mut Group<'_>| {
             for DueEntry { position, hint } in entries {
@@ -85,7 +86,7 @@ impl Queue for Embedded {
         Box::pin(self.shared.change("postpone queue entries", size, step))
     }
 
-    fn control(&self, id: EntryId, state: EntryState, due: UnixTime) -> Work<'_, ()> {
+    fn control(&self, id: EntryId, state: EntryState, due: UnixTime) -> StoreFuture<'_, ()> {
         let step = move |group: &mut Group<'_>| {
             let change = |entry: &mut QueueEntry| (entry.state, entry.due) = (state, due);
             change_entry(group, id, change)?.ok_or(StepError::MISSING)

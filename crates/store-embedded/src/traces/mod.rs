@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use cassmail_mail::UnixTime;
 use cassmail_store::{
-    ErrorKind, Reason, Search, StoreError, StoreResult, TraceEvent, TraceQuery, Traces, Work,
+    ErrorKind, Reason, Search, StoreError, StoreFuture, StoreResult, TraceEvent, TraceQuery, Traces,
 };
 
 pub(crate) use self::log::TraceLog;
@@ -24,7 +24,7 @@ use crate::shared::{State, Verb, closing, engine};
 
 impl Traces for Embedded {
     /// Ignores `_keep`: each expiry says again how long traces are kept.
-    fn record(&self, events: Arc<[TraceEvent]>, _keep: Duration) -> Work<'_, ()> {
+    fn record(&self, events: Arc<[TraceEvent]>, _keep: Duration) -> StoreFuture<'_, ()> {
         const VERB: Verb = "write the message trace";
         Box::pin(async move {
             if self.shared.is_full() {
@@ -36,7 +36,7 @@ impl Traces for Embedded {
         })
     }
 
-    fn find_traces(&self, query: TraceQuery) -> Work<'_, Vec<TraceEvent>> {
+    fn find_traces(&self, query: TraceQuery) -> StoreFuture<'_, Vec<TraceEvent>> {
         const VERB: Verb = "search the message trace";
         Box::pin(self.with_trace_log(VERB, move |trace_log| {
             let mut search = Search::new(query);
@@ -45,7 +45,7 @@ impl Traces for Embedded {
         }))
     }
 
-    fn expire_traces(&self, before: UnixTime) -> Work<'_, ()> {
+    fn expire_traces(&self, before: UnixTime) -> StoreFuture<'_, ()> {
         const VERB: Verb = "remove old parts of the message trace";
         Box::pin(self.with_trace_log(VERB, move |trace_log| trace_log.expire(before)))
     }

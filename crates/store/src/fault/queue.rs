@@ -7,7 +7,7 @@ use cassmail_mail::{EntryId, MessageId, UnixTime};
 use super::{FaultyReader, FaultyStore, Verb};
 use crate::{
     Attempt, BodyReader, DueEntry, DuePosition, EntryState, ErrorKind, NodeStatuses, OtherStatuses,
-    Queue, QueueEntry, Reason, StoreError, Work,
+    Queue, QueueEntry, Reason, StoreError, StoreFuture,
 };
 
 impl FaultyStore {
@@ -15,9 +15,9 @@ impl FaultyStore {
     fn on_queue<'a, T: Send + 'a>(
         &'a self,
         verb: Verb,
-        ask: impl FnOnce(&'a dyn Queue) -> Work<'a, T>,
-    ) -> Work<'a, T> {
-        let none = || -> Work<'a, T> {
+        ask: impl FnOnce(&'a dyn Queue) -> StoreFuture<'a, T>,
+    ) -> StoreFuture<'a, T> {
+        let none = || -> StoreFuture<'a, T> {
             let engine = ErrorKind::Unavailable(Reason::Engine);
             let error = StoreError::caused(engine, verb.as_str(), "the store has no queue");
             Box::pin(std::future::ready(Err(error)))
@@ -29,9 +29,9 @@ impl FaultyStore {
     fn on_notes<'a, T: Default + Send + 'a>(
         &'a self,
         verb: Verb,
-        ask: impl FnOnce(&'a dyn NodeStatuses) -> Work<'a, T>,
-    ) -> Work<'a, T> {
-        let none = || -> Work<'a, T> { Box::pin(std::future::ready(Ok(T::default()))) };
+        ask: impl FnOnce(&'a dyn NodeStatuses) -> StoreFuture<'a, T>,
+    ) -> StoreFuture<'a, T> {
+        let none = || -> StoreFuture<'a, T> { Box::pin(std::future::ready(Ok(T::default()))) };
         let notes = self.inner.queue().and_then(Queue::node_notes);
         self.run(verb, notes.map_or_else(none, ask))
     }
@@ -43,28 +43,28 @@ impl Queue for FaultyStore {
         after: Option<DuePosition>,
         until: UnixTime,
         limit: usize,
-    ) -> Work<'_, Vec<DueEntry>> {
+    ) -> StoreFuture<'_, Vec<DueEntry>> {
         self.on_queue(Verb::Due, |queue| queue.due(after, until, limit))
     }
 
-    fn entry(&self, id: EntryId) -> Work<'_, Option<QueueEntry>> {
+    fn entry(&self, id: EntryId) -> StoreFuture<'_, Option<QueueEntry>> {
         self.on_queue(Verb::Entry, |queue| queue.entry(id))
     }
 
-    fn open_queued(&self, message: MessageId) -> Work<'_, Box<dyn BodyReader>> {
+    fn open_queued(&self, message: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
         let open = self.on_queue(Verb::OpenQueued, |queue| queue.open_queued(message));
         FaultyReader::wrap(open, &self.script)
     }
 
-    fn record(&self, id: EntryId, attempt: Arc<Attempt>) -> Work<'_, ()> {
+    fn record(&self, id: EntryId, attempt: Arc<Attempt>) -> StoreFuture<'_, ()> {
         self.on_queue(Verb::RecordAttempt, |queue| queue.record(id, attempt))
     }
 
-    fn postpone(&self, entries: Vec<DueEntry>) -> Work<'_, ()> {
+    fn postpone(&self, entries: Vec<DueEntry>) -> StoreFuture<'_, ()> {
         self.on_queue(Verb::Postpone, |queue| queue.postpone(entries))
     }
 
-    fn control(&self, id: EntryId, state: EntryState, due: UnixTime) -> Work<'_, ()> {
+    fn control(&self, id: EntryId, state: EntryState, due: UnixTime) -> StoreFuture<'_, ()> {
         self.on_queue(Verb::Control, |queue| queue.control(id, state, due))
     }
 
@@ -88,11 +88,11 @@ impl Queue for FaultyStore {
 }
 
 impl NodeStatuses for FaultyStore {
-    fn put_note(&self, note: Vec<u8>) -> Work<'_, ()> {
+    fn put_note(&self, note: Vec<u8>) -> StoreFuture<'_, ()> {
         self.on_notes(Verb::PutNote, |notes| notes.put_note(note))
     }
 
-    fn other_notes(&self) -> Work<'_, OtherStatuses> {
+    fn other_notes(&self) -> StoreFuture<'_, OtherStatuses> {
         self.on_notes(Verb::OtherStatuses, |notes| notes.other_notes())
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::MemoryStore;
-use crate::{NodeStatuses, OtherStatuses, Work};
+use crate::{NodeStatuses, OtherStatuses, StoreFuture};
 
 /// The place of one node among the notes of all.
 #[derive(Debug, Clone)]
@@ -44,7 +44,7 @@ impl NotePlace {
 }
 
 impl NodeStatuses for MemoryStore {
-    fn put_note(&self, note: Vec<u8>) -> Work<'_, ()> {
+    fn put_note(&self, note: Vec<u8>) -> StoreFuture<'_, ()> {
         self.verb("write the note of this node", |_| {
             if let Some(place) = &self.notes {
                 place.put(note);
@@ -53,7 +53,7 @@ impl NodeStatuses for MemoryStore {
         })
     }
 
-    fn other_notes(&self) -> Work<'_, OtherStatuses> {
+    fn other_notes(&self) -> StoreFuture<'_, OtherStatuses> {
         self.verb("read the notes of other nodes", |_| {
             Ok(self
                 .notes

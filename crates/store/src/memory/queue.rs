@@ -7,7 +7,7 @@ use cassmail_mail::{EntryId, MessageId, UnixTime};
 use super::{MemoryStore, StoredData};
 use crate::{
     Attempt, BodyReader, DueEntry, DuePosition, EntryState, ErrorKind, NodeStatuses, Queue,
-    QueueEntry, QueuedBody, Work,
+    QueueEntry, QueuedBody, StoreFuture,
 };
 
 impl Queue for MemoryStore {
@@ -16,7 +16,7 @@ impl Queue for MemoryStore {
         after: Option<DuePosition>,
         until: UnixTime,
         limit: usize,
-    ) -> Work<'_, Vec<DueEntry>> {
+    ) -> StoreFuture<'_, Vec<DueEntry>> {
         self.verb("list the queue", move |data| {
             let mut due: Vec<_> = data.queue.values().map(QueueEntry::due_entry).collect();
             due.retain(|entry| entry.position.at <= until);
@@ -27,19 +27,19 @@ impl Queue for MemoryStore {
         })
     }
 
-    fn entry(&self, id: EntryId) -> Work<'_, Option<QueueEntry>> {
+    fn entry(&self, id: EntryId) -> StoreFuture<'_, Option<QueueEntry>> {
         self.verb("read the queue entry", move |data| {
             Ok(data.queue.get(&id).cloned())
         })
     }
 
-    fn open_queued(&self, message: MessageId) -> Work<'_, Box<dyn BodyReader>> {
+    fn open_queued(&self, message: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
         self.verb("open the queued message", move |data| {
             data.open_queued(message)
         })
     }
 
-    fn record(&self, id: EntryId, attempt: Arc<Attempt>) -> Work<'_, ()> {
+    fn record(&self, id: EntryId, attempt: Arc<Attempt>) -> StoreFuture<'_, ()> {
         self.verb("record the attempt", move |data| {
             if let Some(entry) = data.queue.get_mut(&id) {
                 entry.record(&attempt);
@@ -50,7 +50,7 @@ impl Queue for MemoryStore {
         })
     }
 
-    fn postpone(&self, entries: Vec<DueEntry>) -> Work<'_, ()> {
+    fn postpone(&self, entries: Vec<DueEntry>) -> StoreFuture<'_, ()> {
         self.verb("postpone queue entries", move |data| {
             for DueEntry { position, hint } in entries {
                 if let Some(entry) = data.queue.get_mut(&position.id) {
@@ -61,7 +61,7 @@ impl Queue for MemoryStore {
         })
     }
 
-    fn control(&self, id: EntryId, state: EntryState, due: UnixTime) -> Work<'_, ()> {
+    fn control(&self, id: EntryId, state: EntryState, due: UnixTime) -> StoreFuture<'_, ()> {
         self.verb("change the queue entry", move |data| {
             let entry = data.queue.get_mut(&id).ok_or(ErrorKind::Missing)?;
             (entry.state, entry.due) = (state, due);

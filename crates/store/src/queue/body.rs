@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cassmail_mail::RemoteDelivery;
 
-use crate::{BodyReader, StoreResult, Work};
+use crate::{BodyReader, StoreFuture, StoreResult};
 
 /// Bytes in a piece of the lines in front, at most.
 const PIECE: usize = 256 * 1024;
@@ -54,7 +54,7 @@ impl QueuedBody {
 }
 
 impl BodyReader for QueuedBody {
-    fn next(&mut self) -> Work<'_, Option<Bytes>> {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(self.next_piece())
     }
 }
@@ -67,7 +67,7 @@ mod tests {
     struct Pieces(Vec<&'static str>);
 
     impl BodyReader for Pieces {
-        fn next(&mut self) -> Work<'_, Option<Bytes>> {
+        fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
             let next = (!self.0.is_empty()).then(|| self.0.remove(0));
             Box::pin(async move { Ok(next.map(|piece| Bytes::from_static(piece.as_bytes()))) })
         }

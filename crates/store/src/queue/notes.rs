@@ -1,6 +1,6 @@
 //! What the nodes that share a store tell each other about their queues.
 
-use crate::Work;
+use crate::StoreFuture;
 
 /// The notes of all nodes, one for each. They are shown, and save attempts that would fail; nothing
 /// is lost without them.
@@ -9,13 +9,13 @@ pub trait NodeStatuses: Send + Sync {
     ///
     /// *Promise*: the other nodes read it soon, and for some minutes, or as long as it is written
     /// again. *Retry*: harmless. *Cancel*: it may have happened.
-    fn put_note(&self, note: Vec<u8>) -> Work<'_, ()>;
+    fn put_note(&self, note: Vec<u8>) -> StoreFuture<'_, ()>;
 
     /// Reads the notes of the other nodes.
     ///
     /// *Promise*: each node that may have mail has one or is counted as missing; none is from a
     /// node whose queue another one has taken over. *Cancel*: harmless.
-    fn other_notes(&self) -> Work<'_, OtherStatuses>;
+    fn other_notes(&self) -> StoreFuture<'_, OtherStatuses>;
 }
 
 /// What a node knows of the others.

@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use cassmail_mail::UnixTime;
 
-use crate::Work;
+use crate::StoreFuture;
 
 /// Stores and finds the events of the message trace.
 pub trait Traces: Send + Sync {
@@ -34,7 +34,7 @@ pub trait Traces: Send + Sync {
     /// or a part of it; what is older stays, and mail is not touched. *Errors*:
     /// `Unavailable(Full)`, since a trace never takes the space that mail needs; `Indeterminate`,
     /// then some may be found. *Cancel*: some may be found.
-    fn record(&self, events: Arc<[TraceEvent]>, keep: Duration) -> Work<'_, ()>;
+    fn record(&self, events: Arc<[TraceEvent]>, keep: Duration) -> StoreFuture<'_, ()>;
 
     /// Finds events, the newest first.
     ///
@@ -42,11 +42,11 @@ pub trait Traces: Send + Sync {
     /// which it was recorded; consecutive pages have no gaps (each ends before the last event of
     /// the previous one). What a later version wrote, or a disk damaged, is left out. *Cancel*:
     /// harmless.
-    fn find_traces(&self, query: TraceQuery) -> Work<'_, Vec<TraceEvent>>;
+    fn find_traces(&self, query: TraceQuery) -> StoreFuture<'_, Vec<TraceEvent>>;
 
     /// Removes events that are older than `before`; some may stay for a while.
     ///
     /// *Promise*: what is younger stays. *Retry*: harmless. *Crash*: some may be removed. *Cancel*:
     /// as a crash.
-    fn expire_traces(&self, before: UnixTime) -> Work<'_, ()>;
+    fn expire_traces(&self, before: UnixTime) -> StoreFuture<'_, ()>;
 }

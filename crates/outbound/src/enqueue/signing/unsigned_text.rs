@@ -3,7 +3,7 @@
 //! A message has one signature for all recipients, so the server of each attempt decides.
 
 use bytes::{Buf as _, Bytes, BytesMut};
-use cassmail_store::{BodyReader, StoreResult, Work};
+use cassmail_store::{BodyReader, StoreFuture, StoreResult};
 
 use crate::route::router::{Host, HostKind};
 
@@ -49,7 +49,7 @@ impl UnsignedText {
 }
 
 impl BodyReader for UnsignedText {
-    fn next(&mut self) -> Work<'_, Option<Bytes>> {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(self.next_piece())
     }
 }
@@ -70,7 +70,7 @@ mod tests {
     struct Pieces(std::slice::Chunks<'static, u8>);
 
     impl BodyReader for Pieces {
-        fn next(&mut self) -> Work<'_, Option<Bytes>> {
+        fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
             Box::pin(std::future::ready(Ok(self
                 .0
                 .next()

@@ -5,7 +5,7 @@
 
 use cassmail_mail::AccountId;
 use cassmail_smtp::server::NoRoom;
-use cassmail_store::{MailboxCount, StoreResult, Usage, Work};
+use cassmail_store::{MailboxCount, StoreFuture, StoreResult, Usage};
 
 use super::rule::{Fullness, QuotaLimits};
 use super::{IncomingCopy, Quotas, ReservedRoom, RoomCheck, entry};
@@ -85,7 +85,7 @@ impl Quotas {
     /// Judges a message by its owner's exact usage. If it fits, reserves this much room.
     pub(super) async fn judge_exactly(
         &self,
-        exact: Work<'_, Usage>,
+        exact: StoreFuture<'_, Usage>,
         IncomingCopy { receiver, octets }: IncomingCopy,
         reserved: Usage,
     ) -> StoreResult<RoomCheck> {

@@ -18,7 +18,7 @@ use cassmail_sending_cases::{
     Case, Comparison, DOMAIN, Observer, Origin, POSTMASTER, Record, SMARTHOST_PASSWORD,
     SMARTHOST_USER, SenderState, Servers, cases, zone,
 };
-use cassmail_service::{MailQueue, QueueFilter, QueueLine, QueueRange};
+use cassmail_service::{MailQueue, QueueEntrySummary, QueueFilter, QueueRange};
 use cassmail_store::{DomainAccess, MemoryStore};
 use cassmail_wire::sasl::Credentials;
 
@@ -140,7 +140,7 @@ impl Sender {
             let_others_work().await;
             let (entries, now) = (self.entries().await, self.node.clock.wall());
             let is_due =
-                |line: &QueueLine| line.next_attempt.is_some_and(|at| at.since(now) < SOON);
+                |line: &QueueEntrySummary| line.next_attempt.is_some_and(|at| at.since(now) < SOON);
             if !entries.iter().any(is_due) {
                 break entries;
             }
@@ -162,7 +162,7 @@ impl Sender {
         observer.note_attempt(|case, recipient| state.status(case, recipient));
     }
 
-    async fn entries(&self) -> Vec<QueueLine> {
+    async fn entries(&self) -> Vec<QueueEntrySummary> {
         let everything = QueueFilter::default();
         let page = self.queue.list(&everything, ALL, &DomainAccess::All).await;
         page.unwrap().entries
