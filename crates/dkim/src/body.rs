@@ -33,7 +33,7 @@ impl Default for BodyHash {
 
 impl BodyHash {
     /// Takes the next piece.
-    pub(crate) fn take(&mut self, piece: &[u8]) {
+    pub(crate) fn feed(&mut self, piece: &[u8]) {
         let mut rest = piece;
         while let Some((&first, behind)) = rest.split_first() {
             let had_cr = std::mem::replace(&mut self.has_cr, first == b'\r');
@@ -134,7 +134,7 @@ mod tests {
             for size in 1..=body.len().max(1) {
                 let mut hash = BodyHash::default();
                 for piece in body.as_bytes().chunks(size) {
-                    hash.take(piece);
+                    hash.feed(piece);
                 }
                 assert_eq!(
                     hash.finish().as_ref(),

@@ -101,13 +101,13 @@ pub(crate) struct TooLong;
 
 impl Header {
     /// Takes the next piece. Returns what follows the header, once it has ended.
-    pub(crate) fn take<'a>(&mut self, piece: &'a [u8]) -> Option<&'a [u8]> {
+    pub(crate) fn feed<'a>(&mut self, piece: &'a [u8]) -> Option<&'a [u8]> {
         let end = piece.iter().position(|&byte| self.take_byte(byte))?;
         piece.get(end.saturating_add(1)..)
     }
 
     /// The bytes of the kept fields.
-    pub(crate) fn held(&self) -> usize {
+    pub(crate) fn buffered(&self) -> usize {
         self.text.len()
     }
 
@@ -260,7 +260,7 @@ mod tests {
 
     fn read(header: &str) -> Header {
         let mut read = Header::default();
-        read.take(header.as_bytes());
+        read.feed(header.as_bytes());
         read.finish()
     }
 
@@ -317,15 +317,15 @@ mod tests {
     #[test]
     fn what_follows_the_header_is_returned() {
         let mut header = Header::default();
-        assert_eq!(header.take(b"To: 1\r\n\r"), None);
-        assert_eq!(header.take(b"\nTo: 2"), Some(&b"To: 2"[..]));
-        assert_eq!(Header::default().take(b"\r\n"), Some(&b""[..]));
+        assert_eq!(header.feed(b"To: 1\r\n\r"), None);
+        assert_eq!(header.feed(b"\nTo: 2"), Some(&b"To: 2"[..]));
+        assert_eq!(Header::default().feed(b"\r\n"), Some(&b""[..]));
     }
 
     #[test]
     fn a_name_takes_no_more_memory_than_a_name() {
         let mut header = Header::default();
-        header.take(&b"a ".repeat(100_000));
+        header.feed(&b"a ".repeat(100_000));
         assert!(header.name.len() <= LONGEST_NAME + 1);
     }
 }

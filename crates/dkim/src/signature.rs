@@ -138,7 +138,7 @@ mod tests {
 
     fn hashed(message: &str) -> HashedMessage {
         let mut signer = Signer::default();
-        signer.take(message.as_bytes());
+        signer.feed(message.as_bytes());
         signer.finish()
     }
 

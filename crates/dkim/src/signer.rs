@@ -35,22 +35,22 @@ pub struct Signer {
 impl Signer {
     /// Takes the next piece. All pieces together are the message as it will be sent, except that
     /// trace fields (`Return-Path`, `Received`) are not signed and may be left out.
-    pub fn take(&mut self, piece: &[u8]) {
+    pub fn feed(&mut self, piece: &[u8]) {
         let mut body = piece;
         if !self.is_in_body {
-            let behind = self.header.take(piece);
+            let behind = self.header.feed(piece);
             self.is_in_body = behind.is_some();
             body = behind.unwrap_or_default();
             let length = piece.len().saturating_sub(body.len());
             self.has_8bit_header |= !piece.get(..length).unwrap_or_default().is_ascii();
         }
         self.has_8bit_body |= !body.is_ascii();
-        self.body.take(body);
+        self.body.feed(body);
     }
 
     /// The bytes that are in memory until the message ends.
-    pub fn held(&self) -> usize {
-        self.header.held()
+    pub fn buffered(&self) -> usize {
+        self.header.buffered()
     }
 
     /// Ends the message.

@@ -107,7 +107,7 @@ impl Surrogate {
     }
 
     /// Takes the next piece, and appends the part of the surrogate that is known by now.
-    pub fn take(&mut self, piece: &[u8], output: &mut Vec<u8>) {
+    pub fn feed(&mut self, piece: &[u8], output: &mut Vec<u8>) {
         let mut rest = piece;
         while !rest.is_empty() {
             rest = match self.state {

@@ -61,7 +61,7 @@ pub fn is_for_senders(name: &[u8]) -> bool {
 impl HeaderScan {
     /// Takes the next piece. Once the header has ended, returns how much of the piece belongs to
     /// it.
-    pub fn take(&mut self, piece: &[u8]) -> Option<usize> {
+    pub fn feed(&mut self, piece: &[u8]) -> Option<usize> {
         if self.ended {
             return Some(0);
         }
@@ -200,8 +200,8 @@ mod tests {
         for cut in 0..=MESSAGE.len() {
             let mut scan = HeaderScan::default();
             let ended = scan
-                .take(&MESSAGE[..cut])
-                .or_else(|| scan.take(&MESSAGE[cut..]));
+                .feed(&MESSAGE[..cut])
+                .or_else(|| scan.feed(&MESSAGE[cut..]));
             assert!(ended.is_some(), "cut at {cut}");
             assert_eq!(scan.seen(), expected, "cut at {cut}");
         }
@@ -210,15 +210,15 @@ mod tests {
     #[test]
     fn the_header_ends_at_the_empty_line() {
         let mut scan = HeaderScan::default();
-        let at = scan.take(MESSAGE).unwrap();
+        let at = scan.feed(MESSAGE).unwrap();
         assert!(MESSAGE[at..].starts_with(b"\r\nDate: in the body"));
-        assert_eq!(scan.take(b"Received: in the body\r\n"), Some(0));
+        assert_eq!(scan.feed(b"Received: in the body\r\n"), Some(0));
     }
 
     fn message_id_of(message: &[u8], cut: usize) -> Option<String> {
         let mut scan = HeaderScan::default();
-        scan.take(&message[..cut]);
-        scan.take(&message[cut..]);
+        scan.feed(&message[..cut]);
+        scan.feed(&message[cut..]);
         scan.message_id()
     }
 
@@ -258,7 +258,7 @@ mod tests {
     #[test]
     fn a_message_without_a_header_has_no_fields() {
         let mut scan = HeaderScan::default();
-        assert_eq!(scan.take(b"\r\nReceived: x\r\n"), Some(0));
+        assert_eq!(scan.feed(b"\r\nReceived: x\r\n"), Some(0));
         assert_eq!(scan.seen(), SeenFields::default());
     }
 }

@@ -13,8 +13,8 @@ pub struct SurrogateSizer {
 
 impl SurrogateSizer {
     /// Counts the next piece of the message.
-    pub fn take(&mut self, piece: &[u8]) {
-        self.surrogate.take(piece, &mut self.scratch);
+    pub fn feed(&mut self, piece: &[u8]) {
+        self.surrogate.feed(piece, &mut self.scratch);
         self.count();
     }
 

@@ -12,7 +12,7 @@ fn surrogate_with(names: Names, pieces: &[&[u8]]) -> (Vec<u8>, bool) {
     let mut surrogate = Surrogate::with(names);
     let mut output = Vec::new();
     for piece in pieces {
-        surrogate.take(piece, &mut output);
+        surrogate.feed(piece, &mut output);
     }
     surrogate.finish(&mut output);
     (output, surrogate.has_changed())
@@ -224,7 +224,7 @@ fn memory_does_not_grow_with_the_message() {
     let mut count = 0;
     let header = "Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\n";
     for piece in std::iter::once(header).chain(std::iter::repeat_n("--no\r\nline\r\n--", 100_000)) {
-        surrogate.take(piece.as_bytes(), &mut output);
+        surrogate.feed(piece.as_bytes(), &mut output);
         count += piece.len();
         assert!(output.len() + 600 > piece.len());
         count -= output.len();

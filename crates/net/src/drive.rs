@@ -275,7 +275,7 @@ where
     where
         F: Future<Output = T> + 'h,
     {
-        let held = self.held().saturating_add(octets);
+        let held = self.buffered().saturating_add(octets);
         let share = &mut self.share;
         let mut work = Box::pin(work(&mut self.handler));
         let link = &mut self.link;
@@ -339,7 +339,7 @@ where
                 taken = self.link.traffic.sent;
                 since = now;
             }
-            self.share.hold(self.held());
+            self.share.hold(self.buffered());
             let timeout = self.write_timeout();
             let deadline = since
                 .after(timeout)
@@ -380,9 +380,12 @@ where
     }
 
     /// The octets that the connection holds in memory between two inputs.
-    fn held(&self) -> usize {
-        let inside = self.session.held().saturating_add(self.handler.held());
-        inside.saturating_add(self.link.held())
+    fn buffered(&self) -> usize {
+        let inside = self
+            .session
+            .buffered()
+            .saturating_add(self.handler.buffered());
+        inside.saturating_add(self.link.buffered())
     }
 
     /// Waits for the peer, the deadline, or a change of the shutdown or the load. A read is tried
@@ -391,7 +394,7 @@ where
     async fn wait(&mut self, until: Option<Moment>) -> Event {
         self.yield_if_due().await;
         self.link.rest();
-        self.share.hold(self.held());
+        self.share.hold(self.buffered());
         poll_fn(|cx| self.poll_event(cx, until)).await
     }
 

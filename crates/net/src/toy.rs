@@ -172,8 +172,8 @@ impl ProtocolSession for Toy {
         self.load = load;
     }
 
-    fn held(&self) -> usize {
-        self.lines.held()
+    fn buffered(&self) -> usize {
+        self.lines.buffered()
     }
 
     fn next(&mut self, output: &mut Vec<u8>) -> ToyStep {

@@ -119,7 +119,7 @@ impl Retrieval {
     fn write_portion(mut self, portion: &[u8], output: &mut Vec<u8>, tally: &mut Tally) -> Written {
         let count = match &mut self.request.part {
             RequestedPart::Whole => portion.len(),
-            RequestedPart::Top(filter) => filter.take(portion),
+            RequestedPart::Top(filter) => filter.feed(portion),
         };
         self.stuffer
             .stuff(portion.get(..count).unwrap_or(portion), output);

@@ -203,8 +203,8 @@ impl ProtocolSession for Session {
             .then_some(self.options.limits.idle)
     }
 
-    fn held(&self) -> usize {
-        self.lines.held()
+    fn buffered(&self) -> usize {
+        self.lines.buffered()
     }
 
     fn next(&mut self, output: &mut Vec<u8>) -> PopStep {

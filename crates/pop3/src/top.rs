@@ -33,7 +33,7 @@ impl TopFilter {
     }
 
     /// How many octets of the next piece belong to the part that TOP sends.
-    pub(crate) fn take(&mut self, piece: &[u8]) -> usize {
+    pub(crate) fn feed(&mut self, piece: &[u8]) -> usize {
         let mut rest = piece;
         while self.part != TopPosition::Enough && !rest.is_empty() {
             rest = match self.part {
@@ -101,7 +101,7 @@ mod tests {
         let mut filter = TopFilter::new(LineCount(lines));
         let mut taken = Vec::new();
         for piece in pieces {
-            let count = filter.take(piece);
+            let count = filter.feed(piece);
             taken.extend_from_slice(&piece[..count]);
         }
         taken

@@ -218,7 +218,7 @@ impl TestServer {
 fn surrogate(body: &[u8]) -> Bytes {
     let mut surrogate = Surrogate::default();
     let mut octets = Vec::new();
-    surrogate.take(body, &mut octets);
+    surrogate.feed(body, &mut octets);
     surrogate.finish(&mut octets);
     octets.into()
 }

@@ -33,7 +33,7 @@ impl HeaderCompletion {
 
     /// Takes a piece. Once the header has ended in it, returns what to write: the fields that are
     /// missing, the header, the rest. Until then the piece is held.
-    pub fn take(
+    pub fn feed(
         &mut self,
         piece: Bytes,
         header_end: Option<usize>,
@@ -59,7 +59,7 @@ impl HeaderCompletion {
     }
 
     /// The octets that are held back.
-    pub(crate) fn held(&self) -> usize {
+    pub(crate) fn buffered(&self) -> usize {
         self.held.len()
     }
 
@@ -118,13 +118,13 @@ mod tests {
         let mut scan = HeaderScan::default();
         let mut written = Vec::new();
         for piece in [&message[..cut], &message[cut..]] {
-            let end = scan.take(piece);
+            let end = scan.feed(piece);
             let piece = Bytes::copy_from_slice(piece);
             let Some(open) = &mut completion else {
                 written.push(piece);
                 continue;
             };
-            if let Some(ready) = open.take(piece, end, scan.seen()) {
+            if let Some(ready) = open.feed(piece, end, scan.seen()) {
                 completion = None;
                 written.extend(ready);
             }

@@ -21,7 +21,7 @@ pub(crate) struct SurrogateReader {
 pub(crate) async fn names_in(mut body: Box<dyn BodyReader>, octets: u64) -> StoreResult<Names> {
     let mut sizer = SurrogateSizer::default();
     while let Some(piece) = body.next().await? {
-        sizer.take(&piece);
+        sizer.feed(&piece);
     }
     Ok(if sizer.total() == octets {
         Names::Kept
@@ -43,7 +43,7 @@ impl SurrogateReader {
         while let Some(surrogate) = &mut self.surrogate {
             let mut output = Vec::new();
             match self.body.next().await? {
-                Some(piece) => surrogate.take(&piece, &mut output),
+                Some(piece) => surrogate.feed(&piece, &mut output),
                 None => {
                     surrogate.finish(&mut output);
                     self.surrogate = None;

@@ -240,7 +240,7 @@ fn endless_replies_need_little_memory() {
         for mut dialogue in [Dialogue::new(1), Dialogue::before_data(1)] {
             for _ in 0..200 {
                 dialogue.hear(&endless);
-                let held = dialogue.session.held();
+                let held = dialogue.session.buffered();
                 assert!(held <= 128 * 1024, "{held} octets");
             }
         }

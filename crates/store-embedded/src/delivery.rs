@@ -63,7 +63,7 @@ impl IncomingMessage {
         }
     }
 
-    async fn take(&mut self, mut piece: &[u8]) -> StoreResult<()> {
+    async fn feed(&mut self, mut piece: &[u8]) -> StoreResult<()> {
         while !piece.is_empty() {
             let room = self.shared.chunk.saturating_sub(self.plain.len());
             let (now, later) = piece.split_at(room.min(piece.len()));
@@ -224,13 +224,13 @@ impl MessageWriter for IncomingMessage {
         Box::pin(async move {
             // Fails at once if the store is closing, though there may be room in memory.
             drop(self.shared.snapshot(WRITE)?);
-            self.take(&piece).await?;
+            self.feed(&piece).await?;
             self.has_hole = had_hole;
             Ok(())
         })
     }
 
-    fn held(&self) -> usize {
+    fn buffered(&self) -> usize {
         self.plain.capacity()
     }
 

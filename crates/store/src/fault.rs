@@ -611,8 +611,8 @@ impl MessageWriter for FaultyWriter {
         Box::pin(self.script.run(Verb::Write, self.inner.write(piece)))
     }
 
-    fn held(&self) -> usize {
-        self.inner.held()
+    fn buffered(&self) -> usize {
+        self.inner.buffered()
     }
 
     fn commit(

@@ -61,7 +61,7 @@ pub trait MessageWriter: Send {
     fn write(&mut self, piece: Bytes) -> StoreFuture<'_, ()>;
 
     /// The number of bytes that it buffers in memory before they reach the engine.
-    fn held(&self) -> usize {
+    fn buffered(&self) -> usize {
         0
     }
 

@@ -26,7 +26,7 @@ pub trait Handler: Send {
     fn body(&mut self, piece: Bytes) -> impl Future<Output = ()> + Send;
 
     /// The octets that it keeps in memory for the session between two inputs.
-    fn held(&self) -> usize {
+    fn buffered(&self) -> usize {
         0
     }
 

@@ -52,7 +52,7 @@ impl Lines {
     }
 
     /// The memory of the buffer, in octets.
-    pub fn held(&self) -> usize {
+    pub fn buffered(&self) -> usize {
         self.buffer.capacity()
     }
 

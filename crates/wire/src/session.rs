@@ -73,7 +73,7 @@ pub trait ProtocolSession {
     }
 
     /// The octets of the peer's input that it holds in memory.
-    fn held(&self) -> usize {
+    fn buffered(&self) -> usize {
         0
     }
 

@@ -45,7 +45,7 @@ impl Key {
     pub(crate) fn sign(&self, pieces: &[&[u8]]) -> Vec<u8> {
         let mut signer = Signer::default();
         for piece in pieces {
-            signer.take(piece);
+            signer.feed(piece);
         }
         let now = UnixTime::from_micros(1_700_000_000_000_000);
         signer.finish().sign(&self.key, &self.name, now).unwrap()

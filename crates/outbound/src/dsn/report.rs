@@ -206,8 +206,8 @@ impl Report<'_> {
         )?;
         let mut scan = HeaderScan::default();
         let (Returned::Header(header) | Returned::Message(header)) = self.returned;
-        scan.take(header);
-        scan.take(b"\r\n");
+        scan.feed(header);
+        scan.feed(b"\r\n");
         if let Some(about) = scan.message_id() {
             write!(text, "References: <{about}>\r\n")?;
         }

@@ -217,7 +217,7 @@ impl Outbound {
         if let Ok(mut body) = self.open_message(message).await {
             let mut needs_more = true;
             while needs_more && let Ok(Some(piece)) = body.next().await {
-                needs_more = header.take(&piece);
+                needs_more = header.feed(&piece);
             }
         }
         header.finish()
@@ -289,7 +289,7 @@ pub(crate) fn remote_report(
 ) -> Option<RemoteDelivery> {
     let parts = queue_parts(recipients.iter(), None, need);
     let mut text = TextScan::default();
-    text.take(report);
+    text.feed(report);
     let OutgoingText { skipped, needs, .. } = text.finish();
     // Only the addresses of a report need SMTPUTF8.
     let needs = Needs {
@@ -309,6 +309,6 @@ pub(crate) fn remote_report(
 
 fn surrogate_size(body: &[u8]) -> Option<u64> {
     let mut sizer = SurrogateSizer::default();
-    sizer.take(body);
+    sizer.feed(body);
     sizer.finish()
 }

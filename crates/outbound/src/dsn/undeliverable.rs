@@ -144,7 +144,7 @@ impl Outbound {
         let mut next = Some(fields);
         while let Some(piece) = next {
             if let Some(sizer) = &mut sizer {
-                sizer.take(&piece);
+                sizer.feed(&piece);
             }
             writer.write(piece).await?;
             next = text.next().await?;

@@ -52,7 +52,7 @@ impl Default for HeaderPart {
 
 impl TextScan {
     /// The octets of the header that are in memory.
-    pub fn held(&self) -> usize {
+    pub fn buffered(&self) -> usize {
         match &self.header {
             HeaderPart::Open(header) => header.len(),
             HeaderPart::Ended => 0,
@@ -60,7 +60,7 @@ impl TextScan {
     }
 
     /// Scans the next piece of the message.
-    pub fn take(&mut self, piece: &[u8]) {
+    pub fn feed(&mut self, piece: &[u8]) {
         let body = self.take_header(piece);
         self.text.needs.eight_bit = self.text.needs.eight_bit || !body.is_ascii();
     }
@@ -220,8 +220,8 @@ mod tests {
         let message = [RETURN_PATH.as_bytes(), message].concat();
         let scan = |cut: usize| {
             let mut scan = TextScan::default();
-            scan.take(&message[..cut]);
-            scan.take(&message[cut..]);
+            scan.feed(&message[..cut]);
+            scan.feed(&message[cut..]);
             scan.finish()
         };
         let found = scan(0);
@@ -334,10 +334,10 @@ mod tests {
         for pieces in [message.len(), 1000] {
             let mut scan = TextScan::default();
             for piece in message.as_bytes().chunks(pieces) {
-                scan.take(piece);
-                assert!(scan.held() <= LONGEST_HEADER);
+                scan.feed(piece);
+                assert!(scan.buffered() <= LONGEST_HEADER);
             }
-            assert_eq!((scan.held(), scan.finish().authors), (0, None));
+            assert_eq!((scan.buffered(), scan.finish().authors), (0, None));
         }
     }
 }

@@ -200,8 +200,8 @@ impl ProtocolSession for Session {
         self.stopping = true;
     }
 
-    fn held(&self) -> usize {
-        self.lines.held()
+    fn buffered(&self) -> usize {
+        self.lines.buffered()
     }
 
     fn next(&mut self, output: &mut Vec<u8>) -> Step<Question, Note> {

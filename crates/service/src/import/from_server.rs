@@ -93,7 +93,7 @@ impl<S: ImportSink> ServerImport<S> {
         Ok(Answer::Needed(needed))
     }
 
-    async fn take(&mut self, piece: Bytes) -> Result<(), S::Failure> {
+    async fn feed(&mut self, piece: Bytes) -> Result<(), S::Failure> {
         let Some(header) = &mut self.header else {
             return self.sink.write(piece).await;
         };
@@ -145,11 +145,11 @@ impl<S: ImportSink> Handler for ServerImport<S> {
 
     async fn body(&mut self, piece: Bytes) {
         if self.failure.is_none() {
-            self.failure = self.take(piece).await.err();
+            self.failure = self.feed(piece).await.err();
         }
     }
 
-    fn held(&self) -> usize {
+    fn buffered(&self) -> usize {
         self.header.as_ref().map_or(0, Vec::len)
     }
 

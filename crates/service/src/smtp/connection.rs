@@ -107,12 +107,12 @@ impl Handler for SmtpHandler {
 
     async fn body(&mut self, piece: Bytes) {
         if let Some(message) = &mut self.message {
-            message.take(piece).await;
+            message.feed(piece).await;
         }
     }
 
-    fn held(&self) -> usize {
-        self.message.as_ref().map_or(0, IncomingMessage::held)
+    fn buffered(&self) -> usize {
+        self.message.as_ref().map_or(0, IncomingMessage::buffered)
     }
 
     fn poll_revoked(&mut self, cx: &mut Context<'_>) -> Poll<()> {

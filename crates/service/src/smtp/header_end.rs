@@ -46,7 +46,7 @@ impl HeaderEnd {
     }
 
     /// The bytes that are held back.
-    pub(crate) fn held(&self) -> usize {
+    pub(crate) fn buffered(&self) -> usize {
         self.held.len()
     }
 
@@ -187,6 +187,6 @@ mod tests {
         let piece = Bytes::from(vec![b'x'; MAX_CHECKED - 1]);
         assert_eq!(end.feed(piece.clone()).concat(), b"");
         assert!(end.feed(piece).concat().starts_with(b"\r\nxx"));
-        assert_eq!(end.held(), 0);
+        assert_eq!(end.buffered(), 0);
     }
 }

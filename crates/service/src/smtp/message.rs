@@ -81,19 +81,25 @@ impl IncomingMessage {
     }
 
     /// The octets in memory that the store's engine does not have yet.
-    pub(crate) fn held(&self) -> usize {
-        let by_writers: usize = self.writers.iter().map(|writer| writer.held()).sum();
-        let of_line = self.header_end.as_ref().map_or(0, HeaderEnd::held);
-        let for_completion = self.completion.as_ref().map_or(0, HeaderCompletion::held);
-        let for_scan = self.text_scan.as_ref().map_or(0, |scan| scan.held());
-        let in_copy = self.outgoing_copy.as_ref().map_or(0, OutgoingCopy::held);
-        let of_header = self.header_copy.as_ref().map_or(0, HeaderCopy::held);
+    pub(crate) fn buffered(&self) -> usize {
+        let by_writers: usize = self.writers.iter().map(|writer| writer.buffered()).sum();
+        let of_line = self.header_end.as_ref().map_or(0, HeaderEnd::buffered);
+        let for_completion = self
+            .completion
+            .as_ref()
+            .map_or(0, HeaderCompletion::buffered);
+        let for_scan = self.text_scan.as_ref().map_or(0, |scan| scan.buffered());
+        let in_copy = self
+            .outgoing_copy
+            .as_ref()
+            .map_or(0, OutgoingCopy::buffered);
+        let of_header = self.header_copy.as_ref().map_or(0, HeaderCopy::buffered);
         let copied = in_copy + of_header;
         by_writers + of_line + for_completion + for_scan + copied
     }
 
     /// Takes a piece as it was received; [`IncomingMessage::finish`] returns a failure.
-    pub(crate) async fn take(&mut self, piece: Bytes) {
+    pub(crate) async fn feed(&mut self, piece: Bytes) {
         self.size += piece.len() as u64;
         let taken = self.take_piece(piece).await;
         self.keep_error(taken);
@@ -118,11 +124,11 @@ impl IncomingMessage {
     }
 
     async fn take_text(&mut self, piece: Bytes) -> StoreResult<()> {
-        let header_end = self.scan.take(&piece);
+        let header_end = self.scan.feed(&piece);
         let Some(completion) = &mut self.completion else {
             return self.write(piece).await;
         };
-        let Some(ready) = completion.take(piece, header_end, self.scan.seen()) else {
+        let Some(ready) = completion.feed(piece, header_end, self.scan.seen()) else {
             return Ok(());
         };
         self.completion = None;
@@ -138,18 +144,18 @@ impl IncomingMessage {
             return Ok(());
         }
         if let Some(sizer) = &mut self.sizer {
-            sizer.take(&piece);
+            sizer.feed(&piece);
         }
         if let Some(text_scan) = &mut self.text_scan {
-            text_scan.take(&piece);
+            text_scan.feed(&piece);
         }
         // The first line, `Return-Path`, is not sent. It does not matter here: trace fields are not
         // signed.
         if let Some(copy) = &mut self.outgoing_copy {
-            copy.take(&piece);
+            copy.feed(&piece);
         }
         if let Some(header) = &mut self.header_copy {
-            header.take(&piece);
+            header.feed(&piece);
         }
         self.kept += piece.len() as u64;
         for writer in &mut self.writers {

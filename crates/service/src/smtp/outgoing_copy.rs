@@ -38,7 +38,7 @@ impl OutgoingCopy {
         }
     }
 
-    pub(super) fn take(&mut self, piece: &Bytes) {
+    pub(super) fn feed(&mut self, piece: &Bytes) {
         if let Some(text) = &mut self.text
             && text.len() + piece.len() <= LARGEST
         {
@@ -46,14 +46,14 @@ impl OutgoingCopy {
         }
         let before = self.text.take().unwrap_or_default();
         if let Some(signer) = &mut self.signer {
-            signer.take(&self.folder.feed(before.into()));
-            signer.take(&self.folder.feed(piece.clone()));
+            signer.feed(&self.folder.feed(before.into()));
+            signer.feed(&self.folder.feed(piece.clone()));
         }
     }
 
     /// The octets in memory.
-    pub(super) fn held(&self) -> usize {
-        let by_signer = self.signer.as_ref().map_or(0, |signer| signer.held());
+    pub(super) fn buffered(&self) -> usize {
+        let by_signer = self.signer.as_ref().map_or(0, |signer| signer.buffered());
         self.text.as_ref().map_or(0, Vec::len) + by_signer
     }
 
@@ -77,18 +77,18 @@ mod tests {
     #[test]
     fn a_small_text_is_kept_and_a_large_one_dropped() {
         let mut copy = OutgoingCopy::new(false);
-        copy.take(&vec![b'x'; LARGEST - 1].into());
-        copy.take(&"y".into());
-        assert_eq!(copy.held(), LARGEST);
+        copy.feed(&vec![b'x'; LARGEST - 1].into());
+        copy.feed(&"y".into());
+        assert_eq!(copy.buffered(), LARGEST);
         let texts = copy.finish();
         assert!(texts.whole.unwrap().ends_with(b"xy"));
         assert!(texts.to_sign.is_none());
 
         let mut copy = OutgoingCopy::new(false);
-        copy.take(&vec![b'x'; LARGEST].into());
-        copy.take(&"y".into());
-        copy.take(&"z".into());
-        assert_eq!(copy.held(), 0);
+        copy.feed(&vec![b'x'; LARGEST].into());
+        copy.feed(&"y".into());
+        copy.feed(&"z".into());
+        assert_eq!(copy.buffered(), 0);
         assert!(copy.finish().whole.is_none());
     }
 
@@ -98,9 +98,9 @@ mod tests {
         let mut copy = OutgoingCopy::new(true);
         let mut signer = Signer::default();
         for piece in text.as_bytes().chunks(10_000) {
-            copy.take(&Bytes::copy_from_slice(piece));
+            copy.feed(&Bytes::copy_from_slice(piece));
         }
-        signer.take(&LineFolder::fold(text.into()));
+        signer.feed(&LineFolder::fold(text.into()));
         let hashed = copy.finish().to_sign.unwrap().hash();
         [hashed, signer.finish()].map(|hashed| format!("{hashed:?}"))
     }

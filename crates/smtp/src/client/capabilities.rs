@@ -147,9 +147,9 @@ mod tests {
         let mut reader = ReplyReader::default();
         for line in lines {
             let line = format!("250-{line}");
-            assert_eq!(reader.take(&InputLine::Whole(line.as_bytes())), Ok(None));
+            assert_eq!(reader.feed(&InputLine::Whole(line.as_bytes())), Ok(None));
         }
-        let last = reader.take(&InputLine::Whole(b"250 HELP")).unwrap();
+        let last = reader.feed(&InputLine::Whole(b"250 HELP")).unwrap();
         Capabilities::of_ehlo(&last.unwrap())
     }
 

@@ -151,7 +151,7 @@ impl Envelope {
     }
 
     /// Takes the next reply.
-    pub(super) fn take(&mut self, reply: &ServerReply) -> EnvelopeStep {
+    pub(super) fn feed(&mut self, reply: &ServerReply) -> EnvelopeStep {
         let Some(command) = self.unanswered.pop_front() else {
             return EnvelopeStep::Violation;
         };

@@ -85,7 +85,7 @@ impl LoginAttempts {
     }
 
     /// Takes the next reply.
-    pub(super) fn take(mut self, reply: &ServerReply, output: &mut Vec<u8>) -> LoginStep {
+    pub(super) fn feed(mut self, reply: &ServerReply, output: &mut Vec<u8>) -> LoginStep {
         if reply.class() == Class::Continue
             && let Some(initial) = self.initial.take()
         {

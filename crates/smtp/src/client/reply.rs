@@ -46,7 +46,7 @@ pub(super) struct ReplyReader {
 impl ReplyReader {
     /// Takes the next line; returns the reply if it is complete. A malformed line is left out, so
     /// the caller may ignore the error.
-    pub(super) fn take(&mut self, line: &InputLine<'_>) -> Result<Option<ServerReply>, ReplyError> {
+    pub(super) fn feed(&mut self, line: &InputLine<'_>) -> Result<Option<ServerReply>, ReplyError> {
         self.lines = self.lines.saturating_add(1);
         if self.lines > MOST_LINES {
             return Err(ReplyError::Endless);
@@ -89,7 +89,7 @@ impl ReplyReader {
     }
 
     /// The octets that it holds.
-    pub(super) fn held(&self) -> usize {
+    pub(super) fn buffered(&self) -> usize {
         self.text.capacity()
     }
 }
@@ -148,7 +148,7 @@ mod tests {
         lines.receive(input);
         let mut reader = ReplyReader::default();
         while let Some(line) = lines.next_line(LINE_LIMIT) {
-            match reader.take(&line) {
+            match reader.feed(&line) {
                 Ok(None) => {}
                 read => return read,
             }
@@ -214,8 +214,8 @@ mod tests {
         let mut reader = ReplyReader::default();
         let line = [b"250-".to_vec(), vec![0xff; LINE_LIMIT - 4]].concat();
         for _ in 0..MOST_LINES {
-            assert_eq!(reader.take(&InputLine::Whole(&line)), Ok(None));
+            assert_eq!(reader.feed(&InputLine::Whole(&line)), Ok(None));
         }
-        assert!(reader.held() <= 4 * KEPT, "{}", reader.held());
+        assert!(reader.buffered() <= 4 * KEPT, "{}", reader.buffered());
     }
 }

@@ -212,8 +212,8 @@ impl ProtocolSession for Session {
         Some(self.options.limits.text)
     }
 
-    fn held(&self) -> usize {
-        self.lines.held().saturating_add(self.reader.held())
+    fn buffered(&self) -> usize {
+        self.lines.buffered().saturating_add(self.reader.buffered())
     }
 
     fn next(&mut self, output: &mut Vec<u8>) -> Step<Question, Note> {
@@ -246,7 +246,7 @@ impl Session {
     /// session waits for the server.
     fn advance(&mut self, output: &mut Vec<u8>) -> Option<Moment> {
         if let Some(line) = self.lines.next_line(LINE_LIMIT) {
-            let read = self.reader.take(&line);
+            let read = self.reader.feed(&line);
             self.take_line(read, output);
             return None;
         }
@@ -535,7 +535,7 @@ impl Session {
     }
 
     fn login_answered(&mut self, login: LoginAttempts, reply: &ServerReply, output: &mut Vec<u8>) {
-        match login.take(reply, output) {
+        match login.feed(reply, output) {
             LoginStep::Continue(login) => self.state = State::Login(login),
             LoginStep::Success => self.state = State::Ready,
             LoginStep::TryLater => self.fail(Stage::Login, reply.to_remote(), output),
@@ -638,7 +638,7 @@ impl Session {
         reply: &ServerReply,
         output: &mut Vec<u8>,
     ) {
-        match envelope.take(reply) {
+        match envelope.feed(reply) {
             EnvelopeStep::Continue => {
                 envelope.send(output);
                 self.state = State::Envelope(envelope);

@@ -185,8 +185,8 @@ impl ProtocolSession for Session {
         self.facts.load = load;
     }
 
-    fn held(&self) -> usize {
-        self.lines.held()
+    fn buffered(&self) -> usize {
+        self.lines.buffered()
     }
 
     fn next(&mut self, output: &mut Vec<u8>) -> Step<Question, Note> {
@@ -433,7 +433,7 @@ impl Session {
         let used = match &mut self.state {
             State::Text(Text { ended: true, .. }) => 0,
             State::Text(text) => {
-                let (step, taken) = text.body.take(input, limits);
+                let (step, taken) = text.body.feed(input, limits);
                 piece = taken;
                 text.ended = step != TextStep::More;
                 match step {
@@ -444,7 +444,7 @@ impl Session {
             State::Chunk(chunk) => {
                 let input = at_most(input, chunk.remaining);
                 if !input.is_empty() {
-                    (_, piece) = chunk.message.body.take(input, limits);
+                    (_, piece) = chunk.message.body.feed(input, limits);
                 }
                 chunk.remaining = less(chunk.remaining, input.len());
                 input.len()

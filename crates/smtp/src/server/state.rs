@@ -372,7 +372,7 @@ impl Body {
     }
 
     /// Takes input of at most 64 KiB; returns its text, unless the message is refused already.
-    pub(crate) fn take(&mut self, input: &[u8], limits: &Limits) -> (TextStep, Option<Bytes>) {
+    pub(crate) fn feed(&mut self, input: &[u8], limits: &Limits) -> (TextStep, Option<Bytes>) {
         let mut text = Vec::with_capacity(input.len());
         let step = self.unstuffer.read(input, &mut text);
         let used = match step {

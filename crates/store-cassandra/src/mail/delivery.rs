@@ -115,7 +115,7 @@ impl IncomingMessage {
 }
 
 impl IncomingBody {
-    async fn take(&mut self, mut piece: &[u8]) -> StoreResult<()> {
+    async fn feed(&mut self, mut piece: &[u8]) -> StoreResult<()> {
         while !piece.is_empty() {
             let room = FRAME - self.plain.len();
             let (now, later) = piece.split_at(room.min(piece.len()));
@@ -522,13 +522,13 @@ impl MessageWriter for IncomingMessage {
         let had_hole = std::mem::replace(&mut self.has_hole, true);
         Box::pin(async move {
             let _guard = self.body.core.session.enter(WRITE)?;
-            self.body.take(&piece).await?;
+            self.body.feed(&piece).await?;
             self.has_hole = had_hole;
             Ok(())
         })
     }
 
-    fn held(&self) -> usize {
+    fn buffered(&self) -> usize {
         self.body.plain.capacity()
     }
 

@@ -89,7 +89,7 @@ fn signature(pieces: &[&[u8]]) -> Result<Vec<u8>, SignError> {
     let name = KeyName::new(&domain, "a").expect("a name");
     let mut signer = Signer::default();
     for piece in pieces {
-        signer.take(piece);
+        signer.feed(piece);
     }
     signer.finish().sign(&KEY, &name, UnixTime::from_micros(0))
 }

@@ -68,7 +68,7 @@ fn run(data: &[u8]) {
 fn message_id(pieces: &[&[u8]]) -> Option<String> {
     let mut scan = HeaderScan::default();
     for piece in pieces {
-        scan.take(piece);
+        scan.feed(piece);
     }
     let found = scan.message_id();
     assert!(!found.as_ref().is_some_and(|id| id.contains(['\r', '\n'])));
@@ -82,7 +82,7 @@ fn looked_at(pieces: &[&[u8]]) -> (SeenFields, Option<usize>) {
     let (mut before, mut last) = (0, None);
     let mut end = None;
     for piece in pieces {
-        let found = scan.take(piece);
+        let found = scan.feed(piece);
         if end.is_none() {
             let is_split = found == Some(0) && last == Some(b'\r');
             end = found.map(|within| before + within - usize::from(is_split));
@@ -140,11 +140,11 @@ fn submitted(pieces: &[&[u8]]) -> Vec<u8> {
     let mut scan = HeaderScan::default();
     let mut written = Vec::new();
     for piece in pieces {
-        let end = scan.take(piece);
+        let end = scan.feed(piece);
         let piece = Bytes::copy_from_slice(piece);
         match &mut held {
             Some(completion) => {
-                if let Some(ready) = completion.take(piece, end, scan.seen()) {
+                if let Some(ready) = completion.feed(piece, end, scan.seen()) {
                     held = None;
                     written.extend(ready);
                 }

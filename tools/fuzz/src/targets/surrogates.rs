@@ -70,7 +70,7 @@ fn run(data: &[u8]) {
 fn surrogate(pieces: &[&[u8]]) -> (Vec<u8>, bool) {
     let (mut surrogate, mut made) = (Surrogate::default(), Vec::new());
     for piece in pieces {
-        surrogate.take(piece, &mut made);
+        surrogate.feed(piece, &mut made);
     }
     surrogate.finish(&mut made);
     (made, surrogate.has_changed())

@@ -13,7 +13,7 @@ pub struct HeaderCopy {
 
 impl HeaderCopy {
     /// Takes the next piece; returns whether more are needed.
-    pub fn take(&mut self, piece: &[u8]) -> bool {
+    pub fn feed(&mut self, piece: &[u8]) -> bool {
         if self.is_complete {
             return false;
         }
@@ -26,7 +26,7 @@ impl HeaderCopy {
     }
 
     /// The octets in memory.
-    pub fn held(&self) -> usize {
+    pub fn buffered(&self) -> usize {
         self.octets.len()
     }
 
@@ -68,7 +68,7 @@ mod tests {
     fn copy(pieces: &[&[u8]]) -> Vec<u8> {
         let mut copy = HeaderCopy::default();
         for piece in pieces {
-            copy.take(piece);
+            copy.feed(piece);
         }
         copy.finish()
     }
@@ -92,8 +92,8 @@ mod tests {
         let lines = vec![&line[..]; 50];
         assert_eq!(copy(&lines).len(), LONGEST / line.len() * line.len());
         let mut endless = HeaderCopy::default();
-        assert!(endless.take(b"A"));
-        assert!(!endless.take(&vec![b'x'; LONGEST]));
+        assert!(endless.feed(b"A"));
+        assert!(!endless.feed(&vec![b'x'; LONGEST]));
         assert!(endless.finish().is_empty());
     }
 }

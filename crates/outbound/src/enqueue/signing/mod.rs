@@ -411,7 +411,7 @@ fn log_failure(domain: &Domain, error: &SigningError) {
 impl TextToSign {
     /// Hashes the rest of the text.
     pub fn hash(mut self) -> HashedMessage {
-        self.signer.take(&self.rest);
+        self.signer.feed(&self.rest);
         self.signer.finish()
     }
 }
