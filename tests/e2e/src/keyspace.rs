@@ -93,7 +93,7 @@ impl Keyspace {
             "1",
             &statements,
         ]);
-        run(&mut command, b"", PATIENCE).well();
+        run(&mut command, b"", PATIENCE).assert_success();
     }
 }
 

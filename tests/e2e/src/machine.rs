@@ -70,7 +70,7 @@ impl Machine {
     /// If they fail.
     #[track_caller]
     pub fn typed(&self, lines: &str) -> String {
-        String::from_utf8(self.run(lines).well().stdout).expect("text")
+        String::from_utf8(self.run(lines).assert_success().stdout).expect("text")
     }
 
     /// Types a line into a terminal, and the answers to its questions. Its standard output is what

@@ -31,9 +31,9 @@ impl ProgramResult {
     #[track_caller]
     #[expect(
         clippy::return_self_not_must_use,
-        reason = "often all that counts is that it ended well"
+        reason = "often all that counts is that it succeeded"
     )]
-    pub fn well(self) -> Self {
+    pub fn assert_success(self) -> Self {
         let stdout = String::from_utf8_lossy(&self.stdout);
         assert!(
             self.status.success(),
@@ -206,7 +206,8 @@ mod tests {
 
     #[test]
     fn a_program_gets_its_input_and_gives_its_output() {
-        let ended = run(&mut Command::new("cat"), b"octets", Duration::from_secs(10)).well();
+        let ended =
+            run(&mut Command::new("cat"), b"octets", Duration::from_secs(10)).assert_success();
         assert_eq!(ended.stdout, b"octets");
     }
 

@@ -108,7 +108,7 @@ impl Server {
         if keyspace.as_ref().is_some_and(|keyspace| keyspace.is_new) {
             let mut command = settings::command();
             command.args(["store", "init", "--config", &file]);
-            run(&mut command, b"", keyspace::MAKING).well();
+            run(&mut command, b"", keyspace::MAKING).assert_success();
         }
         let arguments = ["serve", "--config", &file].map(str::to_owned);
         Self::launch(
@@ -141,7 +141,7 @@ impl Server {
         if is_migrated {
             let mut migrate = settings::command();
             migrate.args(["store", "migrate", "--yes", "--config", &file]);
-            run(&mut migrate, b"", keyspace::MAKING).well();
+            run(&mut migrate, b"", keyspace::MAKING).assert_success();
         }
         let arguments = ["serve", "--config", &file].map(str::to_owned);
         Self::launch(settings::binary(), folder, offset, arguments.into(), None)
@@ -238,7 +238,7 @@ impl Server {
     /// As above.
     #[track_caller]
     pub fn answer(&self, words: &[&str], input: &str) -> String {
-        let ended = self.command(words, input).well();
+        let ended = self.command(words, input).assert_success();
         String::from_utf8_lossy(&ended.stdout).into_owned()
     }
 

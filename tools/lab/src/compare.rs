@@ -13,7 +13,7 @@ pub(crate) fn run() -> Result<()> {
         "--package",
         "cassmail-e2e",
         "--test",
-        "enclosed",
+        "servers",
         "compared",
     ];
     let mut command = cargo(&words);

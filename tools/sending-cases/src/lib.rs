@@ -6,7 +6,7 @@
 //!
 //! | test | sender | servers | checks |
 //! |---|---|---|---|
-//! | `tests/e2e/tests/enclosed/compared/sending` | Postfix | on sockets | `postfix.txt` is right |
+//! | `tests/e2e/tests/servers/compared/sending` | Postfix | on sockets | `postfix.txt` is right |
 //! | the same | the binary | on sockets | each difference has a reason |
 //! | `crates/service/tests/service/beside_postfix` | the service | in memory | the same |
 //!

@@ -8,25 +8,25 @@ use cassmail_store::{
     NewAccount, Profile, Quota,
 };
 
-use crate::Bench;
+use crate::Fixture;
 use crate::addresses::{put_alias, resolve};
-use crate::bench::{cancelled_after, credentials, kind, new_account, submit, together};
-use crate::fixtures::{TIMEOUT, address, delivery, hello, noise, owner, text};
+use crate::fixture::{cancelled_after, credentials, kind, new_account, submit, together};
+use crate::samples::{TIMEOUT, address, delivery, hello, noise, owner, text};
 
 /// Accounts::create_account: enabled, with an empty maildrop.
-pub async fn a_new_account_is_enabled_and_empty(bench: Bench) {
+pub async fn a_new_account_is_enabled_and_empty(fixture: Fixture) {
     let new = new_account("alice@example.org", "first");
-    let alice = bench.store().create_account(new.clone()).await.unwrap();
-    let (profile, found) = bench.store().account(alice).await.unwrap().unwrap();
+    let alice = fixture.store().create_account(new.clone()).await.unwrap();
+    let (profile, found) = fixture.store().account(alice).await.unwrap().unwrap();
     let expected = Profile::new(new.address, new.created_at);
     assert_eq!(profile, expected);
     assert_eq!(found, new.credentials);
-    assert!(bench.list(alice).await.is_empty());
+    assert!(fixture.list(alice).await.is_empty());
 }
 
 /// Accounts::create_account: a disabled account never exists in another state, not even for a
 /// moment.
-pub async fn a_new_account_has_the_requested_state_and_quota(bench: Bench) {
+pub async fn a_new_account_has_the_requested_state_and_quota(fixture: Fixture) {
     let new = NewAccount {
         state: AccountState::Disabled,
         quota: Quota {
@@ -36,51 +36,51 @@ pub async fn a_new_account_has_the_requested_state_and_quota(bench: Bench) {
         awaits_import: true,
         ..new_account("alice@example.org", "first")
     };
-    let alice = bench.store().create_account(new.clone()).await.unwrap();
-    let (profile, _) = bench.store().account(alice).await.unwrap().unwrap();
+    let alice = fixture.store().create_account(new.clone()).await.unwrap();
+    let (profile, _) = fixture.store().account(alice).await.unwrap().unwrap();
     assert_eq!(profile, new.profile());
 }
 
 /// Accounts::create_account: ids are derived from address and generation, so two nodes create the
 /// same one.
-pub async fn an_account_id_depends_on_address_and_generation(bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn an_account_id_depends_on_address_and_generation(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     assert_eq!(alice, AccountId::of(&address("alice@example.org"), 1));
 }
 
 /// Accounts::create_account, Retry.
-pub async fn creating_again_with_the_same_credentials_returns_the_same_account(bench: Bench) {
-    let first = bench.account("alice").await;
-    bench.deliver(first, hello()).await;
-    let second = bench.account("alice").await;
+pub async fn creating_again_with_the_same_credentials_returns_the_same_account(fixture: Fixture) {
+    let first = fixture.account("alice").await;
+    fixture.deliver(first, hello()).await;
+    let second = fixture.account("alice").await;
     assert_eq!(first, second);
-    assert_eq!(bench.ids(first).await.len(), 1);
+    assert_eq!(fixture.ids(first).await.len(), 1);
 }
 
 /// Accounts::create_account, Errors.
-pub async fn creating_again_with_other_credentials_is_a_conflict(bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn creating_again_with_other_credentials_is_a_conflict(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     let other = new_account("alice@example.org", "second");
-    let created = bench.store().create_account(other).await;
+    let created = fixture.store().create_account(other).await;
     assert_eq!(kind(created), ErrorKind::Conflict);
-    assert!(credentials_of(&bench, alice).await == Some(credentials("first")));
+    assert!(credentials_of(&fixture, alice).await == Some(credentials("first")));
 }
 
 /// Accounts::create_account, Errors.
-pub async fn creating_an_account_at_an_alias_is_a_conflict(bench: Bench) {
-    put_alias(&bench, "alice", &["bob@example.org"]).await;
+pub async fn creating_an_account_at_an_alias_is_a_conflict(fixture: Fixture) {
+    put_alias(&fixture, "alice", &["bob@example.org"]).await;
     let new = new_account("alice@example.org", "first");
-    let created = bench.store().create_account(new).await;
+    let created = fixture.store().create_account(new).await;
     assert_eq!(kind(created), ErrorKind::Conflict);
-    let entry = resolve(&bench, "alice@example.org").await;
+    let entry = resolve(&fixture, "alice@example.org").await;
     assert!(matches!(entry, Some(AddressEntry::Alias { .. })));
 }
 
 /// Accounts::create_account, Cancel.
-pub async fn a_cancelled_creation_can_be_repeated(bench: Bench) {
+pub async fn a_cancelled_creation_can_be_repeated(fixture: Fixture) {
     for polls in 0..4 {
         let text = format!("user{polls}@example.org");
-        let store = bench.store();
+        let store = fixture.store();
         let creation = store.create_account(new_account(&text, "first"));
         let _ = cancelled_after(polls, creation).await;
         let again = store.create_account(new_account(&text, "first")).await;
@@ -89,9 +89,9 @@ pub async fn a_cancelled_creation_can_be_repeated(bench: Bench) {
 }
 
 /// Accounts::create_account, Retry: also while the first call is still running.
-pub async fn two_equal_creations_at_once_create_one_account(bench: Bench) {
+pub async fn two_equal_creations_at_once_create_one_account(fixture: Fixture) {
     let creations = (0..2).map(|_| {
-        let store = bench.store();
+        let store = fixture.store();
         async move {
             let new = new_account("alice@example.org", "first");
             store.create_account(new).await
@@ -104,151 +104,151 @@ pub async fn two_equal_creations_at_once_create_one_account(bench: Bench) {
 }
 
 /// Accounts::create_account: many accounts that are created at once all exist.
-pub async fn many_accounts_created_at_once_all_exist(bench: Bench) {
-    let ids = bench.accounts(100).await;
+pub async fn many_accounts_created_at_once_all_exist(fixture: Fixture) {
+    let ids = fixture.accounts(100).await;
     for id in ids {
-        assert!(bench.store().account(id).await.unwrap().is_some());
+        assert!(fixture.store().account(id).await.unwrap().is_some());
     }
 }
 
 /// Accounts: an address that is created again belongs to a new account, and starts empty.
-pub async fn a_re_created_address_starts_empty(bench: Bench) {
-    let first = bench.account("alice").await;
-    bench.deliver(first, hello()).await;
-    remove_account(&bench, "alice").await;
-    let second = bench.account("alice").await;
+pub async fn a_re_created_address_starts_empty(fixture: Fixture) {
+    let first = fixture.account("alice").await;
+    fixture.deliver(first, hello()).await;
+    remove_account(&fixture, "alice").await;
+    let second = fixture.account("alice").await;
     assert_ne!(first, second);
-    assert!(bench.list(second).await.is_empty());
-    assert!(bench.list(first).await.is_empty());
-    let mail = bench.deliver(second, hello()).await;
-    assert_eq!(bench.ids(second).await, [mail]);
-    assert!(bench.list(first).await.is_empty());
+    assert!(fixture.list(second).await.is_empty());
+    assert!(fixture.list(first).await.is_empty());
+    let mail = fixture.deliver(second, hello()).await;
+    assert_eq!(fixture.ids(second).await, [mail]);
+    assert!(fixture.list(first).await.is_empty());
 }
 
 /// Accounts: generations only grow, also when the address was an alias in between.
-pub async fn generations_only_grow(bench: Bench) {
-    bench.account("alice").await;
-    remove_account(&bench, "alice").await;
-    assert_eq!(generation(&bench, "alice").await, 1);
-    put_alias(&bench, "alice", &["bob@example.org"]).await;
-    assert_eq!(generation(&bench, "alice").await, 1);
+pub async fn generations_only_grow(fixture: Fixture) {
+    fixture.account("alice").await;
+    remove_account(&fixture, "alice").await;
+    assert_eq!(generation(&fixture, "alice").await, 1);
+    put_alias(&fixture, "alice", &["bob@example.org"]).await;
+    assert_eq!(generation(&fixture, "alice").await, 1);
     let alias = address("alice@example.org");
-    bench.store().remove_alias(alias.clone()).await.unwrap();
-    assert_eq!(generation(&bench, "alice").await, 1);
-    assert_eq!(bench.account("alice").await, AccountId::of(&alias, 2));
-    remove_account(&bench, "alice").await;
-    assert_eq!(bench.account("alice").await, AccountId::of(&alias, 3));
+    fixture.store().remove_alias(alias.clone()).await.unwrap();
+    assert_eq!(generation(&fixture, "alice").await, 1);
+    assert_eq!(fixture.account("alice").await, AccountId::of(&alias, 2));
+    remove_account(&fixture, "alice").await;
+    assert_eq!(fixture.account("alice").await, AccountId::of(&alias, 3));
 }
 
 /// Accounts::remove_account, Promise: no login succeeds.
-pub async fn a_removed_account_cannot_be_found(bench: Bench) {
-    let alice = bench.account("alice").await;
-    remove_account(&bench, "alice").await;
-    assert!(bench.store().account(alice).await.unwrap().is_none());
-    let entry = resolve(&bench, "alice@example.org").await;
+pub async fn a_removed_account_cannot_be_found(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    remove_account(&fixture, "alice").await;
+    assert!(fixture.store().account(alice).await.unwrap().is_none());
+    let entry = resolve(&fixture, "alice@example.org").await;
     assert_eq!(entry, Some(AddressEntry::Removed { generation: 1 }));
 }
 
 /// Accounts::remove_account with Maildrops::list: an account that does not exist has no messages.
-pub async fn a_removed_account_has_no_messages(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let id = bench.deliver(alice, hello()).await;
-    remove_account(&bench, "alice").await;
-    assert!(bench.list(alice).await.is_empty());
-    let opened = bench.store().open(alice, id).await;
+pub async fn a_removed_account_has_no_messages(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let id = fixture.deliver(alice, hello()).await;
+    remove_account(&fixture, "alice").await;
+    assert!(fixture.list(alice).await.is_empty());
+    let opened = fixture.store().open(alice, id).await;
     assert_eq!(kind(opened), ErrorKind::Missing);
 }
 
 /// Accounts::remove_account, Promise: no mail is delivered, not even a message that was being
 /// received.
-pub async fn nothing_is_delivered_to_a_removed_account(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let bob = bench.account("bob").await;
-    remove_account(&bench, "alice").await;
+pub async fn nothing_is_delivered_to_a_removed_account(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let bob = fixture.account("bob").await;
+    remove_account(&fixture, "alice").await;
     let owners = vec![owner(alice), owner(bob)];
-    let id = bench.deliver_to(owners, hello()).await;
-    assert!(bench.list(alice).await.is_empty());
-    assert_eq!(bench.ids(bob).await, [id]);
-    let again = bench.account("alice").await;
-    assert!(bench.list(again).await.is_empty());
+    let id = fixture.deliver_to(owners, hello()).await;
+    assert!(fixture.list(alice).await.is_empty());
+    assert_eq!(fixture.ids(bob).await, [id]);
+    let again = fixture.account("alice").await;
+    assert!(fixture.list(again).await.is_empty());
 }
 
 /// MessageWriter::commit, Errors: a message without owners is refused and leaves nothing, whatever
 /// its size. Without the error it would be acknowledged and lost.
-pub async fn a_message_whose_last_owner_was_removed_is_missing(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let bob = bench.account("bob").await;
+pub async fn a_message_whose_last_owner_was_removed_is_missing(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let bob = fixture.account("bob").await;
     let mut writers = Vec::new();
     for body in [hello(), noise(300_000, 1)] {
-        let id = bench.mint();
-        let mut writer = bench.store().begin(id).await.unwrap();
+        let id = fixture.mint();
+        let mut writer = fixture.store().begin(id).await.unwrap();
         writer.write(body).await.unwrap();
         writers.push((id, writer));
     }
-    remove_account(&bench, "alice").await;
+    remove_account(&fixture, "alice").await;
     for (id, writer) in writers {
         let committed = writer.commit(delivery(id, vec![owner(alice)]), TIMEOUT);
         assert_eq!(kind(committed.await), ErrorKind::Missing);
         // Another body under this ID is no conflict.
-        let other = submit(&*bench.store(), id, &[text(100)], vec![owner(bob)]).await;
+        let other = submit(&*fixture.store(), id, &[text(100)], vec![owner(bob)]).await;
         assert_eq!(other.unwrap(), id);
     }
-    let none = submit(&*bench.store(), bench.mint(), &[hello()], Vec::new()).await;
+    let none = submit(&*fixture.store(), fixture.mint(), &[hello()], Vec::new()).await;
     assert_eq!(kind(none), ErrorKind::Missing);
 }
 
 /// Accounts::remove_account: other owners keep their mail.
-pub async fn removing_an_account_leaves_the_mail_of_other_owners(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let bob = bench.account("bob").await;
+pub async fn removing_an_account_leaves_the_mail_of_other_owners(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let bob = fixture.account("bob").await;
     let owners = vec![owner(alice), owner(bob)];
-    let id = bench.deliver_to(owners, hello()).await;
-    remove_account(&bench, "alice").await;
-    assert_eq!(bench.ids(bob).await, [id]);
-    assert_eq!(bench.read(bob, id).await, hello());
+    let id = fixture.deliver_to(owners, hello()).await;
+    remove_account(&fixture, "alice").await;
+    assert_eq!(fixture.ids(bob).await, [id]);
+    assert_eq!(fixture.read(bob, id).await, hello());
 }
 
 /// Accounts::remove_account, Retry.
-pub async fn removing_an_account_again_is_missing(bench: Bench) {
-    bench.account("alice").await;
-    remove_account(&bench, "alice").await;
-    let store = bench.store();
+pub async fn removing_an_account_again_is_missing(fixture: Fixture) {
+    fixture.account("alice").await;
+    remove_account(&fixture, "alice").await;
+    let store = fixture.store();
     let again = store.remove_account(address("alice@example.org"));
     assert_eq!(kind(again.await), ErrorKind::Missing);
 }
 
 /// Accounts::remove_account, Errors.
-pub async fn removing_an_address_without_an_account_is_missing(bench: Bench) {
-    put_alias(&bench, "sales", &["bob@example.org"]).await;
+pub async fn removing_an_address_without_an_account_is_missing(fixture: Fixture) {
+    put_alias(&fixture, "sales", &["bob@example.org"]).await;
     for text in ["sales@example.org", "unknown@example.org"] {
-        let removed = bench.store().remove_account(address(text)).await;
+        let removed = fixture.store().remove_account(address(text)).await;
         assert_eq!(kind(removed), ErrorKind::Missing);
     }
-    let entry = resolve(&bench, "sales@example.org").await;
+    let entry = resolve(&fixture, "sales@example.org").await;
     assert!(matches!(entry, Some(AddressEntry::Alias { .. })));
 }
 
 /// Accounts::account: read again each time, a change takes effect at once.
-pub async fn changed_credentials_take_effect_at_once(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let store = bench.store();
+pub async fn changed_credentials_take_effect_at_once(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let store = fixture.store();
     let without_scram = Credentials {
         scram_sha_256: None,
         ..credentials("third")
     };
     for new in [credentials("second"), without_scram] {
         store.put_credentials(alice, new.clone()).await.unwrap();
-        assert!(credentials_of(&bench, alice).await == Some(new));
+        assert!(credentials_of(&fixture, alice).await == Some(new));
     }
     let (profile, _) = store.account(alice).await.unwrap().unwrap();
     assert_eq!(profile.state, AccountState::Enabled);
 }
 
 /// Accounts::account: read again each time, a change takes effect at once.
-pub async fn a_changed_state_takes_effect_at_once(bench: Bench) {
-    let alice = bench.account("alice").await;
-    bench.deliver(alice, hello()).await;
-    let store = bench.store();
+pub async fn a_changed_state_takes_effect_at_once(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    fixture.deliver(alice, hello()).await;
+    let store = fixture.store();
     let (mut profile, _) = store.account(alice).await.unwrap().unwrap();
     for state in [AccountState::Disabled, AccountState::Enabled] {
         profile.state = state;
@@ -258,14 +258,14 @@ pub async fn a_changed_state_takes_effect_at_once(bench: Bench) {
         let (found, _) = store.account(alice).await.unwrap().unwrap();
         assert_eq!(found, profile);
     }
-    assert_eq!(bench.ids(alice).await.len(), 1, "what is there stays");
-    assert!(credentials_of(&bench, alice).await == Some(credentials("first")));
+    assert_eq!(fixture.ids(alice).await.len(), 1, "what is there stays");
+    assert!(credentials_of(&fixture, alice).await == Some(credentials("first")));
 }
 
 /// Accounts::put_credentials and Accounts::put_profile, Retry.
-pub async fn a_repeated_change_of_an_account_is_harmless(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let store = bench.store();
+pub async fn a_repeated_change_of_an_account_is_harmless(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let store = fixture.store();
     let (mut profile, _) = store.account(alice).await.unwrap().unwrap();
     profile.state = AccountState::Disabled;
     for _ in 0..2 {
@@ -278,11 +278,11 @@ pub async fn a_repeated_change_of_an_account_is_harmless(bench: Bench) {
 }
 
 /// Accounts::put_credentials and Accounts::put_profile, Errors.
-pub async fn changing_an_account_that_does_not_exist_is_missing(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let store = bench.store();
+pub async fn changing_an_account_that_does_not_exist_is_missing(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let store = fixture.store();
     let (profile, _) = store.account(alice).await.unwrap().unwrap();
-    remove_account(&bench, "alice").await;
+    remove_account(&fixture, "alice").await;
     let changed = store.put_credentials(alice, credentials("second")).await;
     assert_eq!(kind(changed), ErrorKind::Missing);
     let changed = store.put_profile(alice, profile).await;
@@ -298,44 +298,44 @@ fn upgraded(password: &str) -> Credentials {
 }
 
 /// Accounts::upgrade_credentials, Promise and Retry.
-pub async fn an_upgrade_replaces_the_credentials_that_it_is_based_on(bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn an_upgrade_replaces_the_credentials_that_it_is_based_on(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     for _ in 0..2 {
-        let store = bench.store();
+        let store = fixture.store();
         let upgrade = store.upgrade_credentials(alice, credentials("first"), upgraded("first"));
         upgrade.await.unwrap();
-        assert!(credentials_of(&bench, alice).await == Some(upgraded("first")));
+        assert!(credentials_of(&fixture, alice).await == Some(upgraded("first")));
     }
 }
 
 /// Accounts::upgrade_credentials, Promise: a change that came before is not undone.
-pub async fn an_upgrade_of_credentials_that_were_changed_does_nothing(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let store = bench.store();
+pub async fn an_upgrade_of_credentials_that_were_changed_does_nothing(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let store = fixture.store();
     let second = credentials("second");
     store.put_credentials(alice, second.clone()).await.unwrap();
     let upgrade = store.upgrade_credentials(alice, credentials("first"), upgraded("first"));
     upgrade.await.unwrap();
-    assert!(credentials_of(&bench, alice).await == Some(second));
+    assert!(credentials_of(&fixture, alice).await == Some(second));
 }
 
 /// Accounts::upgrade_credentials, Promise: a change that comes later is not undone.
-pub async fn a_change_after_an_upgrade_stays(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let store = bench.store();
+pub async fn a_change_after_an_upgrade_stays(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let store = fixture.store();
     let upgrade = store.upgrade_credentials(alice, credentials("first"), upgraded("first"));
     upgrade.await.unwrap();
     let second = credentials("second");
     store.put_credentials(alice, second.clone()).await.unwrap();
-    assert!(credentials_of(&bench, alice).await == Some(second));
+    assert!(credentials_of(&fixture, alice).await == Some(second));
 }
 
 /// Accounts::upgrade_credentials, Promise: nor is one that comes at the same time.
-pub async fn a_change_at_the_same_time_as_upgrades_stays(bench: Bench) {
+pub async fn a_change_at_the_same_time_as_upgrades_stays(fixture: Fixture) {
     for turn in 0..4 {
-        let alice = bench.account(&format!("alice{turn}")).await;
+        let alice = fixture.account(&format!("alice{turn}")).await;
         let change = |which: usize| {
-            let store = bench.store();
+            let store = fixture.store();
             async move {
                 let first = credentials("first");
                 match which {
@@ -351,23 +351,23 @@ pub async fn a_change_at_the_same_time_as_upgrades_stays(bench: Bench) {
         for changed in together((0..3).map(change)).await {
             changed.unwrap();
         }
-        assert!(credentials_of(&bench, alice).await == Some(credentials("second")));
+        assert!(credentials_of(&fixture, alice).await == Some(credentials("second")));
     }
 }
 
 /// Accounts::upgrade_credentials, Errors.
-pub async fn upgrading_an_account_that_does_not_exist_is_missing(bench: Bench) {
-    let alice = bench.account("alice").await;
-    remove_account(&bench, "alice").await;
-    let store = bench.store();
+pub async fn upgrading_an_account_that_does_not_exist_is_missing(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    remove_account(&fixture, "alice").await;
+    let store = fixture.store();
     let upgrade = store.upgrade_credentials(alice, credentials("first"), upgraded("first"));
     assert_eq!(kind(upgrade.await), ErrorKind::Missing);
     assert!(store.account(alice).await.unwrap().is_none());
 }
 
 /// Accounts::put_credentials: all fields of the credentials are stored.
-pub async fn app_passwords_are_stored_unchanged(bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn app_passwords_are_stored_unchanged(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     let made = |name: &str, services: &[LoginService]| AppPassword {
         name: name.to_owned(),
         services: services.to_vec(),
@@ -380,42 +380,42 @@ pub async fn app_passwords_are_stored_unchanged(bench: Bench) {
         made("phone", &[LoginService::Pop3, LoginService::Submission]),
         made("drucker \u{fc}ber \"Eck\"", &[LoginService::Submission]),
     ];
-    let store = bench.store();
+    let store = fixture.store();
     for new in [with_some, credentials("first")] {
         store.put_credentials(alice, new.clone()).await.unwrap();
-        assert!(credentials_of(&bench, alice).await == Some(new));
+        assert!(credentials_of(&fixture, alice).await == Some(new));
     }
 }
 
 /// Accounts::account: of an account that does not exist.
-pub async fn an_account_that_was_never_created_is_none(bench: Bench) {
+pub async fn an_account_that_was_never_created_is_none(fixture: Fixture) {
     let never = AccountId::of(&address("alice@example.org"), 1);
-    assert!(bench.store().account(never).await.unwrap().is_none());
+    assert!(fixture.store().account(never).await.unwrap().is_none());
 }
 
 /// Maildrops::list, Promise: an account that does not exist has no messages.
-pub async fn an_account_that_was_never_created_has_no_messages(bench: Bench) {
+pub async fn an_account_that_was_never_created_has_no_messages(fixture: Fixture) {
     let never = AccountId::of(&address("alice@example.org"), 1);
-    assert!(bench.list(never).await.is_empty());
-    let id = bench.mint();
-    let opened = bench.store().open(never, id).await;
+    assert!(fixture.list(never).await.is_empty());
+    let id = fixture.mint();
+    let opened = fixture.store().open(never, id).await;
     assert_eq!(kind(opened), ErrorKind::Missing);
-    let store = bench.store();
+    let store = fixture.store();
     let _ = submit(&*store, id, &[hello()], vec![owner(never)]).await;
-    assert!(bench.list(never).await.is_empty());
+    assert!(fixture.list(never).await.is_empty());
 }
 
-pub(crate) async fn remove_account(bench: &Bench, name: &str) {
+pub(crate) async fn remove_account(fixture: &Fixture, name: &str) {
     let gone = address(&format!("{name}@example.org"));
-    bench.store().remove_account(gone).await.unwrap();
+    fixture.store().remove_account(gone).await.unwrap();
 }
 
-async fn generation(bench: &Bench, name: &str) -> u64 {
-    let entry = resolve(bench, &format!("{name}@example.org")).await;
+async fn generation(fixture: &Fixture, name: &str) -> u64 {
+    let entry = resolve(fixture, &format!("{name}@example.org")).await;
     entry.expect("records are never dropped").generation()
 }
 
-async fn credentials_of(bench: &Bench, id: AccountId) -> Option<Credentials> {
-    let found = bench.store().account(id).await.unwrap();
+async fn credentials_of(fixture: &Fixture, id: AccountId) -> Option<Credentials> {
+    let found = fixture.store().account(id).await.unwrap();
     found.map(|(_, credentials)| credentials)
 }

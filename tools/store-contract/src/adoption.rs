@@ -8,39 +8,39 @@ use cassmail_store::{
     Profile, Records as _,
 };
 
-use crate::Bench;
+use crate::Fixture;
 use crate::addresses::{domain, put_alias, resolve};
-use crate::bench::{cancelled_after, credentials, kind, new_account, submit, together};
-use crate::fixtures::{address, hello, owner};
+use crate::fixture::{cancelled_after, credentials, kind, new_account, submit, together};
+use crate::samples::{address, hello, owner};
 
 /// Accounts::records, Promise: consecutive pages.
-pub async fn pages_of_records_have_every_address_once(bench: Bench) {
-    bench.accounts(25).await;
-    put_alias(&bench, "sales", &["user1@example.org"]).await;
+pub async fn pages_of_records_have_every_address_once(fixture: Fixture) {
+    fixture.accounts(25).await;
+    put_alias(&fixture, "sales", &["user1@example.org"]).await;
     let other = new_account("user1@example.net", "first");
-    bench.store().create_account(other).await.unwrap();
+    fixture.store().create_account(other).await.unwrap();
     for limit in [1, 4, 10, 100] {
-        let records = records(&bench, limit).await;
+        let records = records(&fixture, limit).await;
         let addresses: BTreeSet<_> = records.iter().map(|(address, _)| address.clone()).collect();
         assert_eq!(addresses.len(), 27, "in pages of {limit}");
         assert_eq!(records.len(), 27, "in pages of {limit}");
     }
-    for (address, entry) in records(&bench, 10).await {
-        assert_eq!(bench.store().resolve(address).await.unwrap(), Some(entry));
+    for (address, entry) in records(&fixture, 10).await {
+        assert_eq!(fixture.store().resolve(address).await.unwrap(), Some(entry));
     }
 }
 
 /// Accounts::records: removed addresses, and those of domains that are not served.
-pub async fn records_of_removed_addresses_and_domains_are_listed(bench: Bench) {
-    let store = bench.store();
+pub async fn records_of_removed_addresses_and_domains_are_listed(fixture: Fixture) {
+    let store = fixture.store();
     let entry = DomainEntry::new(domain("example.org"));
     store.put_record(&entry).await.unwrap();
-    bench.account("alice").await;
-    bench.account("bob").await;
+    fixture.account("alice").await;
+    fixture.account("bob").await;
     store.remove_account(alice()).await.unwrap();
     let removed = store.remove_record::<DomainEntry>(&entry.name).await;
     removed.unwrap();
-    let found: BTreeSet<_> = records(&bench, 10)
+    let found: BTreeSet<_> = records(&fixture, 10)
         .await
         .into_iter()
         .map(|(address, entry)| (address.to_string(), entry.is_in_use()))
@@ -51,56 +51,56 @@ pub async fn records_of_removed_addresses_and_domains_are_listed(bench: Bench) {
 }
 
 /// Accounts::adopt, Promise: the generation, the profile and the credentials.
-pub async fn an_adopted_account_keeps_generation_profile_and_credentials(bench: Bench) {
-    let id = adopt_alice(&bench, 3).await;
+pub async fn an_adopted_account_keeps_generation_profile_and_credentials(fixture: Fixture) {
+    let id = adopt_alice(&fixture, 3).await;
     let entry = AddressEntry::Account { id, generation: 3 };
-    assert_eq!(resolve(&bench, "alice@example.org").await, Some(entry));
-    let (profile, found) = bench.store().account(id).await.unwrap().unwrap();
+    assert_eq!(resolve(&fixture, "alice@example.org").await, Some(entry));
+    let (profile, found) = fixture.store().account(id).await.unwrap().unwrap();
     assert_eq!(profile, alices_profile(AccountState::Enabled));
     assert!(found == credentials("first"));
-    assert_eq!(in_use(&bench).await, 1);
+    assert_eq!(in_use(&fixture).await, 1);
 }
 
 /// Accounts::adopt: with an empty maildrop, which accepts mail.
-pub async fn an_adopted_account_starts_empty_and_gets_mail(bench: Bench) {
-    let id = adopt_alice(&bench, 3).await;
-    assert!(bench.list(id).await.is_empty());
-    let message = bench.mint();
-    let sent = submit(&*bench.store(), message, &[hello()], vec![owner(id)]).await;
+pub async fn an_adopted_account_starts_empty_and_gets_mail(fixture: Fixture) {
+    let id = adopt_alice(&fixture, 3).await;
+    assert!(fixture.list(id).await.is_empty());
+    let message = fixture.mint();
+    let sent = submit(&*fixture.store(), message, &[hello()], vec![owner(id)]).await;
     sent.unwrap();
-    assert_eq!(bench.ids(id).await, [message]);
-    assert_eq!(bench.read(id, message).await, hello());
+    assert_eq!(fixture.ids(id).await, [message]);
+    assert_eq!(fixture.read(id, message).await, hello());
 }
 
 /// Accounts::adopt: an alias.
-pub async fn an_adopted_alias_is_an_alias(bench: Bench) {
+pub async fn an_adopted_alias_is_an_alias(fixture: Fixture) {
     let adoption = alias("bob@example.org", 2);
-    bench
+    fixture
         .store()
         .adopt(alice(), adoption.clone())
         .await
         .unwrap();
-    let entry = resolve(&bench, "alice@example.org").await;
+    let entry = resolve(&fixture, "alice@example.org").await;
     assert_eq!(entry, Some(adoption.entry()));
-    assert_eq!(in_use(&bench).await, 1);
+    assert_eq!(in_use(&fixture).await, 1);
 }
 
 /// Accounts::adopt: a removed account; the next one at the address has the next generation.
-pub async fn the_account_after_an_adopted_removal_has_the_next_generation(bench: Bench) {
+pub async fn the_account_after_an_adopted_removal_has_the_next_generation(fixture: Fixture) {
     let removed = Adoption::Removed { generation: 4 };
-    bench.store().adopt(alice(), removed).await.unwrap();
-    let entry = resolve(&bench, "alice@example.org").await;
+    fixture.store().adopt(alice(), removed).await.unwrap();
+    let entry = resolve(&fixture, "alice@example.org").await;
     assert_eq!(entry, Some(AddressEntry::Removed { generation: 4 }));
-    let next = bench.account("alice").await;
+    let next = fixture.account("alice").await;
     assert_eq!(next, AccountId::of(&alice(), 5));
 }
 
 /// Accounts::adopt, Retry.
-pub async fn adopting_again_changes_nothing(bench: Bench) {
-    let id = adopt_alice(&bench, 3).await;
-    let message = bench.deliver(id, hello()).await;
-    assert_eq!(adopt_alice(&bench, 3).await, id);
-    assert_eq!(bench.ids(id).await, [message]);
+pub async fn adopting_again_changes_nothing(fixture: Fixture) {
+    let id = adopt_alice(&fixture, 3).await;
+    let message = fixture.deliver(id, hello()).await;
+    assert_eq!(adopt_alice(&fixture, 3).await, id);
+    assert_eq!(fixture.ids(id).await, [message]);
     for adoption in [
         alias("carol@example.org", 1),
         Adoption::Removed { generation: 1 },
@@ -109,60 +109,60 @@ pub async fn adopting_again_changes_nothing(bench: Bench) {
         // The removed address meets the alias, which is in use and stays.
         for _ in 0..2 {
             let again = (bob.clone(), adoption.clone());
-            bench.store().adopt(again.0, again.1).await.unwrap();
+            fixture.store().adopt(again.0, again.1).await.unwrap();
         }
     }
-    let entry = resolve(&bench, "bob@example.net").await.unwrap();
+    let entry = resolve(&fixture, "bob@example.net").await.unwrap();
     assert!(matches!(entry, AddressEntry::Alias { generation: 1, .. }));
 }
 
 /// Accounts::adopt, Promise: an account has this profile.
-pub async fn adopting_again_updates_the_state_of_the_account(bench: Bench) {
-    let id = adopt_alice(&bench, 3).await;
+pub async fn adopting_again_updates_the_state_of_the_account(fixture: Fixture) {
+    let id = adopt_alice(&fixture, 3).await;
     let disabled = account(3, AccountState::Disabled, "first");
-    bench.store().adopt(alice(), disabled).await.unwrap();
-    let (profile, _) = bench.store().account(id).await.unwrap().unwrap();
+    fixture.store().adopt(alice(), disabled).await.unwrap();
+    let (profile, _) = fixture.store().account(id).await.unwrap().unwrap();
     assert_eq!(profile.state, AccountState::Disabled);
 }
 
 /// Accounts::adopt, Errors: other credentials.
-pub async fn adopting_an_account_with_other_credentials_is_a_conflict(bench: Bench) {
-    let id = bench.account("alice").await;
-    let message = bench.deliver(id, hello()).await;
+pub async fn adopting_an_account_with_other_credentials_is_a_conflict(fixture: Fixture) {
+    let id = fixture.account("alice").await;
+    let message = fixture.deliver(id, hello()).await;
     let other = account(1, AccountState::Disabled, "second");
-    let adopted = bench.store().adopt(alice(), other).await;
+    let adopted = fixture.store().adopt(alice(), other).await;
     assert_eq!(kind(adopted), ErrorKind::Conflict);
-    let (profile, found) = bench.store().account(id).await.unwrap().unwrap();
+    let (profile, found) = fixture.store().account(id).await.unwrap().unwrap();
     assert_eq!(profile.state, AccountState::Enabled);
     assert!(found == credentials("first"));
-    assert_eq!(bench.ids(id).await, [message]);
+    assert_eq!(fixture.ids(id).await, [message]);
 }
 
 /// Accounts::adopt, Errors: another generation.
-pub async fn adopting_another_generation_of_an_account_is_a_conflict(bench: Bench) {
-    adopt_alice(&bench, 3).await;
-    let before = resolve(&bench, "alice@example.org").await;
+pub async fn adopting_another_generation_of_an_account_is_a_conflict(fixture: Fixture) {
+    adopt_alice(&fixture, 3).await;
+    let before = resolve(&fixture, "alice@example.org").await;
     for generation in [2, 4] {
         let other = account(generation, AccountState::Enabled, "first");
-        let adopted = bench.store().adopt(alice(), other).await;
+        let adopted = fixture.store().adopt(alice(), other).await;
         assert_eq!(kind(adopted), ErrorKind::Conflict);
         let id = AccountId::of(&alice(), generation);
-        assert!(bench.store().account(id).await.unwrap().is_none());
+        assert!(fixture.store().account(id).await.unwrap().is_none());
     }
-    assert_eq!(resolve(&bench, "alice@example.org").await, before);
+    assert_eq!(resolve(&fixture, "alice@example.org").await, before);
 }
 
 /// Accounts::adopt: an account as it was, also if it had another address when it was created.
-pub async fn an_adopted_account_keeps_its_id_after_a_rename(bench: Bench) {
+pub async fn an_adopted_account_keeps_its_id_after_a_rename(fixture: Fixture) {
     let id = AccountId::of(&address("ann@example.org"), 1);
     let mut renamed = account(2, AccountState::Enabled, "first");
     if let Adoption::Account { id: adopted, .. } = &mut renamed {
         *adopted = id;
     }
     for _ in 0..2 {
-        let store = bench.store();
+        let store = fixture.store();
         store.adopt(alice(), renamed.clone()).await.unwrap();
-        let entry = resolve(&bench, "alice@example.org").await;
+        let entry = resolve(&fixture, "alice@example.org").await;
         assert_eq!(entry, Some(renamed.entry()));
         let (profile, _) = store.account(id).await.unwrap().unwrap();
         assert_eq!(profile.address, alice());
@@ -170,9 +170,9 @@ pub async fn an_adopted_account_keeps_its_id_after_a_rename(bench: Bench) {
 }
 
 /// Accounts::adopt, Errors: in use in another way.
-pub async fn adopting_over_an_address_in_use_is_a_conflict(bench: Bench) {
-    bench.account("alice").await;
-    put_alias(&bench, "bob", &["carol@example.org"]).await;
+pub async fn adopting_over_an_address_in_use_is_a_conflict(fixture: Fixture) {
+    fixture.account("alice").await;
+    put_alias(&fixture, "bob", &["carol@example.org"]).await;
     let bob = address("bob@example.org");
     let account_of_bob = Adoption::Account {
         id: AccountId::of(&bob, 1),
@@ -189,49 +189,49 @@ pub async fn adopting_over_an_address_in_use_is_a_conflict(bench: Bench) {
         (bob.clone(), account_of_bob),
         (bob, alias("dave@example.org", 0)),
     ] {
-        let before = bench.store().resolve(where_to.clone()).await.unwrap();
-        let adopted = bench.store().adopt(where_to.clone(), adoption).await;
+        let before = fixture.store().resolve(where_to.clone()).await.unwrap();
+        let adopted = fixture.store().adopt(where_to.clone(), adoption).await;
         assert_eq!(kind(adopted), ErrorKind::Conflict);
-        assert_eq!(bench.store().resolve(where_to).await.unwrap(), before);
+        assert_eq!(fixture.store().resolve(where_to).await.unwrap(), before);
     }
 }
 
 /// Accounts::adopt, Errors: the account of that generation was removed here.
-pub async fn a_removed_generation_is_not_adopted_again(bench: Bench) {
-    let id = bench.account("alice").await;
-    bench.store().remove_account(alice()).await.unwrap();
+pub async fn a_removed_generation_is_not_adopted_again(fixture: Fixture) {
+    let id = fixture.account("alice").await;
+    fixture.store().remove_account(alice()).await.unwrap();
     let again = account(1, AccountState::Enabled, "first");
-    let adopted = bench.store().adopt(alice(), again).await;
+    let adopted = fixture.store().adopt(alice(), again).await;
     assert_eq!(kind(adopted), ErrorKind::Conflict);
-    assert!(bench.store().account(id).await.unwrap().is_none());
-    assert_eq!(adopt_alice(&bench, 2).await, AccountId::of(&alice(), 2));
+    assert!(fixture.store().account(id).await.unwrap().is_none());
+    assert_eq!(adopt_alice(&fixture, 2).await, AccountId::of(&alice(), 2));
 }
 
 /// Accounts::adopt, Promise: generations never decrease.
-pub async fn an_adoption_never_decreases_the_generation(bench: Bench) {
+pub async fn an_adoption_never_decreases_the_generation(fixture: Fixture) {
     for generation in [5, 3] {
         let removed = Adoption::Removed { generation };
-        bench.store().adopt(alice(), removed).await.unwrap();
+        fixture.store().adopt(alice(), removed).await.unwrap();
     }
     let alias = alias("bob@example.org", 1);
-    bench.store().adopt(alice(), alias).await.unwrap();
-    let entry = resolve(&bench, "alice@example.org").await.unwrap();
+    fixture.store().adopt(alice(), alias).await.unwrap();
+    let entry = resolve(&fixture, "alice@example.org").await.unwrap();
     assert_eq!(entry.generation(), 5);
     assert!(entry.is_in_use());
 }
 
 /// Accounts::adopt: an account like any other.
-pub async fn an_adopted_account_can_be_removed(bench: Bench) {
-    let id = adopt_alice(&bench, 3).await;
-    bench.store().remove_account(alice()).await.unwrap();
-    assert!(bench.store().account(id).await.unwrap().is_none());
-    assert_eq!(bench.account("alice").await, AccountId::of(&alice(), 4));
+pub async fn an_adopted_account_can_be_removed(fixture: Fixture) {
+    let id = adopt_alice(&fixture, 3).await;
+    fixture.store().remove_account(alice()).await.unwrap();
+    assert!(fixture.store().account(id).await.unwrap().is_none());
+    assert_eq!(fixture.account("alice").await, AccountId::of(&alice(), 4));
 }
 
 /// Accounts::adopt: simultaneous changes of different addresses do not disturb each other.
-pub async fn many_addresses_adopted_at_once_all_exist(bench: Bench) {
+pub async fn many_addresses_adopted_at_once_all_exist(fixture: Fixture) {
     let adoptions = (0..50).map(|n| {
-        let store = bench.store();
+        let store = fixture.store();
         let address = address(&format!("user{n}@example.org"));
         let profile = Profile {
             address: address.clone(),
@@ -248,29 +248,29 @@ pub async fn many_addresses_adopted_at_once_all_exist(bench: Bench) {
     for adopted in together(adoptions).await {
         adopted.unwrap();
     }
-    assert_eq!(records(&bench, 20).await.len(), 50);
+    assert_eq!(records(&fixture, 20).await.len(), 50);
 }
 
 /// Accounts::adopt, Cancel: it may have happened; after a second call it certainly has.
-pub async fn a_cancelled_adoption_can_be_repeated(bench: Bench) {
+pub async fn a_cancelled_adoption_can_be_repeated(fixture: Fixture) {
     for polls in 0..6 {
-        let store = bench.store();
+        let store = fixture.store();
         let adoption = account(3, AccountState::Enabled, "first");
         cancelled_after(polls, store.adopt(alice(), adoption)).await;
     }
-    let id = adopt_alice(&bench, 3).await;
-    assert!(bench.store().account(id).await.unwrap().is_some());
+    let id = adopt_alice(&fixture, 3).await;
+    assert!(fixture.store().account(id).await.unwrap().is_some());
 }
 
 /// Accounts::adopt, Promise: durable. *Crash*: all of it or nothing.
-pub async fn adopted_addresses_survive_a_crash(mut bench: Bench) {
-    let id = adopt_alice(&bench, 3).await;
+pub async fn adopted_addresses_survive_a_crash(mut fixture: Fixture) {
+    let id = adopt_alice(&fixture, 3).await;
     let bob = address("bob@example.org");
     let removed = Adoption::Removed { generation: 7 };
-    bench.store().adopt(bob, removed).await.unwrap();
-    bench.crash().await;
-    assert!(bench.store().account(id).await.unwrap().is_some());
-    let entry = resolve(&bench, "bob@example.org").await;
+    fixture.store().adopt(bob, removed).await.unwrap();
+    fixture.crash().await;
+    assert!(fixture.store().account(id).await.unwrap().is_some());
+    let entry = resolve(&fixture, "bob@example.org").await;
     assert_eq!(entry, Some(AddressEntry::Removed { generation: 7 }));
 }
 
@@ -303,25 +303,25 @@ fn alias(target: &str, generation: u64) -> Adoption {
     }
 }
 
-async fn adopt_alice(bench: &Bench, generation: u64) -> AccountId {
+async fn adopt_alice(fixture: &Fixture, generation: u64) -> AccountId {
     let adoption = account(generation, AccountState::Enabled, "first");
-    bench.store().adopt(alice(), adoption).await.unwrap();
+    fixture.store().adopt(alice(), adoption).await.unwrap();
     AccountId::of(&alice(), generation)
 }
 
-async fn in_use(bench: &Bench) -> usize {
-    let store = bench.store();
+async fn in_use(fixture: &Fixture) -> usize {
+    let store = fixture.store();
     let listed = store.addresses(domain("example.org"), AddressFilter::InUse, None, 10);
     listed.await.unwrap().len()
 }
 
 /// All records, in pages.
-async fn records(bench: &Bench, limit: usize) -> Vec<(Address, AddressEntry)> {
+async fn records(fixture: &Fixture, limit: usize) -> Vec<(Address, AddressEntry)> {
     let mut all: Vec<(Address, AddressEntry)> = Vec::new();
     // More pages than any test needs.
     for _ in 0..100 {
         let after = all.last().map(|(address, _)| address.clone());
-        let page = bench.store().records(after, limit).await.unwrap();
+        let page = fixture.store().records(after, limit).await.unwrap();
         assert!(page.len() <= limit);
         if page.is_empty() {
             return all;

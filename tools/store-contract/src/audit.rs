@@ -5,8 +5,8 @@ use std::time::Duration;
 use cassmail_mail::{IdMinter, MessageId, NodeId, UnixTime};
 use cassmail_store::{AuditOutcome, AuditRecord, AuditSpan};
 
-use crate::Bench;
-use crate::bench::together;
+use crate::Fixture;
+use crate::fixture::together;
 
 const DAY: Duration = Duration::from_hours(24);
 const KEPT_FOR: Duration = Duration::from_hours(400 * 24);
@@ -52,53 +52,57 @@ fn days(count: u64) -> u64 {
     count * u64::try_from(DAY.as_micros()).unwrap()
 }
 
-async fn put(bench: &Bench, record: AuditRecord) {
-    bench.store().put_audit(record, KEPT_FOR).await.unwrap();
+async fn put(fixture: &Fixture, record: AuditRecord) {
+    fixture.store().put_audit(record, KEPT_FOR).await.unwrap();
 }
 
-async fn ids(bench: &Bench, span: AuditSpan) -> Vec<MessageId> {
-    let read = bench.store().audit(span).await.unwrap();
+async fn ids(fixture: &Fixture, span: AuditSpan) -> Vec<MessageId> {
+    let read = fixture.store().audit(span).await.unwrap();
     read.into_iter().map(|record| record.id).collect()
 }
 
 /// Audit::audit: the latest first, of the requested time span.
-pub async fn the_audit_log_lists_the_latest_record_first(bench: Bench) {
+pub async fn the_audit_log_lists_the_latest_record_first(fixture: Fixture) {
     let minter = minter();
     let times = [NOON, NOON + 1, NOON + days(1), NOON + days(40)];
     let made = times.map(|time| at(&minter, time));
     for id in made {
-        put(&bench, record(id, Some(204))).await;
+        put(&fixture, record(id, Some(204))).await;
     }
     let [a, b, c, d] = made;
     let end = NOON + days(41);
     assert_eq!(
-        ids(&bench, span(NOON - days(30), end, 10)).await,
+        ids(&fixture, span(NOON - days(30), end, 10)).await,
         [d, c, b, a]
     );
     assert_eq!(
-        ids(&bench, span(NOON + 1, NOON + days(40), 10)).await,
+        ids(&fixture, span(NOON + 1, NOON + days(40), 10)).await,
         [c, b]
     );
     assert_eq!(
-        ids(&bench, span(NOON - days(30), NOON + days(40), 2)).await,
+        ids(&fixture, span(NOON - days(30), NOON + days(40), 2)).await,
         [c, b]
     );
     assert_eq!(
-        ids(&bench, span(NOON + days(2), NOON + days(3), 10)).await,
+        ids(&fixture, span(NOON + days(2), NOON + days(3), 10)).await,
         []
     );
-    let read = bench.store().audit(span(NOON, NOON + 1, 10)).await.unwrap();
+    let read = fixture
+        .store()
+        .audit(span(NOON, NOON + 1, 10))
+        .await
+        .unwrap();
     assert_eq!(read, [record(a, Some(204))]);
 }
 
 /// Audit::audit, Promise: consecutive pages have each record once.
-pub async fn pages_of_the_audit_log_have_each_record_once(bench: Bench) {
+pub async fn pages_of_the_audit_log_have_each_record_once(fixture: Fixture) {
     let minter = minter();
     let mut made: Vec<_> = (0..25_u64)
         .map(|number| at(&minter, NOON + number / 5 * days(1)))
         .collect();
     let puts = made.iter().map(|&id| {
-        let store = bench.store();
+        let store = fixture.store();
         async move { store.put_audit(record(id, None), KEPT_FOR).await.unwrap() }
     });
     together(puts).await;
@@ -106,7 +110,7 @@ pub async fn pages_of_the_audit_log_have_each_record_once(bench: Bench) {
     let mut read = Vec::new();
     let mut page = span(NOON - days(30), NOON + days(30), 4);
     loop {
-        let ids = ids(&bench, page).await;
+        let ids = ids(&fixture, page).await;
         assert!(ids.len() <= 4);
         page.behind = ids.last().copied();
         if ids.is_empty() {
@@ -118,7 +122,7 @@ pub async fn pages_of_the_audit_log_have_each_record_once(bench: Bench) {
 }
 
 /// Audit::put_audit, Promise: a record with an outcome is never replaced by one without.
-pub async fn a_record_without_outcome_never_replaces_one_with_an_outcome(bench: Bench) {
+pub async fn a_record_without_outcome_never_replaces_one_with_an_outcome(fixture: Fixture) {
     let id = at(&minter(), NOON);
     let all = span(NOON - days(30), NOON + days(1), 10);
     for (outcome, expected) in [
@@ -127,21 +131,21 @@ pub async fn a_record_without_outcome_never_replaces_one_with_an_outcome(bench: 
         (None, Some(204)),
         (Some(204), Some(204)),
     ] {
-        put(&bench, record(id, outcome)).await;
-        let read = bench.store().audit(all).await.unwrap();
+        put(&fixture, record(id, outcome)).await;
+        let read = fixture.store().audit(all).await.unwrap();
         assert_eq!(read, [record(id, expected)]);
     }
 }
 
 /// Audit::put_audit, Promise: durable with the answer.
-pub async fn the_audit_log_survives_a_crash(mut bench: Bench) {
+pub async fn the_audit_log_survives_a_crash(mut fixture: Fixture) {
     let minter = minter();
     let [first, second] = [NOON, NOON + 5].map(|time| at(&minter, time));
-    put(&bench, record(first, None)).await;
-    put(&bench, record(second, None)).await;
-    put(&bench, record(second, Some(409))).await;
-    bench.crash().await;
-    let read = bench
+    put(&fixture, record(first, None)).await;
+    put(&fixture, record(second, None)).await;
+    put(&fixture, record(second, Some(409))).await;
+    fixture.crash().await;
+    let read = fixture
         .store()
         .audit(span(NOON - days(30), NOON + days(1), 10))
         .await;

@@ -10,14 +10,14 @@ use cassmail_store::{
     StoreResult, TraceQuery,
 };
 
-use crate::Bench;
+use crate::Fixture;
 use crate::addresses::domain;
-use crate::bench::{CLOSING, cancelled_after, credentials, drain, kind, new_account, submit};
-use crate::fixtures::{TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner};
+use crate::fixture::{CLOSING, cancelled_after, credentials, drain, kind, new_account, submit};
+use crate::samples::{TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner};
 
 /// A new store has no data.
-pub async fn a_new_store_is_empty(bench: Bench) {
-    let store = bench.store();
+pub async fn a_new_store_is_empty(fixture: Fixture) {
+    let store = fixture.store();
     let domains = store.list_rows(ListedKind::Domain).await;
     assert!(domains.unwrap().is_empty());
     let listed = store
@@ -27,21 +27,23 @@ pub async fn a_new_store_is_empty(bench: Bench) {
 }
 
 /// Store::health.
-pub async fn a_new_store_is_healthy(mut bench: Bench) {
-    assert_eq!(bench.store().health(), Health::Healthy);
-    bench.reopen().await;
-    assert_eq!(bench.store().health(), Health::Healthy);
+pub async fn a_new_store_is_healthy(mut fixture: Fixture) {
+    assert_eq!(fixture.store().health(), Health::Healthy);
+    fixture.reopen().await;
+    assert_eq!(fixture.store().health(), Health::Healthy);
 }
 
 /// Store::known_times, Promise.
-pub async fn a_restarted_store_knows_the_time_of_its_newest_message(mut bench: Bench) {
-    let owners = [bench.account("alice").await, bench.account("bob").await];
-    let known = bench.store().known_times().await.unwrap();
+pub async fn a_restarted_store_knows_the_time_of_its_newest_message(mut fixture: Fixture) {
+    let owners = [fixture.account("alice").await, fixture.account("bob").await];
+    let known = fixture.store().known_times().await.unwrap();
     assert_eq!(known, [], "nothing was there before");
     for _ in 0..3 {
-        let newest = bench.deliver_to(owners.map(owner).to_vec(), hello()).await;
-        bench.reopen().await;
-        let known = bench.store().known_times().await.unwrap();
+        let newest = fixture
+            .deliver_to(owners.map(owner).to_vec(), hello())
+            .await;
+        fixture.reopen().await;
+        let known = fixture.store().known_times().await.unwrap();
         let latest = known.into_iter().max().unwrap();
         let behind = newest.minted_at().since(latest);
         assert!(behind <= Duration::from_mins(1), "{behind:?}");
@@ -49,18 +51,18 @@ pub async fn a_restarted_store_knows_the_time_of_its_newest_message(mut bench: B
 }
 
 /// Store::poisoned: resolves only when nothing can be promised any more.
-pub async fn a_healthy_store_is_not_poisoned(bench: Bench) {
-    let store = bench.store();
-    let alice = bench.account("alice").await;
+pub async fn a_healthy_store_is_not_poisoned(fixture: Fixture) {
+    let store = fixture.store();
+    let alice = fixture.account("alice").await;
     assert!(cancelled_after(3, store.poisoned()).await.is_none());
-    bench.deliver(alice, hello()).await;
+    fixture.deliver(alice, hello()).await;
     assert!(cancelled_after(3, store.poisoned()).await.is_none());
 }
 
 /// Store::close, Promise, for the operations of Accounts.
-pub async fn a_closed_store_refuses_the_verbs_of_accounts(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let store = bench.store();
+pub async fn a_closed_store_refuses_the_verbs_of_accounts(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let store = fixture.store();
     let (profile, _) = store.account(alice).await.unwrap().unwrap();
     store.close().await.unwrap();
     let text = "alice@example.org";
@@ -86,8 +88,8 @@ pub async fn a_closed_store_refuses_the_verbs_of_accounts(bench: Bench) {
 }
 
 /// Store::close, Promise, for the operations of RecordRows and ItemSets.
-pub async fn a_closed_store_refuses_the_verbs_of_small_records(bench: Bench) {
-    let store = bench.store();
+pub async fn a_closed_store_refuses_the_verbs_of_small_records(fixture: Fixture) {
+    let store = fixture.store();
     store.close().await.unwrap();
     let name = || "example.org".to_owned();
     for kind in [ListedKind::Domain.into(), RecordKind::WorkerState] {
@@ -100,13 +102,13 @@ pub async fn a_closed_store_refuses_the_verbs_of_small_records(bench: Bench) {
 }
 
 /// Store::close, Promise, for the operations of Maildrops.
-pub async fn a_closed_store_refuses_the_verbs_of_maildrops(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let id = bench.deliver(alice, hello()).await;
-    let store = bench.store();
+pub async fn a_closed_store_refuses_the_verbs_of_maildrops(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let id = fixture.deliver(alice, hello()).await;
+    let store = fixture.store();
     store.close().await.unwrap();
     refused(store.known_times().await);
-    refused(store.begin(bench.mint()).await);
+    refused(store.begin(fixture.mint()).await);
     refused(store.list(alice).await);
     refused(store.open(alice, id).await);
     refused(store.remove(alice, vec![id], TIMEOUT).await);
@@ -116,10 +118,10 @@ pub async fn a_closed_store_refuses_the_verbs_of_maildrops(bench: Bench) {
 }
 
 /// Store::close, Promise, for the operations of Traces.
-pub async fn a_closed_store_refuses_the_verbs_of_traces(bench: Bench) {
-    let store = bench.store();
+pub async fn a_closed_store_refuses_the_verbs_of_traces(fixture: Fixture) {
+    let store = fixture.store();
     store.close().await.unwrap();
-    let at = bench.mint().minted_at();
+    let at = fixture.mint().minted_at();
     let query = TraceQuery {
         key: None,
         from: at,
@@ -133,47 +135,47 @@ pub async fn a_closed_store_refuses_the_verbs_of_traces(bench: Bench) {
 }
 
 /// Store::close, Promise: a message that was begun before cannot be committed after.
-pub async fn a_writer_of_a_closed_store_is_refused(mut bench: Bench) {
-    let alice = bench.account("alice").await;
-    let id = bench.mint();
-    let mut writer = bench.store().begin(id).await.unwrap();
+pub async fn a_writer_of_a_closed_store_is_refused(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let id = fixture.mint();
+    let mut writer = fixture.store().begin(id).await.unwrap();
     writer.write(hello()).await.unwrap();
-    bench.store().close().await.unwrap();
+    fixture.store().close().await.unwrap();
     let delivery = delivery(id, vec![owner(alice)]);
     refused(writer.commit(delivery, TIMEOUT).await);
-    bench.reopen().await;
-    assert!(bench.list(alice).await.is_empty());
+    fixture.reopen().await;
+    assert!(fixture.list(alice).await.is_empty());
 }
 
 /// Store::close, Retry: harmless.
-pub async fn closing_twice_is_harmless(mut bench: Bench) {
-    let alice = bench.account("alice").await;
-    let id = bench.deliver(alice, hello()).await;
-    bench.store().close().await.unwrap();
-    bench.store().close().await.unwrap();
-    bench.reopen().await;
-    assert_eq!(bench.ids(alice).await, [id]);
+pub async fn closing_twice_is_harmless(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let id = fixture.deliver(alice, hello()).await;
+    fixture.store().close().await.unwrap();
+    fixture.store().close().await.unwrap();
+    fixture.reopen().await;
+    assert_eq!(fixture.ids(alice).await, [id]);
 }
 
 /// Store::close, Cancel: the store still closes.
-pub async fn a_cancelled_close_still_closes_the_store(mut bench: Bench) {
-    let alice = bench.account("alice").await;
-    let id = bench.deliver(alice, hello()).await;
-    let store = bench.store();
+pub async fn a_cancelled_close_still_closes_the_store(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let id = fixture.deliver(alice, hello()).await;
+    let store = fixture.store();
     let _ = cancelled_after(1, store.close()).await;
-    refused(store.begin(bench.mint()).await);
+    refused(store.begin(fixture.mint()).await);
     drop(store);
-    bench.reopen().await;
-    assert_eq!(bench.ids(alice).await, [id]);
-    assert_eq!(bench.read(alice, id).await, hello());
+    fixture.reopen().await;
+    assert_eq!(fixture.ids(alice).await, [id]);
+    assert_eq!(fixture.read(alice, id).await, hello());
 }
 
 /// Store::close: finishes all running operations and answers their callers.
-pub async fn a_closing_store_answers_all_callers(mut bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn a_closing_store_answers_all_callers(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     let commits: Vec<_> = (0..50)
         .map(|_| {
-            let (store, id) = (bench.store(), bench.mint());
+            let (store, id) = (fixture.store(), fixture.mint());
             tokio::spawn(async move {
                 let committed = submit(&*store, id, &[hello()], vec![owner(alice)]).await;
                 (id, committed)
@@ -182,13 +184,13 @@ pub async fn a_closing_store_answers_all_callers(mut bench: Bench) {
         .collect();
     // Some have begun, some wait, some have not been polled.
     tokio::task::yield_now().await;
-    bench.store().close().await.unwrap();
+    fixture.store().close().await.unwrap();
     let mut answers = Vec::new();
     for commit in commits {
         answers.push(commit.await.unwrap());
     }
-    bench.reopen().await;
-    let listed = bench.ids(alice).await;
+    fixture.reopen().await;
+    let listed = fixture.ids(alice).await;
     for (id, answer) in answers {
         match answer {
             Ok(stored) => assert!(listed.contains(&stored)),
@@ -202,80 +204,80 @@ pub async fn a_closing_store_answers_all_callers(mut bench: Bench) {
 }
 
 /// Durable with the answer, for every operation that promises it.
-pub async fn a_reopened_store_has_all_data(mut bench: Bench) {
-    let data = fill(&bench).await;
+pub async fn a_reopened_store_has_all_data(mut fixture: Fixture) {
+    let data = fill(&fixture).await;
     for _ in 0..2 {
-        bench.reopen().await;
-        check(&bench, &data).await;
+        fixture.reopen().await;
+        check(&fixture, &data).await;
     }
 }
 
 /// Durable with the answer, also after a crash: nothing needs an orderly end.
-pub async fn after_a_crash_all_acknowledged_data_exists(mut bench: Bench) {
-    let data = fill(&bench).await;
+pub async fn after_a_crash_all_acknowledged_data_exists(mut fixture: Fixture) {
+    let data = fill(&fixture).await;
     for _ in 0..2 {
-        bench.crash().await;
-        check(&bench, &data).await;
+        fixture.crash().await;
+        check(&fixture, &data).await;
     }
 }
 
 /// A reopened store works like a new one: new ids continue, and listings have old and new messages.
-pub async fn a_store_can_be_reopened_again_and_again(mut bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn a_store_can_be_reopened_again_and_again(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     let mut ids = Vec::new();
     for life in 0..6 {
-        ids.push(bench.deliver(alice, noise(20_000, life)).await);
+        ids.push(fixture.deliver(alice, noise(20_000, life)).await);
         if life % 2 == 0 {
-            bench.reopen().await;
+            fixture.reopen().await;
         } else {
-            bench.crash().await;
+            fixture.crash().await;
         }
-        assert_eq!(bench.ids(alice).await, ids);
+        assert_eq!(fixture.ids(alice).await, ids);
     }
     for (life, id) in ids.into_iter().enumerate() {
         let seed = u64::try_from(life).unwrap();
-        assert_same_octets(&bench.read(alice, id).await, &noise(20_000, seed));
+        assert_same_octets(&fixture.read(alice, id).await, &noise(20_000, seed));
     }
 }
 
 /// Accounts: generations only grow, also after a restart.
-pub async fn generations_still_grow_after_reopening(mut bench: Bench) {
+pub async fn generations_still_grow_after_reopening(mut fixture: Fixture) {
     let alice = address("alice@example.org");
     for life in 1..=4 {
-        assert_eq!(bench.account("alice").await, AccountId::of(&alice, life));
-        let removed = bench.store().remove_account(alice.clone()).await;
+        assert_eq!(fixture.account("alice").await, AccountId::of(&alice, life));
+        let removed = fixture.store().remove_account(alice.clone()).await;
         removed.unwrap();
-        bench.reopen().await;
+        fixture.reopen().await;
     }
 }
 
 /// Maildrops::remove, Promise: no reopening and no crash restores them.
-pub async fn removed_mail_stays_removed_after_reopening_and_a_crash(mut bench: Bench) {
-    let alice = bench.account("alice").await;
-    let bob = bench.account("bob").await;
+pub async fn removed_mail_stays_removed_after_reopening_and_a_crash(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let bob = fixture.account("bob").await;
     let owners = vec![owner(alice), owner(bob)];
-    let shared = bench.deliver_to(owners, hello()).await;
-    let own = bench.deliver(alice, noise(300_000, 1)).await;
-    bench.remove(alice, &[shared, own]).await;
-    bench.crash().await;
-    assert!(bench.list(alice).await.is_empty());
-    bench.reopen().await;
-    assert!(bench.list(alice).await.is_empty());
-    assert_eq!(bench.read(bob, shared).await, hello());
+    let shared = fixture.deliver_to(owners, hello()).await;
+    let own = fixture.deliver(alice, noise(300_000, 1)).await;
+    fixture.remove(alice, &[shared, own]).await;
+    fixture.crash().await;
+    assert!(fixture.list(alice).await.is_empty());
+    fixture.reopen().await;
+    assert!(fixture.list(alice).await.is_empty());
+    assert_eq!(fixture.read(bob, shared).await, hello());
 }
 
 /// Maildrops::open: a reader does not keep a store from closing.
-pub async fn a_store_closes_while_a_reader_is_open(mut bench: Bench) {
-    let alice = bench.account("alice").await;
-    let id = bench.deliver(alice, noise(1 << 20, 1)).await;
-    let reader = bench.store().open(alice, id).await.unwrap();
-    bench.store().close().await.unwrap();
+pub async fn a_store_closes_while_a_reader_is_open(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let id = fixture.deliver(alice, noise(1 << 20, 1)).await;
+    let reader = fixture.store().open(alice, id).await.unwrap();
+    fixture.store().close().await.unwrap();
     // Whether it can continue is not promised; what it returns is right.
     if let Ok(octets) = drain(reader).await {
         assert_same_octets(&octets, &noise(1 << 20, 1));
     }
-    bench.reopen().await;
-    assert_same_octets(&bench.read(alice, id).await, &noise(1 << 20, 1));
+    fixture.reopen().await;
+    assert_same_octets(&fixture.read(alice, id).await, &noise(1 << 20, 1));
 }
 
 /// The data that [`fill`] put into a store.
@@ -283,8 +285,8 @@ struct StoredData {
     mail: Vec<(MessageId, Bytes)>,
 }
 
-async fn fill(bench: &Bench) -> StoredData {
-    let store = bench.store();
+async fn fill(fixture: &Fixture) -> StoredData {
+    let store = fixture.store();
     let entry = DomainEntry {
         catch_all: Some(address("alice@example.org")),
         ..DomainEntry::new(domain("example.org"))
@@ -294,7 +296,7 @@ async fn fill(bench: &Bench) -> StoredData {
     store.put_record(&gone).await.unwrap();
     let removed = store.remove_record::<DomainEntry>(&gone.name).await;
     removed.unwrap();
-    let alice = bench.account("alice").await;
+    let alice = fixture.account("alice").await;
     store
         .put_credentials(alice, credentials("second"))
         .await
@@ -304,7 +306,7 @@ async fn fill(bench: &Bench) -> StoredData {
         .put_alias(address("sales@example.org"), targets.into())
         .await
         .unwrap();
-    bench.account("bob").await;
+    fixture.account("bob").await;
     store
         .remove_account(address("bob@example.org"))
         .await
@@ -315,13 +317,13 @@ async fn fill(bench: &Bench) -> StoredData {
             uidl: Some(format!("old-{}", body.len()).parse().unwrap()),
             ..owner(alice)
         };
-        mail.push((bench.deliver_to(vec![imported], body.clone()).await, body));
+        mail.push((fixture.deliver_to(vec![imported], body.clone()).await, body));
     }
     StoredData { mail }
 }
 
-async fn check(bench: &Bench, data: &StoredData) {
-    let store = bench.store();
+async fn check(fixture: &Fixture, data: &StoredData) {
+    let store = fixture.store();
     let domains = store.list_records::<DomainEntry>().await.unwrap();
     assert_eq!(domains.len(), 1);
     assert_eq!(domains[0].catch_all, Some(address("alice@example.org")));
@@ -337,12 +339,12 @@ async fn check(bench: &Bench, data: &StoredData) {
     let (profile, found) = store.account(alice).await.unwrap().unwrap();
     assert_eq!(profile.address, address("alice@example.org"));
     assert!(found == credentials("second"));
-    let listed = bench.list(alice).await;
+    let listed = fixture.list(alice).await;
     assert_eq!(listed.len(), data.mail.len());
     for (entry, (id, body)) in listed.iter().zip(&data.mail) {
         assert_eq!(entry.id, *id);
         assert_eq!(entry.uidl().as_str(), format!("old-{}", body.len()));
-        assert_same_octets(&bench.read(alice, *id).await, body);
+        assert_same_octets(&fixture.read(alice, *id).await, body);
     }
 }
 

@@ -7,51 +7,51 @@ use bytes::Bytes;
 use cassmail_mail::AccountId;
 use cassmail_store::AddressEntry;
 
-use crate::Bench;
+use crate::Fixture;
 use crate::addresses::{put_alias, resolve};
-use crate::bench::{cancelled_after, new_account, submit};
-use crate::fixtures::{
+use crate::fixture::{cancelled_after, new_account, submit};
+use crate::samples::{
     TIMEOUT, address, assert_same_octets, cut, delivery, hello, noise, owner, owner_named,
 };
 
 /// Maildrops::begin, Crash: leaves nothing that is listed.
-pub async fn a_crash_while_a_message_is_received_leaves_nothing(mut bench: Bench) {
-    let alice = bench.account("alice").await;
-    let id = bench.mint();
-    let mut writer = bench.store().begin(id).await.unwrap();
+pub async fn a_crash_while_a_message_is_received_leaves_nothing(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let id = fixture.mint();
+    let mut writer = fixture.store().begin(id).await.unwrap();
     for piece in cut(&noise(1 << 20, 1), 64 * 1024) {
         writer.write(piece).await.unwrap();
     }
-    bench.crash().await;
+    fixture.crash().await;
     drop(writer);
-    assert!(bench.list(alice).await.is_empty());
-    let again = submit(&*bench.store(), id, &[hello()], vec![owner(alice)]).await;
+    assert!(fixture.list(alice).await.is_empty());
+    let again = submit(&*fixture.store(), id, &[hello()], vec![owner(alice)]).await;
     assert_eq!(again.unwrap(), id);
-    assert_eq!(bench.read(alice, id).await, hello());
+    assert_eq!(fixture.read(alice, id).await, hello());
 }
 
 /// MessageWriter::commit, Crash: before the receipt, it is listed for all or for none.
-pub async fn a_crash_during_a_commit_lists_it_for_all_or_for_none(mut bench: Bench) {
-    let accounts = bench.accounts(3).await;
+pub async fn a_crash_during_a_commit_lists_it_for_all_or_for_none(mut fixture: Fixture) {
+    let accounts = fixture.accounts(3).await;
     for body in [hello(), noise(300_000, 1)] {
         for polls in 0..6 {
-            let id = bench.mint();
-            let mut writer = bench.store().begin(id).await.unwrap();
+            let id = fixture.mint();
+            let mut writer = fixture.store().begin(id).await.unwrap();
             writer.write(body.clone()).await.unwrap();
             let owners = accounts.iter().map(|&account| owner(account)).collect();
             let commit = writer.commit(delivery(id, owners), TIMEOUT);
             let committed = cancelled_after(polls, commit).await;
-            bench.crash().await;
+            fixture.crash().await;
             let mut listing = Vec::new();
             for &account in &accounts {
-                listing.push(bench.ids(account).await.contains(&id));
+                listing.push(fixture.ids(account).await.contains(&id));
             }
             assert!(
                 listing.iter().all(|listed| *listed == listing[0]),
                 "{listing:?}"
             );
             if listing[0] {
-                assert_same_octets(&bench.read(accounts[1], id).await, &body);
+                assert_same_octets(&fixture.read(accounts[1], id).await, &body);
             } else {
                 assert!(!matches!(committed, Some(Ok(_))), "acknowledged, and lost");
             }
@@ -60,40 +60,40 @@ pub async fn a_crash_during_a_commit_lists_it_for_all_or_for_none(mut bench: Ben
 }
 
 /// MessageWriter::commit, Crash, then Retry: whatever the crash left, in the end it is listed once.
-pub async fn a_commit_is_repeated_after_a_crash(mut bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn a_commit_is_repeated_after_a_crash(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     for polls in 0..6 {
-        let id = bench.mint();
-        let mut writer = bench.store().begin(id).await.unwrap();
+        let id = fixture.mint();
+        let mut writer = fixture.store().begin(id).await.unwrap();
         writer.write(hello()).await.unwrap();
         let commit = writer.commit(delivery(id, vec![owner(alice)]), TIMEOUT);
         let _ = cancelled_after(polls, commit).await;
-        bench.crash().await;
-        let again = submit(&*bench.store(), id, &[hello()], vec![owner(alice)]).await;
+        fixture.crash().await;
+        let again = submit(&*fixture.store(), id, &[hello()], vec![owner(alice)]).await;
         assert_eq!(again.unwrap(), id);
-        let listed = bench.ids(alice).await;
+        let listed = fixture.ids(alice).await;
         assert_eq!(listed.iter().filter(|&&listed| listed == id).count(), 1);
     }
 }
 
 /// Maildrops::remove, Crash: some may be removed, the rest is complete, and other owners keep
 /// theirs.
-pub async fn a_crash_during_a_removal_leaves_the_rest_complete(mut bench: Bench) {
-    let alice = bench.account("alice").await;
-    let bob = bench.account("bob").await;
+pub async fn a_crash_during_a_removal_leaves_the_rest_complete(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let bob = fixture.account("bob").await;
     let owners = vec![owner(alice), owner_named(bob, "bob@example.org")];
-    let kept = bench.deliver(alice, hello()).await;
+    let kept = fixture.deliver(alice, hello()).await;
     for polls in 0..6 {
         let mut ids = Vec::new();
         for _ in 0..3 {
-            ids.push(bench.deliver_to(owners.clone(), hello()).await);
+            ids.push(fixture.deliver_to(owners.clone(), hello()).await);
         }
-        let store = bench.store();
+        let store = fixture.store();
         let removal = store.remove(alice, ids.clone(), TIMEOUT);
         let removed = cancelled_after(polls, removal).await;
         drop(store);
-        bench.crash().await;
-        let left = bench.ids(alice).await;
+        fixture.crash().await;
+        let left = fixture.ids(alice).await;
         assert!(left.contains(&kept));
         if matches!(removed, Some(Ok(_))) {
             assert!(
@@ -102,26 +102,26 @@ pub async fn a_crash_during_a_removal_leaves_the_rest_complete(mut bench: Bench)
             );
         }
         for id in left {
-            assert_eq!(bench.read(alice, id).await, hello());
+            assert_eq!(fixture.read(alice, id).await, hello());
         }
-        assert!(bench.ids(bob).await.ends_with(&ids));
-        bench.remove(alice, &ids).await;
-        assert_eq!(bench.ids(alice).await, [kept]);
+        assert!(fixture.ids(bob).await.ends_with(&ids));
+        fixture.remove(alice, &ids).await;
+        assert_eq!(fixture.ids(alice).await, [kept]);
     }
 }
 
 /// Accounts::create_account, Crash: all of it or nothing.
-pub async fn a_crash_during_account_creation_leaves_all_or_nothing(mut bench: Bench) {
+pub async fn a_crash_during_account_creation_leaves_all_or_nothing(mut fixture: Fixture) {
     for polls in 0..6 {
         let text = format!("user{polls}@example.org");
         let id = AccountId::of(&address(&text), 1);
-        let store = bench.store();
+        let store = fixture.store();
         let creation = store.create_account(new_account(&text, "first"));
         let created = cancelled_after(polls, creation).await;
         drop(store);
-        bench.crash().await;
-        let account = bench.store().account(id).await.unwrap();
-        let is_there = match resolve(&bench, &text).await {
+        fixture.crash().await;
+        let account = fixture.store().account(id).await.unwrap();
+        let is_there = match resolve(&fixture, &text).await {
             None => false,
             Some(entry) => {
                 assert_eq!(entry, AddressEntry::Account { id, generation: 1 });
@@ -130,7 +130,7 @@ pub async fn a_crash_during_account_creation_leaves_all_or_nothing(mut bench: Be
         };
         assert_eq!(account.is_some(), is_there);
         assert!(is_there || !matches!(created, Some(Ok(_))));
-        let again = bench
+        let again = fixture
             .store()
             .create_account(new_account(&text, "first"))
             .await;
@@ -139,29 +139,29 @@ pub async fn a_crash_during_account_creation_leaves_all_or_nothing(mut bench: Be
 }
 
 /// Accounts::remove_account, Promise: no crash restores the account or its mail.
-pub async fn a_crash_does_not_restore_a_removed_account(mut bench: Bench) {
-    let alice = bench.account("alice").await;
-    bench.deliver(alice, hello()).await;
-    crate::accounts::remove_account(&bench, "alice").await;
-    put_alias(&bench, "sales", &["bob@example.org"]).await;
+pub async fn a_crash_does_not_restore_a_removed_account(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    fixture.deliver(alice, hello()).await;
+    crate::accounts::remove_account(&fixture, "alice").await;
+    put_alias(&fixture, "sales", &["bob@example.org"]).await;
     let sales = address("sales@example.org");
-    bench.store().remove_alias(sales).await.unwrap();
-    bench.crash().await;
-    assert!(bench.store().account(alice).await.unwrap().is_none());
-    assert!(bench.list(alice).await.is_empty());
-    let entry = resolve(&bench, "sales@example.org").await;
+    fixture.store().remove_alias(sales).await.unwrap();
+    fixture.crash().await;
+    assert!(fixture.store().account(alice).await.unwrap().is_none());
+    assert!(fixture.list(alice).await.is_empty());
+    let entry = resolve(&fixture, "sales@example.org").await;
     assert!(entry.is_none_or(|entry| !entry.is_in_use()));
-    let second = bench.account("alice").await;
-    assert!(bench.list(second).await.is_empty());
+    let second = fixture.account("alice").await;
+    assert!(fixture.list(second).await.is_empty());
     assert_eq!(second, AccountId::of(&address("alice@example.org"), 2));
 }
 
 /// A crash during many deliveries loses no acknowledged message.
-pub async fn a_crash_during_many_deliveries_keeps_every_acknowledged_message(mut bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn a_crash_during_many_deliveries_keeps_every_acknowledged_message(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     let commits: Vec<_> = (0..40)
         .map(|seed| {
-            let (store, id) = (bench.store(), bench.mint());
+            let (store, id) = (fixture.store(), fixture.mint());
             let body: Bytes = noise(if seed % 8 == 0 { 200_000 } else { 3000 }, seed);
             let task = async move {
                 let pieces = cut(&body, 50_000);
@@ -180,15 +180,15 @@ pub async fn a_crash_during_many_deliveries_keeps_every_acknowledged_message(mut
             task.abort();
         }
     }
-    bench.crash().await;
-    let listed = bench.ids(alice).await;
+    fixture.crash().await;
+    let listed = fixture.ids(alice).await;
     assert!(listed.is_sorted());
     for (id, seed) in acknowledged {
         assert!(listed.contains(&id));
         let body = noise(if seed % 8 == 0 { 200_000 } else { 3000 }, seed);
-        assert_same_octets(&bench.read(alice, id).await, &body);
+        assert_same_octets(&fixture.read(alice, id).await, &body);
     }
     for id in listed {
-        assert!(!bench.read(alice, id).await.is_empty());
+        assert!(!fixture.read(alice, id).await.is_empty());
     }
 }

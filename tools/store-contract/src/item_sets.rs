@@ -10,8 +10,8 @@ use cassmail_store::{
     tls_sessions,
 };
 
-use crate::Bench;
-use crate::bench::together;
+use crate::Fixture;
+use crate::fixture::together;
 
 fn account() -> AccountId {
     AccountId::from_key([7; 16])
@@ -63,8 +63,8 @@ fn digests(numbers: std::ops::Range<u32>) -> ImportedMessages {
 
 /// `ItemSets::items`, Promise: every acknowledged change is seen; `put_items`: adds, replaces and
 /// removes items of one set only; Retry: harmless.
-pub async fn items_are_added_replaced_and_removed(bench: Bench) {
-    let (store, here, other) = (bench.store(), domain("a.example"), domain("b.example"));
+pub async fn items_are_added_replaced_and_removed(fixture: Fixture) {
+    let (store, here, other) = (fixture.store(), domain("a.example"), domain("b.example"));
     let store = &*store;
     assert_eq!(signing_keys(store, &here).await.unwrap(), []);
     put_signing_keys(store, &other, vec![key(1)]).await.unwrap();
@@ -92,10 +92,10 @@ pub async fn items_are_added_replaced_and_removed(bench: Bench) {
 }
 
 /// `ItemSets::put_items`, Promise: other items stay, also those that are put at the same time.
-pub async fn changes_of_a_set_at_the_same_time_are_all_kept(bench: Bench) {
+pub async fn changes_of_a_set_at_the_same_time_are_all_kept(fixture: Fixture) {
     const WRITERS: u8 = 12;
     let changes = (0..WRITERS).map(|n| {
-        let store = bench.store();
+        let store = fixture.store();
         async move {
             let store = &*store;
             let pause = |stops: &mut SendingStops| stops.paused_providers.push(format!("{n:02}"));
@@ -113,7 +113,7 @@ pub async fn changes_of_a_set_at_the_same_time_are_all_kept(bench: Bench) {
         }
     });
     together(changes).await;
-    let store = bench.store();
+    let store = fixture.store();
     let store = &*store;
     let counts = [
         sending_stops(store).await.unwrap().paused_providers.len(),
@@ -132,8 +132,8 @@ pub async fn changes_of_a_set_at_the_same_time_are_all_kept(bench: Bench) {
 }
 
 /// `put_relay`: durable with the answer, and other relays stay as they are.
-pub async fn a_relay_is_replaced_and_removed_alone(mut bench: Bench) {
-    let (store, other) = (bench.store(), AccountId::from_key([8; 16]));
+pub async fn a_relay_is_replaced_and_removed_alone(mut fixture: Fixture) {
+    let (store, other) = (fixture.store(), AccountId::from_key([8; 16]));
     for (client, account) in [
         ("network/192.0.2.0/24", Some(account())),
         ("user/root", Some(account())),
@@ -146,15 +146,15 @@ pub async fn a_relay_is_replaced_and_removed_alone(mut bench: Bench) {
             .unwrap();
     }
     drop(store);
-    bench.crash().await;
+    fixture.crash().await;
     let expected = [("network/192.0.2.0/24", account()), ("user/root", other)];
     let expected = expected.map(|(client, account)| (client.to_owned(), account));
-    assert_eq!(relays(&*bench.store()).await.unwrap(), expected.into());
+    assert_eq!(relays(&*fixture.store()).await.unwrap(), expected.into());
 }
 
 /// `add_tls_sessions`: the counts of all writers add up until one of them has reported the day.
-pub async fn a_reported_day_of_tls_sessions_stays_reported(bench: Bench) {
-    let store = bench.store();
+pub async fn a_reported_day_of_tls_sessions_stays_reported(fixture: Fixture) {
+    let store = fixture.store();
     let add = async |writer, day| add_tls_sessions(&*store, writer, vec![day]).await.unwrap();
     for writer in [1, 2, 1] {
         add(writer, tls_day(2)).await;
@@ -171,8 +171,8 @@ pub async fn a_reported_day_of_tls_sessions_stays_reported(bench: Bench) {
 }
 
 /// `ItemSets::put_items`, Promise: durable with the answer.
-pub async fn sets_of_items_survive_a_crash(mut bench: Bench) {
-    let (store, many) = (bench.store(), digests(0..6000));
+pub async fn sets_of_items_survive_a_crash(mut fixture: Fixture) {
+    let (store, many) = (fixture.store(), digests(0..6000));
     put_removed_imports(&*store, account(), &many)
         .await
         .unwrap();
@@ -181,8 +181,8 @@ pub async fn sets_of_items_survive_a_crash(mut bench: Bench) {
     let changed = change_sts_policies(&*store, |_| vec![policy(2)]).await;
     changed.unwrap();
     drop(store);
-    bench.crash().await;
-    let store = bench.store();
+    fixture.crash().await;
+    let store = fixture.store();
     assert_eq!(removed_imports(&*store, account()).await.unwrap(), many);
     for listed in [0..0, 7..8, 5990..6010, 3000..9000] {
         let listed = digests(listed);

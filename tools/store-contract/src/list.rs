@@ -351,7 +351,7 @@ macro_rules! functions_of {
     ($run:ident, $module:ident: [$($test:ident,)*]) => {
         $(
             pub fn $test(back_end: $crate::BackEnd) {
-                $crate::bench::$run(back_end, |bench| Box::pin($crate::$module::$test(bench)));
+                $crate::fixture::$run(back_end, |fixture| Box::pin($crate::$module::$test(fixture)));
             }
         )*
     };

@@ -22,11 +22,11 @@ use proptest::sample::Index;
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::bench::{cancelled_after, credentials, drain, new_account, run, submit_as};
-use crate::fixtures::{TIMEOUT, address, delivery, noise, owner, owner_named, text};
+use crate::fixture::{cancelled_after, credentials, drain, new_account, run, submit_as};
 use crate::queue::{self, attempt, deferred, queued, remote};
+use crate::samples::{TIMEOUT, address, delivery, noise, owner, owner_named, text};
 use crate::usages::assert_usage;
-use crate::{BackEnd, Bench};
+use crate::{BackEnd, Fixture};
 
 /// All operations, nothing else.
 pub fn random_histories_agree_with_the_specification(back_end: BackEnd) {
@@ -173,7 +173,9 @@ fn histories(back_end: BackEnd, seed: u64, step: BoxedStrategy<HistoryStep>) {
     };
     let steps = proptest::collection::vec(step, 1..40);
     let found = TestRunner::new(config).run(&steps, |steps| {
-        run(back_end, |bench| Box::pin(History::new(bench).play(steps)));
+        run(back_end, |fixture| {
+            Box::pin(History::new(fixture).play(steps))
+        });
         Ok(())
     });
     match found {
@@ -185,7 +187,7 @@ fn histories(back_end: BackEnd, seed: u64, step: BoxedStrategy<HistoryStep>) {
 
 /// A store under test and its model, which have run the same steps.
 struct History {
-    bench: Bench,
+    fixture: Fixture,
     model: MemoryStore,
     sent: Vec<SentMessage>,
 }
@@ -217,9 +219,9 @@ enum Verb {
 }
 
 impl History {
-    fn new(bench: Bench) -> Self {
+    fn new(fixture: Fixture) -> Self {
         Self {
-            bench,
+            fixture,
             model: MemoryStore::new(),
             sent: Vec::new(),
         }
@@ -229,7 +231,7 @@ impl History {
         for step in steps {
             match step {
                 HistoryStep::Reopen => {
-                    self.bench.reopen().await;
+                    self.fixture.reopen().await;
                     self.compare().await;
                 }
                 HistoryStep::Crash(amid_a_message) => self.crash(amid_a_message).await,
@@ -249,7 +251,7 @@ impl History {
     }
 
     async fn ask_both(&mut self, verb: Verb) {
-        let found = ask(&*self.bench.store(), verb.clone()).await;
+        let found = ask(&*self.fixture.store(), verb.clone()).await;
         self.tell_model(verb, found).await;
     }
 
@@ -265,31 +267,31 @@ impl History {
     }
 
     async fn crash(&mut self, amid_a_message: bool) {
-        let store = self.bench.store();
-        let mut writer = store.begin(self.bench.mint()).await.expect("a writer");
+        let store = self.fixture.store();
+        let mut writer = store.begin(self.fixture.mint()).await.expect("a writer");
         if amid_a_message {
             writer
                 .write(noise(100_000, 1))
                 .await
                 .expect("free disk space");
-            self.bench.crash().await;
+            self.fixture.crash().await;
             drop(writer);
         } else {
             drop((writer, store));
-            self.bench.crash().await;
+            self.fixture.crash().await;
         }
         self.compare().await;
     }
 
     /// Cancels an operation, reopens the store, and finds out whether it happened.
     async fn cancel(&mut self, verb: Verb, polls: usize, crash: bool) {
-        let store = self.bench.store();
+        let store = self.fixture.store();
         let answered = cancelled_after(polls, ask(&*store, verb.clone())).await;
         drop(store);
         if crash {
-            self.bench.crash().await;
+            self.fixture.crash().await;
         } else {
-            self.bench.reopen().await;
+            self.fixture.reopen().await;
         }
         match answered {
             Some(found) => self.tell_model(verb, found).await,
@@ -301,12 +303,12 @@ impl History {
     /// The outcome is unknown: if the store has changed, the operation must have happened.
     async fn settle(&mut self, verb: Verb) {
         let accounts = self.accounts().await;
-        let found = StoreContents::by(&*self.bench.store(), &accounts).await;
+        let found = StoreContents::by(&*self.fixture.store(), &accounts).await;
         if found == StoreContents::by(&self.model, &accounts).await {
             return;
         }
         if let Verb::Remove(account, ids) = verb {
-            let left = self.bench.ids(account).await;
+            let left = self.fixture.ids(account).await;
             let gone = ids.into_iter().filter(|id| !left.contains(id)).collect();
             let expected = ask(&self.model, Verb::Remove(account, gone)).await;
             assert_eq!(expected, Ok(()));
@@ -320,7 +322,7 @@ impl History {
 
     async fn compare(&self) {
         let accounts = self.accounts().await;
-        let found = StoreContents::by(&*self.bench.store(), &accounts).await;
+        let found = StoreContents::by(&*self.fixture.store(), &accounts).await;
         let expected = StoreContents::by(&self.model, &accounts).await;
         assert_eq!(found, expected);
     }
@@ -369,8 +371,8 @@ impl History {
                 parts,
             } => {
                 let owners = self.owners(to, named).await;
-                let (id, body) = (self.bench.mint(), self.body(body));
-                let parts = if self.bench.has_queue {
+                let (id, body) = (self.fixture.mint(), self.body(body));
+                let parts = if self.fixture.has_queue {
                     PARTS[parts]
                 } else {
                     &[]
@@ -390,7 +392,7 @@ impl History {
                 Verb::Remove(account, chosen.map(|(_, entry)| entry.id).collect())
             }
             HistoryStep::DropWriter { body } => {
-                Verb::DropWriter(self.bench.mint(), self.body(body))
+                Verb::DropWriter(self.fixture.mint(), self.body(body))
             }
             HistoryStep::Attempt { which, sent } => {
                 let entry = self.queue_entry(which).await?;

@@ -14,9 +14,9 @@ use cassmail_store::{
     StoreResult,
 };
 
-use crate::Bench;
-use crate::bench::{cancelled_after, drain, kind, submit_as, together};
-use crate::fixtures::{TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner, text};
+use crate::Fixture;
+use crate::fixture::{cancelled_after, drain, kind, submit_as, together};
+use crate::samples::{TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner, text};
 
 const ANN: &str = "ann@far.example";
 const BEN: &str = "ben@far.example";
@@ -31,8 +31,8 @@ const HINT: QueueHint = QueueHint {
 };
 
 /// Delivery::remote: each part is an entry, which is due when the message was received.
-pub async fn each_part_of_a_message_is_queued(bench: Bench) {
-    let id = bench.mint();
+pub async fn each_part_of_a_message_is_queued(fixture: Fixture) {
+    let id = fixture.mint();
     let mut remote = remote(&[&[ANN, BEN], &[CLO]]);
     remote.needs.eight_bit = true;
     remote.needs.tls = TlsNeed::Required;
@@ -45,10 +45,10 @@ pub async fn each_part_of_a_message_is_queued(bench: Bench) {
     let clo = CLO.parse().unwrap();
     remote.options.recipients.insert(clo, never);
     let delivery = queued(id, Vec::new(), remote);
-    submit_as(&*bench.store(), id, &[hello()], delivery.clone())
+    submit_as(&*fixture.store(), id, &[hello()], delivery.clone())
         .await
         .unwrap();
-    let entries = bench.entries().await;
+    let entries = fixture.entries().await;
     let [first, second] = &entries[..] else {
         panic!("two entries: {entries:?}");
     };
@@ -72,233 +72,235 @@ pub async fn each_part_of_a_message_is_queued(bench: Bench) {
 }
 
 /// Delivery::remote: no mailbox is needed, and none of its owners has to exist.
-pub async fn a_message_for_other_servers_needs_no_mailbox(bench: Bench) {
-    let alice = bench.account("alice").await;
-    crate::accounts::remove_account(&bench, "alice").await;
+pub async fn a_message_for_other_servers_needs_no_mailbox(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    crate::accounts::remove_account(&fixture, "alice").await;
     for owners in [Vec::new(), vec![owner(alice)]] {
-        let id = bench.queue(owners, &[&[ANN]], hello()).await;
-        assert!(bench.read_queued(id).await.is_ok());
+        let id = fixture.queue(owners, &[&[ANN]], hello()).await;
+        assert!(fixture.read_queued(id).await.is_ok());
     }
-    assert!(bench.list(alice).await.is_empty());
+    assert!(fixture.list(alice).await.is_empty());
 }
 
 /// MessageWriter::commit, Promise: with the receipt it is in each mailbox and in the queue.
-pub async fn a_message_is_listed_and_queued_in_one_step(mut bench: Bench) {
-    let accounts = bench.accounts(2).await;
+pub async fn a_message_is_listed_and_queued_in_one_step(mut fixture: Fixture) {
+    let accounts = fixture.accounts(2).await;
     let owners: Vec<_> = accounts.iter().copied().map(owner).collect();
     let mut ids = Vec::new();
     for body in [hello(), noise(300_000, 1)] {
-        ids.push(bench.queue(owners.clone(), &[&[ANN], &[CLO]], body).await);
+        ids.push(fixture.queue(owners.clone(), &[&[ANN], &[CLO]], body).await);
     }
     for _ in 0..2 {
         for &account in &accounts {
-            assert_eq!(bench.ids(account).await, ids);
+            assert_eq!(fixture.ids(account).await, ids);
         }
-        assert_eq!(bench.queued_messages().await, ids);
-        bench.crash().await;
+        assert_eq!(fixture.queued_messages().await, ids);
+        fixture.crash().await;
     }
 }
 
 /// MessageWriter::commit, Crash: before the receipt, it is there for all of them or for none.
-pub async fn a_crash_during_a_commit_lists_and_queues_it_or_neither(mut bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn a_crash_during_a_commit_lists_and_queues_it_or_neither(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     for body in [hello(), noise(300_000, 1)] {
         for polls in 0..6 {
-            let id = bench.mint();
+            let id = fixture.mint();
             let delivery = queued(id, vec![owner(alice)], remote(&[&[ANN], &[CLO]]));
-            let mut writer = bench.store().begin(id).await.unwrap();
+            let mut writer = fixture.store().begin(id).await.unwrap();
             writer.write(body.clone()).await.unwrap();
             let commit = writer.commit(delivery.clone(), TIMEOUT);
             let committed = cancelled_after(polls, commit).await;
-            bench.crash().await;
-            let is_listed = bench.ids(alice).await.contains(&id);
+            fixture.crash().await;
+            let is_listed = fixture.ids(alice).await.contains(&id);
             for part in 0..2 {
-                let entry = bench.entry(entry_of(id, part)).await;
+                let entry = fixture.entry(entry_of(id, part)).await;
                 assert_eq!(entry.is_some(), is_listed);
             }
             assert!(is_listed || !matches!(committed, Some(Ok(_))));
-            let again = submit_as(&*bench.store(), id, from_ref(&body), delivery).await;
+            let again = submit_as(&*fixture.store(), id, from_ref(&body), delivery).await;
             assert_eq!(again.unwrap(), id);
-            assert_same_octets(&bench.read_queued(id).await.unwrap(), &as_sent(&body));
+            assert_same_octets(&fixture.read_queued(id).await.unwrap(), &as_sent(&body));
         }
     }
 }
 
 /// MessageWriter::commit, Retry: nothing changes, whatever was sent meanwhile.
-pub async fn a_repeated_commit_does_not_queue_it_again(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let id = bench
+pub async fn a_repeated_commit_does_not_queue_it_again(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let id = fixture
         .queue(vec![owner(alice)], &[&[ANN], &[CLO]], hello())
         .await;
-    bench.record(id, 0, 1, vec![(ANN, sent())]).await;
-    let before = bench.entries().await;
+    fixture.record(id, 0, 1, vec![(ANN, sent())]).await;
+    let before = fixture.entries().await;
     for parts in [&[&[ANN][..], &[CLO]][..], &[&[BEN]], &[]] {
         let delivery = queued(id, vec![owner(alice)], remote(parts));
-        let again = submit_as(&*bench.store(), id, &[hello()], delivery).await;
+        let again = submit_as(&*fixture.store(), id, &[hello()], delivery).await;
         assert_eq!(again.unwrap(), id);
-        assert_eq!(bench.entries().await, before);
+        assert_eq!(fixture.entries().await, before);
     }
     let other = queued(id, Vec::new(), remote(&[&[ANN]]));
-    let other = submit_as(&*bench.store(), id, &[text(100)], other).await;
+    let other = submit_as(&*fixture.store(), id, &[text(100)], other).await;
     assert_eq!(kind(other), ErrorKind::Conflict);
 }
 
 /// The queue owns a message like an account: removing it from the mailbox does not concern it.
-pub async fn a_removed_mailbox_copy_leaves_the_queued_body(mut bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn a_removed_mailbox_copy_leaves_the_queued_body(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     for body in [hello(), noise(300_000, 1)] {
-        let id = bench
+        let id = fixture
             .queue(vec![owner(alice)], &[&[ANN]], body.clone())
             .await;
-        bench.remove(alice, &[id]).await;
-        bench.reopen().await;
-        assert_same_octets(&bench.read_queued(id).await.unwrap(), &as_sent(&body));
+        fixture.remove(alice, &[id]).await;
+        fixture.reopen().await;
+        assert_same_octets(&fixture.read_queued(id).await.unwrap(), &as_sent(&body));
     }
-    crate::accounts::remove_account(&bench, "alice").await;
-    assert_eq!(bench.queued_messages().await.len(), 2);
+    crate::accounts::remove_account(&fixture, "alice").await;
+    assert_eq!(fixture.queued_messages().await.len(), 2);
 }
 
 /// Queue::record: the queue releases its body, and mailboxes keep theirs.
-pub async fn a_completed_message_leaves_the_mailbox_copy(mut bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn a_completed_message_leaves_the_mailbox_copy(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     for body in [hello(), noise(300_000, 1)] {
-        let id = bench
+        let id = fixture
             .queue(vec![owner(alice)], &[&[ANN]], body.clone())
             .await;
-        bench.record(id, 0, 1, vec![(ANN, sent())]).await;
-        bench.reopen().await;
-        assert_same_octets(&bench.read(alice, id).await, &body);
-        assert_eq!(kind(bench.read_queued(id).await), ErrorKind::Missing);
+        fixture.record(id, 0, 1, vec![(ANN, sent())]).await;
+        fixture.reopen().await;
+        assert_same_octets(&fixture.read(alice, id).await, &body);
+        assert_eq!(kind(fixture.read_queued(id).await), ErrorKind::Missing);
     }
 }
 
 /// Queue::record: with the last entry of a message, not earlier.
-pub async fn the_last_completed_entry_releases_the_body(bench: Bench) {
-    let id = bench
+pub async fn the_last_completed_entry_releases_the_body(fixture: Fixture) {
+    let id = fixture
         .queue(Vec::new(), &[&[ANN, BEN], &[CLO]], hello())
         .await;
-    bench.record(id, 1, 1, vec![(CLO, rejected())]).await;
-    assert_eq!(bench.entry(entry_of(id, 1)).await, None);
-    bench.record(id, 0, 1, vec![(ANN, sent())]).await;
-    assert!(bench.read_queued(id).await.is_ok());
-    bench.record(id, 0, 2, vec![(BEN, sent())]).await;
-    assert_eq!(kind(bench.read_queued(id).await), ErrorKind::Missing);
-    assert!(bench.entries().await.is_empty());
+    fixture.record(id, 1, 1, vec![(CLO, rejected())]).await;
+    assert_eq!(fixture.entry(entry_of(id, 1)).await, None);
+    fixture.record(id, 0, 1, vec![(ANN, sent())]).await;
+    assert!(fixture.read_queued(id).await.is_ok());
+    fixture.record(id, 0, 2, vec![(BEN, sent())]).await;
+    assert_eq!(kind(fixture.read_queued(id).await), ErrorKind::Missing);
+    assert!(fixture.entries().await.is_empty());
     // Nothing is left under this ID, so another body is no conflict.
     let other = queued(id, Vec::new(), remote(&[&[ANN]]));
-    let other = submit_as(&*bench.store(), id, &[text(100)], other).await;
+    let other = submit_as(&*fixture.store(), id, &[text(100)], other).await;
     assert_eq!(other.unwrap(), id);
 }
 
 /// Queue::due: in order; entries of the same time in the order of their IDs.
-pub async fn entries_are_listed_in_the_order_of_their_times(bench: Bench) {
+pub async fn entries_are_listed_in_the_order_of_their_times(fixture: Fixture) {
     let mut expected = Vec::new();
     for at in [500, 3, 70_000, 3] {
-        let id = bench.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
+        let id = fixture.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
         for part in 0..2 {
             expected.push(due(at, entry_of(id, part)));
         }
     }
-    bench.postpone(expected.clone()).await;
+    fixture.postpone(expected.clone()).await;
     expected.sort_by_key(|entry| entry.position);
-    assert_eq!(bench.due(None, EVER, 100).await, expected);
+    assert_eq!(fixture.due(None, EVER, 100).await, expected);
 }
 
 /// Queue::due: by `until`, behind `after`.
-pub async fn only_entries_of_the_time_range_are_listed(bench: Bench) {
-    let id = bench
+pub async fn only_entries_of_the_time_range_are_listed(fixture: Fixture) {
+    let id = fixture
         .queue(Vec::new(), &[&[ANN], &[BEN], &[CLO]], hello())
         .await;
     let entries = [0, 1, 2].map(|part| due(10 + part as u64, entry_of(id, part)));
-    bench.postpone(entries.to_vec()).await;
-    let until = |micros| bench.due(None, UnixTime::from_micros(micros), 100);
+    fixture.postpone(entries.to_vec()).await;
+    let until = |micros| fixture.due(None, UnixTime::from_micros(micros), 100);
     assert_eq!(until(9).await, []);
     assert_eq!(until(11).await, entries[..2]);
-    let behind = |at: usize| bench.due(Some(entries[at].position), EVER, 100);
+    let behind = |at: usize| fixture.due(Some(entries[at].position), EVER, 100);
     assert_eq!(behind(0).await, entries[1..]);
     assert_eq!(behind(2).await, []);
 }
 
 /// Queue::due, Promise: consecutive pages have every entry whose time did not change.
-pub async fn pages_of_the_queue_have_every_entry_once(bench: Bench) {
+pub async fn pages_of_the_queue_have_every_entry_once(fixture: Fixture) {
     let mut ids = Vec::new();
     for _ in 0..25 {
-        ids.push(bench.queue(Vec::new(), &[&[ANN]], hello()).await);
+        ids.push(fixture.queue(Vec::new(), &[&[ANN]], hello()).await);
     }
     let mut listed = Vec::new();
     let mut after = None;
     loop {
-        let page = bench.due(after, EVER, 4).await;
+        let page = fixture.due(after, EVER, 4).await;
         assert!(page.len() <= 4);
         let Some(last) = page.last() else { break };
         after = Some(last.position);
         listed.extend(page.iter().map(|entry| entry.position.id.message));
         // Entries of earlier pages are sent, and new ones arrive.
-        bench.record(listed[0], 0, 1, vec![(ANN, sent())]).await;
+        fixture.record(listed[0], 0, 1, vec![(ANN, sent())]).await;
         if listed.len() < 12 {
-            ids.push(bench.queue(Vec::new(), &[&[ANN]], hello()).await);
+            ids.push(fixture.queue(Vec::new(), &[&[ANN]], hello()).await);
         }
     }
     assert_eq!(listed, ids);
 }
 
 /// Queue::open_queued: the lines in front, then the message without its first line.
-pub async fn a_queued_message_is_read_as_it_is_sent(bench: Bench) {
+pub async fn a_queued_message_is_read_as_it_is_sent(fixture: Fixture) {
     for body in [
         hello(),
         text(40_000),
         noise(300_000, 1),
         noise(3_000_000, 2),
     ] {
-        let id = bench.queue(Vec::new(), &[&[ANN]], body.clone()).await;
-        let sent = bench.read_queued(id).await.unwrap();
+        let id = fixture.queue(Vec::new(), &[&[ANN]], body.clone()).await;
+        let sent = fixture.read_queued(id).await.unwrap();
         assert_same_octets(&sent, &as_sent(&body));
-        let entry = bench.entry(entry_of(id, 0)).await.unwrap();
+        let entry = fixture.entry(entry_of(id, 0)).await.unwrap();
         assert_eq!(entry.size, u64::try_from(sent.len()).unwrap());
     }
 }
 
 /// Queue::open_queued, Promise: an open reader continues.
-pub async fn a_reader_continues_after_the_last_entry_is_completed(bench: Bench) {
+pub async fn a_reader_continues_after_the_last_entry_is_completed(fixture: Fixture) {
     let body = noise(2_000_000, 1);
-    let id = bench.queue(Vec::new(), &[&[ANN]], body.clone()).await;
-    let store = bench.store();
+    let id = fixture.queue(Vec::new(), &[&[ANN]], body.clone()).await;
+    let store = fixture.store();
     let mut reader = store.queue().unwrap().open_queued(id).await.unwrap();
     let first = reader.next().await.unwrap().unwrap();
-    bench.record(id, 0, 1, vec![(ANN, sent())]).await;
+    fixture.record(id, 0, 1, vec![(ANN, sent())]).await;
     let rest = drain(reader).await.unwrap();
     assert_same_octets(&[&first[..], &rest].concat(), &as_sent(&body));
 }
 
 /// Queue::open_queued, Errors: `Missing` when the queue does not own the message.
-pub async fn opening_a_message_that_is_not_queued_is_missing(bench: Bench) {
-    let alice = bench.account("alice").await;
-    for id in [bench.mint(), bench.deliver(alice, hello()).await] {
-        assert_eq!(kind(bench.read_queued(id).await), ErrorKind::Missing);
+pub async fn opening_a_message_that_is_not_queued_is_missing(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    for id in [fixture.mint(), fixture.deliver(alice, hello()).await] {
+        assert_eq!(kind(fixture.read_queued(id).await), ErrorKind::Missing);
     }
 }
 
 /// Queue::open_queued, Errors: `Corrupt` when the bytes do not verify.
-pub async fn a_damaged_queued_body_is_corrupt(mut bench: Bench) {
+pub async fn a_damaged_queued_body_is_corrupt(mut fixture: Fixture) {
     let mut ids = Vec::new();
     for body in [hello(), noise(300_000, 1)] {
-        ids.push(bench.queue(Vec::new(), &[&[ANN]], body).await);
+        ids.push(fixture.queue(Vec::new(), &[&[ANN]], body).await);
     }
-    bench.damage().await;
+    fixture.damage().await;
     for id in ids {
-        assert_eq!(kind(bench.read_queued(id).await), ErrorKind::Corrupt);
+        assert_eq!(kind(fixture.read_queued(id).await), ErrorKind::Corrupt);
         // It can still be given up.
-        bench.record(id, 0, 1, vec![(ANN, rejected())]).await;
+        fixture.record(id, 0, 1, vec![(ANN, rejected())]).await;
     }
-    assert!(bench.entries().await.is_empty());
+    assert!(fixture.entries().await.is_empty());
 }
 
 /// Queue::record: the results, and when the entry is due again.
-pub async fn an_attempt_changes_the_recipients_that_were_tried(bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN, BEN, CLO]], hello()).await;
+pub async fn an_attempt_changes_the_recipients_that_were_tried(fixture: Fixture) {
+    let id = fixture
+        .queue(Vec::new(), &[&[ANN, BEN, CLO]], hello())
+        .await;
     let results = vec![(ANN, sent()), (BEN, deferred())];
-    bench.record(id, 0, 1, results).await;
-    let entry = bench.entry(entry_of(id, 0)).await.unwrap();
+    fixture.record(id, 0, 1, results).await;
+    let entry = fixture.entry(entry_of(id, 0)).await.unwrap();
     let states: Vec<_> = entry.recipients.iter().map(|to| to.state.clone()).collect();
     let expected = [
         RecipientState::Sent(reply(250)),
@@ -313,60 +315,62 @@ pub async fn an_attempt_changes_the_recipients_that_were_tried(bench: Bench) {
     let kept = &entry.history[0];
     assert_eq!((kept.at, &kept.server), (attempt.at, &attempt.server));
     assert_eq!(kept.reply, reply(450));
-    assert_eq!(bench.due(None, EVER, 9).await, [entry.due_entry()]);
+    assert_eq!(fixture.due(None, EVER, 9).await, [entry.due_entry()]);
 }
 
 /// Queue::record, Promise: results of recipients that were completed before are ignored.
-pub async fn results_of_completed_recipients_are_ignored(bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN, BEN, CLO]], hello()).await;
+pub async fn results_of_completed_recipients_are_ignored(fixture: Fixture) {
+    let id = fixture
+        .queue(Vec::new(), &[&[ANN, BEN, CLO]], hello())
+        .await;
     let results = vec![(ANN, sent()), (BEN, rejected())];
-    bench.record(id, 0, 1, results).await;
-    let before = bench.entry(entry_of(id, 0)).await.unwrap();
+    fixture.record(id, 0, 1, results).await;
+    let before = fixture.entry(entry_of(id, 0)).await.unwrap();
     let results = vec![
         (ANN, rejected()),
         (BEN, deferred()),
         ("x@x.example", sent()),
     ];
-    bench.record(id, 0, 2, results).await;
-    let after = bench.entry(entry_of(id, 0)).await.unwrap();
+    fixture.record(id, 0, 2, results).await;
+    let after = fixture.entry(entry_of(id, 0)).await.unwrap();
     assert_eq!(after.recipients, before.recipients);
     assert_eq!(after.attempts, 2);
 }
 
 /// Queue::record, Retry: an attempt whose number was recorded changes nothing.
-pub async fn an_attempt_that_is_recorded_again_changes_nothing(bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN, BEN]], hello()).await;
-    bench.record(id, 0, 1, vec![(ANN, deferred())]).await;
-    bench.record(id, 0, 2, vec![(ANN, sent())]).await;
-    let before = bench.entries().await;
+pub async fn an_attempt_that_is_recorded_again_changes_nothing(fixture: Fixture) {
+    let id = fixture.queue(Vec::new(), &[&[ANN, BEN]], hello()).await;
+    fixture.record(id, 0, 1, vec![(ANN, deferred())]).await;
+    fixture.record(id, 0, 2, vec![(ANN, sent())]).await;
+    let before = fixture.entries().await;
     for (number, result) in [(1, deferred()), (2, sent()), (2, rejected()), (1, sent())] {
-        bench.record(id, 0, number, vec![(BEN, result)]).await;
-        assert_eq!(bench.entries().await, before);
+        fixture.record(id, 0, number, vec![(BEN, result)]).await;
+        assert_eq!(fixture.entries().await, before);
     }
 }
 
 /// Queue::record, Retry: neither does one of an entry that is completed.
-pub async fn an_attempt_of_a_completed_entry_changes_nothing(bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
-    bench.record(id, 0, 1, vec![(ANN, sent())]).await;
-    let before = bench.entries().await;
-    for (message, part) in [(id, 0), (id, 7), (bench.mint(), 0)] {
+pub async fn an_attempt_of_a_completed_entry_changes_nothing(fixture: Fixture) {
+    let id = fixture.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
+    fixture.record(id, 0, 1, vec![(ANN, sent())]).await;
+    let before = fixture.entries().await;
+    for (message, part) in [(id, 0), (id, 7), (fixture.mint(), 0)] {
         for number in [1, 2] {
             let results = vec![(ANN, deferred()), (CLO, sent())];
-            bench.record(message, part, number, results).await;
+            fixture.record(message, part, number, results).await;
         }
     }
-    assert_eq!(bench.entries().await, before);
-    assert!(bench.read_queued(id).await.is_ok());
+    assert_eq!(fixture.entries().await, before);
+    assert!(fixture.read_queued(id).await.is_ok());
 }
 
 /// QueueEntry::history: the first attempt and the last ones.
-pub async fn the_first_and_the_last_attempts_are_kept(bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN]], hello()).await;
+pub async fn the_first_and_the_last_attempts_are_kept(fixture: Fixture) {
+    let id = fixture.queue(Vec::new(), &[&[ANN]], hello()).await;
     for number in 1..=12 {
-        bench.record(id, 0, number, vec![(ANN, deferred())]).await;
+        fixture.record(id, 0, number, vec![(ANN, deferred())]).await;
     }
-    let entry = bench.entry(entry_of(id, 0)).await.unwrap();
+    let entry = fixture.entry(entry_of(id, 0)).await.unwrap();
     assert_eq!(entry.attempts, 12);
     let kept: Vec<_> = entry.history.iter().map(|kept| kept.at).collect();
     let expected = [1, 5, 6, 7, 8, 9, 10, 11, 12].map(|number| attempt(number, Vec::new()).at);
@@ -374,69 +378,69 @@ pub async fn the_first_and_the_last_attempts_are_kept(bench: Bench) {
 }
 
 /// Queue::record, Queue::postpone and Queue::control, Promise: durable with the answer.
-pub async fn changes_of_entries_survive_a_crash(mut bench: Bench) {
-    let id = bench
+pub async fn changes_of_entries_survive_a_crash(mut fixture: Fixture) {
+    let id = fixture
         .queue(Vec::new(), &[&[ANN, BEN], &[CLO], &[ANN]], hello())
         .await;
-    bench.record(id, 0, 1, vec![(ANN, deferred())]).await;
-    bench.postpone(vec![due(77, entry_of(id, 1))]).await;
-    bench.control(entry_of(id, 2), EntryState::Held, 88).await;
-    let before = bench.entries().await;
-    bench.crash().await;
-    assert_eq!(bench.entries().await, before);
-    bench.record(id, 1, 1, vec![(CLO, sent())]).await;
-    bench.crash().await;
-    assert_eq!(bench.entry(entry_of(id, 1)).await, None);
-    assert_eq!(bench.entries().await.len(), 2);
+    fixture.record(id, 0, 1, vec![(ANN, deferred())]).await;
+    fixture.postpone(vec![due(77, entry_of(id, 1))]).await;
+    fixture.control(entry_of(id, 2), EntryState::Held, 88).await;
+    let before = fixture.entries().await;
+    fixture.crash().await;
+    assert_eq!(fixture.entries().await, before);
+    fixture.record(id, 1, 1, vec![(CLO, sent())]).await;
+    fixture.crash().await;
+    assert_eq!(fixture.entry(entry_of(id, 1)).await, None);
+    assert_eq!(fixture.entries().await.len(), 2);
 }
 
 /// Queue::record, Crash: all of it or nothing; then Retry: in the end it is recorded once.
-pub async fn a_crash_during_a_record_leaves_all_of_it_or_nothing(mut bench: Bench) {
+pub async fn a_crash_during_a_record_leaves_all_of_it_or_nothing(mut fixture: Fixture) {
     for polls in 0..6 {
-        let id = bench.queue(Vec::new(), &[&[ANN, BEN]], hello()).await;
+        let id = fixture.queue(Vec::new(), &[&[ANN, BEN]], hello()).await;
         let part = entry_of(id, 0);
-        let before = bench.entry(part).await.unwrap();
+        let before = fixture.entry(part).await.unwrap();
         let attempt = Arc::new(attempt(1, vec![(ANN, sent()), (BEN, deferred())]));
         let mut after = before.clone();
         after.record(&attempt);
-        let store = bench.store();
+        let store = fixture.store();
         let recording = store.queue().unwrap().record(part, Arc::clone(&attempt));
         let recorded = cancelled_after(polls, recording).await;
         drop(store);
-        bench.crash().await;
-        let found = bench.entry(part).await.unwrap();
+        fixture.crash().await;
+        let found = fixture.entry(part).await.unwrap();
         assert!(found == after || found == before, "{found:?}");
         assert!(found == after || !matches!(recorded, Some(Ok(()))));
-        let store = bench.store();
+        let store = fixture.store();
         store.queue().unwrap().record(part, attempt).await.unwrap();
-        assert_eq!(bench.entry(part).await, Some(after));
+        assert_eq!(fixture.entry(part).await, Some(after));
     }
 }
 
 /// Queue::record, Cancel, for the last recipient: the body is released once.
-pub async fn a_cancelled_completion_can_be_repeated(bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn a_cancelled_completion_can_be_repeated(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     for polls in 0..6 {
-        let id = bench.queue(vec![owner(alice)], &[&[ANN]], hello()).await;
+        let id = fixture.queue(vec![owner(alice)], &[&[ANN]], hello()).await;
         let attempt = Arc::new(attempt(1, vec![(ANN, sent())]));
-        let store = bench.store();
+        let store = fixture.store();
         let queue = store.queue().unwrap();
         let recording = queue.record(entry_of(id, 0), Arc::clone(&attempt));
         let _ = cancelled_after(polls, recording).await;
         queue.record(entry_of(id, 0), attempt).await.unwrap();
-        assert_eq!(bench.entry(entry_of(id, 0)).await, None);
-        assert_eq!(bench.read(alice, id).await, hello());
+        assert_eq!(fixture.entry(entry_of(id, 0)).await, None);
+        assert_eq!(fixture.read(alice, id).await, hello());
     }
 }
 
 /// Queue::record, at the same time for all entries of a message.
-pub async fn entries_that_are_completed_at_once_release_the_body(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let id = bench
+pub async fn entries_that_are_completed_at_once_release_the_body(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let id = fixture
         .queue(vec![owner(alice)], &[&[ANN][..]; 20], hello())
         .await;
     let records = (0..20).map(|part| {
-        let store = bench.store();
+        let store = fixture.store();
         async move {
             let attempt = Arc::new(attempt(1, vec![(ANN, sent())]));
             store
@@ -449,35 +453,38 @@ pub async fn entries_that_are_completed_at_once_release_the_body(bench: Bench) {
     for recorded in together(records).await {
         recorded.unwrap();
     }
-    assert!(bench.entries().await.is_empty());
-    assert_eq!(kind(bench.read_queued(id).await), ErrorKind::Missing);
-    assert_eq!(bench.read(alice, id).await, hello());
+    assert!(fixture.entries().await.is_empty());
+    assert_eq!(kind(fixture.read_queued(id).await), ErrorKind::Missing);
+    assert_eq!(fixture.read(alice, id).await, hello());
 }
 
 /// Queue::postpone: no attempt is recorded, and entries that are completed are no error.
-pub async fn postponing_changes_only_the_time_and_the_hint(bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
-    bench.record(id, 1, 1, vec![(CLO, sent())]).await;
-    let before = bench.entry(entry_of(id, 0)).await.unwrap();
+pub async fn postponing_changes_only_the_time_and_the_hint(fixture: Fixture) {
+    let id = fixture.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
+    fixture.record(id, 1, 1, vec![(CLO, sent())]).await;
+    let before = fixture.entry(entry_of(id, 0)).await.unwrap();
     let postponed = DueEntry {
         hint: HINT,
         ..due(77, entry_of(id, 0))
     };
-    let gone = [due(78, entry_of(id, 1)), due(79, entry_of(bench.mint(), 0))];
+    let gone = [
+        due(78, entry_of(id, 1)),
+        due(79, entry_of(fixture.mint(), 0)),
+    ];
     for _ in 0..2 {
-        bench.postpone([&gone[..], &[postponed]].concat()).await;
+        fixture.postpone([&gone[..], &[postponed]].concat()).await;
         let expected = QueueEntry {
             due: postponed.position.at,
             hint: HINT,
             ..before.clone()
         };
-        assert_eq!(bench.entries().await, [expected]);
+        assert_eq!(fixture.entries().await, [expected]);
     }
 }
 
 /// Queue::control: the state and the time; such entries are listed like others.
-pub async fn a_held_or_cancelled_entry_is_listed_at_its_new_time(bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN]], hello()).await;
+pub async fn a_held_or_cancelled_entry_is_listed_at_its_new_time(fixture: Fixture) {
+    let id = fixture.queue(Vec::new(), &[&[ANN]], hello()).await;
     let part = entry_of(id, 0);
     for (at, state) in [
         (70, EntryState::Held),
@@ -486,32 +493,36 @@ pub async fn a_held_or_cancelled_entry_is_listed_at_its_new_time(bench: Bench) {
         (30, EntryState::Active),
     ] {
         for _ in 0..2 {
-            bench.control(part, state, at).await;
-            assert_eq!(bench.due(None, EVER, 9).await, [due(at, part)]);
-            assert_eq!(bench.entry(part).await.unwrap().state, state);
+            fixture.control(part, state, at).await;
+            assert_eq!(fixture.due(None, EVER, 9).await, [due(at, part)]);
+            assert_eq!(fixture.entry(part).await.unwrap().state, state);
         }
     }
 }
 
 /// Queue::record, Promise: an entry that is not active stays due at its time. An attempt may have
 /// been running when an administrator cancelled the entry.
-pub async fn an_attempt_does_not_change_when_a_cancelled_entry_is_due(bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN]], hello()).await;
+pub async fn an_attempt_does_not_change_when_a_cancelled_entry_is_due(fixture: Fixture) {
+    let id = fixture.queue(Vec::new(), &[&[ANN]], hello()).await;
     let part = entry_of(id, 0);
     let cancelled = EntryState::Cancelled(Notify::Sender);
-    bench.control(part, cancelled, 5).await;
-    bench.record(id, 0, 1, vec![(ANN, deferred())]).await;
-    let entry = bench.entry(part).await.unwrap();
+    fixture.control(part, cancelled, 5).await;
+    fixture.record(id, 0, 1, vec![(ANN, deferred())]).await;
+    let entry = fixture.entry(part).await.unwrap();
     assert_eq!((entry.state, entry.attempts), (cancelled, 1));
     assert_eq!(entry.due, UnixTime::from_micros(5));
 }
 
 /// Queue::control, Errors: `Missing` when the entry does not exist or is completed.
-pub async fn controlling_a_completed_entry_is_missing(bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
-    bench.record(id, 0, 1, vec![(ANN, sent())]).await;
-    let store = bench.store();
-    for part in [entry_of(id, 0), entry_of(id, 2), entry_of(bench.mint(), 0)] {
+pub async fn controlling_a_completed_entry_is_missing(fixture: Fixture) {
+    let id = fixture.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
+    fixture.record(id, 0, 1, vec![(ANN, sent())]).await;
+    let store = fixture.store();
+    for part in [
+        entry_of(id, 0),
+        entry_of(id, 2),
+        entry_of(fixture.mint(), 0),
+    ] {
         let queue = store.queue().unwrap();
         let held = queue.control(part, EntryState::Held, EVER).await;
         assert_eq!(kind(held), ErrorKind::Missing);
@@ -519,23 +530,23 @@ pub async fn controlling_a_completed_entry_is_missing(bench: Bench) {
 }
 
 /// Queue: it works while the store is full, since that frees space.
-pub async fn the_queue_works_while_the_store_is_full(mut bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
-    bench.exhaust().await;
-    assert_eq!(bench.read_queued(id).await.unwrap(), as_sent(&hello()));
-    bench.record(id, 0, 1, vec![(ANN, deferred())]).await;
-    bench.postpone(vec![due(77, entry_of(id, 0))]).await;
-    bench.control(entry_of(id, 0), EntryState::Held, 78).await;
-    bench.record(id, 0, 2, vec![(ANN, sent())]).await;
-    bench.record(id, 1, 1, vec![(CLO, sent())]).await;
-    assert!(bench.entries().await.is_empty());
+pub async fn the_queue_works_while_the_store_is_full(mut fixture: Fixture) {
+    let id = fixture.queue(Vec::new(), &[&[ANN], &[CLO]], hello()).await;
+    fixture.exhaust().await;
+    assert_eq!(fixture.read_queued(id).await.unwrap(), as_sent(&hello()));
+    fixture.record(id, 0, 1, vec![(ANN, deferred())]).await;
+    fixture.postpone(vec![due(77, entry_of(id, 0))]).await;
+    fixture.control(entry_of(id, 0), EntryState::Held, 78).await;
+    fixture.record(id, 0, 2, vec![(ANN, sent())]).await;
+    fixture.record(id, 1, 1, vec![(CLO, sent())]).await;
+    assert!(fixture.entries().await.is_empty());
 }
 
 /// Store::close, Promise, for the operations of Queue.
-pub async fn a_closed_store_refuses_the_verbs_of_the_queue(bench: Bench) {
-    let id = bench.queue(Vec::new(), &[&[ANN]], hello()).await;
+pub async fn a_closed_store_refuses_the_verbs_of_the_queue(fixture: Fixture) {
+    let id = fixture.queue(Vec::new(), &[&[ANN]], hello()).await;
     let part = entry_of(id, 0);
-    let store = bench.store();
+    let store = fixture.store();
     store.close().await.unwrap();
     let queue = store.queue().unwrap();
     let attempt = Arc::new(attempt(1, vec![(ANN, sent())]));
@@ -547,18 +558,18 @@ pub async fn a_closed_store_refuses_the_verbs_of_the_queue(bench: Bench) {
         kind(queue.postpone(vec![due(1, part)]).await),
         kind(queue.control(part, EntryState::Held, EVER).await),
     ] {
-        assert_eq!(refused, crate::bench::CLOSING);
+        assert_eq!(refused, crate::fixture::CLOSING);
     }
 }
 
 /// Queue::is_fenced: no other process can do the work of the only one.
-pub async fn the_only_process_is_not_fenced(bench: Bench) {
-    bench.queue(Vec::new(), &[&[ANN]], hello()).await;
-    assert!(!bench.store().queue().unwrap().is_fenced());
+pub async fn the_only_process_is_not_fenced(fixture: Fixture) {
+    fixture.queue(Vec::new(), &[&[ANN]], hello()).await;
+    assert!(!fixture.store().queue().unwrap().is_fenced());
 }
 
 /// The operations of the queue, with the checks that most tests need.
-impl Bench {
+impl Fixture {
     /// Commits a message for mailboxes and for other servers.
     async fn queue(&self, owners: Vec<Owner>, parts: &[&[&str]], body: Bytes) -> MessageId {
         let id = self.mint();

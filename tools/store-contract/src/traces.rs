@@ -9,13 +9,13 @@ use cassmail_store::{
     ResolvedRecipient, SmtpDetails, TraceEvent, TraceKey, TraceQuery,
 };
 
-use crate::Bench;
-use crate::bench::together;
-use crate::fixtures::{address, hello};
+use crate::Fixture;
+use crate::fixture::together;
+use crate::samples::{address, hello};
 
 const KEEP: Duration = Duration::from_hours(14 * 24);
 
-/// The time of the tests in microseconds, just before [`Bench::mint`]'s ids.
+/// The time of the tests in microseconds, just before [`Fixture::mint`]'s ids.
 const START: u64 = 1_700_000_000_000_000;
 
 const SECOND: u64 = 1_000_000;
@@ -45,9 +45,9 @@ fn by(key: TraceKey) -> TraceQuery {
     }
 }
 
-fn event(bench: &Bench, kind: EventKind) -> TraceEvent {
+fn event(fixture: &Fixture, kind: EventKind) -> TraceEvent {
     TraceEvent {
-        id: EventId(bench.mint()),
+        id: EventId(fixture.mint()),
         node: "mx1.example.org".to_owned(),
         session: Some(7),
         source: Some("192.0.2.77".parse().unwrap()),
@@ -59,7 +59,7 @@ fn alice() -> AccountId {
     AccountId::of(&address("alice@example.org"), 1)
 }
 
-fn accepted(bench: &Bench, message: MessageId) -> TraceEvent {
+fn accepted(fixture: &Fixture, message: MessageId) -> TraceEvent {
     let acceptance = AcceptedMessage {
         message,
         smtp_details: SmtpDetails {
@@ -77,10 +77,10 @@ fn accepted(bench: &Bench, message: MessageId) -> TraceEvent {
             copies: Vec::new(),
         }],
     };
-    event(bench, EventKind::Accepted(Box::new(acceptance)))
+    event(fixture, EventKind::Accepted(Box::new(acceptance)))
 }
 
-fn refused(bench: &Bench, message: MessageId) -> TraceEvent {
+fn refused(fixture: &Fixture, message: MessageId) -> TraceEvent {
     let refusal = RefusedCommand {
         command: "RCPT".to_owned(),
         message: Some(message),
@@ -92,19 +92,19 @@ fn refused(bench: &Bench, message: MessageId) -> TraceEvent {
         reply: "550 5.1.1 Recipient address rejected: User unknown".to_owned(),
         reason: RejectReason::UnknownRecipient,
     };
-    event(bench, EventKind::Refused(Box::new(refusal)))
+    event(fixture, EventKind::Refused(Box::new(refusal)))
 }
 
-fn retrieved(bench: &Bench, message: MessageId) -> TraceEvent {
+fn retrieved(fixture: &Fixture, message: MessageId) -> TraceEvent {
     let of = MailboxMessage {
         message,
         account: alice(),
         user: address("alice@example.org"),
     };
-    event(bench, EventKind::Retrieved { of, octets: 999 })
+    event(fixture, EventKind::Retrieved { of, octets: 999 })
 }
 
-fn removed(bench: &Bench, messages: Vec<MessageId>) -> TraceEvent {
+fn removed(fixture: &Fixture, messages: Vec<MessageId>) -> TraceEvent {
     let kind = EventKind::Removed {
         messages,
         account: alice(),
@@ -114,17 +114,17 @@ fn removed(bench: &Bench, messages: Vec<MessageId>) -> TraceEvent {
     TraceEvent {
         session: None,
         source: None,
-        ..event(bench, kind)
+        ..event(fixture, kind)
     }
 }
 
-async fn record(bench: &Bench, events: &[TraceEvent]) {
-    let recorded = bench.store().record(events.into(), KEEP).await;
+async fn record(fixture: &Fixture, events: &[TraceEvent]) {
+    let recorded = fixture.store().record(events.into(), KEEP).await;
     recorded.expect("a recorded trace");
 }
 
-async fn find(bench: &Bench, query: TraceQuery) -> Vec<TraceEvent> {
-    bench.store().find_traces(query).await.expect("a trace")
+async fn find(fixture: &Fixture, query: TraceQuery) -> Vec<TraceEvent> {
+    fixture.store().find_traces(query).await.expect("a trace")
 }
 
 fn newest_first(events: &[TraceEvent]) -> Vec<TraceEvent> {
@@ -134,57 +134,57 @@ fn newest_first(events: &[TraceEvent]) -> Vec<TraceEvent> {
 }
 
 /// Traces::find_traces: without any events.
-pub async fn a_new_store_has_no_traces(bench: Bench) {
-    assert_eq!(find(&bench, everything(10)).await, []);
-    let key = TraceKey::Message(bench.mint());
-    assert_eq!(find(&bench, by(key)).await, []);
+pub async fn a_new_store_has_no_traces(fixture: Fixture) {
+    assert_eq!(find(&fixture, everything(10)).await, []);
+    let key = TraceKey::Message(fixture.mint());
+    assert_eq!(find(&fixture, by(key)).await, []);
 }
 
 /// Traces::record, Promise: each event is found by each of its keys.
-pub async fn an_event_is_found_unchanged_by_each_of_its_keys(bench: Bench) {
-    let (message, other) = (bench.mint(), bench.mint());
+pub async fn an_event_is_found_unchanged_by_each_of_its_keys(fixture: Fixture) {
+    let (message, other) = (fixture.mint(), fixture.mint());
     let events = [
-        accepted(&bench, message),
-        refused(&bench, other),
-        retrieved(&bench, message),
-        removed(&bench, vec![other, message]),
+        accepted(&fixture, message),
+        refused(&fixture, other),
+        retrieved(&fixture, message),
+        removed(&fixture, vec![other, message]),
     ];
-    record(&bench, &events).await;
-    assert_eq!(find(&bench, everything(10)).await, newest_first(&events));
+    record(&fixture, &events).await;
+    assert_eq!(find(&fixture, everything(10)).await, newest_first(&events));
     for event in &events {
         for key in event.keys() {
             let with_key: Vec<_> = events.iter().filter(|other| other.has(&key)).collect();
             let with_key: Vec<_> = with_key.into_iter().cloned().collect();
-            let found = find(&bench, by(key.clone())).await;
+            let found = find(&fixture, by(key.clone())).await;
             assert_eq!(found, newest_first(&with_key), "{key:?}");
         }
     }
     let unused = TraceKey::address(&address("unused@example.org"));
-    assert_eq!(find(&bench, by(unused)).await, []);
+    assert_eq!(find(&fixture, by(unused)).await, []);
 }
 
 /// Traces::record, Retry: an event is identified by its id.
-pub async fn a_trace_that_is_recorded_again_is_found_once(bench: Bench) {
-    let message = bench.mint();
-    let events = [accepted(&bench, message), retrieved(&bench, message)];
+pub async fn a_trace_that_is_recorded_again_is_found_once(fixture: Fixture) {
+    let message = fixture.mint();
+    let events = [accepted(&fixture, message), retrieved(&fixture, message)];
     for _ in 0..3 {
-        record(&bench, &events).await;
+        record(&fixture, &events).await;
     }
-    record(&bench, &events[1..]).await;
-    assert_eq!(find(&bench, everything(10)).await, newest_first(&events));
-    let found = find(&bench, by(TraceKey::Message(message))).await;
+    record(&fixture, &events[1..]).await;
+    assert_eq!(find(&fixture, everything(10)).await, newest_first(&events));
+    let found = find(&fixture, by(TraceKey::Message(message))).await;
     assert_eq!(found, newest_first(&events));
 }
 
 /// Traces::find_traces, Promise: the newest first, whatever the order in which it was recorded;
 /// consecutive pages.
-pub async fn pages_of_traces_have_every_event_in_order(bench: Bench) {
-    let message = bench.mint();
-    let mut events: Vec<_> = (0..150).map(|_| retrieved(&bench, message)).collect();
+pub async fn pages_of_traces_have_every_event_in_order(fixture: Fixture) {
+    let message = fixture.mint();
+    let mut events: Vec<_> = (0..150).map(|_| retrieved(&fixture, message)).collect();
     // Records them in several parts, out of order.
     let (late, early) = events.split_at(70);
     for part in [&early[20..], late, &early[..20]] {
-        record(&bench, part).await;
+        record(&fixture, part).await;
     }
     events.reverse();
     for key in [None, Some(TraceKey::Message(message))] {
@@ -192,7 +192,7 @@ pub async fn pages_of_traces_have_every_event_in_order(bench: Bench) {
         loop {
             let before = joined.last().map(|event: &TraceEvent| event.id);
             let page = find(
-                &bench,
+                &fixture,
                 TraceQuery {
                     key: key.clone(),
                     before,
@@ -211,11 +211,11 @@ pub async fn pages_of_traces_have_every_event_in_order(bench: Bench) {
 }
 
 /// Traces::find_traces, Promise: only events that match the query.
-pub async fn only_events_of_the_time_range_are_found(bench: Bench) {
-    let message = bench.mint();
-    let events: Vec<_> = (0..9).map(|_| accepted(&bench, message)).collect();
-    record(&bench, &events).await;
-    // The ids of a bench are one tick apart; ten ticks are a microsecond.
+pub async fn only_events_of_the_time_range_are_found(fixture: Fixture) {
+    let message = fixture.mint();
+    let events: Vec<_> = (0..9).map(|_| accepted(&fixture, message)).collect();
+    record(&fixture, &events).await;
+    // The ids of a fixture are one tick apart; ten ticks are a microsecond.
     let last = events[8].at();
     for key in [None, Some(TraceKey::Message(message))] {
         let at = |from: UnixTime, until: UnixTime| TraceQuery {
@@ -226,40 +226,40 @@ pub async fn only_events_of_the_time_range_are_found(bench: Bench) {
         };
         let (from, until) = range();
         let after = UnixTime::from_micros(last.as_micros() + 1);
-        assert_eq!(find(&bench, at(from, after)).await.len(), 9);
-        assert_eq!(find(&bench, at(from, events[0].at())).await, []);
-        assert_eq!(find(&bench, at(after, until)).await, []);
+        assert_eq!(find(&fixture, at(from, after)).await.len(), 9);
+        assert_eq!(find(&fixture, at(from, events[0].at())).await, []);
+        assert_eq!(find(&fixture, at(after, until)).await, []);
     }
 }
 
 /// Traces::record: large simultaneous batches of all kinds.
-pub async fn many_traces_recorded_at_once_are_all_found(bench: Bench) {
+pub async fn many_traces_recorded_at_once_are_all_found(fixture: Fixture) {
     let batch = || {
-        let message = bench.mint();
-        let pair = [accepted(&bench, message), retrieved(&bench, message)];
-        let more = std::iter::repeat_with(|| refused(&bench, bench.mint()));
+        let message = fixture.mint();
+        let pair = [accepted(&fixture, message), retrieved(&fixture, message)];
+        let more = std::iter::repeat_with(|| refused(&fixture, fixture.mint()));
         pair.into_iter().chain(more.take(200)).collect::<Vec<_>>()
     };
     let batches: Vec<_> = std::iter::repeat_with(batch).take(5).collect();
     let records = batches.iter().map(|batch| {
-        let store = bench.store();
+        let store = fixture.store();
         let events: Arc<[TraceEvent]> = batch.as_slice().into();
         async move { store.record(events, KEEP).await.expect("a recorded trace") }
     });
     together(records).await;
-    let all = find(&bench, everything(5000)).await;
+    let all = find(&fixture, everything(5000)).await;
     let expected: Vec<_> = batches.iter().flatten().cloned().collect();
     assert!(all == newest_first(&expected), "{} found", all.len());
     let to_sales = TraceKey::address(&address("sales@example.org"));
-    assert_eq!(find(&bench, by(to_sales)).await.len(), 5);
+    assert_eq!(find(&fixture, by(to_sales)).await.len(), 5);
     let to_unknown = TraceKey::address(&address("unknown@example.org"));
-    assert_eq!(find(&bench, by(to_unknown)).await.len(), 1000);
+    assert_eq!(find(&fixture, by(to_unknown)).await.len(), 1000);
 }
 
 /// Traces::record: a message may have a thousand recipients; each of them can be searched.
-pub async fn a_trace_with_a_thousand_recipients_is_found_by_each(bench: Bench) {
-    let message = bench.mint();
-    let mut event = accepted(&bench, message);
+pub async fn a_trace_with_a_thousand_recipients_is_found_by_each(fixture: Fixture) {
+    let message = fixture.mint();
+    let mut event = accepted(&fixture, message);
     let EventKind::Accepted(acceptance) = &mut event.kind else {
         panic!("an acceptance");
     };
@@ -269,52 +269,52 @@ pub async fn a_trace_with_a_thousand_recipients_is_found_by_each(bench: Bench) {
         copies: Vec::new(),
     };
     acceptance.recipients = (0..1000).map(recipient).collect();
-    record(&bench, std::slice::from_ref(&event)).await;
+    record(&fixture, std::slice::from_ref(&event)).await;
     for n in [0, 500, 999] {
         let named = TraceKey::address(&address(&format!("user{n}@example.org")));
-        assert!(find(&bench, by(named)).await == [event.clone()], "{n}");
+        assert!(find(&fixture, by(named)).await == [event.clone()], "{n}");
     }
 }
 
 /// Traces::record, Promise: stays if the store is closed in an orderly way.
-pub async fn traces_survive_an_orderly_close(mut bench: Bench) {
-    let message = bench.mint();
-    let before = [accepted(&bench, message), retrieved(&bench, message)];
-    record(&bench, &before).await;
-    bench.reopen().await;
-    let after = [removed(&bench, vec![message])];
-    record(&bench, &after).await;
+pub async fn traces_survive_an_orderly_close(mut fixture: Fixture) {
+    let message = fixture.mint();
+    let before = [accepted(&fixture, message), retrieved(&fixture, message)];
+    record(&fixture, &before).await;
+    fixture.reopen().await;
+    let after = [removed(&fixture, vec![message])];
+    record(&fixture, &after).await;
     let expected = newest_first(&[&before[..], &after].concat());
-    assert_eq!(find(&bench, everything(10)).await, expected);
-    let found = find(&bench, by(TraceKey::Message(message))).await;
+    assert_eq!(find(&fixture, everything(10)).await, expected);
+    let found = find(&fixture, by(TraceKey::Message(message))).await;
     assert_eq!(found, expected);
 }
 
 /// Traces::record, Crash: what is older stays, mail is not touched, and tracing continues.
-pub async fn after_a_crash_mail_is_complete_and_tracing_continues(mut bench: Bench) {
-    let account = bench.account("alice").await;
-    let before = [accepted(&bench, bench.mint())];
-    record(&bench, &before).await;
-    let id = bench.deliver(account, hello()).await;
-    record(&bench, &[retrieved(&bench, id)]).await;
-    bench.crash().await;
-    assert_eq!(bench.ids(account).await, [id]);
-    let after = [removed(&bench, vec![id])];
-    record(&bench, &after).await;
-    let found = find(&bench, everything(10)).await;
+pub async fn after_a_crash_mail_is_complete_and_tracing_continues(mut fixture: Fixture) {
+    let account = fixture.account("alice").await;
+    let before = [accepted(&fixture, fixture.mint())];
+    record(&fixture, &before).await;
+    let id = fixture.deliver(account, hello()).await;
+    record(&fixture, &[retrieved(&fixture, id)]).await;
+    fixture.crash().await;
+    assert_eq!(fixture.ids(account).await, [id]);
+    let after = [removed(&fixture, vec![id])];
+    record(&fixture, &after).await;
+    let found = find(&fixture, everything(10)).await;
     assert_eq!(found[0], after[0]);
     assert!(found.len() <= 3);
 }
 
 /// Traces::expire_traces, Promise: what is younger stays. Retry: harmless.
-pub async fn expiry_keeps_younger_events(bench: Bench) {
-    let message = bench.mint();
-    let events = [accepted(&bench, message), retrieved(&bench, message)];
-    record(&bench, &events).await;
+pub async fn expiry_keeps_younger_events(fixture: Fixture) {
+    let message = fixture.mint();
+    let events = [accepted(&fixture, message), retrieved(&fixture, message)];
+    record(&fixture, &events).await;
     for _ in 0..2 {
-        let expired = bench.store().expire_traces(events[0].at()).await;
+        let expired = fixture.store().expire_traces(events[0].at()).await;
         expired.expect("an expiry");
-        let found = find(&bench, by(TraceKey::Message(message))).await;
+        let found = find(&fixture, by(TraceKey::Message(message))).await;
         assert_eq!(found, newest_first(&events));
     }
 }

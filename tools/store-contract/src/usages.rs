@@ -3,22 +3,22 @@
 use cassmail_mail::{AccountId, MaildropEntry, Owner};
 use cassmail_store::{CountingNode, MailboxCount, Store, Usage, UsageRecords};
 
-use crate::Bench;
-use crate::bench::{submit, together};
-use crate::fixtures::{TIMEOUT, address, hello, noise, owner};
+use crate::Fixture;
+use crate::fixture::{submit, together};
+use crate::samples::{TIMEOUT, address, hello, noise, owner};
 
-async fn notes(bench: &Bench, account: AccountId) -> UsageRecords {
-    bench.store().usage(account).await.expect("notes")
+async fn notes(fixture: &Fixture, account: AccountId) -> UsageRecords {
+    fixture.store().usage(account).await.expect("notes")
 }
 
-async fn deliver(bench: &Bench, account: AccountId, node: u64, messages: u64) {
-    let store = bench.store();
+async fn deliver(fixture: &Fixture, account: AccountId, node: u64, messages: u64) {
+    let store = fixture.store();
     let put = store.put_delivered(account, CountingNode(node), usage(messages));
     put.await.expect("a note");
 }
 
-async fn count(bench: &Bench, account: AccountId, messages: u64) {
-    let store = bench.store();
+async fn count(fixture: &Fixture, account: AccountId, messages: u64) {
+    let store = fixture.store();
     let put = store.put_counted(account, counted(messages));
     put.await.expect("a count");
 }
@@ -51,48 +51,48 @@ pub(crate) async fn assert_usage(store: &dyn Store, account: AccountId, listed: 
 }
 
 /// Usages::exact_usage, Promise: the sum over a listing, with every acknowledged change.
-pub async fn the_exact_usage_is_that_of_the_listing(mut bench: Bench) {
-    let [alice, bob] = [bench.account("alice").await, bench.account("bob").await];
+pub async fn the_exact_usage_is_that_of_the_listing(mut fixture: Fixture) {
+    let [alice, bob] = [fixture.account("alice").await, fixture.account("bob").await];
     let unknown = AccountId::from_key([9; 16]);
     for _ in 0..2 {
         let mut ids = Vec::new();
         for octets in [0, 10, 300_000] {
-            ids.push(bench.deliver(alice, noise(octets, 1)).await);
+            ids.push(fixture.deliver(alice, noise(octets, 1)).await);
             let named = Owner {
                 recipient: Some(address("sales@example.org")),
                 ..owner(bob)
             };
-            bench.deliver_to(vec![owner(alice), named], hello()).await;
-            check_usages(&bench, &[alice, bob, unknown]).await;
+            fixture.deliver_to(vec![owner(alice), named], hello()).await;
+            check_usages(&fixture, &[alice, bob, unknown]).await;
         }
         // One of them was removed before, so it counts no second time.
-        bench.remove(alice, &ids[..1]).await;
-        bench.remove(alice, &ids[..2]).await;
-        check_usages(&bench, &[alice, bob]).await;
-        bench.crash().await;
+        fixture.remove(alice, &ids[..1]).await;
+        fixture.remove(alice, &ids[..2]).await;
+        check_usages(&fixture, &[alice, bob]).await;
+        fixture.crash().await;
     }
-    let removed = bench
+    let removed = fixture
         .store()
         .remove_account(address("alice@example.org"))
         .await;
     removed.expect("a removal");
-    check_usages(&bench, &[alice, bob]).await;
+    check_usages(&fixture, &[alice, bob]).await;
 }
 
-async fn check_usages(bench: &Bench, accounts: &[AccountId]) {
+async fn check_usages(fixture: &Fixture, accounts: &[AccountId]) {
     for &account in accounts {
-        let listed = bench.list(account).await;
-        assert_usage(&*bench.store(), account, &listed).await;
+        let listed = fixture.list(account).await;
+        assert_usage(&*fixture.store(), account, &listed).await;
     }
 }
 
 /// Usages::exact_usage, Promise: with every acknowledged change, also of those made at once, while
 /// the first question is answered.
-pub async fn the_exact_usage_has_all_changes_made_at_once(bench: Bench) {
-    let alice = bench.account("alice").await;
-    let first = bench.deliver(alice, hello()).await;
+pub async fn the_exact_usage_has_all_changes_made_at_once(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let first = fixture.deliver(alice, hello()).await;
     let works = (0..12).map(|n| {
-        let (store, id) = (bench.store(), bench.mint());
+        let (store, id) = (fixture.store(), fixture.mint());
         async move {
             let owners = vec![owner(alice)];
             let stored = submit(&*store, id, &[noise(n * 100, 1)], owners).await;
@@ -105,92 +105,92 @@ pub async fn the_exact_usage_has_all_changes_made_at_once(bench: Bench) {
         }
     });
     together(works).await;
-    check_usages(&bench, &[alice]).await;
+    check_usages(&fixture, &[alice]).await;
 }
 
 /// Usages::usage, Promise: a new account has none.
-pub async fn a_new_account_has_no_notes(bench: Bench) {
-    let alice = bench.account("alice").await;
-    assert_eq!(notes(&bench, alice).await, UsageRecords::default());
+pub async fn a_new_account_has_no_notes(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    assert_eq!(notes(&fixture, alice).await, UsageRecords::default());
     let unknown = AccountId::from_key([9; 16]);
-    assert_eq!(notes(&bench, unknown).await, UsageRecords::default());
+    assert_eq!(notes(&fixture, unknown).await, UsageRecords::default());
 }
 
 /// Usages::usage, Promise: the last note of each node, also of those with the largest ids;
 /// put_delivered: replaces its last note; no note of another node is changed.
-pub async fn the_last_note_of_each_node_is_read(bench: Bench) {
-    let [alice, bob] = [bench.account("alice").await, bench.account("bob").await];
+pub async fn the_last_note_of_each_node_is_read(fixture: Fixture) {
+    let [alice, bob] = [fixture.account("alice").await, fixture.account("bob").await];
     for round in 1..4 {
-        deliver(&bench, alice, 7, round).await;
-        deliver(&bench, alice, u64::MAX, round * 10).await;
-        deliver(&bench, bob, 7, 100).await;
+        deliver(&fixture, alice, 7, round).await;
+        deliver(&fixture, alice, u64::MAX, round * 10).await;
+        deliver(&fixture, bob, 7, 100).await;
         let expected = [
             (CountingNode(7), usage(round)),
             (CountingNode(u64::MAX), usage(round * 10)),
         ];
-        let seen = notes(&bench, alice).await;
+        let seen = notes(&fixture, alice).await;
         assert_eq!(seen.delivered, expected.into());
         assert_eq!(seen.counted, None);
     }
-    let of_bob = notes(&bench, bob).await.delivered;
+    let of_bob = notes(&fixture, bob).await.delivered;
     assert_eq!(of_bob, [(CountingNode(7), usage(100))].into());
 }
 
 /// Usages::put_delivered, Promise: replaces the last note, also when that was larger.
-pub async fn a_node_may_note_less_than_before(bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn a_node_may_note_less_than_before(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     for messages in [5, 3, 4] {
-        deliver(&bench, alice, 7, messages).await;
-        let seen = notes(&bench, alice).await.delivered;
+        deliver(&fixture, alice, 7, messages).await;
+        let seen = notes(&fixture, alice).await.delivered;
         assert_eq!(seen, [(CountingNode(7), usage(messages))].into());
     }
 }
 
 /// Usages::put_counted, Promise: replaces the last one; no note of a node is changed.
 /// put_delivered: no count is changed.
-pub async fn the_last_count_is_read_together_with_the_notes(bench: Bench) {
-    let alice = bench.account("alice").await;
-    count(&bench, alice, 3).await;
-    assert_eq!(notes(&bench, alice).await.counted, Some(counted(3)));
-    deliver(&bench, alice, 7, 5).await;
-    assert_eq!(notes(&bench, alice).await.counted, Some(counted(3)));
-    count(&bench, alice, 8).await;
-    let seen = notes(&bench, alice).await;
+pub async fn the_last_count_is_read_together_with_the_notes(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    count(&fixture, alice, 3).await;
+    assert_eq!(notes(&fixture, alice).await.counted, Some(counted(3)));
+    deliver(&fixture, alice, 7, 5).await;
+    assert_eq!(notes(&fixture, alice).await.counted, Some(counted(3)));
+    count(&fixture, alice, 8).await;
+    let seen = notes(&fixture, alice).await;
     assert_eq!(seen.counted, Some(counted(8)));
     assert_eq!(seen.delivered, [(CountingNode(7), usage(5))].into());
 }
 
 /// Usages::put_delivered and put_counted, Retry: harmless.
-pub async fn notes_and_counts_can_be_put_again(bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn notes_and_counts_can_be_put_again(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     for _ in 0..3 {
-        count(&bench, alice, 2).await;
-        deliver(&bench, alice, 7, 4).await;
-        let seen = notes(&bench, alice).await;
+        count(&fixture, alice, 2).await;
+        deliver(&fixture, alice, 7, 4).await;
+        let seen = notes(&fixture, alice).await;
         assert_eq!(seen.counted, Some(counted(2)));
         assert_eq!(seen.delivered, [(CountingNode(7), usage(4))].into());
     }
 }
 
 /// Usages::put_delivered and put_counted, Promise: durable with the answer.
-pub async fn notes_and_counts_survive_a_crash(mut bench: Bench) {
-    let alice = bench.account("alice").await;
-    count(&bench, alice, 1).await;
-    count(&bench, alice, 2).await;
-    deliver(&bench, alice, 7, 3).await;
-    bench.crash().await;
-    let seen = notes(&bench, alice).await;
+pub async fn notes_and_counts_survive_a_crash(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    count(&fixture, alice, 1).await;
+    count(&fixture, alice, 2).await;
+    deliver(&fixture, alice, 7, 3).await;
+    fixture.crash().await;
+    let seen = notes(&fixture, alice).await;
     assert_eq!(seen.counted, Some(counted(2)));
     assert_eq!(seen.delivered, [(CountingNode(7), usage(3))].into());
 }
 
 /// Usages::put_counted, Promise: of two that are noted at once one stays, unmixed.
 /// put_delivered: no note of another node is changed, whatever is noted at the same time.
-pub async fn notes_at_the_same_time_do_not_mix(bench: Bench) {
-    let alice = bench.account("alice").await;
+pub async fn notes_at_the_same_time_do_not_mix(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
     let mut tasks = tokio::task::JoinSet::new();
     for n in 1..=20 {
-        let store = bench.store();
+        let store = fixture.store();
         tasks.spawn(async move {
             let put = store.put_delivered(alice, CountingNode(n), usage(n));
             put.await.expect("a note");
@@ -200,7 +200,7 @@ pub async fn notes_at_the_same_time_do_not_mix(bench: Bench) {
     while let Some(done) = tasks.join_next().await {
         done.expect("the task does not panic");
     }
-    let seen = notes(&bench, alice).await;
+    let seen = notes(&fixture, alice).await;
     assert_eq!(
         seen.delivered,
         (1..=20).map(|n| (CountingNode(n), usage(n))).collect()
@@ -210,17 +210,17 @@ pub async fn notes_at_the_same_time_do_not_mix(bench: Bench) {
 }
 
 /// Usages::usage, Promise: a new account has none, whatever was noted of the previous one.
-pub async fn a_re_created_account_has_no_notes(bench: Bench) {
-    let first = bench.account("alice").await;
-    count(&bench, first, 3).await;
-    deliver(&bench, first, 7, 5).await;
-    let store = bench.store();
+pub async fn a_re_created_account_has_no_notes(fixture: Fixture) {
+    let first = fixture.account("alice").await;
+    count(&fixture, first, 3).await;
+    deliver(&fixture, first, 7, 5).await;
+    let store = fixture.store();
     let removed = store.remove_account(address("alice@example.org")).await;
     removed.expect("a removal");
-    let second = bench.account("alice").await;
+    let second = fixture.account("alice").await;
     assert_ne!(first, second);
-    assert_eq!(notes(&bench, second).await, UsageRecords::default());
+    assert_eq!(notes(&fixture, second).await, UsageRecords::default());
     // A late note for the old account does no harm.
-    deliver(&bench, first, 7, 6).await;
-    assert_eq!(notes(&bench, second).await, UsageRecords::default());
+    deliver(&fixture, first, 7, 6).await;
+    assert_eq!(notes(&fixture, second).await, UsageRecords::default());
 }

@@ -12,7 +12,7 @@ use super::runner::TestRunner;
 use super::{BINARY, END_TO_END};
 
 /// The test programs of `tests/e2e` with other mail servers, Thunderbird, the package and systemd.
-const ONLY_IN_FULL: [&str; 3] = ["enclosed", "package", "unit"];
+const ONLY_IN_FULL: [&str; 3] = ["package", "servers", "systemd"];
 
 /// The tests that have not begun. Several runners may take from them.
 #[derive(Debug, Default)]

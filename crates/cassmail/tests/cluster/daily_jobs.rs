@@ -30,7 +30,7 @@ fn settings_and_withdrawn_logins_reach_the_other_node() {
     let run = |command: &str| {
         first
             .command(&command.split(' ').collect::<Vec<_>>(), "")
-            .well()
+            .assert_success()
     };
     run("domain add here.example");
     let accounts = format!("{BOB},{PASSWORD}\nann@here.example,{PASSWORD}\n");

@@ -87,5 +87,5 @@ fn import(cluster: &settings::CassandraCluster, tables: &Path) {
 
 fn ask(words: &[&str]) {
     let mut command = Command::new(settings::lab());
-    run(command.arg("cassandra").args(words), b"", COMMAND_TIMEOUT).well();
+    run(command.arg("cassandra").args(words), b"", COMMAND_TIMEOUT).assert_success();
 }

@@ -41,7 +41,7 @@ impl Cluster {
         };
         cluster.far_server.answer_until(usize::MAX);
         cluster.far_server.defer(true);
-        cluster.run(binary, &["store", "init"]).well();
+        cluster.run(binary, &["store", "init"]).assert_success();
         cluster
     }
 

@@ -24,7 +24,7 @@ fn mail_continues_through_a_rolling_upgrade() {
 
     // The first node is upgraded while it has mail to send.
     let migrated = cluster.run(&current, &["store", "migrate", "--yes"]);
-    migrated.well();
+    migrated.assert_success();
     first.restart_as(current.clone());
     for [one, other] in [[&first, &second], [&second, &first]] {
         deliver_and_fetch(one, other);
@@ -51,7 +51,7 @@ fn mail_continues_through_a_rolling_upgrade() {
         outgoing.send(node);
     }
     let finished = cluster.run(&current, &["store", "migrate", "--finish"]);
-    finished.well();
+    finished.assert_success();
     let refused = cluster.run(&released, &["domain", "list"]);
     assert!(!refused.status.success());
     assert!(refused.stderr.contains("at most 11"), "{}", refused.stderr);

@@ -165,7 +165,7 @@ impl ClientRun<'_> {
             "mkfifo keys && exec script -qec 'mutt -F {}' /dev/null <> keys",
             config.display()
         );
-        well(self.command("sh").args(["-c", &terminal]), b"");
+        run_successfully(self.command("sh").args(["-c", &terminal]), b"");
     }
 
     /// The certificate of the server, for clients that always check it.
@@ -173,15 +173,15 @@ impl ClientRun<'_> {
         let ask = "import ssl, sys\n\
             print(ssl.get_server_certificate(('127.0.0.1', int(sys.argv[1]))))";
         let port = self.server.port(Port::Pop3s).to_string();
-        let pem = well(self.command("python3").args(["-c", ask, &port]), b"");
+        let pem = run_successfully(self.command("python3").args(["-c", ask, &port]), b"");
         self.write("certificate.pem", &pem.stdout)
     }
 }
 
 /// Runs a command, which has to succeed.
 #[track_caller]
-pub(crate) fn well(command: &mut Command, input: &[u8]) -> ProgramResult {
-    run(command, input, LIMIT).well()
+pub(crate) fn run_successfully(command: &mut Command, input: &[u8]) -> ProgramResult {
+    run(command, input, LIMIT).assert_success()
 }
 
 /// The login of an account.

@@ -10,7 +10,8 @@ use std::process::Command;
 use cassmail_e2e::{Conversation, Maildrop, PASSWORD, Port, Server};
 
 use crate::endpoint::{
-    ClientRun, DELIVERY, Endpoint, POP3_WITH_TLS, POP3_WITHOUT_TLS, TlsMode, login, well,
+    ClientRun, DELIVERY, Endpoint, POP3_WITH_TLS, POP3_WITHOUT_TLS, TlsMode, login,
+    run_successfully,
 };
 use crate::skip::present;
 
@@ -172,7 +173,7 @@ fn curl_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
         "--mail-rcpt",
         &client.endpoint.address(),
     ]);
-    well(
+    run_successfully(
         command.args(["--upload-file", "-"]),
         letter(subject).as_bytes(),
     );
@@ -180,7 +181,7 @@ fn curl_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
 
 fn curl_fetches(client: &ClientRun<'_>, mechanism: &str, file: &str) {
     let mut command = curl(client, "pop3", client.endpoint.account, mechanism);
-    well(command.args(["--output", file]), b"");
+    run_successfully(command.args(["--output", file]), b"");
 }
 
 fn swaks_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
@@ -210,7 +211,7 @@ fn swaks_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
     } else {
         "--tls-on-connect"
     };
-    well(command.arg(tls), b"");
+    run_successfully(command.arg(tls), b"");
 }
 
 /// The common lines of msmtp and mpop.
@@ -231,7 +232,7 @@ fn msmtp_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
     let mut command = client.command("msmtp");
     command.arg(format!("--file={}", config.display()));
     let letter = letter(subject).replace("\r\n", "\n");
-    well(
+    run_successfully(
         command.args(["--", &client.endpoint.address()]),
         letter.as_bytes(),
     );
@@ -250,7 +251,7 @@ fn mpop_fetches(client: &ClientRun<'_>, mechanism: &str, file: &str) {
     );
     let config = client.write("mpoprc", config.as_bytes());
     let mut command = client.command("mpop");
-    well(
+    run_successfully(
         command
             .arg(format!("--file={}", config.display()))
             .arg("--quiet"),
@@ -278,7 +279,7 @@ fn smtplib_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
     let tls = format!("{:?}", client.endpoint.tls);
     let mut command = client.command("python3");
     command.args(["-c", script, &client.port().to_string(), &tls, mechanism]);
-    well(
+    run_successfully(
         command.arg(client.endpoint.address()),
         letter(subject).as_bytes(),
     );

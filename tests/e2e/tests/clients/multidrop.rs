@@ -6,7 +6,7 @@ use std::process::Command;
 
 use cassmail_e2e::{Configuration, Conversation, GETMAIL, Maildrop, Port, Server, Wire};
 
-use crate::endpoint::{ClientRun, Endpoint, TlsMode, files, well};
+use crate::endpoint::{ClientRun, Endpoint, TlsMode, files, run_successfully};
 use crate::manual;
 use crate::skip::present;
 
@@ -95,7 +95,7 @@ fn fetchmail_delivers_by_envelope_recipient() {
         fetchmail.arg(client.certificate());
         // A script in place of the mail server of the same machine.
         fetchmail.args(["--mda", &format!("/bin/sh {} %T", agent.display())]);
-        well(&mut fetchmail, b"");
+        run_successfully(&mut fetchmail, b"");
     });
 }
 
@@ -121,7 +121,7 @@ fn getmail_delivers_by_envelope_recipient() {
         let mut getmail = not_as_root(client, GETMAIL[0]);
         getmail.args(&GETMAIL[1..]);
         getmail.arg("--getmaildir").arg(client.home);
-        well(&mut getmail, b"");
+        run_successfully(&mut getmail, b"");
     });
 }
 
@@ -216,7 +216,7 @@ fn not_as_root(client: &ClientRun<'_>, program: &str) -> Command {
         return client.command(program);
     }
     let mut chown = Command::new("chown");
-    well(chown.args(["-R", "65534:65534"]).arg(client.home), b"");
+    run_successfully(chown.args(["-R", "65534:65534"]).arg(client.home), b"");
     let mut command = client.command("setpriv");
     command.args(["--reuid=65534", "--regid=65534", "--clear-groups", program]);
     command

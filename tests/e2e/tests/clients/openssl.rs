@@ -111,7 +111,7 @@ fn only_suites_with_forward_secrecy_and_authenticated_encryption_are_spoken() {
     let server = Server::configured(&Configuration::default());
     let mut list = Command::new("openssl");
     list.args(["ciphers", "-tls1_2", "ALL:COMPLEMENTOFALL:@SECLEVEL=0"]);
-    let listed = run(&mut list, b"", Duration::from_mins(1)).well();
+    let listed = run(&mut list, b"", Duration::from_mins(1)).assert_success();
     let listed = String::from_utf8_lossy(&listed.stdout).into_owned();
     let of_12: BTreeSet<&str> = listed
         .trim()

@@ -27,7 +27,7 @@ fn a_client_is_served_during_attacks_and_all_resources_are_released() {
         .args(["--pid", &server.id().to_string()])
         .args(["--strength", "10", "--seconds", "2"]);
     // The exit code says whether the normal client was served and nothing remained.
-    run(&mut attack, b"", LIMIT).well();
+    run(&mut attack, b"", LIMIT).assert_success();
     server.terminate();
     server.wait_until_ended();
 }

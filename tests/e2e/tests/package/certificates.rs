@@ -38,7 +38,7 @@ fn certbot_gives_the_service_its_first_certificate_and_each_renewed_one() {
         return;
     };
     machine.install();
-    let said = machine.run(SETUP).well().stderr;
+    let said = machine.run(SETUP).assert_success().stderr;
     let mut lines = said.lines().map(str::trim);
     let typed = lines.find(|line| line.starts_with("certbot certonly"));
     let typed = typed.expect("setup says how to get a certificate");
@@ -76,7 +76,7 @@ fn the_hook_ignores_certificates_of_other_servers() {
         ))
     };
     assert_eq!(renew("mail.clinic.example"), "", "before the setup");
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     assert_eq!(renew("www.clinic.example clinic.example"), "");
     assert_eq!(renew("clinic.example mail.clinic.example"), "taken\n");
     assert_eq!(renew("*.clinic.example"), "taken\n");

@@ -36,7 +36,7 @@ fn finds_only_the_guessers(format: &str) {
         return;
     };
     machine.install();
-    machine.run(&format!("{SETUP} --no-start")).well();
+    machine.run(&format!("{SETUP} --no-start")).assert_success();
     machine.typed(&format!(
         "export CASSMAIL_LOG__FORMAT={format} CASSMAIL_LOGIN__FAILURE_DELAY=0s
         systemctl start cassmail{}",

@@ -31,7 +31,7 @@ fn an_upgrade_restarts_the_service_only_if_it_accepts_the_configuration() {
         return;
     };
     machine.install();
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     let first = process(&machine);
     machine.install();
     let second = process(&machine);
@@ -54,7 +54,7 @@ fn only_the_administrator_switches_the_backup_timer_on() {
         machine.run(&format!("test -L {link}")).status.success()
     };
     machine.install();
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     machine.install();
     assert!(!is_on());
     machine.typed("systemctl enable --now cassmail-backup.timer");
@@ -71,7 +71,7 @@ fn an_upgrade_and_the_way_back_keep_accounts_and_restart_the_service() {
         return;
     };
     machine.install();
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     let first = process(&machine);
     let package = package().display();
     let said = machine.typed(&format!(
@@ -98,7 +98,7 @@ fn a_purge_removes_the_configuration_and_never_mail() {
         return;
     };
     machine.install();
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     machine.typed("dpkg --remove cassmail");
     assert!(!machine.run("systemctl is-active").status.success());
     assert!(machine.file(CONFIGURATION).exists());
@@ -121,7 +121,7 @@ fn a_purge_removes_the_configuration_and_never_mail() {
 
     // The next setup finds the account, with its mail.
     machine.install();
-    let said = machine.run(SETUP).well().stderr;
+    let said = machine.run(SETUP).assert_success().stderr;
     assert!(said.contains("ann@clinic.example exists already"), "{said}");
     assert_eq!(
         machine.typed("cassmail account list"),
@@ -135,7 +135,7 @@ fn a_package_that_is_installed_again_continues_as_before() {
         return;
     };
     machine.install();
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     machine.typed("dpkg --remove cassmail");
     machine.install();
     machine.typed("systemctl is-active");

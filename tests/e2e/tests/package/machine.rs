@@ -134,7 +134,7 @@ pub(crate) fn package() -> &'static Path {
         let mut build = Command::new(settings::xtask());
         build.args(["package", "--quick", "--program"]);
         build.arg(settings::binary()).arg("--to").arg(&folder);
-        let built = run(&mut build, b"", PATIENCE).well();
+        let built = run(&mut build, b"", PATIENCE).assert_success();
         let said = String::from_utf8(built.stdout).expect("text");
         PathBuf::from(said.lines().last().expect("it names the file"))
     })

@@ -49,7 +49,7 @@ fn a_store_is_maintained_as_the_manual_describes() {
         return;
     };
     machine.install();
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     let printed = User::of(&machine).follow_page("manual/storage-and-backup.md");
     assert_eq!(printed, 7);
 }
@@ -60,7 +60,7 @@ fn the_recipes_work_as_they_are_written() {
         return;
     };
     machine.install();
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     assert_eq!(User::of(&machine).follow_page("manual/recipes.md"), 13);
 }
 
@@ -71,7 +71,7 @@ fn accounts_are_managed_as_the_manual_describes_while_the_server_is_stopped() {
         return;
     };
     machine.install();
-    machine.run(&format!("{SETUP} --no-start")).well();
+    machine.run(&format!("{SETUP} --no-start")).assert_success();
     machine.typed("rm -r /var/lib/cassmail/cassmail-data");
     let user = User::of(&machine);
     for mut step in manual_steps("manual/accounts.md") {
@@ -90,7 +90,7 @@ fn mail_goes_out_through_a_smarthost_as_the_manual_describes() {
         return;
     };
     machine.install();
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     machine.typed(&[SMARTHOST, &until_listening(2525)].concat());
     let user = User::of(&machine);
     let mut printed = 0;
@@ -106,7 +106,9 @@ fn mail_goes_out_through_a_smarthost_as_the_manual_describes() {
 }
 
 fn set_up(machine: &DebianMachine, command: &str, output: &str) {
-    let shown = machine.run_in_terminal(HOME, command, &ANSWERS).well();
+    let shown = machine
+        .run_in_terminal(HOME, command, &ANSWERS)
+        .assert_success();
     let shown = String::from_utf8(shown.stdout).expect("text");
     let last = output.lines().last().expect("it prints something");
     let end = shown.find(last).map(|at| at + last.len());
@@ -142,7 +144,7 @@ fn a_server_can_be_installed_by_hand_as_the_manual_describes() {
         sources.display(),
         typed.join("\n")
     ));
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     assert_eq!(
         machine.typed("cassmail account list"),
         "ann@clinic.example\n"

@@ -8,7 +8,7 @@ use crate::user::User;
 fn stopped() -> Option<DebianMachine> {
     let machine = DebianMachine::new()?;
     machine.install();
-    machine.run(&format!("{SETUP} --no-start")).well();
+    machine.run(&format!("{SETUP} --no-start")).assert_success();
     Some(machine)
 }
 

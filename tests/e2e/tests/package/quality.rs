@@ -33,7 +33,7 @@ fn systemd_accepts_the_installed_units() {
     // It also looks for the program and the manual page that the unit names.
     let verified = machine
         .run(&format!("systemd-analyze verify {unit}"))
-        .well();
+        .assert_success();
     assert_eq!(verified.stderr, "");
 }
 

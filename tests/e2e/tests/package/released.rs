@@ -12,13 +12,17 @@ fn a_command_names_the_store_in_its_folder_if_it_changes_the_installed_server() 
         return;
     };
     machine.install();
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     let released = Path::new("../../tests/upgrade").canonicalize();
     let released = released.expect("the sources");
     for version in ["c6aedb4", "0730511"] {
         let archive = released.join(version).join("embedded/data.tar.gz");
         let (folder, domain) = (format!("/run/{version}"), format!("{version}.example"));
-        let run = |line: &str| machine.run(&format!("cd {folder}\n{line}")).well();
+        let run = |line: &str| {
+            machine
+                .run(&format!("cd {folder}\n{line}"))
+                .assert_success()
+        };
         machine.typed(&format!("mkdir {folder}"));
         run(&format!(
             "tar --no-same-owner -xzf {}; mv data cassmail-data",
@@ -34,5 +38,5 @@ fn a_command_names_the_store_in_its_folder_if_it_changes_the_installed_server() 
     }
     // There, both are the same store.
     let same = machine.run("cd /var/lib/cassmail; cassmail domain list");
-    assert_eq!(same.well().stderr, "");
+    assert_eq!(same.assert_success().stderr, "");
 }

@@ -23,7 +23,7 @@ fn with_both_packages(program: &str) -> Option<DebianMachine> {
         echo box.provider.example > /etc/mailname",
         sendmail_package().display()
     ));
-    let said = machine.run(SETUP).well().stderr;
+    let said = machine.run(SETUP).assert_success().stderr;
     assert!(!said.contains("cassmail-sendmail"), "{said}");
     Some(machine)
 }
@@ -106,7 +106,7 @@ fn mail_mutt_and_git_send_as_the_account_of_their_user() {
     };
     let unknown = machine
         .run(&format!("cassmail relay set --user wwwdata {ANN}"))
-        .well();
+        .assert_success();
     assert!(
         unknown.stderr.contains("has no user wwwdata"),
         "{unknown:?}"
@@ -134,7 +134,7 @@ fn a_user_with_many_messages_does_not_hold_up_another() {
         return;
     };
     machine.install();
-    let said = machine.run(SETUP).well().stderr;
+    let said = machine.run(SETUP).assert_success().stderr;
     assert!(said.contains("apt install ./cassmail-sendmail_"), "{said}");
     machine.typed(&format!(
         "systemctl stop
@@ -157,7 +157,7 @@ fn a_second_server_leaves_the_mail_to_the_installed_one() {
         return;
     };
     machine.install();
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
     machine.typed(&format!(
         "systemctl stop
         echo text | cassmail sendmail root

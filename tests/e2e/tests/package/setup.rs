@@ -16,7 +16,7 @@ fn a_new_server_delivers_mail_over_tls_after_one_command() {
         return;
     };
     machine.install();
-    let ended = machine.run(SETUP).well();
+    let ended = machine.run(SETUP).assert_success();
     let said = &ended.stderr;
     for expected in [
         "ports 25, 110, 465, 587, 995: free",
@@ -56,7 +56,7 @@ fn without_systemd_the_server_starts_as_setup_says() {
     };
     machine.install();
     machine.typed("rmdir /run/systemd/system");
-    let said = machine.run(SETUP).well().stderr;
+    let said = machine.run(SETUP).assert_success().stderr;
     let typed = said.lines().find(|line| line.contains("setpriv"));
     let typed = typed.expect("setup says how to start the server").trim();
     let ready = until_listening(995);
@@ -110,7 +110,7 @@ fn a_mistake_in_an_option_is_named_and_changes_nothing() {
     );
     assert!(!machine.file("/etc/cassmail/cassmail.toml").exists());
     // Repeated with a longer one, it goes on from there.
-    machine.run(SETUP).well();
+    machine.run(SETUP).assert_success();
 }
 
 /// Most Debian machines have Exim for the messages of the system.

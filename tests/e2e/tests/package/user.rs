@@ -36,7 +36,7 @@ impl<'m> User<'m> {
     /// Runs lines that have to succeed; returns what a terminal would show.
     #[track_caller]
     pub(crate) fn typed(&self, lines: &str) -> String {
-        String::from_utf8(self.run(lines).well().stdout).expect("text")
+        String::from_utf8(self.run(lines).assert_success().stdout).expect("text")
     }
 
     /// Follows a page; returns the number of commands that printed something.

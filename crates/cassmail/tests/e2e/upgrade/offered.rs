@@ -68,7 +68,7 @@ fn takes(command: &[&str], flag: &str) -> bool {
 
 /// Each setting can still be set, whatever its value means.
 fn missing_settings(released: &Value) -> Vec<String> {
-    let shown = cassmail(&["config", "default"]).well();
+    let shown = cassmail(&["config", "default"]).assert_success();
     let shown = String::from_utf8_lossy(&shown.stdout).into_owned();
     let known = settings_in(&shown);
     let is_missing = |name: &&str| !known.contains(*name) && !can_be_set(name);

@@ -45,7 +45,7 @@ pub(crate) fn unpack(archive: &Path, place: &Path) {
     let mut tar = Command::new("tar");
     // Files keep the owner from the machine where they were packed.
     tar.arg("--no-same-owner").arg("-xzf").arg(archive);
-    run(tar.arg("-C").arg(place), b"", COMMAND_TIMEOUT).well();
+    run(tar.arg("-C").arg(place), b"", COMMAND_TIMEOUT).assert_success();
 }
 
 /// The configuration for data with signing keys and a queue.

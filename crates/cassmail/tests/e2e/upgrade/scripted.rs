@@ -29,5 +29,5 @@ fn run_script(version: &str) {
     let mut shell = settings::without_settings(Command::new("sh"));
     shell.arg(folder(version).with_file_name("commands.sh"));
     shell.arg(env!("CARGO_BIN_EXE_cassmail")).arg(configuration);
-    run(shell.current_dir(place.path()), b"", COMMAND_TIMEOUT).well();
+    run(shell.current_dir(place.path()), b"", COMMAND_TIMEOUT).assert_success();
 }

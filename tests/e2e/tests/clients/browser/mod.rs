@@ -301,7 +301,7 @@ impl BrowserTest {
             &format!("{account}:{password}"),
         ]);
         curl.arg(format!("pop3s://127.0.0.1:{port}/1"));
-        let ended = run(&mut curl, b"", Duration::from_mins(1)).well();
+        let ended = run(&mut curl, b"", Duration::from_mins(1)).assert_success();
         String::from_utf8_lossy(&ended.stdout).into_owned()
     }
 }

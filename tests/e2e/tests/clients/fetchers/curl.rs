@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{Fetcher, count};
-use crate::endpoint::{ClientRun, TlsMode, files, login, well};
+use crate::endpoint::{ClientRun, TlsMode, files, login, run_successfully};
 
 /// It unstuffs dots and changes nothing else.
 pub(super) struct Curl;
@@ -37,7 +37,7 @@ impl Fetcher for Curl {
             "--fail-early",
             "--config",
         ]);
-        well(command.arg(config), b"");
+        run_successfully(command.arg(config), b"");
         files(&folder)
     }
 }

@@ -3,7 +3,7 @@
 use cassmail_e2e::PASSWORD;
 
 use super::Fetcher;
-use crate::endpoint::{ClientRun, TlsMode, files, well, with_crlf};
+use crate::endpoint::{ClientRun, TlsMode, files, run_successfully, with_crlf};
 
 /// It converts line ends to those of Unix. Its settings: add no `Received`, rewrite nothing, accept
 /// malformed headers.
@@ -53,7 +53,7 @@ impl Fetcher for Fetchmail {
             .env("FETCHMAILHOME", client.home)
             .args(["--nodetach", "--nosyslog", "--pidfile"])
             .arg(client.home.join("pid"));
-        well(command.arg("-f").arg(config), b"");
+        run_successfully(command.arg("-f").arg(config), b"");
         files(&folder)
             .iter()
             .map(|message| with_crlf(message))

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use cassmail_e2e::{GETMAIL, PASSWORD};
 
 use super::Fetcher;
-use crate::endpoint::{ClientRun, TlsMode, files, well, with_crlf};
+use crate::endpoint::{ClientRun, TlsMode, files, run_successfully, with_crlf};
 
 /// It parses each message with Python's `email` and writes it again, which no setting prevents: it
 /// folds headers again or ends them at unusual lines, joins the parts of a body by its own rules,
@@ -64,7 +64,7 @@ impl Fetcher for Getmail {
             .collect();
         // The `python3` with which getmail itself starts, which may be another one.
         let mut command = client.command("/usr/bin/python3");
-        well(
+        run_successfully(
             command
                 .args(["-c", include_str!("getmail_makes.py")])
                 .args(&paths),
@@ -98,7 +98,7 @@ impl Fetcher for Getmail {
         let mut command = client.command(GETMAIL[0]);
         command.args(&GETMAIL[1..]);
         command.arg("--getmaildir").arg(client.home).arg("--quiet");
-        well(&mut command, b"");
+        run_successfully(&mut command, b"");
         files(&folder)
             .iter()
             .map(|message| with_crlf(message))

@@ -3,7 +3,7 @@
 use cassmail_e2e::PASSWORD;
 
 use super::Fetcher;
-use crate::endpoint::{ClientRun, TlsMode, files, well, with_crlf};
+use crate::endpoint::{ClientRun, TlsMode, files, run_successfully, with_crlf};
 
 /// It converts line ends to those of Unix. Its setting: add no `Received`.
 pub(super) struct Mpop;
@@ -27,7 +27,7 @@ impl Fetcher for Mpop {
         );
         let config = client.write("mpoprc", config.as_bytes());
         let mut command = client.command("mpop");
-        well(
+        run_successfully(
             command
                 .arg(format!("--file={}", config.display()))
                 .arg("--quiet"),

@@ -135,7 +135,7 @@ impl LoginTest {
         let mut command = self.command("python3");
         command.args(["-c", include_str!("scram.py"), protocol]);
         command.args([&self.port(port).to_string(), user, password, how]);
-        let ended = run(&mut command, b"", LIMIT).well();
+        let ended = run(&mut command, b"", LIMIT).assert_success();
         String::from_utf8_lossy(&ended.stdout).trim_end().to_owned()
     }
 
@@ -177,12 +177,12 @@ fn msmtp_and_mpop_log_in_by_scram() {
     }
     let test = LoginTest::new();
     for port in [Port::Submission, Port::Submissions] {
-        test.msmtp(port, "scram-sha-256", PASSWORD).well();
+        test.msmtp(port, "scram-sha-256", PASSWORD).assert_success();
         is_refused(&test.msmtp(port, "scram-sha-256", "guess"));
     }
     assert_eq!(test.letters(), 2);
     for port in [Port::Pop3, Port::Pop3s] {
-        test.mpop(port, "scram-sha-256", PASSWORD).well();
+        test.mpop(port, "scram-sha-256", PASSWORD).assert_success();
         is_refused(&test.mpop(port, "scram-sha-256", "guess"));
     }
 }
@@ -194,8 +194,9 @@ fn msmtp_and_mpop_log_in_with_the_mechanism_they_choose() {
         return;
     }
     let test = LoginTest::new();
-    test.msmtp(Port::Submission, "on", PASSWORD).well();
-    test.mpop(Port::Pop3, "on", PASSWORD).well();
+    test.msmtp(Port::Submission, "on", PASSWORD)
+        .assert_success();
+    test.mpop(Port::Pop3, "on", PASSWORD).assert_success();
     assert_eq!(test.letters(), 1);
 }
 
@@ -279,7 +280,7 @@ fn curl_logs_in_with_tokens() {
             "pop3s://bob;AUTH={mechanism}@127.0.0.1:{}/",
             test.port(Port::Pop3s)
         );
-        test.curl(&pop3, &good).well();
+        test.curl(&pop3, &good).assert_success();
         for bad in [
             issuer.token(BOB, -600),
             issuer.token("carol@here.example", 600),
@@ -299,8 +300,8 @@ fn msmtp_and_mpop_log_in_with_tokens() {
     let test = LoginTest::trusting(&issuer);
     let good = issuer.token(BOB, 600);
     for method in ["oauthbearer", "xoauth2"] {
-        test.msmtp(Port::Submission, method, &good).well();
-        test.mpop(Port::Pop3s, method, &good).well();
+        test.msmtp(Port::Submission, method, &good).assert_success();
+        test.mpop(Port::Pop3s, method, &good).assert_success();
         is_refused(&test.msmtp(Port::Submission, method, "nonsense"));
         is_refused(&test.mpop(Port::Pop3s, method, "nonsense"));
     }
@@ -316,12 +317,12 @@ fn oauth_keys_are_reloaded_on_sighup() {
     let test = LoginTest::trusting(&old);
     let port = test.port(Port::Pop3s);
     let url = format!("pop3s://bob;AUTH=OAUTHBEARER@127.0.0.1:{port}/");
-    test.curl(&url, &old.token(BOB, 600)).well();
+    test.curl(&url, &old.token(BOB, 600)).assert_success();
     is_refused(&test.curl(&url, &new.token(BOB, 600)));
     let jwks = test.home.path().join("jwks.json");
     std::fs::write(&jwks, new.jwks()).expect("free disk space");
     test.server.hang_up("keys of the token issuer reloaded");
-    test.curl(&url, &new.token(BOB, 600)).well();
+    test.curl(&url, &new.token(BOB, 600)).assert_success();
     is_refused(&test.curl(&url, &old.token(BOB, 600)));
 }
 
@@ -338,9 +339,10 @@ fn app_passwords_are_valid_only_for_their_services() {
         ("login", "plain"),
         ("scram-sha-256", "scram-sha-256"),
     ] {
-        test.msmtp(Port::Submissions, send, &for_submission).well();
+        test.msmtp(Port::Submissions, send, &for_submission)
+            .assert_success();
         is_refused(&test.msmtp(Port::Submissions, send, &for_pop3));
-        test.mpop(Port::Pop3s, fetch, &for_pop3).well();
+        test.mpop(Port::Pop3s, fetch, &for_pop3).assert_success();
         is_refused(&test.mpop(Port::Pop3s, fetch, &for_submission));
     }
     let remove = ["account", "app-password", "remove", BOB, "printer"];

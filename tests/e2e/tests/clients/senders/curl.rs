@@ -3,7 +3,7 @@
 use cassmail_e2e::Message;
 
 use super::Sender;
-use crate::endpoint::{ClientRun, TlsMode, login, well};
+use crate::endpoint::{ClientRun, TlsMode, login, run_successfully};
 
 /// It stuffs dots itself and changes nothing else.
 pub(super) struct Curl;
@@ -25,7 +25,7 @@ impl Sender for Curl {
             "--fail-early",
             "--config",
         ]);
-        well(command.arg(config), b"");
+        run_successfully(command.arg(config), b"");
     }
 }
 

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use cassmail_e2e::{Message, PASSWORD};
 
 use super::Sender;
-use crate::endpoint::{ClientRun, TlsMode, well, with_lf};
+use crate::endpoint::{ClientRun, TlsMode, run_successfully, with_lf};
 
 /// Its setting: do not change the header.
 pub(super) struct Msmtp;
@@ -21,7 +21,7 @@ impl Sender for Msmtp {
             command
                 .arg(format!("--file={}", config.display()))
                 .args(["-f", "alice@example.org"]);
-            well(
+            run_successfully(
                 command.args(["--", &client.endpoint.address()]),
                 &with_lf(&message.octets),
             );

@@ -3,7 +3,7 @@
 use cassmail_e2e::{Message, PASSWORD};
 
 use super::Sender;
-use crate::endpoint::{ClientRun, well};
+use crate::endpoint::{ClientRun, run_successfully};
 
 /// It sends octets unchanged and stuffs dots itself.
 pub(super) struct Smtplib;
@@ -25,6 +25,6 @@ impl Sender for Smtplib {
         for message in messages {
             command.arg(client.write(&format!("{}.eml", message.name), &message.octets));
         }
-        well(&mut command, b"");
+        run_successfully(&mut command, b"");
     }
 }

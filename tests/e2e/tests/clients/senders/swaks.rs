@@ -3,7 +3,7 @@
 use cassmail_e2e::{Message, PASSWORD, stuffed};
 
 use super::Sender;
-use crate::endpoint::{ClientRun, TlsMode, well};
+use crate::endpoint::{ClientRun, TlsMode, run_successfully};
 
 /// It sends its data unchanged, so the test stuffs dots and adds the end of data.
 pub(super) struct Swaks;
@@ -46,7 +46,7 @@ impl Sender for Swaks {
                 command.args(["--auth", "PLAIN", "--auth-user", "alice@example.org"]);
                 command.args(["--auth-password", PASSWORD]);
             }
-            well(&mut command, b"");
+            run_successfully(&mut command, b"");
         }
     }
 }

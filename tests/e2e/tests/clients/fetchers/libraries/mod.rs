@@ -9,7 +9,7 @@ use std::process::Command;
 use cassmail_e2e::PASSWORD;
 
 use super::Fetcher;
-use crate::endpoint::{ClientRun, files, well};
+use crate::endpoint::{ClientRun, files, run_successfully};
 
 /// It returns lines without their ends; the program adds CRLF.
 pub(super) struct Poplib;
@@ -200,7 +200,7 @@ fn fetch(client: &ClientRun<'_>, program: &mut Command, input: &[u8]) -> Vec<Vec
     let tls = format!("{:?}", client.endpoint.tls);
     program.args([&client.port().to_string(), &tls]);
     program.args([&client.endpoint.address(), PASSWORD]);
-    well(program.arg(&folder), input);
+    run_successfully(program.arg(&folder), input);
     files(&folder)
 }
 

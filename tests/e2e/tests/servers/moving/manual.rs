@@ -88,7 +88,7 @@ fn dovecot_takes_the_export(machine: &Machine) {
              --request UIDL pop3s://mail.clinic.example/"
         ))
     };
-    let before = log_in("three blue trams").well().stdout;
+    let before = log_in("three blue trams").assert_success().stdout;
     assert_eq!(before.split(|&byte| byte == b'\n').count(), 4);
     machine.typed(&format!(
         "cd /var/vmail/clinic.example/ann
@@ -97,7 +97,7 @@ fn dovecot_takes_the_export(machine: &Machine) {
         chown -R mail:mail Maildir
         cp {HOME}/people.passwd /etc/dovecot/people"
     ));
-    assert_eq!(log_in("three blue trams").well().stdout, before);
+    assert_eq!(log_in("three blue trams").assert_success().stdout, before);
     assert!(!log_in("open sesame").status.success());
     machine.typed(&format!("cd {HOME}\n{HASHES}"));
 }

@@ -36,7 +36,8 @@ impl Relay for OpenSmtpd {
     }
 
     fn release(home: &EnclosedProgram) {
-        home.run(&["smtpctl", "resume", "mta"], PATIENCE).well();
+        home.run(&["smtpctl", "resume", "mta"], PATIENCE)
+            .assert_success();
     }
 
     fn flush(home: &EnclosedProgram) {

@@ -47,9 +47,9 @@ impl ServiceFolder {
         fs::write(service_folder.path("cassmail.toml"), configuration).expect("free disk space");
         service_folder
             .run(&["domain", "add", "here.example"], "")
-            .well();
+            .assert_success();
         let bob = ["account", "add", "bob@here.example", "--password-stdin"];
-        service_folder.run(&bob, "open sesame\n").well();
+        service_folder.run(&bob, "open sesame\n").assert_success();
         service_folder
     }
 
@@ -71,9 +71,9 @@ impl ServiceFolder {
     /// The store is intact after all signals.
     #[track_caller]
     fn assert_whole(&self) {
-        let accounts = self.run(&["account", "list"], "").well();
+        let accounts = self.run(&["account", "list"], "").assert_success();
         assert_eq!(accounts.stdout, b"bob@here.example\n");
-        self.run(&["store", "check"], "").well();
+        self.run(&["store", "check"], "").assert_success();
     }
 
     fn start_as(&self, mut command: Command) -> StartingService {

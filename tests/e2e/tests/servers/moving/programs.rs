@@ -173,7 +173,10 @@ impl MailPrograms {
     fn run(&self, words: &[&str]) {
         let home = ["env", "HOME=/run/fetchmail", "FETCHMAILHOME=/run/fetchmail"];
         let words = [&home, words].concat();
-        self.thunderbird.enclosure.run(&words, PATIENCE).well();
+        self.thunderbird
+            .enclosure
+            .run(&words, PATIENCE)
+            .assert_success();
     }
 
     fn count(&self, folder: &str) -> usize {

@@ -64,7 +64,7 @@ impl Postfix {
             "inet_protocols=ipv4",
             "maillog_file=/var/log/postfix.log",
         ];
-        let run = |words: &[&str]| drop(enclosure.run(words, PATIENCE).well());
+        let run = |words: &[&str]| drop(enclosure.run(words, PATIENCE).assert_success());
         run(&[common.as_slice(), settings].concat());
         run(&["postconf", "-MX", "smtp/inet"]);
         // Its own folder has no copy of resolv.conf.

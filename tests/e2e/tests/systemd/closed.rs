@@ -17,7 +17,7 @@ fn a_read_only_data_folder_is_refused_without_data_loss() {
     service.stop();
     let folder = "/var/lib/cassmail";
     let close = format!("mount --bind {folder} {folder} && mount -o remount,bind,ro {folder}");
-    machine.run(&close, "").well();
+    machine.run(&close, "").assert_success();
     for command in ["serve", "account list"] {
         let ended = machine.run(&format!("{CASSMAIL} {command}"), "");
         // An exit code after which the unit does not start the service again.
@@ -27,9 +27,13 @@ fn a_read_only_data_folder_is_refused_without_data_loss() {
         assert!(ended.stderr.contains(&expected), "{ended:?}");
         assert!(ended.stderr.contains("remount it writable"), "{ended:?}");
     }
-    machine.run(&format!("umount {folder}"), "").well();
+    machine
+        .run(&format!("umount {folder}"), "")
+        .assert_success();
     let service = machine.start(&Unit::shipped());
-    let accounts = machine.run(&format!("{CASSMAIL} account list"), "").well();
+    let accounts = machine
+        .run(&format!("{CASSMAIL} account list"), "")
+        .assert_success();
     assert_eq!(accounts.stdout, b"bob@here.example\n");
     service.stop();
 }
@@ -78,9 +82,9 @@ fn systemd_accepts_the_unit_without_warnings() {
     std::fs::create_dir_all(folder).expect("free disk space");
     std::fs::copy(SHIPPED, machine.file(unit)).expect("free disk space");
     let install = format!("cassmail man | install -D -m 0644 /dev/stdin {page}");
-    machine.run(&install, "").well();
+    machine.run(&install, "").assert_success();
     let verified = machine
         .run(&format!("systemd-analyze verify {unit}"), "")
-        .well();
+        .assert_success();
     assert_eq!(verified.stderr, "");
 }

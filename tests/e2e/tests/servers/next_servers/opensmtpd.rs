@@ -33,9 +33,10 @@ impl NextServer for OpenSmtpd {
     fn accept_all(home: &EnclosedProgram) {
         for name in TABLES {
             let file = format!("/etc/{name}");
-            home.run(&["truncate", "-s", "0", &file], PATIENCE).well();
+            home.run(&["truncate", "-s", "0", &file], PATIENCE)
+                .assert_success();
             let words = ["smtpctl", "update", "table", name];
-            home.run(&words, PATIENCE).well();
+            home.run(&words, PATIENCE).assert_success();
         }
     }
 }

@@ -71,9 +71,9 @@ impl Postfix {
         let settings = SETTINGS.iter().copied();
         let settings = settings.chain(more.iter().map(String::as_str));
         let words: Vec<&str> = ["postconf", "-e"].into_iter().chain(settings).collect();
-        enclosure.run(&words, PATIENCE).well();
+        enclosure.run(&words, PATIENCE).assert_success();
         let words = ["postconf", "-MX", "smtp/inet"];
-        enclosure.run(&words, PATIENCE).well();
+        enclosure.run(&words, PATIENCE).assert_success();
         let encrypted = format!("-o smtpd_tls_security_level=encrypt {OF_USERS}");
         let wrapped = format!("-o smtpd_tls_wrappermode=yes {OF_USERS}");
         for (port, options) in [(mx, ""), (submission, &encrypted), (submissions, &wrapped)] {
@@ -81,7 +81,7 @@ impl Postfix {
             let service = format!("{own}/inet={own} inet n - n - - smtpd {options}");
             enclosure
                 .run(&["postconf", "-M", &service], PATIENCE)
-                .well();
+                .assert_success();
         }
         let home = enclosure.serve(&["sh", "-c", START], &folder.join("output"), mx);
         Self {

@@ -58,7 +58,9 @@ impl NameServer {
         }
         enclosure.write("/run/names/root.zone", &root);
         enclosure.write("/run/names/unbound.conf", &configuration);
-        enclosure.run(&["sh", "-euc", SIGN], PATIENCE).well();
+        enclosure
+            .run(&["sh", "-euc", SIGN], PATIENCE)
+            .assert_success();
         remove_signatures(&enclosure.file("/run/names/signed.zone"), domains);
         let words = ["unbound", "-d", "-c", "/run/names/unbound.conf"];
         let program = enclosure.serve(&words, &folder.join("output"), port);

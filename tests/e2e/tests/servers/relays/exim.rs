@@ -41,7 +41,7 @@ impl Relay for Exim {
         let template = "/etc/exim4/exim4.conf.template";
         enclosure
             .run(&["sed", "-i", router, template], PATIENCE)
-            .well();
+            .assert_success();
         if route.protocol == Protocol::Lmtp {
             // Its default is a service name that Debian's list of services does not have.
             let transport = format!(
@@ -50,9 +50,11 @@ impl Relay for Exim {
             );
             enclosure
                 .run(&["sed", "-i", &transport, template], PATIENCE)
-                .well();
+                .assert_success();
         }
-        enclosure.run(&["update-exim4.conf"], PATIENCE).well();
+        enclosure
+            .run(&["update-exim4.conf"], PATIENCE)
+            .assert_success();
     }
 
     fn release(_home: &EnclosedProgram) {}

@@ -80,7 +80,7 @@ fn invalid(messages: &[NamedMessage], key: &PublicKey) -> Vec<String> {
     }
     // Debian's Python, which has Debian's packages.
     let mut python = Command::new("/usr/bin/python3");
-    let valid = run(python.arg(VERIFY).args([texts, keys]), b"", TIME_LIMIT).well();
+    let valid = run(python.arg(VERIFY).args([texts, keys]), b"", TIME_LIMIT).assert_success();
     let valid = String::from_utf8_lossy(&valid.stdout);
     let names = messages.iter().map(|(name, _)| name.clone());
     let is_invalid = |name: &String| !valid.lines().any(|line| line == name);

@@ -17,13 +17,13 @@ impl NextServer for Exim {
         enclosure.write("/etc/exim4/exim4.conf", &settings(place));
         // Exim reads the key without root's permissions.
         let words = ["chown", "Debian-exim", KEY];
-        enclosure.run(&words, PATIENCE).well();
+        enclosure.run(&words, PATIENCE).assert_success();
         let words = ["exim4", "-bdf", "-q30m"];
         vec![enclosure.serve(&words, &place.output(), place.submission)]
     }
 
     fn accept_all(home: &EnclosedProgram) {
-        home.run(&["touch", ACCEPTS_ALL], PATIENCE).well();
+        home.run(&["touch", ACCEPTS_ALL], PATIENCE).assert_success();
     }
 }
 

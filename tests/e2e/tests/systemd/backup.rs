@@ -18,9 +18,9 @@ pub(crate) const CASSMAIL: &str = "cassmail --config /etc/cassmail/cassmail.toml
 /// Creates bob.
 pub(crate) fn furnish(machine: &TestMachine) {
     let domain = format!("{CASSMAIL} domain add here.example");
-    machine.run(&domain, "").well();
+    machine.run(&domain, "").assert_success();
     let account = format!("{CASSMAIL} account add bob@here.example --password-stdin");
-    machine.run(&account, "open sesame\n").well();
+    machine.run(&account, "open sesame\n").assert_success();
 }
 
 /// The error output of a backup that fails.
@@ -41,12 +41,14 @@ fn a_backup_beside_the_data_can_be_restored() {
     let backup = "/var/lib/cassmail/backup/monday";
     machine
         .run(&format!("{CASSMAIL} store backup {backup}"), "")
-        .well();
+        .assert_success();
     service.stop();
     let restore = format!("cd /var/lib/cassmail && mv data damaged && mv {backup} data");
-    machine.run(&restore, "").well();
+    machine.run(&restore, "").assert_success();
     let service = machine.start(&Unit::shipped());
-    let accounts = machine.run(&format!("{CASSMAIL} account list"), "").well();
+    let accounts = machine
+        .run(&format!("{CASSMAIL} account list"), "")
+        .assert_success();
     assert_eq!(accounts.stdout, b"bob@here.example\n");
     service.stop();
 }
@@ -96,8 +98,10 @@ fn a_drop_in_allows_backups_to_another_folder() {
     let service = machine.start(&unit);
     furnish(&machine);
     let backup = "store backup /srv/backup/monday";
-    machine.run(&format!("{CASSMAIL} {backup}"), "").well();
+    machine
+        .run(&format!("{CASSMAIL} {backup}"), "")
+        .assert_success();
     service.stop();
     let check = "cassmail store check --data /srv/backup/monday";
-    machine.run(check, "").well();
+    machine.run(check, "").assert_success();
 }

@@ -77,7 +77,7 @@ impl Postfix {
         let more: Vec<_> = timeouts.iter().chain(&more).map(String::as_str).collect();
         let postconf = |words: &[&str]| {
             let words = [&["postconf"], words].concat();
-            enclosure.run(&words, TIME_LIMIT).well();
+            enclosure.run(&words, TIME_LIMIT).assert_success();
         };
         postconf(&[&["-e"], &SETTINGS[..], &more].concat());
         postconf(&["-MX", "smtp/inet"]);
@@ -104,7 +104,9 @@ impl Postfix {
         let backoff = Deadline::after(BACKOFF + Duration::from_secs(1));
         self.observe_attempt(1, observer);
         thread::sleep(backoff.left());
-        self.program.run(&["postqueue", "-f"], TIME_LIMIT).well();
+        self.program
+            .run(&["postqueue", "-f"], TIME_LIMIT)
+            .assert_success();
         self.observe_attempt(2, observer);
     }
 
@@ -123,7 +125,10 @@ impl Postfix {
 
     /// Whether all mail is in the deferred queue, which is all that `postqueue -f` looks at.
     fn is_idle(&self) -> bool {
-        let queue = self.program.run(&["postqueue", "-j"], TIME_LIMIT).well();
+        let queue = self
+            .program
+            .run(&["postqueue", "-j"], TIME_LIMIT)
+            .assert_success();
         let queue = String::from_utf8_lossy(&queue.stdout);
         let mut messages = queue.lines();
         messages.all(|message| message.contains(r#""queue_name": "deferred""#))

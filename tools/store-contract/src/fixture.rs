@@ -1,4 +1,4 @@
-//! The test bench: a subject, and helpers for what most tests do with it.
+//! The test fixture: a subject, and helpers for what most tests do with it.
 
 use std::future::Future;
 use std::pin::pin;
@@ -12,24 +12,24 @@ use cassmail_store::{
 };
 
 use crate::back_end::{AnySubject, BackEnd, Step};
-use crate::fixtures::{TIMEOUT, address, delivery, owner};
+use crate::samples::{TIMEOUT, address, delivery, owner};
 
 /// A fresh store and a source of ids, for one test.
-pub struct Bench {
+pub struct Fixture {
     subject: Box<dyn AnySubject>,
     minter: IdMinter,
     pub(crate) has_queue: bool,
 }
 
 /// Runs one test on a fresh subject.
-pub(crate) fn run(back_end: BackEnd, test: impl FnOnce(Bench) -> Step<'static, ()> + 'static) {
+pub(crate) fn run(back_end: BackEnd, test: impl FnOnce(Fixture) -> Step<'static, ()> + 'static) {
     block_on(Box::pin(async move {
-        test(Bench::fresh(back_end).await).await;
+        test(Fixture::fresh(back_end).await).await;
     }));
 }
 
 /// Runs a test that needs a queue; skips it for a store without one.
-pub(crate) fn run_with_queue(back_end: BackEnd, test: fn(Bench) -> Step<'static, ()>) {
+pub(crate) fn run_with_queue(back_end: BackEnd, test: fn(Fixture) -> Step<'static, ()>) {
     if back_end.has_queue {
         run(back_end, test);
     }
@@ -41,7 +41,7 @@ fn block_on(test: Step<'static, ()>) {
     runtime.block_on(test);
 }
 
-impl Bench {
+impl Fixture {
     async fn fresh(back_end: BackEnd) -> Self {
         let subject = (back_end.fresh)().await;
         Self {
@@ -75,7 +75,7 @@ impl Bench {
         self.subject.damage().await;
     }
 
-    /// The next id; ids of one bench increase.
+    /// The next id; ids of one fixture increase.
     pub(crate) fn mint(&self) -> MessageId {
         self.minter
             .mint(UnixTime::from_micros(1_700_000_000_000_000))

@@ -30,21 +30,23 @@ impl Relay for Postfix {
             "defer_transports=smtp lmtp".to_owned(),
         ];
         for setting in &settings {
-            enclosure.run(&["postconf", "-e", setting], PATIENCE).well();
+            enclosure
+                .run(&["postconf", "-e", setting], PATIENCE)
+                .assert_success();
         }
         let service = format!("{own}/inet={own} inet n - y - - smtpd");
         enclosure
             .run(&["postconf", "-MX", "smtp/inet"], PATIENCE)
-            .well();
+            .assert_success();
         enclosure
             .run(&["postconf", "-M", &service], PATIENCE)
-            .well();
+            .assert_success();
     }
 
     fn release(home: &EnclosedProgram) {
         home.run(&["postconf", "-e", "defer_transports="], PATIENCE)
-            .well();
-        home.run(&["postfix", "reload"], PATIENCE).well();
+            .assert_success();
+        home.run(&["postfix", "reload"], PATIENCE).assert_success();
     }
 
     fn flush(home: &EnclosedProgram) {

@@ -38,7 +38,7 @@ pub(super) fn in_own_network(test: &str, body: impl FnOnce()) {
     // No cluster can be reached from there.
     command.env_remove("CASSMAIL_STORE");
     command.env(settings::OWN_NETWORK, "1");
-    let result = run(&mut command, b"", 4 * TIME_LIMIT).well();
+    let result = run(&mut command, b"", 4 * TIME_LIMIT).assert_success();
     let summary = String::from_utf8_lossy(&result.stdout);
     assert!(summary.contains(" 1 passed;"), "{test}: {summary}");
     result.stderr.lines().for_each(say);
