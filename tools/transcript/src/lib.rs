@@ -2,7 +2,7 @@
 //! postmaster can read.
 //!
 //! ```text
-//! # RFC 5321 4.1.1.4. What this shows, and which mishap it prevents.
+//! # RFC 5321 4.1.1.4. What this shows, and which pitfall it prevents.
 //! @ with submission            settings of the session, for `Scripted::begin`; at the head
 //! S: 220 *                     a line of the server; `*` is free text; bytes that are not
 //!                              printable ASCII are written \xHH, a backslash \\

@@ -6,8 +6,8 @@ mod dependencies;
 mod features;
 mod language;
 mod links;
-mod mishaps;
 mod pinned;
+mod pitfalls;
 mod receipts;
 mod sources;
 
@@ -41,7 +41,7 @@ pub(crate) fn sources() -> Result<()> {
     faults.extend(features::faults()?);
     faults.extend(language::faults()?);
     faults.extend(links::faults()?);
-    faults.extend(mishaps::faults()?);
+    faults.extend(pitfalls::faults()?);
     faults.extend(behaviour::faults()?);
     faults.extend(alerts::faults()?);
     if faults.is_empty() {

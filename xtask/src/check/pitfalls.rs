@@ -1,4 +1,4 @@
-//! Checks `docs/engineering/known-mishaps.md`: each mishap has an answer and existing tests.
+//! Checks `docs/engineering/pitfalls.md`: each pitfall has an answer and existing tests.
 //!
 //! The format of an entry is fixed: `### 7. Title`, what happened, a paragraph that begins with
 //! `**Answer.**`, and one that begins with `**Tests.**` and names, in backticks, transcripts
@@ -11,7 +11,7 @@ use xtask::command::root;
 
 use super::pinned::{in_backticks, test_fault};
 
-const PATH: &str = "docs/engineering/known-mishaps.md";
+const PATH: &str = "docs/engineering/pitfalls.md";
 
 /// The document has at least this many entries. Fewer mean that a part was lost.
 const LEAST: usize = 60;
@@ -29,7 +29,7 @@ pub(super) fn faults() -> Result<Vec<String>> {
     }
     if entries.len() < LEAST {
         faults.push(format!(
-            "{PATH} has {} mishaps, expected {LEAST}",
+            "{PATH} has {} pitfalls, expected {LEAST}",
             entries.len()
         ));
     }
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_test_named_by_known_mishaps_exists() {
+    fn every_test_named_by_pitfalls_exists() {
         assert_eq!(
             faults().expect("the document can be read"),
             Vec::<String>::new()
@@ -72,13 +72,13 @@ mod tests {
     }
 
     #[test]
-    fn mishaps_without_an_answer_or_a_test_are_errors() {
+    fn pitfalls_without_an_answer_or_a_test_are_errors() {
         let faults = entry_faults(2, "1. Title\n\nWhat happened.\n");
         assert_eq!(faults, ["its number is 2", "no answer", "no test"]);
     }
 
     #[test]
-    fn missing_tests_of_mishaps_are_errors() {
+    fn missing_tests_of_pitfalls_are_errors() {
         let entry = "1. Title\n\n**Answer.** None.\n\n**Tests.** `tests/transcripts/none.txt`\n";
         assert_eq!(
             entry_faults(1, entry),
