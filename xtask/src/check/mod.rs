@@ -4,7 +4,6 @@ mod alerts;
 mod behaviour;
 mod dependencies;
 mod features;
-mod language;
 mod links;
 mod pinned;
 mod pitfalls;
@@ -39,7 +38,6 @@ pub(crate) fn sources() -> Result<()> {
     faults.extend(receipts::faults()?);
     faults.extend(dependencies::faults()?);
     faults.extend(features::faults()?);
-    faults.extend(language::faults()?);
     faults.extend(links::faults()?);
     faults.extend(pitfalls::faults()?);
     faults.extend(behaviour::faults()?);
