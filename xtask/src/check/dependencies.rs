@@ -1,10 +1,11 @@
-//! Checks which crates may use each other, and which dependencies are allowed.
+//! Checks which crates may use each other, more strictly than their rows in the picture, and which
+//! dependencies are allowed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context as _, Result};
 use serde_json::Value;
-use xtask::command::{cargo, output};
+
+use super::metadata::{list, text};
 
 /// For each crate, the crates of the workspace that its shipped code may use, and the external ones
 /// that it must not use. A crate that is missing here is an error.
@@ -221,17 +222,13 @@ const TWICE: [(&str, &str); 6] = [
         "only at build time: fjall's enum_dispatch has the older one",
     ),
     ("rand", "scylla, the driver of Cassandra, has the older one"),
-    ("rand_core", "the same"),
+    ("rand_core", "below that rand"),
     ("synstructure", "only at build time, below scylla"),
 ];
 
 /// All violations.
-pub(super) fn faults() -> Result<Vec<String>> {
-    let platform = ["--filter-platform", "x86_64-unknown-linux-gnu"];
-    let arguments = ["metadata", "--format-version", "1", "--locked"];
-    let metadata = output(cargo(&[&arguments[..], &platform[..]].concat()))?;
-    let metadata: Value = serde_json::from_str(&metadata).context("cargo metadata is not JSON")?;
-    let used = used_packages(&metadata);
+pub(super) fn faults(metadata: &Value) -> Vec<String> {
+    let used = used_packages(metadata);
     let mut faults = Vec::new();
     for package in list(&metadata["packages"]).filter(|package| used.contains(text(&package["id"])))
     {
@@ -242,8 +239,8 @@ pub(super) fn faults() -> Result<Vec<String>> {
             faults.extend(licence_fault(package));
         }
     }
-    faults.extend(twice_faults(&metadata, &used));
-    Ok(faults)
+    faults.extend(twice_faults(metadata, &used));
+    faults
 }
 
 /// The packages that the workspace uses on this platform.
@@ -319,16 +316,4 @@ fn twice_faults(metadata: &Value, used: &BTreeSet<&str>) -> Vec<String> {
     twice
         .map(|(name, versions)| format!("{name} is there in several versions: {versions:?}"))
         .collect()
-}
-
-fn list(value: &Value) -> impl Iterator<Item = &Value> {
-    value
-        .as_array()
-        .map(Vec::as_slice)
-        .unwrap_or_default()
-        .iter()
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
