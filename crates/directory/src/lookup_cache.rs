@@ -20,7 +20,7 @@ pub struct CacheTtl {
     /// For domains that are not served here.
     pub foreign: Duration,
     /// How many answers are kept, the latest ones.
-    pub most: usize,
+    pub capacity: usize,
 }
 
 impl CacheTtl {
@@ -29,7 +29,7 @@ impl CacheTtl {
         found: Duration::ZERO,
         unknown: Duration::ZERO,
         foreign: Duration::ZERO,
-        most: 0,
+        capacity: 0,
     };
 
     /// One lifetime for all answers, unless there is no cache.
@@ -71,7 +71,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
         Self {
             ttl,
             state: Mutex::new(State {
-                answers: LruMap::at_most(ttl.most),
+                answers: LruMap::with_capacity(ttl.capacity),
                 age: 0,
             }),
         }
@@ -111,7 +111,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     pub fn remove(&self, key: &K) {
         self.with(|state| {
             state.age += 1;
-            if let Some(answer) = state.answers.find(key) {
+            if let Some(answer) = state.answers.peek_mut(key) {
                 *answer = None;
             }
         });
@@ -121,7 +121,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     pub fn clear(&self) {
         self.with(|state| {
             state.age += 1;
-            state.answers = LruMap::at_most(self.ttl.most);
+            state.answers = LruMap::with_capacity(self.ttl.capacity);
         });
     }
 
@@ -138,7 +138,7 @@ mod tests {
         found: Duration::from_secs(30),
         unknown: Duration::from_secs(5),
         foreign: Duration::from_secs(5),
-        most: 2,
+        capacity: 2,
     };
 
     fn address(name: &str) -> Address {

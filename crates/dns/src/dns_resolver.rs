@@ -30,7 +30,7 @@ pub struct DnsLimits {
     /// At most this many addresses of a host are used, of each family.
     pub addresses: usize,
     /// When a name server has not answered after this time, the next one is asked, too.
-    pub patience: Duration,
+    pub next_server_delay: Duration,
     /// When a later name server has no such record, earlier ones can still answer until this time
     /// after the question. It has to be shorter than the time for a question.
     pub denial_delay: Duration,
@@ -43,7 +43,7 @@ impl Default for DnsLimits {
         Self {
             hosts: 20,
             addresses: 8,
-            patience: Duration::from_secs(1),
+            next_server_delay: Duration::from_secs(1),
             denial_delay: Duration::from_secs(4),
             timeout: Duration::from_secs(15),
         }

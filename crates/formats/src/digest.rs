@@ -7,7 +7,7 @@ use std::str::FromStr;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::header::Fields;
-use crate::mbox::{FILE_FIELDS, LONGEST_HEADER};
+use crate::mbox::{FILE_FIELDS, MAX_HEADER_SIZE};
 
 /// The digests of the header and the body of a message. They do not depend on line ends, on the
 /// quoting of an mbox, or on the fields in which programs keep their flags.
@@ -17,7 +17,7 @@ pub struct MessageDigest(u64);
 /// Computes a [`MessageDigest`] piece by piece.
 #[derive(Default)]
 pub struct Digester {
-    /// The header so far, without CR, up to [`LONGEST_HEADER`] bytes.
+    /// The header so far, without CR, up to [`MAX_HEADER_SIZE`] bytes.
     header: Vec<u8>,
     is_in_body: bool,
     body: Xxh3,
@@ -76,7 +76,7 @@ impl Digester {
             if byte != b'\r' {
                 self.header.push(byte);
             }
-            self.is_in_body = ends_header || self.header.len() >= LONGEST_HEADER;
+            self.is_in_body = ends_header || self.header.len() >= MAX_HEADER_SIZE;
             piece = rest;
         }
         hash_text(&mut self.body, piece);

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-/// The values of keys that were used lately.
+/// The values of keys that were used recently.
 ///
 /// Two halves: an entry that is used moves to the young one. When that is full, the old one is
 /// dropped and the young one takes its place. So between half of the maximum and all of it are
@@ -16,22 +16,22 @@ pub struct LruMap<K, V> {
 }
 
 impl<K: Eq + Hash, V> LruMap<K, V> {
-    /// An empty table for at most `most` entries.
-    pub fn at_most(most: usize) -> Self {
+    /// An empty map for at most `capacity` entries.
+    pub fn with_capacity(capacity: usize) -> Self {
         Self {
             young: HashMap::new(),
             old: HashMap::new(),
-            half: most.div_ceil(2).max(1),
+            half: capacity.div_ceil(2).max(1),
         }
     }
 
-    /// The value of a key, without remembering it for longer.
+    /// The value of a key. The look-up does not count as a use.
     pub fn peek(&self, key: &K) -> Option<&V> {
         self.young.get(key).or_else(|| self.old.get(key))
     }
 
-    /// The value of a key, to change it.
-    pub fn find(&mut self, key: &K) -> Option<&mut V> {
+    /// The value of a key, to change it. The look-up does not count as a use.
+    pub fn peek_mut(&mut self, key: &K) -> Option<&mut V> {
         match self.young.get_mut(key) {
             Some(value) => Some(value),
             None => self.old.get_mut(key),
@@ -43,7 +43,7 @@ impl<K: Eq + Hash, V> LruMap<K, V> {
         self.young.iter().chain(&self.old)
     }
 
-    /// The same, to change it.
+    /// All entries with mutable values, in no order.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
         self.young.iter_mut().chain(&mut self.old)
     }
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn the_latest_entries_are_kept_up_to_the_maximum() {
-        let mut table: LruMap<u32, u32> = LruMap::at_most(10);
+        let mut table: LruMap<u32, u32> = LruMap::with_capacity(10);
         for key in 0..1000 {
             *table.entry(&key) = key;
             assert!(table.len() <= 10);
@@ -87,13 +87,13 @@ mod tests {
 
     #[test]
     fn an_entry_in_use_is_not_dropped() {
-        let mut table: LruMap<u32, u32> = LruMap::at_most(4);
+        let mut table: LruMap<u32, u32> = LruMap::with_capacity(4);
         *table.entry(&7) = 70;
         for key in 100..200 {
             table.entry(&key);
             assert_eq!(*table.entry(&7), 70);
         }
-        *table.find(&7).unwrap() = 71;
+        *table.peek_mut(&7).unwrap() = 71;
         assert_eq!(table.peek(&7), Some(&71));
     }
 }

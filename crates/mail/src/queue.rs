@@ -29,7 +29,7 @@ pub struct RemoteDelivery {
 /// The recipients of one queue entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueuePart {
-    /// Addresses in one domain; at least one, at most [`QueuePart::MOST`].
+    /// Addresses in one domain; at least one, at most [`QueuePart::MAX_RECIPIENTS`].
     pub recipients: Vec<Address>,
     /// For the order of the queue.
     pub hint: QueueHint,
@@ -38,7 +38,7 @@ pub struct QueuePart {
 impl QueuePart {
     /// The recipients of one entry, at most: all servers accept as many in one transaction (RFC
     /// 5321 4.5.3.1.8).
-    pub const MOST: usize = 100;
+    pub const MAX_RECIPIENTS: usize = 100;
 }
 
 /// Digests by which a queue can take turns between destinations and senders without reading its

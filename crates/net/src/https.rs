@@ -119,7 +119,7 @@ where
         if status != StatusCode::OK && !(is_sent && status.is_success()) {
             return Err(HttpsError::Status(status.as_u16()));
         }
-        read(answer, request.most_octets).await
+        read(answer, request.max_size).await
     };
     // It moves the octets until the answer has been read, and may end a little earlier.
     let moving = async {
@@ -212,7 +212,7 @@ mod tests {
                 to: vec![self.listener.local_addr().unwrap()],
                 host: host.to_owned(),
                 path: "/policy.txt".to_owned(),
-                most_octets: 10,
+                max_size: 10,
                 timeout: Duration::from_mins(1),
             }
         }

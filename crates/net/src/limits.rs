@@ -29,7 +29,7 @@ pub struct Limits {
     /// New connections from one source per minute. All of them may come at once.
     pub per_source_and_minute: u32,
     /// The number of sources that are remembered.
-    pub remembered: usize,
+    pub capacity: usize,
     /// Networks for which the limits of sources, listeners and accounts do not hold.
     pub exempt: Vec<Network>,
 }
@@ -43,7 +43,7 @@ impl Default for Limits {
             ipv6_prefix: 64,
             per_source: 100,
             per_source_and_minute: 600,
-            remembered: 100_000,
+            capacity: 100_000,
             exempt: Vec::new(),
         }
     }
@@ -101,7 +101,7 @@ impl SourceState {
 /// Limits the connections of one listener.
 #[derive(Debug)]
 pub(crate) struct ListenerLimiter {
-    most: usize,
+    max_open: usize,
     rate: Rate,
     state: Mutex<ListenerState>,
 }
@@ -113,9 +113,9 @@ struct ListenerState {
 }
 
 impl ListenerLimiter {
-    pub(crate) fn new(most: usize, per_minute: u32) -> Self {
+    pub(crate) fn new(max_open: usize, per_minute: u32) -> Self {
         Self {
-            most,
+            max_open,
             rate: Rate::per_minute(per_minute),
             state: Mutex::default(),
         }
@@ -124,7 +124,7 @@ impl ListenerLimiter {
     fn enter(&self, source: Source, now: Moment) -> Result<(), Limit> {
         let mut state = self.state.lock();
         if !source.is_exempt() {
-            if state.open >= self.most {
+            if state.open >= self.max_open {
                 return Err(Limit::ConnectionsPerListener);
             }
             if !state.used.spend(&self.rate, now) {
@@ -225,7 +225,7 @@ impl ConnectionLimiter {
         now: Moment,
     ) -> Result<ConnectionPermit, RefusedConnection> {
         let mut sources = self.sources.lock();
-        make_room(&mut sources, self.limits.remembered, now);
+        make_room(&mut sources, self.limits.capacity, now);
         let state = sources.entry(source).or_default();
         match self.judge(state, source, listener, now) {
             Ok(()) => {
@@ -287,12 +287,12 @@ fn refusal_for(limit: Limit) -> ConnectionRefusal {
 
 /// At the maximum, forgets sources without open connections. A peer that can connect from that many
 /// sources is not held back by a limit per source anyway.
-fn make_room(sources: &mut Sources, most: usize, now: Moment) {
-    if sources.len() < most {
+fn make_room(sources: &mut Sources, capacity: usize, now: Moment) {
+    if sources.len() < capacity {
         return;
     }
     sources.retain(|_, state| state.is_worth_remembering(now));
-    if sources.len() >= most {
+    if sources.len() >= capacity {
         sources.retain(|_, state| state.open > 0);
     }
 }
@@ -440,7 +440,7 @@ mod tests {
     #[test]
     fn the_number_of_remembered_sources_is_limited() {
         let limiter = limiter(Limits {
-            remembered: 1000,
+            capacity: 1000,
             ..Limits::default()
         });
         let listener = roomy();

@@ -25,7 +25,7 @@ const FIXED: usize = 16;
 const WORD: &[u8] = b"PROXY ";
 
 /// Octets after which a header is complete or refused, at most.
-pub const LONGEST: usize = FIXED + LONGEST_BINARY;
+pub const MAX_HEADER_SIZE: usize = FIXED + LONGEST_BINARY;
 
 /// The result of reading the octets so far.
 #[derive(Debug, PartialEq, Eq)]
@@ -390,6 +390,6 @@ mod tests {
         assert_eq!(read(&header[..FIXED]), Err(ProxyError::TooLong));
         let header = binary(0x21, 0x11, &vec![0; LONGEST_BINARY]);
         assert!(read(&header).is_ok());
-        assert_eq!(header.len(), LONGEST);
+        assert_eq!(header.len(), MAX_HEADER_SIZE);
     }
 }

@@ -285,7 +285,7 @@ impl ServiceOptions {
                     found: Duration::from_secs(30),
                     unknown: Duration::from_secs(5),
                     foreign: Duration::from_secs(5),
-                    most: 100,
+                    capacity: 100,
                 },
             },
             passwords: PasswordOptions {
@@ -304,17 +304,17 @@ impl ServiceOptions {
             logins: LoginOptions {
                 default_domain: "here.example".parse().ok(),
                 throttle: ThrottleOptions::default(),
-                remembered: 2,
+                password_cache_capacity: 2,
                 tokens: None,
             },
             admin_throttle: ThrottleOptions::default(),
             quotas: QuotaOptions {
                 standard: QuotaLimits::default(),
-                for_good: FullForLong::After(DAY),
+                reject_permanently: FullForLong::After(DAY),
                 cache_ttl: Duration::from_secs(30),
-                every: Duration::from_secs(10),
+                write_interval: Duration::from_secs(10),
                 node: CountingNode(node),
-                remembered: 100,
+                capacity: 100,
             },
             smtp: SmtpOptions {
                 hostname: hostname.clone(),
@@ -332,9 +332,9 @@ impl ServiceOptions {
                 login_delay: None,
                 retention: RetentionOptions {
                     mode: RetentionMode::Off,
-                    shortest: Days(NonZeroU32::MIN),
+                    min_age: Days(NonZeroU32::MIN),
                     standard: RetentionLimits::default(),
-                    every: Duration::from_hours(1),
+                    pass_interval: Duration::from_hours(1),
                     accounts_per_second: 10,
                 },
                 reply_timeout: Duration::from_mins(1),

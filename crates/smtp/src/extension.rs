@@ -32,8 +32,8 @@ pub(crate) fn announced(
         lines.push("MT-PRIORITY".to_owned()); // RFC 6710
     }
     if let Some(offer) = future_release {
-        let (longest, latest) = (offer.longest.as_secs(), &offer.latest);
-        lines.push(format!("FUTURERELEASE {longest} {latest}")); // RFC 4865
+        let (max_interval, latest) = (offer.max_interval.as_secs(), &offer.latest);
+        lines.push(format!("FUTURERELEASE {max_interval} {latest}")); // RFC 4865
     }
     if offers_starttls(options, channel) {
         lines.push("STARTTLS".to_owned()); // RFC 3207

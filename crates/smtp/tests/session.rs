@@ -233,7 +233,7 @@ fn users_can_hold_messages_back_if_that_is_offered() {
         (announced, output[before..before + 3].to_owned())
     };
     let offer = FutureRelease {
-        longest: std::time::Duration::from_hours(48),
+        max_interval: std::time::Duration::from_hours(48),
         latest: "2026-12-26T09:00:00Z".to_owned(),
     };
     for line in ["HOLDFOR=3600", "HOLDUNTIL=2026-12-25T09:00:00Z"] {

@@ -29,7 +29,7 @@ pub struct HttpsRequest {
     /// The path, which begins with a slash, perhaps with a query.
     pub path: String,
     /// A larger answer is an error.
-    pub most_octets: usize,
+    pub max_size: usize,
     /// All of it ends after this time.
     pub timeout: Duration,
 }

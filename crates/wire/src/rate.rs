@@ -5,43 +5,43 @@ use std::time::Duration;
 
 use cassmail_mail::Moment;
 
-/// At most `most` events per `within`.
+/// At most `limit` events per `within`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rate {
     /// The number of events.
-    pub most: u32,
+    pub limit: u32,
     /// The time for them.
     pub within: Duration,
 }
 
 impl Rate {
-    /// At most `most` events per minute.
-    pub const fn per_minute(most: u32) -> Self {
+    /// At most `limit` events per minute.
+    pub const fn per_minute(limit: u32) -> Self {
         Self {
-            most,
+            limit,
             within: Duration::from_mins(1),
         }
     }
 
-    /// At most `most` events per hour.
-    pub const fn per_hour(most: u32) -> Self {
+    /// At most `limit` events per hour.
+    pub const fn per_hour(limit: u32) -> Self {
         Self {
-            most,
+            limit,
             within: Duration::from_hours(1),
         }
     }
 
-    /// At most `most` events per day.
-    pub const fn per_day(most: u32) -> Self {
+    /// At most `limit` events per day.
+    pub const fn per_day(limit: u32) -> Self {
         Self {
-            most,
+            limit,
             within: Duration::from_hours(24),
         }
     }
 
     /// The time per event at an even pace.
     fn step(&self) -> Duration {
-        self.within.checked_div(self.most).unwrap_or(Duration::MAX)
+        self.within.checked_div(self.limit).unwrap_or(Duration::MAX)
     }
 }
 

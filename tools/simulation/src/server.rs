@@ -183,13 +183,13 @@ fn service_options(launch: &Launch) -> ServiceOptions {
     let mut options = ServiceOptions::for_tests(random());
     options.passwords.cpu_work = CpuWork::InPlace;
     options.passwords.scram = None;
-    options.logins.remembered = 100;
+    options.logins.password_cache_capacity = 100;
     options.trace = options.trace.filter(|_| launch.settings.has_trace);
     if launch.settings.has_retention {
         // No run lasts a month, so any removal is an error.
         let month = Days(NonZeroU32::MIN.saturating_add(29));
         options.pop3.retention.mode = RetentionMode::Remove;
-        options.pop3.retention.shortest = month;
+        options.pop3.retention.min_age = month;
         options.pop3.retention.standard.age = Some(month);
     }
     if launch.mode != OutboundMode::Off {

@@ -48,8 +48,8 @@ impl From<ThrottleSummary> for ThrottledInfo {
             of,
             at: at.to_owned(),
             used: line.used,
-            most: line.most,
-            blocked: line.used >= line.most,
+            most: line.limit,
+            blocked: line.used >= line.limit,
         }
     }
 }

@@ -111,10 +111,10 @@ fn read(api: &Api, change: &RequestedRetention) -> ApiResult<RetentionChange> {
         messages: bound::read("messages", change.messages.as_ref())?,
         octets: bound::read_size("octets", change.octets.as_ref())?,
     };
-    let shortest = api.retention_worker.shortest_days();
+    let min_days = api.retention_worker.min_age_days();
     match change.days {
-        Some(Some(Bound::At(days))) if days.get() < u64::from(shortest.get()) => {
-            let text = format!("expected at least retention.shortest_days, {shortest}, got {days}");
+        Some(Some(Bound::At(days))) if days.get() < u64::from(min_days.get()) => {
+            let text = format!("expected at least retention.shortest_days, {min_days}, got {days}");
             Err(Problem::invalid("days", text))
         }
         _ => Ok(change),

@@ -269,7 +269,7 @@ impl TestApi {
         options.passwords.min_length = store_control.min_password_length.unwrap_or_default();
         options.admin_throttle.per_source = Rate::per_hour(3);
         options.pop3.retention.mode = store_control.retention_mode.unwrap_or(RetentionMode::Off);
-        options.pop3.retention.shortest = Days(NonZeroU32::new(7).unwrap());
+        options.pop3.retention.min_age = Days(NonZeroU32::new(7).unwrap());
         options.trace = options.trace.filter(|_| !store_control.has_no_trace);
         options.outbound = Some(outbound());
         let ids = Arc::new(IdMinter::new(NodeId::from_random(1)));

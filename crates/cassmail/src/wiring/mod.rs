@@ -204,7 +204,7 @@ const CACHE_TTL: CacheTtl = CacheTtl {
     found: Duration::from_secs(30),
     unknown: Duration::from_secs(5),
     foreign: Duration::from_secs(5),
-    most: 100_000,
+    capacity: 100_000,
 };
 
 /// A look-up in the embedded store takes a tenth of the processor time for a message. Only this
@@ -214,7 +214,7 @@ const EMBEDDED_CACHE_TTL: CacheTtl = CacheTtl {
     found: Duration::from_secs(30),
     unknown: Duration::ZERO,
     foreign: Duration::from_secs(30),
-    most: 10_000,
+    capacity: 10_000,
 };
 
 fn password_options(settings: &Settings) -> Outcome<PasswordOptions> {
@@ -243,7 +243,7 @@ fn login_options(settings: &Settings, tokens: Option<Arc<OAuthTokens>>) -> Login
     LoginOptions {
         default_domain: settings.identity.default_domain.clone(),
         throttle: throttle_options(settings),
-        remembered: settings.login.remembered as usize,
+        password_cache_capacity: settings.login.remembered as usize,
         tokens,
     }
 }
@@ -254,9 +254,9 @@ fn throttle_options(settings: &Settings) -> ThrottleOptions {
         per_source: Rate::per_hour(login.guesses_per_source_and_hour),
         per_account: Rate::per_hour(login.guesses_per_account_and_hour),
         first_delay: login.failure_delay.0,
-        longest_delay: login.longest_delay.0,
-        remembered_for: login.remembered_for.0,
-        remembered: settings.limits.remembered as usize,
+        max_delay: login.longest_delay.0,
+        ttl: login.remembered_for.0,
+        capacity: settings.limits.remembered as usize,
         ..ThrottleOptions::default()
     }
 }
@@ -270,7 +270,7 @@ fn rate_options(settings: &Settings) -> RateOptions {
         recipients_per_account: Rate::per_hour(limits.recipients_per_account_and_hour),
         remote_recipients_per_account: Rate::per_day(limits.remote_recipients_per_account_and_day),
         forwards_per_source: Rate::per_day(limits.forwards_per_source_and_day),
-        remembered: limits.remembered as usize,
+        capacity: limits.remembered as usize,
     }
 }
 
@@ -318,13 +318,13 @@ fn retention_options(settings: &Settings) -> RetentionOptions {
             cassmail_config::RetentionMode::Observe => RetentionMode::Observe,
             cassmail_config::RetentionMode::Remove => RetentionMode::Remove,
         },
-        shortest: days(retention.shortest_days),
+        min_age: days(retention.shortest_days),
         standard: RetentionLimits {
             age: retention.days.map(days),
             messages: retention.messages.map(u64::from),
             octets: retention.size.map(|size| size.0),
         },
-        every: retention.every.0,
+        pass_interval: retention.every.0,
         accounts_per_second: retention.accounts_per_second,
     }
 }
@@ -333,18 +333,18 @@ fn quota_options(settings: &Settings) -> Outcome<QuotaOptions> {
     let quota = &settings.quota;
     Ok(QuotaOptions {
         standard: quota_standard(settings),
-        for_good: match quota.refused_for_good_after {
+        reject_permanently: match quota.refused_for_good_after {
             Some(days) => FullForLong::After(Duration::from_secs(u64::from(days) * 24 * 60 * 60)),
             None => FullForLong::Never,
         },
         cache_ttl: CACHE_TTL.found,
-        every: quota.noted_every.0,
+        write_interval: quota.noted_every.0,
         node: match settings.store.kind {
             // The only process on this store: after a restart it continues its own counts.
             StoreKind::Embedded | StoreKind::Memory => CountingNode(1),
             StoreKind::Cassandra => CountingNode(random()?),
         },
-        remembered: settings.limits.remembered as usize,
+        capacity: settings.limits.remembered as usize,
     })
 }
 
@@ -374,7 +374,7 @@ pub(crate) fn server_options(settings: &Settings, clock: &ProcessClock) -> Outco
             ipv6_prefix: prefix(limits.ipv6_prefix),
             per_source: limits.per_source as usize,
             per_source_and_minute: limits.per_source_and_minute,
-            remembered: limits.remembered as usize,
+            capacity: limits.remembered as usize,
             exempt,
         },
         timeouts: cassmail_net::Timeouts {
@@ -543,7 +543,7 @@ pub(crate) fn pop3_options(
         implementation: Some(&settings.pop3.implementation)
             .filter(|name| !name.is_empty())
             .cloned(),
-        expire: retention_options(settings).least_days(),
+        expire: retention_options(settings).min_expire_days(),
         login_delay: login_delay(settings),
         language: match settings.pop3.language {
             cassmail_config::Language::English => cassmail_pop3::Language::English,

@@ -211,7 +211,8 @@ impl NameServers {
                 break responses.next().await?;
             };
             responses.push(server.pool.lookup(query.clone(), options).first_answer());
-            if let Ok(Ok(response)) = timeout(self.limits.patience, responses.next()).await {
+            if let Ok(Ok(response)) = timeout(self.limits.next_server_delay, responses.next()).await
+            {
                 break response;
             }
         };

@@ -37,7 +37,7 @@ pub(crate) const FILE_FIELDS: [&str; 8] = [
 ];
 
 /// The part of a header that is searched, in bytes. A longer one is still sent as a whole.
-pub const LONGEST_HEADER: usize = 1 << 20;
+pub const MAX_HEADER_SIZE: usize = 1 << 20;
 
 /// Begins the line between two messages.
 const FROM: &[u8] = b"From ";

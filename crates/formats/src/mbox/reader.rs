@@ -4,7 +4,7 @@ use std::io::{self, BufRead as _, BufReader, Read, Seek, SeekFrom};
 
 use super::metadata::Metadata;
 use super::separator::{has_date, is_separator};
-use super::{EXPORT_SUFFIX, FROM, LONGEST_HEADER};
+use super::{EXPORT_SUFFIX, FROM, MAX_HEADER_SIZE};
 use crate::header::Fields;
 use crate::{Digester, MessageDigest};
 
@@ -118,7 +118,7 @@ impl<R: Read + Seek> MboxReader<R> {
     /// Reads the header with its empty line.
     fn header(&mut self) -> io::Result<Vec<u8>> {
         let mut header = Vec::new();
-        while header.len() <= LONGEST_HEADER && !self.is_at_end_of_message()? {
+        while header.len() <= MAX_HEADER_SIZE && !self.is_at_end_of_message()? {
             let is_last = self.is_at_empty_line();
             header.extend_from_slice(&self.line);
             self.pass_text()?;

@@ -296,7 +296,7 @@ enum HeaderFailure {
 async fn read_header(stream: &mut Stream) -> Result<Option<ProxyAddresses>, HeaderFailure> {
     let mut octets = Vec::new();
     loop {
-        let room = proxy::LONGEST.saturating_sub(octets.len()).max(1);
+        let room = proxy::MAX_HEADER_SIZE.saturating_sub(octets.len()).max(1);
         let read = (&mut *stream).take(room as u64).read_buf(&mut octets).await;
         if matches!(read, Ok(0) | Err(_)) {
             return Err(if octets.is_empty() {

@@ -81,8 +81,8 @@ impl Suspicion {
 impl SenderWatch {
     pub(crate) fn new(accounts: usize) -> Self {
         Self {
-            accounts: LruMap::at_most(accounts),
-            refusals: LruMap::at_most(accounts),
+            accounts: LruMap::with_capacity(accounts),
+            refusals: LruMap::with_capacity(accounts),
         }
     }
 

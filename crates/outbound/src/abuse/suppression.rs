@@ -44,14 +44,14 @@ struct Rejections {
 
 impl UnknownRecipients {
     pub(crate) fn new(remembered: usize) -> Self {
-        Self(LruMap::at_most(remembered))
+        Self(LruMap::with_capacity(remembered))
     }
 
     /// Notes the result for an address; returns the reply if it is to be suppressed.
     fn note(&mut self, to: &Address, result: &RecipientResult, now: Moment) -> Option<RemoteReply> {
         let reply = match result {
             RecipientResult::Sent(_) => {
-                *self.0.find(to)? = Rejections::default();
+                *self.0.peek_mut(to)? = Rejections::default();
                 return None;
             }
             RecipientResult::Rejected(reply) if reply.code().is_some() => reply,

@@ -23,7 +23,7 @@ pub fn queue_parts<'a>(
             continue;
         }
         let part = latest.get(&domain).and_then(|&at| parts.get_mut(at));
-        match part.filter(|part| part.recipients.len() < QueuePart::MOST) {
+        match part.filter(|part| part.recipients.len() < QueuePart::MAX_RECIPIENTS) {
             Some(part) => part.recipients.push(address.clone()),
             None => {
                 let hint = QueueHint::new(&domain, sender).for_tls(need);

@@ -150,7 +150,8 @@ impl Outbound {
                 Ok(Some(entry)) => {
                     let more = entry.waiting().count();
                     let fits = |first: &QueueEntry| {
-                        first.forward() == entry.forward() && recipients + more <= QueuePart::MOST
+                        first.forward() == entry.forward()
+                            && recipients + more <= QueuePart::MAX_RECIPIENTS
                     };
                     if !entries.first().is_none_or(fits) {
                         self.put_back(&[id]);

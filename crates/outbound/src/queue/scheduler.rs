@@ -136,9 +136,9 @@ impl Scheduler {
             providers: HashMap::new(),
             turns: VecDeque::new(),
             new_entries: 0,
-            windows: LruMap::at_most(limits.remembered),
+            windows: LruMap::with_capacity(limits.remembered),
             paused: HashSet::new(),
-            routes: LruMap::at_most(limits.remembered),
+            routes: LruMap::with_capacity(limits.remembered),
             connections: Connections::default(),
         }
     }
@@ -343,7 +343,9 @@ impl Scheduler {
         };
         let provider = self.providers.get_mut(&key);
         let taken = provider.map_or_else(Vec::new, |provider| {
-            provider.waiting.take(first, QueuePart::MOST, shares)
+            provider
+                .waiting
+                .take(first, QueuePart::MAX_RECIPIENTS, shares)
         });
         if !first.rank.has_failed {
             self.new_entries = self.new_entries.saturating_sub(taken.len());
@@ -463,7 +465,7 @@ impl Scheduler {
         if servers.provider == destination {
             return;
         }
-        let alone = self.windows.find(&destination);
+        let alone = self.windows.peek_mut(&destination);
         let not_loaded = alone.map(ProviderWindow::take_all_not_loaded);
         for not_loaded in not_loaded.into_iter().flatten() {
             let window = self.windows.entry(&servers.provider);
@@ -545,7 +547,7 @@ impl Scheduler {
         let mut taken = HashMap::new();
         for provider in ready.collect::<Vec<_>>() {
             let is_paused = self.is_paused(provider, now);
-            let window = self.windows.find(&provider);
+            let window = self.windows.peek_mut(&provider);
             let not_loaded = window.and_then(|window| window.take_not_loaded(is_paused));
             taken.extend(not_loaded.map(|not_loaded| (provider, not_loaded)));
         }

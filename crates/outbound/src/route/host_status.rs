@@ -46,8 +46,8 @@ struct Pause {
 impl HostStatusCache {
     pub(crate) fn new(remembered: usize) -> Self {
         Self {
-            hosts: LruMap::at_most(remembered),
-            unproved: LruMap::at_most(remembered),
+            hosts: LruMap::with_capacity(remembered),
+            unproved: LruMap::with_capacity(remembered),
             failed: BTreeSet::new(),
             failing_since: Moment::default(),
             without_ipv6_until: Moment::default(),
@@ -110,11 +110,11 @@ impl HostStatusCache {
 
     /// A server takes mail, and has proved its TLS under this name if there is one.
     pub(crate) fn answer(&mut self, address: SocketAddr, proved: Option<&str>) {
-        if let Some(pause) = self.hosts.find(&address) {
+        if let Some(pause) = self.hosts.peek_mut(&address) {
             *pause = Pause::default();
         }
         let server = proved.map(|name| (address, name.to_owned()));
-        if let Some(pause) = server.and_then(|server| self.unproved.find(&server)) {
+        if let Some(pause) = server.and_then(|server| self.unproved.peek_mut(&server)) {
             *pause = Pause::default();
         }
         if address.port() == SMTP_PORT {

@@ -78,8 +78,8 @@ impl TlsReports {
             hostname,
             new: Mutex::default(),
             writer: tokio::sync::Mutex::default(),
-            asked: Mutex::new(LruMap::at_most(REMEMBERED)),
-            failed: Mutex::new(LruMap::at_most(REMEMBERED)),
+            asked: Mutex::new(LruMap::with_capacity(REMEMBERED)),
+            failed: Mutex::new(LruMap::with_capacity(REMEMBERED)),
         }
     }
 

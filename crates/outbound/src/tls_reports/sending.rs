@@ -204,7 +204,7 @@ impl Outbound {
             to: web_addresses(&*self.router.resolver, host).await?,
             host: host.to_string(),
             path: path.to_owned(),
-            most_octets: LARGEST_ANSWER,
+            max_size: LARGEST_ANSWER,
             timeout: TIMEOUT,
         };
         let file = HttpsFile {

@@ -46,7 +46,7 @@ pub struct ThrottleSummary {
     /// Wrong passwords that count now.
     pub used: u32,
     /// The limit, from which on logins are refused without a check.
-    pub most: u32,
+    pub limit: u32,
 }
 
 /// What failed logins are counted for.
@@ -186,7 +186,7 @@ fn line(target: ThrottleTarget, at: LoginKind, throttled: Throttled) -> Throttle
         target,
         at,
         used: throttled.used,
-        most: throttled.most,
+        limit: throttled.limit,
     }
 }
 

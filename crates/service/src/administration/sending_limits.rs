@@ -40,7 +40,7 @@ impl Administration {
     /// The sending limits for each account of a domain that has none of its own.
     pub async fn sending_limits_of(&self, name: &Domain) -> AdminResult<SendingLimitsReport> {
         let own = self.hosted(name).await?.sending_limits;
-        let bound = |rate: cassmail_wire::Rate| Some(Bound::from(u64::from(rate.most)));
+        let bound = |rate: cassmail_wire::Rate| Some(Bound::from(u64::from(rate.limit)));
         let configured = SendingLimits {
             messages: bound(self.rates.messages_per_account),
             recipients: bound(self.rates.recipients_per_account),

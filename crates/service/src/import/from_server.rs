@@ -98,7 +98,7 @@ impl<S: ImportSink> ServerImport<S> {
             return self.sink.write(piece).await;
         };
         header.extend_from_slice(&piece);
-        if end_of_header(header).is_some() || header.len() >= mbox::LONGEST_HEADER {
+        if end_of_header(header).is_some() || header.len() >= mbox::MAX_HEADER_SIZE {
             return self.begin_message().await;
         }
         Ok(())

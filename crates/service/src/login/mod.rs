@@ -47,7 +47,7 @@ pub struct LoginOptions {
     /// Options of the login throttle.
     pub throttle: ThrottleOptions,
     /// At most this many verified passwords are remembered.
-    pub remembered: usize,
+    pub password_cache_capacity: usize,
     /// Verifies tokens; none if no tokens are accepted.
     pub tokens: Option<Arc<OAuthTokens>>,
 }
@@ -144,7 +144,7 @@ impl Logins {
         clock: Arc<dyn Clock>,
         options: LoginOptions,
     ) -> Result<Self, getrandom::Error> {
-        let verified = PasswordCache::new(options.remembered)?;
+        let verified = PasswordCache::new(options.password_cache_capacity)?;
         let throttle = LoginThrottle::new(options.throttle)?;
         Ok(Self {
             upgrades: CredentialUpgrades::new(store.clone(), passwords.clone()),
@@ -276,7 +276,7 @@ impl Logins {
             return None;
         };
         let now = self.clock.wall().as_micros();
-        let kept_for = self.options.throttle.remembered_for.as_micros();
+        let kept_for = self.options.throttle.ttl.as_micros();
         let mut known = found.credentials.former.iter().filter(|former| {
             let age = now.saturating_sub(former.ended_at);
             u128::from(age) < kept_for

@@ -34,13 +34,13 @@ pub struct ThrottleOptions {
     /// Delay of the answer to the first wrong password.
     pub first_delay: Duration,
     /// Delay of the answer to the last wrong password before the limit.
-    pub longest_delay: Duration,
+    pub max_delay: Duration,
     /// At most this many delayed answers per source at once.
     pub delayed_answers: u32,
     /// How long known sources and wrong passwords are remembered.
-    pub remembered_for: Duration,
+    pub ttl: Duration,
     /// At most this many sources, accounts, unknown names and known sources are remembered, each.
-    pub remembered: usize,
+    pub capacity: usize,
 }
 
 impl Default for ThrottleOptions {
@@ -49,10 +49,10 @@ impl Default for ThrottleOptions {
             per_source: Rate::per_hour(100),
             per_account: Rate::per_hour(100),
             first_delay: Duration::from_secs(1),
-            longest_delay: Duration::from_secs(10),
+            max_delay: Duration::from_secs(10),
             delayed_answers: 20,
-            remembered_for: Duration::from_hours(30 * 24),
-            remembered: 100_000,
+            ttl: Duration::from_hours(30 * 24),
+            capacity: 100_000,
         }
     }
 }
@@ -105,7 +105,7 @@ pub(crate) struct Throttled {
     /// Wrong passwords that count now.
     pub(crate) used: u32,
     /// The limit.
-    pub(crate) most: u32,
+    pub(crate) limit: u32,
 }
 
 /// What the wrong passwords are counted for.
@@ -165,15 +165,15 @@ impl LoginThrottle {
     pub(crate) fn new(options: ThrottleOptions) -> Result<Self, getrandom::Error> {
         let mut key = [0; 32];
         getrandom::fill(&mut key)?;
-        let most = options.remembered;
+        let capacity = options.capacity;
         Ok(Self {
             options,
             key,
             tables: Mutex::new(ThrottleTables {
-                sources: LruMap::at_most(most),
-                accounts: LruMap::at_most(most),
-                unknown_names: LruMap::at_most(most),
-                known_sources: LruMap::at_most(most),
+                sources: LruMap::with_capacity(capacity),
+                accounts: LruMap::with_capacity(capacity),
+                unknown_names: LruMap::with_capacity(capacity),
+                known_sources: LruMap::with_capacity(capacity),
             }),
         })
     }
@@ -284,7 +284,7 @@ impl LoginThrottle {
                 .map(|(source, source_count)| Throttled {
                     key: ThrottleKey::Source(source.network),
                     used: source_count.used.count(per_source, now),
-                    most: per_source.most,
+                    limit: per_source.limit,
                 });
             let accounts = tables
                 .accounts
@@ -292,7 +292,7 @@ impl LoginThrottle {
                 .map(|(account, name_count)| Throttled {
                     key: ThrottleKey::Account(*account),
                     used: name_count.used.count(per_account, now),
-                    most: per_account.most,
+                    limit: per_account.limit,
                 });
             let known_sources =
                 tables
@@ -301,7 +301,7 @@ impl LoginThrottle {
                     .map(|((source, account), known_source)| Throttled {
                         key: ThrottleKey::KnownSource(source.network, *account),
                         used: known_source.used.count(per_source, now),
-                        most: per_source.most,
+                        limit: per_source.limit,
                     });
             let all = sources.chain(accounts).chain(known_sources);
             all.filter(|throttled| throttled.used > 0).collect()
@@ -327,7 +327,7 @@ impl LoginThrottle {
                     known_sources.for_each(|(_, known_source)| reset(&mut known_source.used));
                 }
                 ThrottleKey::Account(account) | ThrottleKey::KnownSource(_, account) => {
-                    if let Some(name_count) = tables.accounts.find(&account) {
+                    if let Some(name_count) = tables.accounts.peek_mut(&account) {
                         reset(&mut name_count.used);
                     }
                     let known_sources = tables.known_sources.iter_mut();
@@ -353,9 +353,8 @@ impl LoginThrottle {
             ThrottledName::Account(account) => tables.known_sources.peek(&(source, account)),
             ThrottledName::Unknown(_) => None,
         };
-        let is_fresh = |known_source: &KnownSource| {
-            now.since(known_source.logged_in) < self.options.remembered_for
-        };
+        let is_fresh =
+            |known_source: &KnownSource| now.since(known_source.logged_in) < self.options.ttl;
         if known_source.is_some_and(is_fresh) {
             Relation::KnownSource
         } else {
@@ -388,7 +387,7 @@ impl LoginThrottle {
         now: Moment,
     ) -> bool {
         let wrong = &mut tables.name_count(attempt.name).wrong;
-        wrong.retain(|(_, then)| now.since(*then) < self.options.remembered_for);
+        wrong.retain(|(_, then)| now.since(*then) < self.options.ttl);
         let known = wrong.iter().position(|(known, _)| *known == fingerprint);
         if let Some(place) = known {
             wrong.remove(place);
@@ -405,7 +404,7 @@ impl LoginThrottle {
             per_source,
             per_account,
             first_delay,
-            longest_delay,
+            max_delay,
             ..
         } = &self.options;
         let share = match attempt.relation {
@@ -422,7 +421,7 @@ impl LoginThrottle {
                 ))
             }
         };
-        let growth = longest_delay.saturating_sub(*first_delay);
+        let growth = max_delay.saturating_sub(*first_delay);
         first_delay.saturating_add(growth.mul_f64(share))
     }
 
@@ -467,7 +466,9 @@ impl ThrottleTables {
 
     fn known_source(&mut self, attempt: &Attempt) -> Option<&mut KnownSource> {
         match attempt.name {
-            ThrottledName::Account(account) => self.known_sources.find(&(attempt.source, account)),
+            ThrottledName::Account(account) => {
+                self.known_sources.peek_mut(&(attempt.source, account))
+            }
             ThrottledName::Unknown(_) => None,
         }
     }
@@ -487,7 +488,7 @@ fn remember_source(tables: &mut ThrottleTables, attempt: &Attempt, now: Moment) 
 fn share(used: &TokenBucket, rate: &Rate, now: Moment) -> f64 {
     // The count includes the current attempt, which must not add to its own delay.
     let before = used.count(rate, now).saturating_sub(1);
-    f64::from(before) / f64::from(rate.most.saturating_sub(1).max(1))
+    f64::from(before) / f64::from(rate.limit.saturating_sub(1).max(1))
 }
 
 /// Counts a delayed answer until it is dropped.
@@ -500,7 +501,7 @@ pub(crate) struct DelayedAnswer<'a> {
 impl Drop for DelayedAnswer<'_> {
     fn drop(&mut self) {
         self.throttle.with(|tables| {
-            if let Some(source_count) = tables.sources.find(&self.source) {
+            if let Some(source_count) = tables.sources.peek_mut(&self.source) {
                 source_count.delayed_answers = source_count.delayed_answers.saturating_sub(1);
             }
         });
@@ -632,7 +633,7 @@ mod tests {
     fn a_known_source_is_forgotten_after_the_configured_time() {
         let throttle = throttle();
         log_in(&throttle, 9, bob(), START).unwrap();
-        let later = START.after(ThrottleOptions::default().remembered_for);
+        let later = START.after(ThrottleOptions::default().ttl);
         for from in 1..=5 {
             let _ = wrong(&throttle, from, bob(), &from.to_string(), later);
         }
@@ -743,7 +744,7 @@ mod tests {
     fn unknown_names_do_not_displace_accounts() {
         let throttle = LoginThrottle::new(ThrottleOptions {
             per_account: Rate::per_hour(1),
-            remembered: 10,
+            capacity: 10,
             ..ThrottleOptions::default()
         })
         .unwrap();
@@ -770,8 +771,12 @@ mod tests {
         }
         assert!(wrong("d").is_err());
         let mut throttled = throttle.throttled(START);
-        throttled.sort_by_key(|one| one.most);
-        let of = |key, most| Throttled { key, used: 3, most };
+        throttled.sort_by_key(|one| one.limit);
+        let of = |key, limit| Throttled {
+            key,
+            used: 3,
+            limit,
+        };
         let here = ThrottleKey::Source([192, 0, 2, 1].into());
         let account = ThrottleKey::Account(AccountId::from_key([1; 16]));
         assert_eq!(throttled, [of(here, 3), of(account, 5)]);
@@ -795,7 +800,7 @@ mod tests {
         let listed = Throttled {
             key: ThrottleKey::KnownSource(here, account),
             used: 1,
-            most: 3,
+            limit: 3,
         };
         assert_eq!(throttle.throttled(START), [listed]);
         assert!(throttle.unblock(ThrottleKey::Source(here), START));

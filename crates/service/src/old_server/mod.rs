@@ -143,7 +143,7 @@ impl OldMailboxes {
             servers: OnceLock::new(),
             connections: Semaphore::new(CONNECTIONS as usize),
             running: Arc::default(),
-            last: Mutex::new(LruMap::at_most(REMEMBERED)),
+            last: Mutex::new(LruMap::with_capacity(REMEMBERED)),
             refused: RefusedLogins::new(),
         }
     }

@@ -37,7 +37,7 @@ impl RefusedLogins {
     pub(super) fn new() -> Self {
         Self {
             key: RandomState::new(),
-            refusals: Mutex::new(LruMap::at_most(CAPACITY)),
+            refusals: Mutex::new(LruMap::with_capacity(CAPACITY)),
         }
     }
 
@@ -55,7 +55,7 @@ impl RefusedLogins {
     /// Records how the session of a login has ended.
     pub(super) fn record(&self, login: LoginDigest, failure: Option<&Failure>, now: Moment) {
         let mut refusals = self.refusals.lock();
-        let last = refusals.find(&login).and_then(Option::take);
+        let last = refusals.peek_mut(&login).and_then(Option::take);
         let Some(failure) = failure.cloned() else {
             return;
         };

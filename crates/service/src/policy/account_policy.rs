@@ -47,7 +47,7 @@ impl AccountPolicies {
         clock: &dyn Clock,
         user: &LoggedIn,
     ) -> Result<Option<NonZeroU32>, StoreError> {
-        if self.options.least_days().is_none() {
+        if self.options.min_expire_days().is_none() {
             return Ok(None);
         }
         let domain = self.of_domain(store, clock, user.address.domain()).await?;

@@ -27,7 +27,7 @@ pub struct RateOptions {
     /// Recipients at other servers to which aliases forward the messages of a source.
     pub forwards_per_source: Rate,
     /// How many sources and accounts are remembered, each.
-    pub remembered: usize,
+    pub capacity: usize,
 }
 
 impl Default for RateOptions {
@@ -39,7 +39,7 @@ impl Default for RateOptions {
             recipients_per_account: Rate::per_hour(5000),
             remote_recipients_per_account: Rate::per_day(500),
             forwards_per_source: Rate::per_day(10_000),
-            remembered: 100_000,
+            capacity: 100_000,
         }
     }
 }
@@ -99,7 +99,7 @@ impl SendingAccount {
             None => (!self.is_exempt).then_some(configured),
             Some(Bound::None) => None,
             Some(Bound::At(number)) => Some(Rate {
-                most: u32::try_from(number.get()).unwrap_or(u32::MAX),
+                limit: u32::try_from(number.get()).unwrap_or(u32::MAX),
                 ..configured
             }),
         }
@@ -174,9 +174,9 @@ impl RateLimits {
         Self {
             options,
             tables: Mutex::new(RateTables {
-                sources: LruMap::at_most(options.remembered),
-                accounts: LruMap::at_most(options.remembered),
-                return_addresses: LruMap::at_most(options.remembered),
+                sources: LruMap::with_capacity(options.capacity),
+                accounts: LruMap::with_capacity(options.capacity),
+                return_addresses: LruMap::with_capacity(options.capacity),
             }),
         }
     }
@@ -212,7 +212,7 @@ impl RateLimits {
                 .unwrap_or(configured);
             let used = std::mem::take(bucket).count(&old, now);
             if let Some(new) = account.rate(account.limits, counted, configured) {
-                bucket.spend_all(used.min(new.most), &new, now);
+                bucket.spend_all(used.min(new.limit), &new, now);
             }
         }
     }
@@ -340,7 +340,7 @@ mod tests {
             recipients_per_account: Rate::per_hour(2),
             remote_recipients_per_account: Rate::per_day(4),
             forwards_per_source: Rate::per_day(1000),
-            remembered: 10,
+            capacity: 10,
         })
     }
 
@@ -419,10 +419,10 @@ mod tests {
     fn an_open_transaction_does_not_escape_a_lowered_limit() {
         let rates = rates();
         let bob = "bob@here.example".parse().unwrap();
-        let with_limit = |most: u64| {
+        let with_limit = |limit: u64| {
             MailSource::new(source(1), Some(&bob)).with_limits(SendingLimits {
-                messages: Some(Bound::from(most)),
-                recipients: Some(Bound::from(most)),
+                messages: Some(Bound::from(limit)),
+                recipients: Some(Bound::from(limit)),
                 remote_recipients: None,
             })
         };

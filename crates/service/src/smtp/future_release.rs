@@ -25,7 +25,7 @@ impl SmtpService {
         let latest = later(self.clock.wall(), LONGEST).as_secs();
         let latest = Timestamp::from_second(i64::try_from(latest).ok()?).ok()?;
         Some(FutureRelease {
-            longest: LONGEST,
+            max_interval: LONGEST,
             latest: latest.to_string(),
         })
     }

@@ -60,7 +60,7 @@ pub(crate) async fn retaining(mode: RetentionMode) -> TestNode {
     TestNode::adjusted(|options| {
         let retention = &mut options.pop3.retention;
         retention.mode = mode;
-        retention.shortest = days(7);
+        retention.min_age = days(7);
         retention.standard.age = Some(days(30));
     })
     .await

@@ -72,7 +72,7 @@ pub struct Limits {
 impl Limits {
     /// These limits, with each one that is longer than `max` shortened to it.
     #[must_use]
-    pub fn at_most(self, max: Duration) -> Self {
+    pub fn capped_at(self, max: Duration) -> Self {
         Self {
             greeting: self.greeting.min(max),
             command: self.command.min(max),

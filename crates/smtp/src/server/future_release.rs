@@ -9,7 +9,7 @@ use cassmail_mail::ParameterError;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FutureRelease {
     /// From now on.
-    pub longest: Duration,
+    pub max_interval: Duration,
     /// The same as a time of RFC 3339, in UTC.
     pub latest: String,
 }

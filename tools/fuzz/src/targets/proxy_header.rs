@@ -1,6 +1,6 @@
 //! PROXY headers: complete at exactly one byte, and a refused header stays refused.
 
-use cassmail_net::proxy::{LONGEST, ParseProgress, read};
+use cassmail_net::proxy::{MAX_HEADER_SIZE, ParseProgress, read};
 
 use super::Target;
 
@@ -51,14 +51,14 @@ fn run(data: &[u8]) {
     let decided = match &whole {
         Ok(ParseProgress::Whole { octets, .. }) => *octets,
         Ok(ParseProgress::Part) => {
-            assert!(data.len() < LONGEST, "it has to be decided by now");
+            assert!(data.len() < MAX_HEADER_SIZE, "it has to be decided by now");
             data.len()
         }
         Err(_) => (0..=data.len())
             .find(|&length| read(&data[..length]).is_err())
             .expect("the whole is refused"),
     };
-    assert!(decided <= data.len().min(LONGEST));
+    assert!(decided <= data.len().min(MAX_HEADER_SIZE));
     for length in 0..data.len() {
         let of_part = read(&data[..length]);
         if length < decided {

@@ -64,7 +64,7 @@ impl MessageFile {
         let position = part.start;
         let mut rest = SharedFile { file, position }.take(part.end.saturating_sub(position));
         let mut head = Vec::new();
-        while end_of_header(&head).is_none() && head.len() < mbox::LONGEST_HEADER {
+        while end_of_header(&head).is_none() && head.len() < mbox::MAX_HEADER_SIZE {
             if read_piece(&mut rest, &mut head)? == 0 {
                 break;
             }

@@ -27,7 +27,7 @@ use scripted_server::{ScriptedServer, Transport, from_records, name, record, soa
 const LIMITS: DnsLimits = DnsLimits {
     hosts: 20,
     addresses: 8,
-    patience: Duration::from_mins(1),
+    next_server_delay: Duration::from_mins(1),
     denial_delay: Duration::from_secs(50),
     timeout: Duration::from_mins(3),
 };
@@ -214,7 +214,7 @@ async fn the_next_name_server_is_asked_after_a_failure_and_after_silence() {
     let resolver = resolver(&[&refusing, &server]);
     assert_eq!(texts(&resolver, "a.example").await.unwrap(), ["x"]);
     let limits = DnsLimits {
-        patience: Duration::from_millis(10),
+        next_server_delay: Duration::from_millis(10),
         ..LIMITS
     };
     let resolver = with_limits(&[&silent, &refusing, &server], limits);
@@ -256,7 +256,7 @@ async fn a_slow_name_server_may_know_a_name_that_the_next_one_denies() {
         }
     };
     let limits = DnsLimits {
-        patience: Duration::from_millis(10),
+        next_server_delay: Duration::from_millis(10),
         ..LIMITS
     };
     let servers = vec![slow.local_addr().unwrap(), public.address];
@@ -272,7 +272,7 @@ async fn a_denial_counts_if_the_earlier_name_server_stays_silent() {
     let silent = ScriptedServer::start(|_, _, _| Vec::new()).await;
     let second = ScriptedServer::with_records(Vec::new()).await;
     let limits = DnsLimits {
-        patience: Duration::from_millis(10),
+        next_server_delay: Duration::from_millis(10),
         denial_delay: Duration::from_millis(50),
         ..LIMITS
     };

@@ -49,7 +49,7 @@ impl OutboundHandler {
             hostname: outbound.options.hostname.clone(),
             tls: host.tls.usage,
             login,
-            limits: Limits::default().at_most(outbound.options.smtp_timeout),
+            limits: Limits::default().capped_at(outbound.options.smtp_timeout),
         };
         let request = ConnectionRequest {
             to: host.address,

@@ -148,7 +148,7 @@ impl MailSigner {
             clock,
             metrics,
             options,
-            domains: Mutex::new(LruMap::at_most(REMEMBERED)),
+            domains: Mutex::new(LruMap::with_capacity(REMEMBERED)),
             has_work: Notify::new(),
             creation: tokio::sync::Mutex::default(),
         }
@@ -335,7 +335,7 @@ impl MailSigner {
             self.note_appeared(domain, &mut keys).await?;
         }
         keys.keep_one_for_each_name();
-        if let Some(known) = self.domains.lock().find(domain) {
+        if let Some(known) = self.domains.lock().peek_mut(domain) {
             known.signing = keys.signing().cloned();
             known.checked_at = Some(self.clock.now());
             known.is_unreadable = known.signing.is_none() && keys.unreadable.is_some();

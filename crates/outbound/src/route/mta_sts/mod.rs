@@ -200,8 +200,8 @@ impl StsPolicies {
             web,
             clock,
             domains: Mutex::new(KnownDomains {
-                with_policy: LruMap::at_most(REMEMBERED),
-                recent: LruMap::at_most(REMEMBERED),
+                with_policy: LruMap::with_capacity(REMEMBERED),
+                recent: LruMap::with_capacity(REMEMBERED),
             }),
             loaded: OnceCell::new(),
             is_changed: AtomicBool::new(false),
@@ -306,7 +306,7 @@ impl StsPolicies {
             to: web_addresses(&*self.resolver, &name).await?,
             host,
             path: "/.well-known/mta-sts.txt".to_owned(),
-            most_octets: LARGEST,
+            max_size: LARGEST,
             timeout: TIMEOUT,
         });
         let file = file.await?;

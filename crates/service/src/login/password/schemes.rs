@@ -107,12 +107,12 @@ pub enum HashError {
     #[error("malformed {0} hash")]
     Malformed(&'static str),
     /// Each login with it would take too long.
-    #[error("{scheme} hash too expensive to verify; expected at most {most}")]
+    #[error("{scheme} hash too expensive to verify; expected at most {limit}")]
     TooExpensive {
         /// The scheme.
         scheme: &'static str,
         /// The limit.
-        most: &'static str,
+        limit: &'static str,
     },
 }
 
@@ -234,7 +234,7 @@ impl<'a> Hash<'a> {
     }
 
     fn check_cost(&self, argon2: &Argon2Limits) -> Result<(), HashError> {
-        let (is_affordable, most) = match self {
+        let (is_affordable, limit) = match self {
             Self::Argon2 { params, .. } => (
                 params.m_cost() <= argon2.kib && params.t_cost() <= argon2.passes,
                 argon2.text,
@@ -251,7 +251,7 @@ impl<'a> Hash<'a> {
             Self::Md5Crypt { .. } | Self::Digest { .. } => return Ok(()),
         };
         let scheme = self.scheme();
-        let error = HashError::TooExpensive { scheme, most };
+        let error = HashError::TooExpensive { scheme, limit };
         is_affordable.then_some(()).ok_or(error)
     }
 

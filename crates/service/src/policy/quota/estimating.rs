@@ -142,8 +142,8 @@ impl Quotas {
         step: impl FnOnce(&mut UsageEstimate) -> T,
     ) -> Option<T> {
         let mut all = self.estimates.lock();
-        let most = self.options.remembered;
-        let estimate = entry(&mut all, account, most, UsageEstimate::is_busy)?;
+        let capacity = self.options.capacity;
+        let estimate = entry(&mut all, account, capacity, UsageEstimate::is_busy)?;
         estimate.limits = limits;
         Some(step(estimate))
     }

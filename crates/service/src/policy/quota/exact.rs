@@ -186,8 +186,8 @@ impl Quotas {
         step: impl FnOnce(&mut ExactMailbox) -> T,
     ) -> Option<T> {
         let mut all = self.exact.lock();
-        let most = self.options.remembered;
-        let mailbox = entry(&mut all, account, most, ExactMailbox::is_busy)?;
+        let capacity = self.options.capacity;
+        let mailbox = entry(&mut all, account, capacity, ExactMailbox::is_busy)?;
         mailbox.limits = limits;
         Some(step(mailbox))
     }

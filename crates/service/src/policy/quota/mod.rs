@@ -44,15 +44,15 @@ pub struct QuotaOptions {
     /// The limits where neither domain nor account has its own.
     pub standard: QuotaLimits,
     /// When mail for a full mailbox is rejected for good.
-    pub for_good: FullForLong,
+    pub reject_permanently: FullForLong,
     /// How long the notes of other nodes are used before they are read again.
     pub cache_ttl: Duration,
     /// How often this node notes what it has delivered.
-    pub every: Duration,
+    pub write_interval: Duration,
     /// The name under which it notes that; no other running process may have it.
     pub node: CountingNode,
     /// At most this many mailboxes are remembered.
-    pub remembered: usize,
+    pub capacity: usize,
 }
 
 /// A message on its way to an account.
@@ -290,7 +290,7 @@ impl Quotas {
     /// Writes new notes now and then, until it is dropped; call [`Quotas::flush`] afterwards.
     pub async fn run(self: Arc<Self>) {
         loop {
-            self.clock.sleep(self.options.every).await;
+            self.clock.sleep(self.options.write_interval).await;
             self.flush().await;
         }
     }
@@ -327,7 +327,7 @@ impl Quotas {
     }
 
     fn full_or_longer(&self, since: u64, wall: u64) -> NoRoom {
-        let FullForLong::After(long) = self.options.for_good else {
+        let FullForLong::After(long) = self.options.reject_permanently else {
             return NoRoom::Full;
         };
         let full_for = Duration::from_micros(wall.saturating_sub(since));
@@ -400,12 +400,12 @@ impl Drop for Reservation {
 fn entry<M: Default>(
     table: &mut HashMap<AccountId, M>,
     account: AccountId,
-    most: usize,
+    capacity: usize,
     is_busy: impl Fn(&M) -> bool,
 ) -> Option<&mut M> {
-    if !table.contains_key(&account) && table.len() >= most {
+    if !table.contains_key(&account) && table.len() >= capacity {
         table.retain(|_, mailbox| is_busy(mailbox));
-        if table.len() >= most {
+        if table.len() >= capacity {
             return None;
         }
     }

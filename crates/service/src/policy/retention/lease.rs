@@ -78,10 +78,10 @@ impl RetentionLease {
     }
 
     /// What this node has to do now.
-    pub(super) fn next_step(&self, node: u64, now: UnixTime, every: Duration) -> NextStep {
+    pub(super) fn next_step(&self, node: u64, now: UnixTime, pass_interval: Duration) -> NextStep {
         if let Some(ended_at) = self.ended_at {
             let rested = passed_since(ended_at, now);
-            return match every.saturating_sub(rested) {
+            return match pass_interval.saturating_sub(rested) {
                 Duration::ZERO => NextStep::Work(None),
                 left => NextStep::Rest(left),
             };

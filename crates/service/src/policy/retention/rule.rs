@@ -29,11 +29,11 @@ pub struct RetentionOptions {
     /// Whether old mail is removed.
     pub mode: RetentionMode,
     /// No mail that is younger is removed, whatever the rules say.
-    pub shortest: Days,
+    pub min_age: Days,
     /// The rule where neither domain nor account has one.
     pub standard: RetentionLimits,
     /// The time from the end of a pass to the next one.
-    pub every: Duration,
+    pub pass_interval: Duration,
     /// At most this many accounts are checked per second.
     pub accounts_per_second: u32,
 }
@@ -53,7 +53,7 @@ pub struct RetentionLimits {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RetentionRule {
     limits: RetentionLimits,
-    shortest: Days,
+    min_age: Days,
 }
 
 impl Days {
@@ -91,22 +91,22 @@ impl RetentionOptions {
     /// The rule of an account.
     pub fn of(&self, domain: Retention, account: Retention) -> RetentionRule {
         let mut limits = self.standard.under(domain).under(account);
-        limits.age = limits.age.map(|age| age.max(self.shortest));
+        limits.age = limits.age.map(|age| age.max(self.min_age));
         RetentionRule {
             limits,
-            shortest: self.shortest,
+            min_age: self.min_age,
         }
     }
 
     /// The days that EXPIRE announces before login: the lowest number that any account may have.
-    pub fn least_days(&self) -> Option<NonZeroU32> {
-        (self.mode == RetentionMode::Remove).then_some(self.shortest.0)
+    pub fn min_expire_days(&self) -> Option<NonZeroU32> {
+        (self.mode == RetentionMode::Remove).then_some(self.min_age.0)
     }
 
     /// The days that EXPIRE announces to an account.
     pub fn days_of(&self, domain: Retention, account: Retention) -> Option<NonZeroU32> {
         let rule = self.of(domain, account);
-        self.least_days().and_then(|_| rule.kept_for())
+        self.min_expire_days().and_then(|_| rule.kept_for())
     }
 }
 
@@ -120,7 +120,7 @@ impl RetentionRule {
     pub fn kept_for(&self) -> Option<NonZeroU32> {
         let is_counted = self.limits.messages.is_some() || self.limits.octets.is_some();
         if is_counted {
-            return Some(self.shortest.0);
+            return Some(self.min_age.0);
         }
         self.limits.age.map(|age| age.0)
     }
@@ -135,7 +135,7 @@ impl RetentionRule {
         let age = now.since(received_at);
         let is_counted = self.limits.messages.is_some() || self.limits.octets.is_some();
         let is_too_old = |days: Days| age >= days.duration();
-        self.limits.age.is_some_and(is_too_old) || (is_counted && is_too_old(self.shortest))
+        self.limits.age.is_some_and(is_too_old) || (is_counted && is_too_old(self.min_age))
     }
 
     /// The messages of a mailbox that are due; `entries` has the order of arrival. First those that
@@ -151,13 +151,13 @@ impl RetentionRule {
         let mut octets = sizes.fold(0_u64, u64::saturating_add);
         let mut due = Vec::new();
         for entry in entries {
-            if !is_older(entry, self.shortest, today.proven) {
+            if !is_older(entry, self.min_age, today.proven) {
                 continue;
             }
             let age = self.limits.age;
             let is_too_old = age.is_some_and(|age| is_older(entry, age, today.time));
-            let too_many = self.limits.messages.is_some_and(|most| messages > most);
-            let too_much = self.limits.octets.is_some_and(|most| octets > most);
+            let too_many = self.limits.messages.is_some_and(|max| messages > max);
+            let too_much = self.limits.octets.is_some_and(|max| octets > max);
             if is_too_old || too_many || too_much {
                 messages -= 1;
                 octets = octets.saturating_sub(entry.size);
@@ -183,9 +183,9 @@ mod tests {
     fn options(standard: RetentionLimits) -> RetentionOptions {
         RetentionOptions {
             mode: RetentionMode::Remove,
-            shortest: days(7),
+            min_age: days(7),
             standard,
-            every: Duration::from_secs(1),
+            pass_interval: Duration::from_secs(1),
             accounts_per_second: 1,
         }
     }
@@ -362,13 +362,13 @@ mod tests {
             days: Some(Bound::None),
             ..neither
         };
-        assert_eq!(options.least_days().map(NonZeroU32::get), Some(7));
+        assert_eq!(options.min_expire_days().map(NonZeroU32::get), Some(7));
         let own = options.days_of(neither, neither);
         assert_eq!(own.map(NonZeroU32::get), Some(30));
         assert_eq!(options.days_of(neither, forever), None);
         for mode in [RetentionMode::Off, RetentionMode::Observe] {
             options.mode = mode;
-            assert_eq!(options.least_days(), None);
+            assert_eq!(options.min_expire_days(), None);
             assert_eq!(options.days_of(neither, neither), None);
         }
     }

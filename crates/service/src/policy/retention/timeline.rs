@@ -38,7 +38,7 @@ struct Jump {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ClockTrust {
     /// No mail that is younger is removed.
-    pub(super) shortest: Duration,
+    pub(super) min_age: Duration,
     /// How far the clock may be ahead; any time if no mail is removed.
     pub(super) farthest: Option<Duration>,
 }
@@ -90,7 +90,7 @@ impl Timeline {
     pub(super) fn doubt(&self, clock: UnixTime, trust: &ClockTrust) -> Option<ClockDoubt> {
         let proven = self.proven(trust);
         // After an unproven beginning, only the time since then is proven.
-        let is_anything_known = proven.since(UnixTime::default()) > trust.shortest;
+        let is_anything_known = proven.since(UnixTime::default()) > trust.min_age;
         let is_far = trust
             .farthest
             .is_some_and(|farthest| clock.since(self.time()) > farthest);
@@ -132,7 +132,7 @@ impl Timeline {
     fn look_back(&self, trust: &ClockTrust) -> (usize, u64) {
         let mut proven = self.time;
         for (index, jump) in self.jumps.iter().enumerate().rev() {
-            if proven.saturating_sub(jump.to) >= micros(trust.shortest) {
+            if proven.saturating_sub(jump.to) >= micros(trust.min_age) {
                 return (index.saturating_add(1), proven);
             }
             proven = proven.saturating_sub(jump.by);
@@ -141,7 +141,7 @@ impl Timeline {
     }
 
     fn jump(&mut self, to: u64, by: u64, trust: &ClockTrust) {
-        let part = micros(trust.shortest / PARTS).max(1);
+        let part = micros(trust.min_age / PARTS).max(1);
         match self.jumps.last_mut() {
             Some(last) if last.to / part == to / part => {
                 last.to = to;
@@ -176,7 +176,7 @@ mod tests {
     const YEAR: Duration = Duration::from_hours(24 * 365);
 
     const TRUST: ClockTrust = ClockTrust {
-        shortest: MONTH,
+        min_age: MONTH,
         farthest: Some(MONTH),
     };
 

@@ -75,7 +75,7 @@ impl TrustedClock {
         metrics: Arc<Metrics>,
         options: &RetentionOptions,
     ) -> Self {
-        let shortest = options.shortest.duration();
+        let min_age = options.min_age.duration();
         let removes = options.mode != RetentionMode::Off;
         Self {
             began: (clock.now(), clock.wall()),
@@ -83,8 +83,8 @@ impl TrustedClock {
             clock,
             metrics,
             trust: ClockTrust {
-                shortest,
-                farthest: removes.then_some(shortest),
+                min_age,
+                farthest: removes.then_some(min_age),
             },
             known: Mutex::default(),
         }
@@ -168,7 +168,7 @@ impl TrustedClock {
         let now = self.clock.wall();
         times.retain(|&time| time <= start || time > now);
         let agrees =
-            |time: &&UnixTime| **time <= start && start.since(**time) <= self.trust.shortest;
+            |time: &&UnixTime| **time <= start && start.since(**time) <= self.trust.min_age;
         let known = times.iter().filter(agrees).max().or(times.iter().max());
         Ok(known.map_or_else(
             || Timeline::unproven(start),

@@ -137,8 +137,8 @@ impl RetentionWorker {
     }
 
     /// The lowest number of days that any rule may have.
-    pub fn shortest_days(&self) -> NonZeroU32 {
-        self.options.shortest.0
+    pub fn min_age_days(&self) -> NonZeroU32 {
+        self.options.min_age.0
     }
 
     /// The rule of an account; none if retention is off.
@@ -183,7 +183,7 @@ impl RetentionWorker {
             return Ok(AFTER_A_FAULT);
         }
         let today = checked.today;
-        match lease.next_step(self.node, today.time, self.options.every) {
+        match lease.next_step(self.node, today.time, self.options.pass_interval) {
             NextStep::Rest(rest) => Ok(rest),
             NextStep::Work(after) => {
                 self.do_page(after, last_pass, today, total).await?;
