@@ -18,7 +18,7 @@ use crate::settings::without_settings;
 use crate::{Deadline, Process, ProgramResult, run};
 
 /// How long a server may take until it listens.
-const START: Duration = Duration::from_mins(1);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Mounts the layers in `$1` and `$2` above the system's folders, and runs the remaining arguments.
 /// The shell stays as their parent: a program that changes its user does not die with its parent,
@@ -127,7 +127,7 @@ impl Enclosure {
     #[track_caller]
     pub fn serve(&self, words: &[&str], output: &Path, port: u16) -> EnclosedProgram {
         let server = self.start(words, output);
-        let deadline = Deadline::after(START);
+        let deadline = Deadline::after(START_TIMEOUT);
         let said = || String::from_utf8_lossy(&fs::read(output).unwrap_or_default()).into_owned();
         while !listens(port) {
             // Polls, since a server does not notify its parent when it is ready.

@@ -16,11 +16,11 @@ use crate::run;
 use crate::settings::{self, CassandraCluster};
 
 /// How long a cluster may take to empty the tables of a keyspace.
-const PATIENCE: Duration = Duration::from_mins(2);
+const TRUNCATE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// How long a cluster may take to create the tables: each one is on the disks of all nodes before
 /// the next one is created.
-pub(crate) const MAKING: Duration = Duration::from_mins(6);
+pub(crate) const SCHEMA_TIMEOUT: Duration = Duration::from_mins(6);
 
 /// A keyspace that is reserved for one server as long as this value exists.
 #[derive(Debug)]
@@ -33,8 +33,8 @@ pub struct Keyspace {
     pub(crate) is_new: bool,
 }
 
-static IDLE: Mutex<Vec<String>> = Mutex::new(Vec::new());
-static MADE: AtomicU32 = AtomicU32::new(0);
+static UNUSED_KEYSPACES: Mutex<Vec<String>> = Mutex::new(Vec::new());
+static KEYSPACE_COUNT: AtomicU32 = AtomicU32::new(0);
 
 impl Keyspace {
     /// An empty keyspace, if the store under test is on a cluster. A new one does not exist yet.
@@ -44,10 +44,13 @@ impl Keyspace {
     /// If an old one cannot be emptied.
     pub fn take() -> Option<Self> {
         let cluster = settings::cluster()?;
-        let idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let idle = UNUSED_KEYSPACES
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .pop();
         let is_new = idle.is_none();
         let name = idle.unwrap_or_else(|| {
-            let number = MADE.fetch_add(1, Ordering::SeqCst);
+            let number = KEYSPACE_COUNT.fetch_add(1, Ordering::SeqCst);
             format!("e2e_{}_{number}", std::process::id())
         });
         let keyspace = Self {
@@ -93,7 +96,7 @@ impl Keyspace {
             "1",
             &statements,
         ]);
-        run(&mut command, b"", PATIENCE).assert_success();
+        run(&mut command, b"", TRUNCATE_TIMEOUT).assert_success();
     }
 }
 
@@ -103,14 +106,16 @@ impl Drop for Keyspace {
         if self.is_new {
             return;
         }
-        let mut idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = UNUSED_KEYSPACES
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         idle.push(std::mem::take(&mut self.name));
     }
 }
 
 /// All tables of the schema.
 fn tables() -> Vec<String> {
-    const START: &str = "CREATE TABLE IF NOT EXISTS ";
+    const CREATE_TABLE: &str = "CREATE TABLE IF NOT EXISTS ";
     let folder = PathBuf::from("../../crates/store-cassandra/src/schema");
     let files = std::fs::read_dir(folder).expect("there is a schema");
     let files = files.map(|file| file.expect("a file").path());
@@ -118,7 +123,7 @@ fn tables() -> Vec<String> {
     let texts = files.map(std::fs::read_to_string);
     let texts: Vec<String> = texts.map(|text| text.expect("a file of text")).collect();
     let lines = texts.iter().flat_map(|text| text.lines());
-    let names = lines.filter_map(|line| line.strip_prefix(START)?.split([' ', '(']).next());
+    let names = lines.filter_map(|line| line.strip_prefix(CREATE_TABLE)?.split([' ', '(']).next());
     // The table with the schema version stays.
     let names = names.filter(|name| *name != "meta");
     names.map(str::to_owned).collect()

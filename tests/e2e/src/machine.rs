@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::{Deadline, EnclosedProgram, Enclosure, ProgramResult};
 
 /// The time limit of each command.
-const PATIENCE: Duration = Duration::from_mins(3);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Keeps the network open, and says which process has it.
 const BEGIN: &str = "ip link set lo up
@@ -42,7 +42,7 @@ impl Machine {
         let output = enclosure.file("/run/output");
         let words = ["unshare", "--net", "--", "sh", "-euc", BEGIN];
         let home = enclosure.start(&words, &output);
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(COMMAND_TIMEOUT);
         while !enclosure.file("/run/home").exists() {
             // Polls, since a program does not notify its parent when it is ready.
             let ended = home.wait(Duration::from_millis(10));
@@ -60,7 +60,8 @@ impl Machine {
     /// If they take longer than minutes.
     #[track_caller]
     pub fn run(&self, lines: &str) -> ProgramResult {
-        self.home.run(&["sh", "-euc", TYPED, "sh", lines], PATIENCE)
+        self.home
+            .run(&["sh", "-euc", TYPED, "sh", lines], COMMAND_TIMEOUT)
     }
 
     /// Runs lines that have to succeed; returns what they print.

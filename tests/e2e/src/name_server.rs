@@ -28,12 +28,12 @@ const MX: u16 = 15;
 const TXT: u16 = 16;
 const AAAA: u16 = 28;
 
-/// The header of a message, and the type and class behind the name of a question.
-const HEADER: usize = 12;
-const TYPE_AND_CLASS: usize = 4;
+/// Bytes of the header of a message, and of the type and class after the name of a question.
+const HEADER_SIZE: usize = 12;
+const TYPE_AND_CLASS_SIZE: usize = 4;
 
 /// An answer with authority; recursion is available. The last four bits are the result.
-const ANSWER: u16 = 0x8580;
+const ANSWER_FLAGS: u16 = 0x8580;
 const SERVER_FAILURE: u16 = 2;
 const NO_SUCH_NAME: u16 = 3;
 
@@ -88,14 +88,14 @@ impl NameServer {
 
 /// The answer to one question; none if it cannot be read.
 fn answer(message: &[u8], records: &[(&str, Record)]) -> Option<Vec<u8>> {
-    let (name, length) = read_name(message.get(HEADER..)?)?;
-    let question = message.get(HEADER..HEADER + length + TYPE_AND_CLASS)?;
+    let (name, length) = read_name(message.get(HEADER_SIZE..)?)?;
+    let question = message.get(HEADER_SIZE..HEADER_SIZE + length + TYPE_AND_CLASS_SIZE)?;
     let kind = u16::from_be_bytes([question[length], question[length + 1]]);
     let known: Vec<_> = records.iter().filter(|(owner, _)| *owner == name).collect();
     let result = match known.first() {
-        None => ANSWER | NO_SUCH_NAME,
-        Some((_, Record::Failure)) => ANSWER | SERVER_FAILURE,
-        Some(_) => ANSWER,
+        None => ANSWER_FLAGS | NO_SUCH_NAME,
+        Some((_, Record::Failure)) => ANSWER_FLAGS | SERVER_FAILURE,
+        Some(_) => ANSWER_FLAGS,
     };
     let found: Vec<_> = known.iter().filter_map(|(_, of)| data(*of, kind)).collect();
     let count = u16::try_from(found.len()).ok()?;

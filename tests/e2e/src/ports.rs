@@ -51,14 +51,14 @@ const PORTS: [Port; 12] = [
 ];
 
 /// The number of offsets that are reserved for one test process.
-const OFFSETS: u16 = 980;
+const OFFSETS_PER_PROCESS: u16 = 980;
 
 /// The distance between the offsets of two test processes. It is larger than that between the
 /// ports, so no port belongs to two processes.
-const STRIDE: u16 = 2_600;
+const OFFSET_STRIDE: u16 = 2_600;
 
-/// All ports are below 32768, where the ports of clients begin.
-const PROCESSES: u16 = 11;
+/// With this many test processes, all ports are below 32768, where the ports of clients begin.
+const MAX_PROCESSES: u16 = 11;
 
 /// An offset for each [`Port`] whose ports are free.
 ///
@@ -69,7 +69,7 @@ pub fn free_offset() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     loop {
         let count = NEXT.fetch_add(1, Ordering::Relaxed);
-        let offset = first_offset() + count % OFFSETS;
+        let offset = first_offset() + count % OFFSETS_PER_PROCESS;
         if PORTS.iter().all(|port| free(*port as u16 + offset)) {
             return offset;
         }
@@ -112,11 +112,11 @@ pub fn free_address(port: u16) -> Option<Ipv4Addr> {
 fn first_offset() -> u16 {
     static OWN: OnceLock<(u16, File)> = OnceLock::new();
     let (number, _) = OWN.get_or_init(|| {
-        let mut numbers = 0..PROCESSES;
+        let mut numbers = 0..MAX_PROCESSES;
         let own = numbers.find_map(|number| Some((number, lock(number)?)));
         own.expect("few processes of tests run at the same time")
     });
-    500 + number * STRIDE
+    500 + number * OFFSET_STRIDE
 }
 
 fn lock(number: u16) -> Option<File> {

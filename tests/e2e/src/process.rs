@@ -150,12 +150,12 @@ impl Process {
     ///
     /// If the thread that waits for the end has panicked.
     pub fn wait(&self, limit: Duration) -> Option<ExitStatus> {
-        let status = self.end.status.lock().expect(WHOLE);
+        let status = self.end.status.lock().expect(NOT_POISONED);
         let waited = self
             .end
             .came
             .wait_timeout_while(status, limit, |status| status.is_none());
-        *waited.expect(WHOLE).0
+        *waited.expect(NOT_POISONED).0
     }
 
     /// Asks it to end (SIGTERM).
@@ -174,21 +174,21 @@ impl Process {
     }
 
     fn signal(&self, signal: Signal) {
-        let status = self.end.status.lock().expect(WHOLE);
+        let status = self.end.status.lock().expect(NOT_POISONED);
         if status.is_none() {
             let _ = kill_process_group(self.group, signal);
         }
     }
 }
 
-const WHOLE: &str = "no thread panics while it holds the lock";
+const NOT_POISONED: &str = "no thread panics while it holds the lock";
 
 /// Waits for the end, kills the processes that the program has left, and only then releases its
 /// process ID.
 fn reap(mut child: Child, group: Pid, end: &ProgramEnd) {
     let how = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
     while waitid(WaitId::Pid(group), how).is_err_and(|error| error == Errno::INTR) {}
-    let mut status = end.status.lock().expect(WHOLE);
+    let mut status = end.status.lock().expect(NOT_POISONED);
     let _ = kill_process_group(group, Signal::KILL);
     *status = child.wait().ok();
     end.came.notify_all();

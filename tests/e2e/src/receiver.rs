@@ -34,7 +34,7 @@ struct State {
     connections: usize,
 }
 
-const WHOLE: &str = "no thread panics while it holds the lock";
+const NOT_POISONED: &str = "no thread panics while it holds the lock";
 
 impl MailReceiver {
     /// Starts a server that does not reply to final dots yet.
@@ -86,7 +86,7 @@ impl MailReceiver {
             .shared
             .changed
             .wait_timeout_while(state, limit, is_missing);
-        let arrived = waited.expect(WHOLE).0.copies.len();
+        let arrived = waited.expect(NOT_POISONED).0.copies.len();
         assert!(arrived >= messages, "{arrived} of {messages} arrived");
     }
 
@@ -103,7 +103,7 @@ impl MailReceiver {
 
 impl Shared {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect(WHOLE)
+        self.state.lock().expect(NOT_POISONED)
     }
 
     fn serve(&self, stream: TcpStream) {

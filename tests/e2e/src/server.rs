@@ -44,10 +44,10 @@ pub struct Server {
 }
 
 /// The pause between two polls for something that happens soon.
-const SOON: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// On a cluster, the first start creates the tables.
-const READY: Duration = Duration::from_mins(2);
+/// Time limit for a start or a command. On a cluster, the first start creates the tables.
+const READY_TIMEOUT: Duration = Duration::from_mins(2);
 
 impl Server {
     /// Starts a server and waits until it is ready.
@@ -108,7 +108,7 @@ impl Server {
         if keyspace.as_ref().is_some_and(|keyspace| keyspace.is_new) {
             let mut command = settings::command();
             command.args(["store", "init", "--config", &file]);
-            run(&mut command, b"", keyspace::MAKING).assert_success();
+            run(&mut command, b"", keyspace::SCHEMA_TIMEOUT).assert_success();
         }
         let arguments = ["serve", "--config", &file].map(str::to_owned);
         Self::launch(
@@ -141,7 +141,7 @@ impl Server {
         if is_migrated {
             let mut migrate = settings::command();
             migrate.args(["store", "migrate", "--yes", "--config", &file]);
-            run(&mut migrate, b"", keyspace::MAKING).assert_success();
+            run(&mut migrate, b"", keyspace::SCHEMA_TIMEOUT).assert_success();
         }
         let arguments = ["serve", "--config", &file].map(str::to_owned);
         Self::launch(settings::binary(), folder, offset, arguments.into(), None)
@@ -251,7 +251,7 @@ impl Server {
     pub fn command(&self, words: &[&str], input: &str) -> ProgramResult {
         let mut command = settings::without_settings(Command::new(&self.binary));
         command.args(&self.arguments[1..]).args(words);
-        run(&mut command, input.as_bytes(), READY)
+        run(&mut command, input.as_bytes(), READY_TIMEOUT)
     }
 
     /// Starts a server that accepts POP3 passwords in clear.
@@ -313,7 +313,7 @@ impl Server {
                 return line.trim_end().to_owned();
             }
             assert!(!deadline.passed(), "no line with {words} came:\n{new}");
-            self.pause(SOON);
+            self.pause(POLL_INTERVAL);
         }
     }
 
@@ -427,16 +427,16 @@ impl Server {
     }
 
     fn wait_until_ready(&self) {
-        let patience = match &self.keyspace {
-            Some(keyspace) if keyspace.is_new => keyspace::MAKING,
-            _ => READY,
+        let timeout = match &self.keyspace {
+            Some(keyspace) if keyspace.is_new => keyspace::SCHEMA_TIMEOUT,
+            _ => READY_TIMEOUT,
         };
-        let deadline = Deadline::after(patience);
+        let deadline = Deadline::after(timeout);
         while !ready(self.port(Port::Admin)) {
-            self.pause(SOON);
+            self.pause(POLL_INTERVAL);
             assert!(
                 !deadline.passed(),
-                "the server is not ready within {patience:?}"
+                "the server is not ready within {timeout:?}"
             );
         }
     }

@@ -20,7 +20,7 @@ pub enum Wire {
 }
 
 /// Longer than a server may take for anything on a busy machine.
-const PATIENCE: Duration = Duration::from_mins(2);
+const IO_TIMEOUT: Duration = Duration::from_mins(2);
 
 impl Wire {
     /// Connects in clear.
@@ -30,8 +30,8 @@ impl Wire {
     /// If no server listens.
     pub fn connect(port: u16) -> Result<Self> {
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-        stream.set_read_timeout(Some(PATIENCE))?;
-        stream.set_write_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(IO_TIMEOUT))?;
+        stream.set_write_timeout(Some(IO_TIMEOUT))?;
         stream.set_nodelay(true)?;
         Ok(Self::Clear(stream))
     }

@@ -14,7 +14,7 @@ use crate::clock;
 use crate::random::Random;
 
 /// The time after which a sleeping connection notices that the run was stopped.
-const LONGEST_SLEEP: Duration = Duration::from_millis(100);
+const MAX_SLEEP: Duration = Duration::from_millis(100);
 
 /// The number and the rate of operations.
 #[derive(Debug, Clone, Copy)]
@@ -108,7 +108,7 @@ impl Arrivals {
             if self.is_stopped() {
                 return None;
             }
-            tokio::time::sleep_until(due.min(now + LONGEST_SLEEP).into()).await;
+            tokio::time::sleep_until(due.min(now + MAX_SLEEP).into()).await;
             now = clock::now();
         }
         Some(now)
@@ -151,7 +151,7 @@ impl Schedule {
     fn advance(&mut self) -> Instant {
         let due = self.next;
         let gap = Duration::try_from_secs_f64(self.random.exponential(self.mean_gap));
-        self.next += gap.unwrap_or(LONGEST_SLEEP);
+        self.next += gap.unwrap_or(MAX_SLEEP);
         due
     }
 }

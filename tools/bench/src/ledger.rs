@@ -27,8 +27,9 @@ use crate::mailboxes::Mailboxes;
 use crate::message::{MessageToken, OutgoingMessage, hexadecimal};
 
 /// The time that an entry may wait in memory.
-pub(crate) const FLUSH_EVERY: Duration = Duration::from_millis(20);
-const FLUSH_AT: usize = 32 * 1024;
+pub(crate) const FLUSH_INTERVAL: Duration = Duration::from_millis(20);
+/// Buffered bytes at which entries are written before the interval is over.
+const FLUSH_SIZE: usize = 32 * 1024;
 
 /// The outcome of a message whose body was sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,7 +59,7 @@ impl LedgerWriter {
         let file = file.with_context(|| format!("cannot open the ledger {}", path.display()))?;
         Ok(Self {
             file: Arc::new(file),
-            buffer: Vec::with_capacity(2 * FLUSH_AT),
+            buffer: Vec::with_capacity(2 * FLUSH_SIZE),
         })
     }
 
@@ -66,7 +67,7 @@ impl LedgerWriter {
     pub(crate) fn another(&self) -> Self {
         Self {
             file: Arc::clone(&self.file),
-            buffer: Vec::with_capacity(2 * FLUSH_AT),
+            buffer: Vec::with_capacity(2 * FLUSH_SIZE),
         }
     }
 
@@ -136,7 +137,7 @@ impl LedgerWriter {
     }
 
     pub(crate) fn is_due(&self) -> bool {
-        self.buffer.len() >= FLUSH_AT
+        self.buffer.len() >= FLUSH_SIZE
     }
 
     fn begin(&mut self, kind: &str) {

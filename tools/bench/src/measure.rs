@@ -45,12 +45,13 @@ pub(crate) struct Summary {
     pub(crate) first: f64,
 }
 
-const SHORTEST: u64 = 1_000;
-const LONGEST: u64 = 3_600_000_000_000;
+/// The range of the histogram: from a microsecond to an hour.
+const MIN_LATENCY_NANOS: u64 = 1_000;
+const MAX_LATENCY_NANOS: u64 = 3_600_000_000_000;
 
 impl Stats {
     pub(crate) fn time(&mut self, what: &'static str, taken: Duration) {
-        let nanoseconds = u64::try_from(taken.as_nanos()).unwrap_or(LONGEST);
+        let nanoseconds = u64::try_from(taken.as_nanos()).unwrap_or(MAX_LATENCY_NANOS);
         let times = self
             .times
             .entry(what)
@@ -60,7 +61,7 @@ impl Stats {
 
     /// Also records the latency for this minute of the run.
     pub(crate) fn time_in_minute(&mut self, minute: u64, taken: Duration) {
-        let nanoseconds = u64::try_from(taken.as_nanos()).unwrap_or(LONGEST);
+        let nanoseconds = u64::try_from(taken.as_nanos()).unwrap_or(MAX_LATENCY_NANOS);
         let times = self
             .minutes
             .entry(minute)
@@ -151,7 +152,8 @@ fn add_times<K: Ord>(mine: &mut BTreeMap<K, Latencies>, other: BTreeMap<K, Laten
 impl Latencies {
     fn beginning(first: Duration) -> Self {
         #[expect(clippy::expect_used, reason = "the bounds are constants and valid")]
-        let histogram = Histogram::new_with_bounds(SHORTEST, LONGEST, 3).expect("valid bounds");
+        let histogram = Histogram::new_with_bounds(MIN_LATENCY_NANOS, MAX_LATENCY_NANOS, 3)
+            .expect("valid bounds");
         Self { histogram, first }
     }
 

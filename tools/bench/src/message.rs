@@ -53,7 +53,7 @@ pub(crate) enum Framing {
 /// The parts that all messages of a run share.
 #[derive(Debug)]
 pub(crate) struct MessageTemplate {
-    /// `LINES` lines of `LINE` bytes, none of which begins with a dot.
+    /// `LINE_COUNT` lines of `LINE_LENGTH` bytes, none of which begins with a dot.
     lines: Vec<u8>,
     /// The header fields after the recipients, without those that contain the token.
     fields: String,
@@ -87,12 +87,12 @@ pub(crate) enum Examination {
 }
 
 /// Bytes of a line of the table, including its end.
-const LINE: usize = 78;
+const LINE_LENGTH: usize = 78;
 /// Lines in the table: small enough for the cache of a core.
-const LINES: usize = 3361;
+const LINE_COUNT: usize = 3361;
 const HASH_FIELD: &[u8] = b"X-Bench-Hash: ";
 const TOKEN_FIELD: &[u8] = b"X-Bench-Token: ";
-const HASH_LINE: usize = HASH_FIELD.len() + 16 + 2;
+const HASH_LINE_LENGTH: usize = HASH_FIELD.len() + 16 + 2;
 const AWKWARD: &[u8] = b".\r\n..\r\n.dot\r\nFrom here on\r\nspace at the end \r\n\r\n";
 const AWKWARD_DOTTED: &[u8] = b"..\r\n...\r\n..dot\r\nFrom here on\r\nspace at the end \r\n\r\n";
 const FILLING: &[u8; 160] = &[b'='; 160];
@@ -123,7 +123,7 @@ impl MessageTemplate {
         self.write_head(&mut draft.head, token, &draft.recipients, mailboxes);
         self.lay_out(draft, token, size);
         draft.hash = self.hash(draft);
-        if let Some(place) = draft.head.get_mut(HASH_FIELD.len()..HASH_LINE) {
+        if let Some(place) = draft.head.get_mut(HASH_FIELD.len()..HASH_LINE_LENGTH) {
             let hexadecimal = hexadecimal(draft.hash);
             for (to, from) in place.iter_mut().zip(hexadecimal) {
                 *to = from;
@@ -170,31 +170,31 @@ impl MessageTemplate {
         if draft.has_awkward_lines {
             room -= AWKWARD.len();
         }
-        let (mut whole, mut last) = (room / LINE, room % LINE);
+        let (mut whole, mut last) = (room / LINE_LENGTH, room % LINE_LENGTH);
         if last > 0 && whole > 0 {
             // A line end needs two bytes: the last line takes the rest and one line more.
             whole -= 1;
-            last += LINE;
+            last += LINE_LENGTH;
         } else if last == 1 {
             last = 2;
         }
-        draft.full = whole * LINE;
+        draft.full = whole * LINE_LENGTH;
         draft.last = last;
         let mut random = Random::of_item(token.run, token.number);
-        let line = usize::try_from(random.below(LINES as u64)).unwrap_or(0);
-        draft.start = line * LINE;
+        let line = usize::try_from(random.below(LINE_COUNT as u64)).unwrap_or(0);
+        draft.start = line * LINE_LENGTH;
         let awkward = if draft.has_awkward_lines {
             AWKWARD.len()
         } else {
             0
         };
         draft.size = draft.head.len() + awkward + draft.full + last;
-        debug_assert_eq!(self.lines.len(), LINE * LINES);
+        debug_assert_eq!(self.lines.len(), LINE_LENGTH * LINE_COUNT);
     }
 
     fn hash(&self, draft: &OutgoingMessage) -> u64 {
         let mut hash = Xxh3::new();
-        let mut skipped = HASH_LINE;
+        let mut skipped = HASH_LINE_LENGTH;
         self.pieces(draft, AWKWARD, |piece| {
             hash.update(piece.get(skipped..).unwrap_or_default());
             skipped = 0;
@@ -265,11 +265,11 @@ pub(crate) fn examine(message: &[u8]) -> Examination {
         return Examination::Foreign;
     };
     let claimed = ours.get(HASH_FIELD.len()..).and_then(read_hexadecimal);
-    let rest = ours.get(HASH_LINE..).unwrap_or_default();
+    let rest = ours.get(HASH_LINE_LENGTH..).unwrap_or_default();
     let Some(token) = own_token(message) else {
         return Examination::Foreign;
     };
-    let ends_line = ours.get(HASH_LINE - 2..HASH_LINE) == Some(b"\r\n");
+    let ends_line = ours.get(HASH_LINE_LENGTH - 2..HASH_LINE_LENGTH) == Some(b"\r\n");
     match claimed {
         Some(hash) if ends_line && rest.starts_with(TOKEN_FIELD) && xxh3_64(rest) == hash => {
             Examination::Sound { token, hash }
@@ -356,11 +356,11 @@ fn read_hexadecimal(digits: &[u8]) -> Option<u64> {
 }
 
 fn table(content: Content, random: &mut Random) -> Vec<u8> {
-    let mut lines = Vec::with_capacity(LINE * LINES);
+    let mut lines = Vec::with_capacity(LINE_LENGTH * LINE_COUNT);
     let words = words(random);
-    for _ in 0..LINES {
+    for _ in 0..LINE_COUNT {
         let begin = lines.len();
-        while lines.len() - begin < LINE - 2 {
+        while lines.len() - begin < LINE_LENGTH - 2 {
             match content {
                 Content::Text => {
                     // The square of a uniform number: a few words are frequent, as in texts.
@@ -373,7 +373,7 @@ fn table(content: Content, random: &mut Random) -> Vec<u8> {
                 Content::Random => lines.push(base64_digit(random.next())),
             }
         }
-        lines.truncate(begin + LINE - 3);
+        lines.truncate(begin + LINE_LENGTH - 3);
         lines.extend_from_slice(b",\r\n");
     }
     lines

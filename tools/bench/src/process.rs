@@ -16,7 +16,7 @@ use serde::Serialize;
 
 use crate::clock;
 
-const SAMPLE_EVERY: Duration = Duration::from_millis(200);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 /// The proportional sizes are read in every fifth sample only, since this costs the server more.
 const SAMPLES_PER_PSS: u32 = 5;
 
@@ -111,9 +111,9 @@ impl Meter {
     }
 
     /// Ends the measurement: at once, or when the processes are idle, at the latest after
-    /// `patience`.
-    pub(crate) fn finish(self, patience: Option<Duration>) -> ResourceUsage {
-        let idle_after = patience.and_then(|patience| self.wait_until_idle(patience));
+    /// `timeout`.
+    pub(crate) fn finish(self, timeout: Option<Duration>) -> ResourceUsage {
+        let idle_after = timeout.and_then(|timeout| self.wait_until_idle(timeout));
         let members = tree(&self.roots);
         let spent = ticks(&members);
         self.ended.store(true, Ordering::Relaxed);
@@ -133,12 +133,12 @@ impl Meter {
     }
 
     /// Idle means less than five percent of a core for the length of a sample.
-    fn wait_until_idle(&self, patience: Duration) -> Option<Duration> {
-        let given_up = clock::now() + patience;
+    fn wait_until_idle(&self, timeout: Duration) -> Option<Duration> {
+        let given_up = clock::now() + timeout;
         let mut window = clock::now();
         let mut before = ticks(&tree(&self.roots));
         while clock::now() < given_up {
-            thread::sleep(SAMPLE_EVERY);
+            thread::sleep(SAMPLE_INTERVAL);
             let after = ticks(&tree(&self.roots));
             if (after.user + after.system).saturating_sub(before.user + before.system) <= 1 {
                 return Some(window.duration_since(self.begin));
@@ -164,7 +164,7 @@ fn sample(roots: &[u32], peaks: &Mutex<Peaks>, ended: &AtomicBool) {
             peaks.pss = peaks.pss.max(proportional);
         }
         round = round.wrapping_add(1);
-        thread::park_timeout(SAMPLE_EVERY);
+        thread::park_timeout(SAMPLE_INTERVAL);
     }
 }
 

@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio_rustls::TlsAcceptor;
 
 /// The mail that an `InjectedError` affects, counted from 0.
-const CHOSEN: usize = 3;
+const AFFECTED_MAIL: usize = 3;
 
 /// The error that the server makes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -337,7 +337,7 @@ async fn dotted<S: AsyncRead + AsyncWrite + Unpin>(
 /// Stores a mail; returns the reply, or none if the connection ends.
 fn take(state: &Mutex<ServerState>, to: &[String], text: Vec<u8>) -> Option<&'static str> {
     let mut state = state.lock().unwrap();
-    let is_chosen = state.taken == CHOSEN;
+    let is_chosen = state.taken == AFFECTED_MAIL;
     state.taken += 1;
     let injected = if is_chosen {
         state.injected

@@ -20,7 +20,8 @@ use crate::pop3::{ListedMessage, Pop3Client, unstuff};
 use crate::wire::{ConnectOptions, DialogueError};
 use crate::workers::{self, Worker, Workers};
 
-const BREATH: Duration = Duration::from_millis(500);
+/// Pause before the mailboxes are read again for mail that is still missing.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// The findings, counted in copies.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -85,7 +86,7 @@ pub(crate) fn verify(args: VerifyArgs) -> Result<Findings> {
     let mut names: Vec<String> = contents.mailboxes.keys().cloned().collect();
     names.sort_unstable();
     let connect_options = args.target.connect_options();
-    let patience = args.wait.map(|wait| clock::now() + wait);
+    let deadline = args.wait.map(|wait| clock::now() + wait);
     let verification = Arc::new(Verification {
         args,
         connect_options,
@@ -95,11 +96,11 @@ pub(crate) fn verify(args: VerifyArgs) -> Result<Findings> {
     });
     loop {
         let findings = read_all(&verification)?;
-        let has_time = patience.is_some_and(|end| clock::now() < end);
+        let has_time = deadline.is_some_and(|end| clock::now() < end);
         if findings.lost == 0 || !has_time {
             return Ok(findings);
         }
-        std::thread::sleep(BREATH);
+        std::thread::sleep(RETRY_DELAY);
     }
 }
 

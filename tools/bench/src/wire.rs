@@ -60,9 +60,9 @@ enum Stream {
     Tls(Box<TlsStream<TcpStream>>),
 }
 
-const SMALLEST_READ: usize = 16 * 1024;
+const MIN_READ_SIZE: usize = 16 * 1024;
 /// Bytes of a buffer that are kept after a large message; the rest is freed.
-const LARGEST_KEPT: usize = 512 * 1024;
+const MAX_IDLE_BUFFER_SIZE: usize = 512 * 1024;
 
 impl ConnectOptions {
     pub(crate) fn new(targets: Vec<String>, timeout: Duration, resume: bool) -> Self {
@@ -144,7 +144,7 @@ impl Wire {
             None => return Err(DialogueError::Lost(io::ErrorKind::NotConnected.into())),
         };
         self.out.clear();
-        self.out.shrink_to(LARGEST_KEPT);
+        self.out.shrink_to(MAX_IDLE_BUFFER_SIZE);
         match sent {
             Ok(sent) => sent.map_err(DialogueError::Lost),
             Err(_) => Err(DialogueError::Timeout),
@@ -224,17 +224,17 @@ impl Wire {
     fn make_room(&mut self) {
         if self.begin == self.end {
             (self.begin, self.end) = (0, 0);
-            self.input.truncate(LARGEST_KEPT);
-            self.input.shrink_to(LARGEST_KEPT);
+            self.input.truncate(MAX_IDLE_BUFFER_SIZE);
+            self.input.shrink_to(MAX_IDLE_BUFFER_SIZE);
         }
-        if self.input.len() - self.end < SMALLEST_READ / 4 && self.begin > 0 {
+        if self.input.len() - self.end < MIN_READ_SIZE / 4 && self.begin > 0 {
             self.input.copy_within(self.begin..self.end, 0);
             self.end -= self.begin;
             self.begin = 0;
         }
-        if self.input.len() - self.end < SMALLEST_READ / 4 {
+        if self.input.len() - self.end < MIN_READ_SIZE / 4 {
             self.input
-                .resize(SMALLEST_READ.max(self.input.len() * 2), 0);
+                .resize(MIN_READ_SIZE.max(self.input.len() * 2), 0);
         }
     }
 }

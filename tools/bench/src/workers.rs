@@ -16,7 +16,7 @@ use tokio::task::LocalSet;
 
 use crate::arrivals::{Arrivals, Plan};
 use crate::clock;
-use crate::ledger::{FLUSH_EVERY, LedgerWriter};
+use crate::ledger::{FLUSH_INTERVAL, LedgerWriter};
 use crate::measure::Stats;
 use crate::process::{Meter, ResourceUsage, own_cpu};
 
@@ -221,7 +221,7 @@ async fn attend(worker: Rc<Worker>) {
     ) else {
         return worker.give_up("cannot listen for signals".into());
     };
-    let mut flush = tokio::time::interval(FLUSH_EVERY);
+    let mut flush = tokio::time::interval(FLUSH_INTERVAL);
     loop {
         tokio::select! {
             _ = interrupt.recv() => worker.arrivals().stop(),
@@ -232,7 +232,7 @@ async fn attend(worker: Rc<Worker>) {
 }
 
 fn observe(plan: &Plan, state: &RunState, is_over: impl Fn() -> bool) -> Vec<(u64, u64)> {
-    const LOOK_EVERY: Duration = Duration::from_millis(20);
+    const POLL_INTERVAL: Duration = Duration::from_millis(20);
     let bar = progress_bar(plan);
     let mut timeline = Vec::new();
     let mut before = (0, 0);
@@ -256,9 +256,9 @@ fn observe(plan: &Plan, state: &RunState, is_over: impl Fn() -> bool) -> Vec<(u6
         }
         if now >= next_draw {
             draw(&bar, plan, state);
-            next_draw = now + 10 * LOOK_EVERY;
+            next_draw = now + 10 * POLL_INTERVAL;
         }
-        thread::sleep(LOOK_EVERY);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 

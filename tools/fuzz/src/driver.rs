@@ -43,10 +43,10 @@ pub struct Finding {
 }
 
 /// Time that is spent on shortening an input.
-const SHORTENING: Duration = Duration::from_secs(10);
+const SHORTENING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time after which an input counts as hanging; inputs normally take a thousandth of it.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const HANG_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Tries the seeds unchanged, then mutated ones until the time is over or a failure is found.
 pub fn run(target: &'static Target, plan: Plan, hung: OnHang) -> TargetReport {
@@ -80,7 +80,7 @@ pub fn run(target: &'static Target, plan: Plan, hung: OnHang) -> TargetReport {
 pub fn fault(target: &Target, input: &[u8]) -> Option<String> {
     listen();
     let outcome = panic::catch_unwind(AssertUnwindSafe(|| (target.run)(input)));
-    outcome.is_err().then(|| SAID.take())
+    outcome.is_err().then(|| PANIC_MESSAGE.take())
 }
 
 /// Called with an input that hangs; its thread cannot be stopped.
@@ -103,7 +103,7 @@ fn watch(target: &'static Target, hung: OnHang) -> CurrentInput {
     std::thread::spawn(move || {
         while let Some(watched) = looked_at.upgrade() {
             let current = watched.lock().unwrap_or_else(PoisonError::into_inner);
-            if current.0.elapsed() > PATIENCE {
+            if current.0.elapsed() > HANG_TIMEOUT {
                 hung(target, &current.1);
             }
             drop(current);
@@ -116,14 +116,14 @@ fn watch(target: &'static Target, hung: OnHang) -> CurrentInput {
 
 thread_local! {
     /// The message of the last panic in this thread.
-    static SAID: RefCell<String> = const { RefCell::new(String::new()) };
+    static PANIC_MESSAGE: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
 /// Stores the messages of panics instead of printing them.
 fn listen() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        panic::set_hook(Box::new(|info| SAID.set(info.to_string())));
+        panic::set_hook(Box::new(|info| PANIC_MESSAGE.set(info.to_string())));
     });
 }
 
@@ -133,7 +133,7 @@ fn shortened(target: &Target, mut input: Vec<u8>, mut message: String) -> Findin
     let mut step = input.len().div_ceil(2);
     while step > 0 {
         let mut at = 0;
-        while at < input.len() && begun.elapsed() < SHORTENING {
+        while at < input.len() && begun.elapsed() < SHORTENING_TIMEOUT {
             let mut shorter = input.clone();
             shorter.drain(at..input.len().min(at + step));
             match fault(target, &shorter) {
@@ -146,11 +146,11 @@ fn shortened(target: &Target, mut input: Vec<u8>, mut message: String) -> Findin
     Finding { input, message }
 }
 
-/// Runs the targets in their order, `at_once` at the same time.
+/// Runs the targets in their order, `concurrency` at the same time.
 pub fn run_all(
     targets: &[&'static Target],
     plan: Plan,
-    at_once: usize,
+    concurrency: usize,
     hung: OnHang,
     done: &(dyn Fn(TargetReport) + Sync),
 ) {
@@ -165,7 +165,7 @@ pub fn run_all(
         }
     };
     std::thread::scope(|scope| {
-        for _ in 0..at_once.max(1) {
+        for _ in 0..concurrency.max(1) {
             scope.spawn(work);
         }
     });

@@ -19,5 +19,5 @@ mod pieces;
 mod targets;
 
 pub use corpus::seeds;
-pub use driver::{Finding, OnHang, PATIENCE, Plan, TargetReport, fault, run, run_all};
+pub use driver::{Finding, HANG_TIMEOUT, OnHang, Plan, TargetReport, fault, run, run_all};
 pub use targets::{TARGETS, Target, find};

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, bail};
-use cassmail_fuzz::{Finding, PATIENCE, Plan, TARGETS, Target, fault, find, run_all, seeds};
+use cassmail_fuzz::{Finding, HANG_TIMEOUT, Plan, TARGETS, Target, fault, find, run_all, seeds};
 
 const HELP: &str = "\
 cassmail-fuzz [TARGETS] [--seconds N] [--seed S] [--at-once N]
@@ -55,7 +55,7 @@ fn fuzz(words: &[&str]) -> Result<bool> {
         time: Duration::from_secs(10),
         seed: seed_of_today(),
     };
-    let mut at_once = 1;
+    let mut concurrency = 1;
     let mut targets = Vec::new();
     let mut words = words.iter();
     while let Some(&word) = words.next() {
@@ -68,7 +68,7 @@ fn fuzz(words: &[&str]) -> Result<bool> {
         match word {
             "--seconds" => plan.time = Duration::from_secs(number()?),
             "--seed" => plan.seed = number()?,
-            "--at-once" => at_once = usize::try_from(number()?)?,
+            "--at-once" => concurrency = usize::try_from(number()?)?,
             option if option.starts_with('-') => bail!("there is no option {option}"),
             name => targets.push(named(name)?),
         }
@@ -77,14 +77,14 @@ fn fuzz(words: &[&str]) -> Result<bool> {
         targets = TARGETS.iter().collect();
     }
     say(&format!(
-        "{} targets, {} s each, {at_once} at once, seed {}",
+        "{} targets, {} s each, {concurrency} at once, seed {}",
         targets.len(),
         plan.time.as_secs(),
         plan.seed
     ));
     let findings = Mutex::new(Vec::new());
     let count = targets.len();
-    run_all(&targets, plan, at_once, hung, &|report| {
+    run_all(&targets, plan, concurrency, hung, &|report| {
         let outcome = match &report.finding {
             None => "nothing found".to_owned(),
             Some(finding) => told(report.name, plan.seed, finding),
@@ -143,7 +143,7 @@ fn hung(target: &Target, input: &[u8]) {
         |file| file.display().to_string(),
     );
     say(&format!(
-        "{} hangs for {PATIENCE:?} with {written}",
+        "{} hangs for {HANG_TIMEOUT:?} with {written}",
         target.name
     ));
     std::process::abort();

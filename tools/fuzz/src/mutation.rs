@@ -3,7 +3,7 @@
 use cassmail_mail::Random;
 
 /// Bytes of an input, at most; longer ones would be too slow.
-const LONGEST: usize = 4096;
+const MAX_INPUT_SIZE: usize = 4096;
 
 /// Numbers at the limits of integer types and counters.
 const NUMBERS: [&[u8]; 10] = [
@@ -25,7 +25,7 @@ pub(crate) fn mutated(random: &mut Random, corpus: &[Vec<u8>], words: &[&[u8]]) 
     for _ in 0..=random.below(8) {
         change(random, &mut input, corpus, words);
     }
-    input.truncate(LONGEST);
+    input.truncate(MAX_INPUT_SIZE);
     input
 }
 
@@ -63,8 +63,8 @@ fn overwrite(random: &mut Random, input: &mut [u8]) {
 /// A random range, mostly a short one.
 fn range(random: &mut Random, length: usize) -> std::ops::Range<usize> {
     let from = random.below(length + 1);
-    let most = if random.once_in(4) { length } else { 16 };
-    let to = from + random.below(most.min(length - from) + 1);
+    let max_length = if random.once_in(4) { length } else { 16 };
+    let to = from + random.below(max_length.min(length - from) + 1);
     from..to
 }
 
@@ -78,7 +78,7 @@ fn repeat(random: &mut Random, input: &mut Vec<u8>) {
     let at = range.end;
     let times = if random.once_in(4) { 64 } else { 2 };
     let piece = input[range].repeat(random.below(times) + 1);
-    input.splice(at..at, piece.into_iter().take(LONGEST));
+    input.splice(at..at, piece.into_iter().take(MAX_INPUT_SIZE));
 }
 
 fn splice(random: &mut Random, input: &mut Vec<u8>, corpus: &[Vec<u8>]) {

@@ -43,7 +43,7 @@ struct GuidedRun<'a> {
     targets: Vec<&'a str>,
     seconds: &'a str,
     /// Targets that run at the same time.
-    at_once: usize,
+    concurrency: usize,
     write: bool,
 }
 
@@ -79,7 +79,7 @@ fn wanted<'a>(arguments: &[&'a str]) -> Result<GuidedRun<'a>> {
     let mut wanted = GuidedRun {
         targets: Vec::new(),
         seconds: "600",
-        at_once: 1,
+        concurrency: 1,
         write: false,
     };
     let mut words = arguments.iter();
@@ -88,7 +88,7 @@ fn wanted<'a>(arguments: &[&'a str]) -> Result<GuidedRun<'a>> {
             "--seconds" => wanted.seconds = words.next().context("--seconds needs a number")?,
             "--at-once" => {
                 let number = words.next().context("--at-once needs a number")?;
-                wanted.at_once = number.parse().context("--at-once needs a number")?;
+                wanted.concurrency = number.parse().context("--at-once needs a number")?;
             }
             "--write" => wanted.write = true,
             option if option.starts_with('-') => bail!("there is no option {option}"),
@@ -157,7 +157,7 @@ fn guide_all(wanted: &GuidedRun<'_>) -> Result<Vec<GuidedRunResult>> {
         }
     };
     let mut outcomes = thread::scope(|scope| {
-        let crew: Vec<_> = (0..wanted.at_once.max(1))
+        let crew: Vec<_> = (0..wanted.concurrency.max(1))
             .map(|_| scope.spawn(guide_some))
             .collect();
         let done = crew

@@ -6,7 +6,7 @@ use std::fs;
 
 use crate::verdicts::Verdicts;
 
-const PAGE: &str = "../../docs/engineering/behaviour.md";
+const DOCUMENT_PATH: &str = "../../docs/engineering/behaviour.md";
 const SECTION: &str = "## Sending beside Postfix\n";
 
 /// The verdicts of cassmail, compared with the table of those of Postfix.
@@ -108,7 +108,7 @@ impl Reason {
 }
 
 fn reasons() -> Vec<Reason> {
-    let page = fs::read_to_string(PAGE).expect("the page is part of the sources");
+    let page = fs::read_to_string(DOCUMENT_PATH).expect("the page is part of the sources");
     let (_, section) = page.split_once(SECTION).expect("the section is there");
     let section = section.split("\n## ").next().unwrap_or_default();
     section.lines().filter_map(Reason::parse).collect()

@@ -19,20 +19,20 @@ use crate::work::{MOVING_MAILBOX, accounts, queue, records, scrub};
 use crate::world::{World, command_failed};
 
 /// The promise: after this time without faults, waiting mail has a sender again.
-const RECOVERY: Duration = Duration::from_mins(3);
+const MAX_RECOVERY_TIME: Duration = Duration::from_mins(3);
 
 /// The silence after which another data center finishes the spool records of a dead node.
-const FAR_SWEEP: Duration = Duration::from_mins(10);
+const REMOTE_SWEEP_DELAY: Duration = Duration::from_mins(10);
 
 /// The time after which the lock of a scrub that was killed has expired.
-const SCRUB_LEASE: Duration = Duration::from_mins(6);
+const SCRUB_LEASE_TTL: Duration = Duration::from_mins(6);
 
 /// Maximum time for the delivery of all waiting mail: the longest wait between two attempts, and
 /// the difference between two wrong clocks.
-const MAX_DELIVERY: Duration = Duration::from_hours(7);
+const MAX_DELIVERY_TIME: Duration = Duration::from_hours(7);
 
 /// The time after which all coordinators know that a cut has ended.
-const GOSSIP: Duration = Duration::from_secs(35);
+const MAX_GOSSIP_DELAY: Duration = Duration::from_secs(35);
 
 /// Cassandra warns of a read that passes more tombstones.
 const MAX_TOMBSTONES: u64 = 1000;
@@ -84,9 +84,9 @@ fn wait_for_recovery(world: &mut World, plan: &Plan) -> Verdict {
         if world.needs_scrub_to_heal {
             world.run.cluster.repair();
         }
-        world.pass(plan.settings.take_over_after.max(FAR_SWEEP) + RECOVERY)?;
+        world.pass(plan.settings.take_over_after.max(REMOTE_SWEEP_DELAY) + MAX_RECOVERY_TIME)?;
     }
-    world.pass(RECOVERY)
+    world.pass(MAX_RECOVERY_TIME)
 }
 
 fn check_health(world: &World) -> Verdict {
@@ -179,7 +179,7 @@ fn deliver_all(world: &mut World, plan: &Plan) -> Verdict {
         world.pass(pause)?;
         poll_all(world, plan)?;
         let verdict = check_nothing_is_owed(world);
-        if verdict.is_ok() || world.run.now() > began_at + MAX_DELIVERY {
+        if verdict.is_ok() || world.run.now() > began_at + MAX_DELIVERY_TIME {
             verdict?;
             break;
         }
@@ -244,7 +244,7 @@ fn check_each_data_center_alone(world: &mut World, plan: &Plan) -> Verdict {
     world.pass(if others.is_empty() {
         Duration::ZERO
     } else {
-        GOSSIP
+        MAX_GOSSIP_DELAY
     })
 }
 
@@ -277,7 +277,7 @@ fn complete_scrub(world: &mut World, heal: Heal) -> Verdict {
     };
     let mut report = scrub(world)?;
     if report.is_none() {
-        world.pass(SCRUB_LEASE)?;
+        world.pass(SCRUB_LEASE_TTL)?;
         report = scrub(world)?;
     }
     let report = report.ok_or_else(|| command_failed(&"scrub"))?;

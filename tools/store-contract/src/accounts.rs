@@ -11,7 +11,7 @@ use cassmail_store::{
 use crate::Fixture;
 use crate::addresses::{put_alias, resolve};
 use crate::fixture::{cancelled_after, credentials, kind, new_account, submit, together};
-use crate::samples::{TIMEOUT, address, delivery, hello, noise, owner, text};
+use crate::samples::{STORE_TIMEOUT, address, delivery, hello, noise, owner, text};
 
 /// Accounts::create_account: enabled, with an empty maildrop.
 pub async fn a_new_account_is_enabled_and_empty(fixture: Fixture) {
@@ -187,7 +187,7 @@ pub async fn a_message_whose_last_owner_was_removed_is_missing(fixture: Fixture)
     }
     remove_account(&fixture, "alice").await;
     for (id, writer) in writers {
-        let committed = writer.commit(delivery(id, vec![owner(alice)]), TIMEOUT);
+        let committed = writer.commit(delivery(id, vec![owner(alice)]), STORE_TIMEOUT);
         assert_eq!(kind(committed.await), ErrorKind::Missing);
         // Another body under this ID is no conflict.
         let other = submit(&*fixture.store(), id, &[text(100)], vec![owner(bob)]).await;

@@ -9,7 +9,7 @@ use crate::Fixture;
 use crate::fixture::together;
 
 const DAY: Duration = Duration::from_hours(24);
-const KEPT_FOR: Duration = Duration::from_hours(400 * 24);
+const AUDIT_TTL: Duration = Duration::from_hours(400 * 24);
 
 /// A day in 2023, at noon, in microseconds.
 const NOON: u64 = 1_700_000_000_000_000;
@@ -53,7 +53,7 @@ fn days(count: u64) -> u64 {
 }
 
 async fn put(fixture: &Fixture, record: AuditRecord) {
-    fixture.store().put_audit(record, KEPT_FOR).await.unwrap();
+    fixture.store().put_audit(record, AUDIT_TTL).await.unwrap();
 }
 
 async fn ids(fixture: &Fixture, span: AuditSpan) -> Vec<MessageId> {
@@ -103,7 +103,7 @@ pub async fn pages_of_the_audit_log_have_each_record_once(fixture: Fixture) {
         .collect();
     let puts = made.iter().map(|&id| {
         let store = fixture.store();
-        async move { store.put_audit(record(id, None), KEPT_FOR).await.unwrap() }
+        async move { store.put_audit(record(id, None), AUDIT_TTL).await.unwrap() }
     });
     together(puts).await;
     made.reverse();

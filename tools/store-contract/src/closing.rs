@@ -13,7 +13,7 @@ use cassmail_store::{
 use crate::Fixture;
 use crate::addresses::domain;
 use crate::fixture::{CLOSING, cancelled_after, credentials, drain, kind, new_account, submit};
-use crate::samples::{TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner};
+use crate::samples::{STORE_TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner};
 
 /// A new store has no data.
 pub async fn a_new_store_is_empty(fixture: Fixture) {
@@ -111,7 +111,7 @@ pub async fn a_closed_store_refuses_the_verbs_of_maildrops(fixture: Fixture) {
     refused(store.begin(fixture.mint()).await);
     refused(store.list(alice).await);
     refused(store.open(alice, id).await);
-    refused(store.remove(alice, vec![id], TIMEOUT).await);
+    refused(store.remove(alice, vec![id], STORE_TIMEOUT).await);
     if let Some(usage) = store.exact_usage(alice) {
         refused(usage.await);
     }
@@ -142,7 +142,7 @@ pub async fn a_writer_of_a_closed_store_is_refused(mut fixture: Fixture) {
     writer.write(hello()).await.unwrap();
     fixture.store().close().await.unwrap();
     let delivery = delivery(id, vec![owner(alice)]);
-    refused(writer.commit(delivery, TIMEOUT).await);
+    refused(writer.commit(delivery, STORE_TIMEOUT).await);
     fixture.reopen().await;
     assert!(fixture.list(alice).await.is_empty());
 }

@@ -7,7 +7,7 @@ use cassmail_store::Store;
 
 use crate::Fixture;
 use crate::fixture::{drain, submit, together};
-use crate::samples::{TIMEOUT, assert_same_octets, cut, hello, noise, owner, text};
+use crate::samples::{STORE_TIMEOUT, assert_same_octets, cut, hello, noise, owner, text};
 
 /// MessageWriter::commit: of many simultaneous messages each is listed.
 pub async fn many_messages_to_one_account_at_once_are_all_listed(fixture: Fixture) {
@@ -103,7 +103,7 @@ pub async fn deliveries_and_removals_at_once_leave_exactly_the_rest(fixture: Fix
             async move {
                 let stored = submit(&*store, id, &[hello()], vec![owner(alice)]).await;
                 assert_eq!(stored.unwrap(), id);
-                let removed = store.remove(alice, vec![gone], TIMEOUT).await;
+                let removed = store.remove(alice, vec![gone], STORE_TIMEOUT).await;
                 assert_eq!(removed.unwrap().count(), 1);
                 let listed = list(&*store, alice).await;
                 assert!(listed.contains(&id) && !listed.contains(&gone));
@@ -124,7 +124,7 @@ pub async fn during_removals_readers_get_complete_messages_or_missing(fixture: F
             let store = fixture.store();
             async move {
                 if n == 3 {
-                    let removed = store.remove(alice, vec![id], TIMEOUT).await;
+                    let removed = store.remove(alice, vec![id], STORE_TIMEOUT).await;
                     assert_eq!(removed.unwrap().count(), 1);
                 }
                 match store.open(alice, id).await {

@@ -11,7 +11,7 @@ use crate::Fixture;
 use crate::addresses::{put_alias, resolve};
 use crate::fixture::{cancelled_after, new_account, submit};
 use crate::samples::{
-    TIMEOUT, address, assert_same_octets, cut, delivery, hello, noise, owner, owner_named,
+    STORE_TIMEOUT, address, assert_same_octets, cut, delivery, hello, noise, owner, owner_named,
 };
 
 /// Maildrops::begin, Crash: leaves nothing that is listed.
@@ -39,7 +39,7 @@ pub async fn a_crash_during_a_commit_lists_it_for_all_or_for_none(mut fixture: F
             let mut writer = fixture.store().begin(id).await.unwrap();
             writer.write(body.clone()).await.unwrap();
             let owners = accounts.iter().map(|&account| owner(account)).collect();
-            let commit = writer.commit(delivery(id, owners), TIMEOUT);
+            let commit = writer.commit(delivery(id, owners), STORE_TIMEOUT);
             let committed = cancelled_after(polls, commit).await;
             fixture.crash().await;
             let mut listing = Vec::new();
@@ -66,7 +66,7 @@ pub async fn a_commit_is_repeated_after_a_crash(mut fixture: Fixture) {
         let id = fixture.mint();
         let mut writer = fixture.store().begin(id).await.unwrap();
         writer.write(hello()).await.unwrap();
-        let commit = writer.commit(delivery(id, vec![owner(alice)]), TIMEOUT);
+        let commit = writer.commit(delivery(id, vec![owner(alice)]), STORE_TIMEOUT);
         let _ = cancelled_after(polls, commit).await;
         fixture.crash().await;
         let again = submit(&*fixture.store(), id, &[hello()], vec![owner(alice)]).await;
@@ -89,7 +89,7 @@ pub async fn a_crash_during_a_removal_leaves_the_rest_complete(mut fixture: Fixt
             ids.push(fixture.deliver_to(owners.clone(), hello()).await);
         }
         let store = fixture.store();
-        let removal = store.remove(alice, ids.clone(), TIMEOUT);
+        let removal = store.remove(alice, ids.clone(), STORE_TIMEOUT);
         let removed = cancelled_after(polls, removal).await;
         drop(store);
         fixture.crash().await;

@@ -11,8 +11,8 @@ use crate::Fixture;
 use crate::fixture::{cancelled_after, kind, submit, submit_as};
 use crate::queue::{queued, remote};
 use crate::samples::{
-    TIMEOUT, as_delivered, assert_same_octets, cut, delivery, hello, noise, owner, owner_named,
-    text,
+    STORE_TIMEOUT, as_delivered, assert_same_octets, cut, delivery, hello, noise, owner,
+    owner_named, text,
 };
 
 /// Maildrops::open, Promise: the bytes are those that were written.
@@ -85,7 +85,7 @@ pub async fn the_receipt_has_the_id_of_the_message(fixture: Fixture) {
     let mut writer = fixture.store().begin(id).await.unwrap();
     writer.write(hello()).await.unwrap();
     let delivery = delivery(id, vec![owner(alice)]);
-    let stored = writer.commit(delivery, TIMEOUT).await.unwrap();
+    let stored = writer.commit(delivery, STORE_TIMEOUT).await.unwrap();
     assert_eq!(stored.id(), id);
 }
 
@@ -290,7 +290,7 @@ pub async fn a_report_is_delivered_like_any_message(fixture: Fixture) {
         reverse_path: ReversePath::Null,
         ..delivery(id, vec![owner(alice)])
     };
-    let stored = writer.commit(report, TIMEOUT).await.unwrap();
+    let stored = writer.commit(report, STORE_TIMEOUT).await.unwrap();
     assert_eq!(fixture.ids(alice).await, [stored.id()]);
     assert_eq!(fixture.read(alice, id).await, hello());
 }
@@ -357,7 +357,7 @@ pub async fn a_message_without_a_surrogate_lists_none(fixture: Fixture) {
 async fn commit_as(fixture: &Fixture, id: MessageId, body: &Bytes, delivery: Delivery) {
     let mut writer = fixture.store().begin(id).await.unwrap();
     writer.write(body.clone()).await.unwrap();
-    let stored = writer.commit(delivery, TIMEOUT).await.unwrap();
+    let stored = writer.commit(delivery, STORE_TIMEOUT).await.unwrap();
     assert_eq!(stored.id(), id);
 }
 
@@ -380,7 +380,7 @@ pub async fn nothing_is_visible_before_the_commit(fixture: Fixture) {
     let opened = fixture.store().open(alice, id).await;
     assert_eq!(kind(opened), ErrorKind::Missing);
     let delivery = delivery(id, vec![owner(alice)]);
-    let stored = writer.commit(delivery, TIMEOUT).await.unwrap();
+    let stored = writer.commit(delivery, STORE_TIMEOUT).await.unwrap();
     assert_eq!(fixture.ids(alice).await, [stored.id()]);
 }
 
@@ -430,7 +430,7 @@ pub async fn a_message_whose_write_was_cancelled_cannot_be_committed(fixture: Fi
         writer.write(hello()).await.unwrap();
         drop(writer.write(noise(size, 1)));
         let _ = writer.write(text(10)).await;
-        let committed = writer.commit(delivery(id, vec![owner(alice)]), TIMEOUT);
+        let committed = writer.commit(delivery(id, vec![owner(alice)]), STORE_TIMEOUT);
         assert!(committed.await.is_err());
         assert!(fixture.list(alice).await.is_empty());
     }
@@ -445,7 +445,7 @@ pub async fn a_cancelled_commit_is_listed_for_all_or_for_none(mut fixture: Fixtu
         let mut writer = fixture.store().begin(id).await.unwrap();
         writer.write(text(10_000)).await.unwrap();
         let owners = accounts.iter().map(|&account| owner(account)).collect();
-        let commit = writer.commit(delivery(id, owners), TIMEOUT);
+        let commit = writer.commit(delivery(id, owners), STORE_TIMEOUT);
         let _ = cancelled_after(polls, commit).await;
         ids.push(id);
     }
@@ -498,7 +498,7 @@ pub async fn messages_that_are_written_alternately_do_not_mix(fixture: Fixture) 
     }
     for (writer, &id) in writers.into_iter().zip(&ids) {
         let delivery = delivery(id, vec![owner(alice)]);
-        let stored = writer.commit(delivery, TIMEOUT).await.unwrap();
+        let stored = writer.commit(delivery, STORE_TIMEOUT).await.unwrap();
         assert_eq!(stored.id(), id);
     }
     for (id, body) in ids.into_iter().zip(bodies) {

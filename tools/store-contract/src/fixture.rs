@@ -12,7 +12,7 @@ use cassmail_store::{
 };
 
 use crate::back_end::{AnySubject, BackEnd, Step};
-use crate::samples::{TIMEOUT, address, delivery, owner};
+use crate::samples::{STORE_TIMEOUT, address, delivery, owner};
 
 /// A fresh store and a source of ids, for one test.
 pub struct Fixture {
@@ -123,7 +123,10 @@ impl Fixture {
     }
 
     pub(crate) async fn remove(&self, account: AccountId, ids: &[MessageId]) {
-        let removed = self.store().remove(account, ids.to_vec(), TIMEOUT).await;
+        let removed = self
+            .store()
+            .remove(account, ids.to_vec(), STORE_TIMEOUT)
+            .await;
         assert_eq!(removed.expect("a receipt").count(), ids.len());
     }
 }
@@ -149,7 +152,7 @@ pub(crate) async fn submit_as(
     for piece in pieces {
         writer.write(piece.clone()).await?;
     }
-    let stored = writer.commit(delivery, TIMEOUT).await?;
+    let stored = writer.commit(delivery, STORE_TIMEOUT).await?;
     Ok(stored.id())
 }
 

@@ -93,8 +93,8 @@ pub async fn items_are_added_replaced_and_removed(fixture: Fixture) {
 
 /// `ItemSets::put_items`, Promise: other items stay, also those that are put at the same time.
 pub async fn changes_of_a_set_at_the_same_time_are_all_kept(fixture: Fixture) {
-    const WRITERS: u8 = 12;
-    let changes = (0..WRITERS).map(|n| {
+    const WRITER_COUNT: u8 = 12;
+    let changes = (0..WRITER_COUNT).map(|n| {
         let store = fixture.store();
         async move {
             let store = &*store;
@@ -126,8 +126,8 @@ pub async fn changes_of_a_set_at_the_same_time_are_all_kept(fixture: Fixture) {
         imported_messages(store, account()).await.unwrap().len(),
         removed_imports(store, account()).await.unwrap().len(),
     ];
-    assert_eq!(counts, [usize::from(WRITERS); 6]);
-    let sum = [tls_day(WRITERS.into())];
+    assert_eq!(counts, [usize::from(WRITER_COUNT); 6]);
+    let sum = [tls_day(WRITER_COUNT.into())];
     assert_eq!(tls_sessions(store).await.unwrap(), sum);
 }
 

@@ -24,7 +24,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::fixture::{cancelled_after, credentials, drain, new_account, run, submit_as};
 use crate::queue::{self, attempt, deferred, queued, remote};
-use crate::samples::{TIMEOUT, address, delivery, noise, owner, owner_named, text};
+use crate::samples::{STORE_TIMEOUT, address, delivery, noise, owner, owner_named, text};
 use crate::usages::assert_usage;
 use crate::{BackEnd, Fixture};
 
@@ -57,7 +57,7 @@ pub fn random_histories_with_cancelled_verbs_agree_with_the_specification(back_e
 }
 
 /// Number of account names, in one domain; small, so that the steps of a history affect each other.
-const NAMES: usize = 4;
+const NAME_COUNT: usize = 4;
 
 /// One step of a history. Its indexes are resolved only when it runs.
 #[derive(Debug, Clone)]
@@ -132,7 +132,7 @@ enum HistoryStep {
 }
 
 fn verbs() -> impl Strategy<Value = HistoryStep> {
-    let who = || 0..NAMES;
+    let who = || 0..NAME_COUNT;
     let state = prop_oneof![Just(AccountState::Enabled), Just(AccountState::Disabled)];
     prop_oneof![
         4 => (who(), 0..2_usize)
@@ -147,12 +147,12 @@ fn verbs() -> impl Strategy<Value = HistoryStep> {
         1 => (0..3_usize, who())
             .prop_map(|(name, catch_all)| HistoryStep::PutDomain { name, catch_all }),
         1 => (0..3_usize).prop_map(|name| HistoryStep::RemoveDomain { name }),
-        9 => (0..1_usize << NAMES, 0..BODIES.len(), any::<bool>(), 0..3_usize)
+        9 => (0..1_usize << NAME_COUNT, 0..BODY_SIZES.len(), any::<bool>(), 0..3_usize)
             .prop_map(|(to, body, named, parts)| HistoryStep::Deliver { to, body, named, parts }),
         2 => (any::<Index>(), any::<bool>())
             .prop_map(|(which, same)| HistoryStep::Repeat { which, same }),
         4 => (who(), any::<usize>()).prop_map(|(who, which)| HistoryStep::Remove { who, which }),
-        1 => (0..BODIES.len()).prop_map(|body| HistoryStep::DropWriter { body }),
+        1 => (0..BODY_SIZES.len()).prop_map(|body| HistoryStep::DropWriter { body }),
         4 => (any::<Index>(), any::<bool>())
             .prop_map(|(which, sent)| HistoryStep::Attempt { which, sent }),
         1 => (any::<Index>(), 0..9_u64)
@@ -161,7 +161,7 @@ fn verbs() -> impl Strategy<Value = HistoryStep> {
 }
 
 /// Sizes of bodies in bytes; large ones are rare enough with these odds.
-const BODIES: [usize; 9] = [0, 1, 300, 700, 3000, 5000, 20_000, 40_000, 300_000];
+const BODY_SIZES: [usize; 9] = [0, 1, 300, 700, 3000, 5000, 20_000, 40_000, 300_000];
 
 fn histories(back_end: BackEnd, seed: u64, step: BoxedStrategy<HistoryStep>) {
     let config = Config {
@@ -443,7 +443,7 @@ impl History {
     /// The accounts of a set of names, some of them removed meanwhile. A renamed account has two.
     async fn owners(&self, to: usize, named: bool) -> Vec<Owner> {
         let mut owners: Vec<Owner> = Vec::new();
-        for who in (0..NAMES).filter(|who| to >> who & 1 == 1) {
+        for who in (0..NAME_COUNT).filter(|who| to >> who & 1 == 1) {
             if let Some(account) = self.last_account(who).await
                 && owners.iter().all(|owner| owner.account != account)
             {
@@ -480,9 +480,9 @@ impl History {
     fn body(&self, at: usize) -> Bytes {
         let seed = u64::try_from(self.sent.len()).expect("few");
         if seed.is_multiple_of(2) {
-            noise(BODIES[at], seed)
+            noise(BODY_SIZES[at], seed)
         } else {
-            text(BODIES[at])
+            text(BODY_SIZES[at])
         }
     }
 
@@ -490,7 +490,7 @@ impl History {
     /// operation may have created.
     async fn accounts(&self) -> Vec<AccountId> {
         let mut accounts = Vec::new();
-        for who in 0..NAMES {
+        for who in 0..NAME_COUNT {
             let lives = 1..=self.generation(who).await + 1;
             accounts.extend(lives.map(|life| AccountId::of(&address(&name(who)), life)));
         }
@@ -530,7 +530,7 @@ async fn ask(store: &dyn Store, verb: Verb) -> Result<(), ErrorKind> {
         Verb::PutDomain(entry) => store.put_record(&entry).await,
         Verb::RemoveDomain(name) => store.remove_record::<DomainEntry>(&name).await,
         Verb::Deliver(id, body, to) => submit_as(store, id, &[body], to).await.map(drop),
-        Verb::Remove(account, ids) => store.remove(account, ids, TIMEOUT).await.map(drop),
+        Verb::Remove(account, ids) => store.remove(account, ids, STORE_TIMEOUT).await.map(drop),
         Verb::DropWriter(id, body) => match store.begin(id).await {
             Ok(mut writer) => writer.write(body).await,
             Err(error) => Err(error),
@@ -574,7 +574,7 @@ impl StoreContents {
             .addresses(domain(0), AddressFilter::InUse, None, 100)
             .await;
         contents.in_use = page.expect("the addresses");
-        for who in 0..NAMES {
+        for who in 0..NAME_COUNT {
             let entry = store.resolve(address(&name(who))).await.expect("an entry");
             let generation = entry.map_or(0, |entry| entry.generation());
             contents.generations.push(generation);

@@ -16,14 +16,16 @@ use cassmail_store::{
 
 use crate::Fixture;
 use crate::fixture::{cancelled_after, drain, kind, submit_as, together};
-use crate::samples::{TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner, text};
+use crate::samples::{
+    STORE_TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner, text,
+};
 
 const ANN: &str = "ann@far.example";
 const BEN: &str = "ben@far.example";
 const CLO: &str = "clo@other.example";
 
 /// The latest time.
-const EVER: UnixTime = UnixTime::from_micros(u64::MAX);
+const END_OF_TIME: UnixTime = UnixTime::from_micros(u64::MAX);
 
 const HINT: QueueHint = QueueHint {
     destination: 7,
@@ -108,7 +110,7 @@ pub async fn a_crash_during_a_commit_lists_and_queues_it_or_neither(mut fixture:
             let delivery = queued(id, vec![owner(alice)], remote(&[&[ANN], &[CLO]]));
             let mut writer = fixture.store().begin(id).await.unwrap();
             writer.write(body.clone()).await.unwrap();
-            let commit = writer.commit(delivery.clone(), TIMEOUT);
+            let commit = writer.commit(delivery.clone(), STORE_TIMEOUT);
             let committed = cancelled_after(polls, commit).await;
             fixture.crash().await;
             let is_listed = fixture.ids(alice).await.contains(&id);
@@ -201,7 +203,7 @@ pub async fn entries_are_listed_in_the_order_of_their_times(fixture: Fixture) {
     }
     fixture.postpone(expected.clone()).await;
     expected.sort_by_key(|entry| entry.position);
-    assert_eq!(fixture.due(None, EVER, 100).await, expected);
+    assert_eq!(fixture.due(None, END_OF_TIME, 100).await, expected);
 }
 
 /// Queue::due: by `until`, behind `after`.
@@ -214,7 +216,7 @@ pub async fn only_entries_of_the_time_range_are_listed(fixture: Fixture) {
     let until = |micros| fixture.due(None, UnixTime::from_micros(micros), 100);
     assert_eq!(until(9).await, []);
     assert_eq!(until(11).await, entries[..2]);
-    let behind = |at: usize| fixture.due(Some(entries[at].position), EVER, 100);
+    let behind = |at: usize| fixture.due(Some(entries[at].position), END_OF_TIME, 100);
     assert_eq!(behind(0).await, entries[1..]);
     assert_eq!(behind(2).await, []);
 }
@@ -228,7 +230,7 @@ pub async fn pages_of_the_queue_have_every_entry_once(fixture: Fixture) {
     let mut listed = Vec::new();
     let mut after = None;
     loop {
-        let page = fixture.due(after, EVER, 4).await;
+        let page = fixture.due(after, END_OF_TIME, 4).await;
         assert!(page.len() <= 4);
         let Some(last) = page.last() else { break };
         after = Some(last.position);
@@ -315,7 +317,7 @@ pub async fn an_attempt_changes_the_recipients_that_were_tried(fixture: Fixture)
     let kept = &entry.history[0];
     assert_eq!((kept.at, &kept.server), (attempt.at, &attempt.server));
     assert_eq!(kept.reply, reply(450));
-    assert_eq!(fixture.due(None, EVER, 9).await, [entry.due_entry()]);
+    assert_eq!(fixture.due(None, END_OF_TIME, 9).await, [entry.due_entry()]);
 }
 
 /// Queue::record, Promise: results of recipients that were completed before are ignored.
@@ -494,7 +496,7 @@ pub async fn a_held_or_cancelled_entry_is_listed_at_its_new_time(fixture: Fixtur
     ] {
         for _ in 0..2 {
             fixture.control(part, state, at).await;
-            assert_eq!(fixture.due(None, EVER, 9).await, [due(at, part)]);
+            assert_eq!(fixture.due(None, END_OF_TIME, 9).await, [due(at, part)]);
             assert_eq!(fixture.entry(part).await.unwrap().state, state);
         }
     }
@@ -524,7 +526,7 @@ pub async fn controlling_a_completed_entry_is_missing(fixture: Fixture) {
         entry_of(fixture.mint(), 0),
     ] {
         let queue = store.queue().unwrap();
-        let held = queue.control(part, EntryState::Held, EVER).await;
+        let held = queue.control(part, EntryState::Held, END_OF_TIME).await;
         assert_eq!(kind(held), ErrorKind::Missing);
     }
 }
@@ -551,12 +553,12 @@ pub async fn a_closed_store_refuses_the_verbs_of_the_queue(fixture: Fixture) {
     let queue = store.queue().unwrap();
     let attempt = Arc::new(attempt(1, vec![(ANN, sent())]));
     for refused in [
-        kind(queue.due(None, EVER, 1).await),
+        kind(queue.due(None, END_OF_TIME, 1).await),
         kind(queue.entry(part).await),
         kind(queue.open_queued(id).await),
         kind(queue.record(part, attempt).await),
         kind(queue.postpone(vec![due(1, part)]).await),
-        kind(queue.control(part, EntryState::Held, EVER).await),
+        kind(queue.control(part, EntryState::Held, END_OF_TIME).await),
     ] {
         assert_eq!(refused, crate::fixture::CLOSING);
     }
@@ -598,7 +600,7 @@ impl Fixture {
     /// All entries, in the order in which they are due. Each is listed as it is read.
     async fn entries(&self) -> Vec<QueueEntry> {
         let mut entries = Vec::new();
-        for due in self.due(None, EVER, 1000).await {
+        for due in self.due(None, END_OF_TIME, 1000).await {
             let entry = self.entry(due.position.id).await;
             let entry = entry.expect("what is listed exists");
             assert_eq!(entry.due_entry(), due);

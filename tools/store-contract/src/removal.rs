@@ -5,7 +5,7 @@ use cassmail_store::ErrorKind;
 
 use crate::Fixture;
 use crate::fixture::{cancelled_after, kind, together};
-use crate::samples::{TIMEOUT, hello, owner, owner_named};
+use crate::samples::{STORE_TIMEOUT, hello, owner, owner_named};
 
 /// Maildrops::remove, Promise: with the receipt they are removed.
 pub async fn a_removed_message_is_neither_listed_nor_readable(fixture: Fixture) {
@@ -22,7 +22,11 @@ pub async fn the_receipt_has_the_number_of_requested_removals(fixture: Fixture) 
     let alice = fixture.account("alice").await;
     let mut ids = delivered(&fixture, alice, 3).await;
     ids.push(fixture.mint());
-    let removed = fixture.store().remove(alice, ids, TIMEOUT).await.unwrap();
+    let removed = fixture
+        .store()
+        .remove(alice, ids, STORE_TIMEOUT)
+        .await
+        .unwrap();
     assert_eq!(removed.count(), 4);
 }
 
@@ -138,7 +142,7 @@ pub async fn two_removers_at_once_both_get_a_receipt(fixture: Fixture) {
     ids.push(fixture.deliver_to(shared, hello()).await);
     let removers = (0..2).map(|_| {
         let (store, ids) = (fixture.store(), ids.clone());
-        async move { store.remove(alice, ids, TIMEOUT).await }
+        async move { store.remove(alice, ids, STORE_TIMEOUT).await }
     });
     for removed in together(removers).await {
         assert_eq!(removed.unwrap().count(), 51);
@@ -154,7 +158,7 @@ pub async fn all_owners_may_remove_at_once(fixture: Fixture) {
     let id = fixture.deliver_to(owners.collect(), hello()).await;
     let removers = accounts.iter().map(|&account| {
         let store = fixture.store();
-        async move { store.remove(account, vec![id], TIMEOUT).await }
+        async move { store.remove(account, vec![id], STORE_TIMEOUT).await }
     });
     for removed in together(removers).await {
         assert_eq!(removed.unwrap().count(), 1);
@@ -171,7 +175,7 @@ pub async fn a_cancelled_removal_can_be_repeated(fixture: Fixture) {
     for polls in 0..8 {
         let ids = delivered(&fixture, alice, 3).await;
         let store = fixture.store();
-        let removal = store.remove(alice, ids.clone(), TIMEOUT);
+        let removal = store.remove(alice, ids.clone(), STORE_TIMEOUT);
         let _ = cancelled_after(polls, removal).await;
         for id in fixture.ids(alice).await {
             assert!(id == kept || ids.contains(&id));

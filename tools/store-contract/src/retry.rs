@@ -7,7 +7,7 @@ use cassmail_store::{ErrorKind, StoreResult};
 
 use crate::Fixture;
 use crate::fixture::{cancelled_after, kind, submit, together};
-use crate::samples::{TIMEOUT, assert_same_octets, cut, delivery, hello, noise, owner, text};
+use crate::samples::{STORE_TIMEOUT, assert_same_octets, cut, delivery, hello, noise, owner, text};
 
 /// MessageWriter::commit, Retry: a receipt, and nothing changes.
 pub async fn a_repeated_commit_changes_nothing(fixture: Fixture) {
@@ -110,7 +110,7 @@ pub async fn a_cancelled_commit_can_be_repeated(fixture: Fixture) {
         let id = fixture.mint();
         let mut writer = fixture.store().begin(id).await.unwrap();
         writer.write(hello()).await.unwrap();
-        let commit = writer.commit(delivery(id, vec![owner(alice)]), TIMEOUT);
+        let commit = writer.commit(delivery(id, vec![owner(alice)]), STORE_TIMEOUT);
         let _ = cancelled_after(polls, commit).await;
         repeats(&fixture, id, hello()).await.unwrap();
         ids.push(id);

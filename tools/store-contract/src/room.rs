@@ -5,7 +5,7 @@ use cassmail_store::{Health, StoreResult};
 
 use crate::Fixture;
 use crate::fixture::{FULL, cancelled_after, kind, submit};
-use crate::samples::{TIMEOUT, address, delivery, hello, noise, owner};
+use crate::samples::{STORE_TIMEOUT, address, delivery, hello, noise, owner};
 
 /// Maildrops::begin and MessageWriter::commit, Errors: refused, and nothing happened.
 pub async fn a_full_store_refuses_messages(mut fixture: Fixture) {
@@ -89,7 +89,7 @@ pub async fn a_message_is_stored_or_refused_if_the_store_becomes_full_meanwhile(
     writer.write(hello()).await.unwrap();
     fixture.exhaust().await;
     let delivery = delivery(id, vec![owner(alice)]);
-    match writer.commit(delivery, TIMEOUT).await {
+    match writer.commit(delivery, STORE_TIMEOUT).await {
         Ok(stored) => assert_eq!(fixture.ids(alice).await, [stored.id()]),
         Err(error) => {
             assert_eq!(error.kind(), FULL);

@@ -9,7 +9,7 @@ use cassmail_mail::{AccountId, Address, Delivery, MessageId, Owner, Random, Reve
 use cassmail_store::Timeout;
 
 /// Longer than any operation takes in a test.
-pub(crate) const TIMEOUT: Timeout = Timeout(Duration::from_mins(2));
+pub(crate) const STORE_TIMEOUT: Timeout = Timeout(Duration::from_mins(2));
 
 /// A small mail, with the headers that are added on delivery.
 pub(crate) const HELLO: &[u8] = b"Return-Path: <bob@example.net>\r\n\

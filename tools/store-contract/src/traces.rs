@@ -13,10 +13,10 @@ use crate::Fixture;
 use crate::fixture::together;
 use crate::samples::{address, hello};
 
-const KEEP: Duration = Duration::from_hours(14 * 24);
+const TRACE_TTL: Duration = Duration::from_hours(14 * 24);
 
-/// The time of the tests in microseconds, just before [`Fixture::mint`]'s ids.
-const START: u64 = 1_700_000_000_000_000;
+/// The time of the tests in microseconds, just before that of the ids from [`Fixture::mint`].
+const START_TIME: u64 = 1_700_000_000_000_000;
 
 const SECOND: u64 = 1_000_000;
 
@@ -24,7 +24,7 @@ const SECOND: u64 = 1_000_000;
 fn range() -> (UnixTime, UnixTime) {
     let day = 24 * 3600 * SECOND;
     let at = UnixTime::from_micros;
-    (at(START - day), at(START + day))
+    (at(START_TIME - day), at(START_TIME + day))
 }
 
 fn everything(limit: usize) -> TraceQuery {
@@ -119,7 +119,7 @@ fn removed(fixture: &Fixture, messages: Vec<MessageId>) -> TraceEvent {
 }
 
 async fn record(fixture: &Fixture, events: &[TraceEvent]) {
-    let recorded = fixture.store().record(events.into(), KEEP).await;
+    let recorded = fixture.store().record(events.into(), TRACE_TTL).await;
     recorded.expect("a recorded trace");
 }
 
@@ -244,7 +244,12 @@ pub async fn many_traces_recorded_at_once_are_all_found(fixture: Fixture) {
     let records = batches.iter().map(|batch| {
         let store = fixture.store();
         let events: Arc<[TraceEvent]> = batch.as_slice().into();
-        async move { store.record(events, KEEP).await.expect("a recorded trace") }
+        async move {
+            store
+                .record(events, TRACE_TTL)
+                .await
+                .expect("a recorded trace");
+        }
     });
     together(records).await;
     let all = find(&fixture, everything(5000)).await;

@@ -5,7 +5,7 @@ use cassmail_store::{CountingNode, MailboxCount, Store, Usage, UsageRecords};
 
 use crate::Fixture;
 use crate::fixture::{submit, together};
-use crate::samples::{TIMEOUT, address, hello, noise, owner};
+use crate::samples::{STORE_TIMEOUT, address, hello, noise, owner};
 
 async fn notes(fixture: &Fixture, account: AccountId) -> UsageRecords {
     fixture.store().usage(account).await.expect("notes")
@@ -100,7 +100,7 @@ pub async fn the_exact_usage_has_all_changes_made_at_once(fixture: Fixture) {
             if let Some(usage) = store.exact_usage(alice) {
                 usage.await.expect("the usage");
             }
-            let removed = store.remove(alice, vec![first], TIMEOUT).await;
+            let removed = store.remove(alice, vec![first], STORE_TIMEOUT).await;
             assert_eq!(removed.expect("a receipt").count(), 1);
         }
     });

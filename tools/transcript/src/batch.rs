@@ -86,8 +86,10 @@ impl InputBatch<'_> {
 /// The runs that a transcript has to pass: every split if the input is short, else those near the
 /// ends of lines and of entries.
 pub(crate) fn cuts(transcript: &Transcript) -> Vec<Cut> {
-    const FEW: usize = 6000;
-    const MOST: usize = 600;
+    /// An input of up to this many bytes is cut at every position.
+    const MAX_SHORT_INPUT_SIZE: usize = 6000;
+    /// A longer input gets no more cuts than this, since each one is a run of its own.
+    const MAX_CUTS: usize = 600;
     let mut input = Vec::new();
     let mut borders = Vec::new();
     for entry in &transcript.entries {
@@ -97,7 +99,7 @@ pub(crate) fn cuts(transcript: &Transcript) -> Vec<Cut> {
         }
     }
     let mut positions: Vec<usize> = (1..input.len()).collect();
-    if input.len() > FEW {
+    if input.len() > MAX_SHORT_INPUT_SIZE {
         let line_ends = input.iter().enumerate().filter(|(_, byte)| **byte == b'\n');
         borders.extend(line_ends.map(|(at, _)| at));
         let near = |border: &usize| border.saturating_sub(3)..border + 4;
@@ -105,7 +107,7 @@ pub(crate) fn cuts(transcript: &Transcript) -> Vec<Cut> {
         positions.retain(|&at| at > 0 && at < input.len());
         positions.sort_unstable();
         positions.dedup();
-        let step = positions.len().div_ceil(MOST).max(1);
+        let step = positions.len().div_ceil(MAX_CUTS).max(1);
         positions = positions.into_iter().step_by(step).collect();
     }
     let mut cuts = vec![Cut::AsWritten, Cut::Joined, Cut::Single];

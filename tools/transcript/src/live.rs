@@ -10,7 +10,7 @@ use crate::pattern::printable;
 use crate::transcript::{Item, ScriptEntry, Transcript};
 
 /// How long a server may take for a line, and for closing.
-const PATIENCE: Duration = Duration::from_secs(20);
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Connects to a server that is set up as the transcripts expect.
 pub trait Live {
@@ -45,7 +45,7 @@ pub trait Connection: Read + Write {
 impl Live for SocketAddr {
     fn connect(&mut self) -> Result<Box<dyn Connection>> {
         let stream = TcpStream::connect(*self)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(READ_TIMEOUT))?;
         stream.set_nodelay(true)?;
         Ok(Box::new(stream))
     }
@@ -75,10 +75,10 @@ impl Pace {
     pub const ALL: [Self; 2] = [Self::AsWritten, Self::Octets];
 
     fn pieces(self, bytes: &[u8]) -> std::slice::Chunks<'_, u8> {
-        const LONG: usize = 16 * 1024;
+        const MAX_BYTEWISE_SIZE: usize = 16 * 1024;
         bytes.chunks(match self {
             Self::AsWritten => bytes.len().max(1),
-            Self::Octets if bytes.len() > LONG => 251,
+            Self::Octets if bytes.len() > MAX_BYTEWISE_SIZE => 251,
             Self::Octets => 1,
         })
     }

@@ -454,8 +454,8 @@ impl<'a, S: Scripted> Performance<'a, S> {
     }
 
     fn fail(&self, what: &str) -> Played {
-        const SHOWN: usize = 12;
-        let skipped = self.log.len().saturating_sub(SHOWN);
+        const MAX_SHOWN_LINES: usize = 12;
+        let skipped = self.log.len().saturating_sub(MAX_SHOWN_LINES);
         Err(Box::new(TranscriptFailure {
             place: format!("{}:{}", self.transcript.path.display(), self.line),
             run: self.cut.to_string(),

@@ -313,9 +313,9 @@ fn duration(text: &str) -> Option<Duration> {
     seconds.map(Duration::from_secs)
 }
 
-/// Octets that `C*` may repeat, at most: more than any message, and less than the memory of any
+/// Bytes that `C*` may repeat, at most: more than any message, and less than the memory of any
 /// machine.
-const MOST_REPEATED: usize = 256 * 1024 * 1024;
+const MAX_REPEATED_SIZE: usize = 256 * 1024 * 1024;
 
 fn repeated(rest: &str) -> Result<Vec<u8>, String> {
     let (count, text) = rest
@@ -324,7 +324,7 @@ fn repeated(rest: &str) -> Result<Vec<u8>, String> {
     let count: usize = count.parse().map_err(|_| "C* begins with a number")?;
     let text = unquote(text)?;
     match text.len().checked_mul(count) {
-        Some(octets) if octets <= MOST_REPEATED => Ok(text.repeat(count)),
+        Some(octets) if octets <= MAX_REPEATED_SIZE => Ok(text.repeat(count)),
         _ => Err("C* says more than 256 MiB".to_owned()),
     }
 }

@@ -12,7 +12,7 @@ use super::pinned::{in_backticks, test_fault};
 const PATH: &str = "docs/engineering/behaviour.md";
 
 /// The document has at least this many sentences. Fewer mean that a part was lost.
-const LEAST: usize = 100;
+const MIN_SENTENCES: usize = 100;
 
 /// Sentences without a test, and tests that do not exist.
 pub(super) fn faults() -> Result<Vec<String>> {
@@ -27,9 +27,11 @@ pub(super) fn faults() -> Result<Vec<String>> {
         .copied()
         .flat_map(sentence_faults)
         .collect();
-    if sentences.len() < LEAST {
+    if sentences.len() < MIN_SENTENCES {
         let count = sentences.len();
-        faults.push(format!("{PATH} has {count} sentences, expected {LEAST}"));
+        faults.push(format!(
+            "{PATH} has {count} sentences, expected {MIN_SENTENCES}"
+        ));
     }
     Ok(faults)
 }

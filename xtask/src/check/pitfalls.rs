@@ -14,7 +14,7 @@ use super::pinned::{in_backticks, test_fault};
 const PATH: &str = "docs/engineering/pitfalls.md";
 
 /// The document has at least this many entries. Fewer mean that a part was lost.
-const LEAST: usize = 60;
+const MIN_ENTRIES: usize = 60;
 
 /// Incomplete entries, and tests that do not exist.
 pub(super) fn faults() -> Result<Vec<String>> {
@@ -27,9 +27,9 @@ pub(super) fn faults() -> Result<Vec<String>> {
         let entry_faults = entry_faults(place, entry).into_iter();
         faults.extend(entry_faults.map(|fault| format!("{PATH}: {title}: {fault}")));
     }
-    if entries.len() < LEAST {
+    if entries.len() < MIN_ENTRIES {
         faults.push(format!(
-            "{PATH} has {} pitfalls, expected {LEAST}",
+            "{PATH} has {} pitfalls, expected {MIN_ENTRIES}",
             entries.len()
         ));
     }

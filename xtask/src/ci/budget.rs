@@ -7,13 +7,13 @@ use xtask::setup::Extent;
 
 /// Minutes after the start of CI in which builds and tests may run; then what runs is stopped, and
 /// the rest is skipped. Machines differ in speed, and CI has an end everywhere.
-const MINUTES: &str = "CI_MINUTES";
+const MINUTES_VARIABLE: &str = "CI_MINUTES";
 
 /// When CI started, in seconds since 1970. `.ci/run` says it: building this program counts, too.
-const STARTED: &str = "CI_STARTED";
+const STARTED_VARIABLE: &str = "CI_STARTED";
 
 /// For the ordinary run. `--full` has no limit by default.
-const DEFAULT_LENGTH: Duration = Duration::from_hours(1);
+const DEFAULT_BUDGET: Duration = Duration::from_hours(1);
 
 /// A moment behind which no test runs.
 #[derive(Debug, Clone, Copy)]
@@ -28,14 +28,15 @@ impl Budget {
     /// # Errors
     /// When it says something that is no number.
     pub(super) fn from_environment(extent: Extent) -> Result<Self> {
-        let started = number(STARTED)?.map(|started| UNIX_EPOCH + Duration::from_secs(started));
+        let started =
+            number(STARTED_VARIABLE)?.map(|started| UNIX_EPOCH + Duration::from_secs(started));
         let default = match extent {
-            Extent::Ordinary => DEFAULT_LENGTH,
+            Extent::Ordinary => DEFAULT_BUDGET,
             Extent::Full => Duration::MAX,
         };
         Ok(Self {
             started: started.unwrap_or_else(now),
-            length: number(MINUTES)?.map_or(default, Duration::from_mins),
+            length: number(MINUTES_VARIABLE)?.map_or(default, Duration::from_mins),
         })
     }
 

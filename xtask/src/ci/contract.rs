@@ -11,8 +11,8 @@ const BACK_ENDS: [(&str, &str); 3] = [
     ("crates/store-cassandra", "cluster"),
 ];
 
-/// Fewer than this, and the suite has been cut down.
-const LEAST: usize = 60;
+/// A back-end with fewer tests means that the suite has been cut down.
+const MIN_CONTRACT_TESTS: usize = 60;
 
 /// Fails when their numbers differ, or are too small.
 pub(super) fn check(programs: &Programs) -> Result<()> {
@@ -24,7 +24,7 @@ pub(super) fn check(programs: &Programs) -> Result<()> {
     let wanted = counts
         .iter()
         .map(|(_, count)| *count)
-        .fold(LEAST, usize::max);
+        .fold(MIN_CONTRACT_TESTS, usize::max);
     match counts.iter().find(|(_, count)| *count < wanted) {
         Some((folder, count)) => bail!("{folder} has {count} contract tests, expected {wanted}"),
         None => Ok(()),

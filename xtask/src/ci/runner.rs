@@ -11,9 +11,9 @@ use super::process::{self, ProgramResult};
 use super::programs::TestProgram;
 use super::tally::{Tally, failed_test, is_passed_test, is_skip_notice};
 
-/// How long a program with a failed test may go on after the time: only at its end does it say what
-/// went wrong.
-const GRACE: Duration = Duration::from_mins(10);
+/// How long a program with a failed test may continue after the budget is spent: only at its end
+/// does it say what went wrong.
+const GRACE_PERIOD: Duration = Duration::from_mins(10);
 
 /// Runs one program at a time and says how each ended; several lanes may run side by side.
 #[derive(Debug)]
@@ -126,7 +126,7 @@ impl TestRunner {
     fn run(&self, command: Command) -> Result<(ProgramResult, f32)> {
         let (budget, before) = (self.budget, self.budget.used());
         let ended = process::run(command, |output| {
-            budget.is_over() && (budget.is_over_by(GRACE) || Tally::of(output).failed == 0)
+            budget.is_over() && (budget.is_over_by(GRACE_PERIOD) || Tally::of(output).failed == 0)
         })?;
         Ok((ended, budget.used().saturating_sub(before).as_secs_f32()))
     }

@@ -12,7 +12,7 @@ use crate::skip::in_two_centers;
 const BOB: &str = "bob@here.example";
 
 /// The pause between two polls: the other server needs seconds, and other tests run meanwhile.
-const SELDOM: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The servers in both data centers, and the account bob, which is created in the first one.
 fn settled(more: &str) -> Option<(Server, Server)> {
@@ -89,7 +89,7 @@ fn in_time(server: &Server, question: impl Fn() -> String, is_wanted: impl Fn(&s
             return;
         }
         assert!(!deadline.passed(), "{answer}");
-        server.pause(SELDOM);
+        server.pause(POLL_INTERVAL);
     }
 }
 
@@ -159,13 +159,13 @@ fn a_message_is_traced_from_each_data_center() {
 
 #[test]
 fn a_quota_applies_across_data_centers() {
-    const LIMIT: usize = 4;
+    const MAX_MESSAGES: usize = 4;
     let Some((near, far)) = settled("[quota]\nmessages = 4\n") else {
         return;
     };
     let is_full = |reply: &str| reply.starts_with("452 4.2.2 ");
     let fill = || {
-        for _ in 0..LIMIT {
+        for _ in 0..MAX_MESSAGES {
             let reply = offer(&near);
             assert!(reply.starts_with("250 "), "{reply}");
         }
@@ -177,9 +177,9 @@ fn a_quota_applies_across_data_centers() {
     let count = shown.lines().find(|line| line.starts_with("messages"));
     let count = count.and_then(|line| line.split_whitespace().nth(1)?.parse::<usize>().ok());
     // The limit may be exceeded by 5 percent for each server, and by at least one message each.
-    let most = LIMIT + 2;
+    let max_accepted = MAX_MESSAGES + 2;
     assert!(
-        count.is_some_and(|count| (LIMIT..=most).contains(&count)),
+        count.is_some_and(|count| (MAX_MESSAGES..=max_accepted).contains(&count)),
         "{shown}"
     );
     maildrop(&far).empty().expect("removes");

@@ -16,7 +16,7 @@ const RECIPIENTS: [&str; 8] = [
 ];
 
 /// The number of replies before the server is stopped.
-const ACCEPTED: usize = 120;
+const REPLIES_BEFORE_STOP: usize = 120;
 
 #[test]
 fn sigterm_under_load_keeps_every_message_that_was_answered_250() {
@@ -97,7 +97,7 @@ impl SentMail {
 }
 
 fn under_load(server: &Server, round: u32, end: impl FnOnce(&Server)) -> SentMail {
-    let (accepted, count) = sync_channel(ACCEPTED);
+    let (accepted, count) = sync_channel(REPLIES_BEFORE_STOP);
     let port = server.port(Port::Mx);
     thread::scope(|scope| {
         let senders: Vec<_> = (0..)
@@ -132,7 +132,7 @@ impl Drop for KillOnDrop<'_> {
 }
 
 fn wait_for(count: &Receiver<()>) {
-    for _ in 0..ACCEPTED {
+    for _ in 0..REPLIES_BEFORE_STOP {
         count
             .recv_timeout(Duration::from_mins(1))
             .expect("mail is accepted within a minute");

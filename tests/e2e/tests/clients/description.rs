@@ -11,7 +11,7 @@ use crate::skip::has_python_packages;
 /// The calls of an administrator's program, with the generated client.
 const PROGRAM: &str = include_str!("description.py");
 
-const PATIENCE: Duration = Duration::from_mins(2);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The generator returns messages as bytes.
 const SETTINGS: &str = "post_hooks: []\ncontent_type_overrides:\n  \
@@ -41,7 +41,7 @@ fn a_client_is_generated_from_the_description_and_understands_the_answers() {
     let description = description.expect("it is in the manual");
     let description = description.to_str().expect("it is a text");
     let check = ["-m", "openapi_spec_validator", description];
-    run(&mut python(folder, &check), b"", PATIENCE).assert_success();
+    run(&mut python(folder, &check), b"", COMMAND_TIMEOUT).assert_success();
     let settings = folder.join("settings.yaml");
     std::fs::write(&settings, SETTINGS).expect("free disk space");
     let (client, settings) = (
@@ -63,8 +63,8 @@ fn a_client_is_generated_from_the_description_and_understands_the_answers() {
         &client,
         "--fail-on-warning",
     ];
-    run(&mut python(folder, &generate), b"", PATIENCE).assert_success();
+    run(&mut python(folder, &generate), b"", COMMAND_TIMEOUT).assert_success();
     let address = format!("http://127.0.0.1:{}", server.port(Port::ApiInClear));
     let program = ["-c", PROGRAM, &address, token.trim()];
-    run(&mut python(folder, &program), b"", PATIENCE).assert_success();
+    run(&mut python(folder, &program), b"", COMMAND_TIMEOUT).assert_success();
 }

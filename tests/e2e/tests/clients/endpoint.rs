@@ -111,7 +111,7 @@ pub(crate) struct ClientRun<'a> {
 }
 
 /// The time limit of one run of a client.
-const LIMIT: Duration = Duration::from_mins(5);
+const CLIENT_TIMEOUT: Duration = Duration::from_mins(5);
 
 impl ClientRun<'_> {
     /// The port.
@@ -181,7 +181,7 @@ impl ClientRun<'_> {
 /// Runs a command, which has to succeed.
 #[track_caller]
 pub(crate) fn run_successfully(command: &mut Command, input: &[u8]) -> ProgramResult {
-    run(command, input, LIMIT).assert_success()
+    run(command, input, CLIENT_TIMEOUT).assert_success()
 }
 
 /// The login of an account.

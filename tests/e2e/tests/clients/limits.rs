@@ -2,17 +2,17 @@
 
 use cassmail_e2e::{Conversation, Maildrop, Port, Server, delivery, large, settings};
 
-/// The size limit of development mode.
-const LIMIT: usize = 50 * 1024 * 1024;
+/// The size limit of development mode, in bytes.
+const MAX_MESSAGE_SIZE: usize = 50 * 1024 * 1024;
 
 /// How much the memory of the server may grow, in KiB, besides the mail of a store in memory.
-const GROWTH: u64 = 20 * 1024;
+const MAX_MEMORY_GROWTH_KIB: u64 = 20 * 1024;
 
 #[test]
 fn a_message_of_50_mib_needs_less_than_20_mib_of_memory() {
     let server = Server::plain();
     warm_up(&server);
-    let message = large("fifty-mebibytes", LIMIT, 50);
+    let message = large("fifty-mebibytes", MAX_MESSAGE_SIZE, 50);
     let before = server.memory_now();
     offer(&server, &message.octets);
     let mut maildrop = Maildrop::open(server.port(Port::Pop3), "bob").expect("logs in");
@@ -24,13 +24,13 @@ fn a_message_of_50_mib_needs_less_than_20_mib_of_memory() {
     } else {
         50 * 1024
     };
-    assert!(grown < kept + GROWTH, "grew by {grown} KiB");
+    assert!(grown < kept + MAX_MEMORY_GROWTH_KIB, "grew by {grown} KiB");
 }
 
 #[test]
 fn a_message_one_octet_over_the_limit_is_refused() {
     let server = Server::plain();
-    let message = large("too-large", LIMIT + 1, 51);
+    let message = large("too-large", MAX_MESSAGE_SIZE + 1, 51);
     let mut conversation = Conversation::open(server.port(Port::Mx)).expect("a greeting");
     let reply = conversation.offer("bob", &message.octets).expect("answers");
     assert!(reply.starts_with("552"), "{reply}");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cassmail_e2e::{ManualStep, is_alike, manual_steps, run, settings};
 
 /// The time limit of each command.
-const PATIENCE: Duration = Duration::from_mins(2);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 
 #[test]
 fn accounts_are_managed_as_the_manual_describes() {
@@ -48,7 +48,7 @@ fn manual_run(page: &str) -> usize {
 fn run_typed(folder: &Path, command: &str, output: &str) {
     // A terminal shows both.
     let both = format!("exec 2>&1\n{command}");
-    let ended = run(shell(folder).args(["-c", &both]), b"", PATIENCE);
+    let ended = run(shell(folder).args(["-c", &both]), b"", COMMAND_TIMEOUT);
     let printed = String::from_utf8_lossy(&ended.stdout);
     let printed = printed.replace(&folder.display().to_string(), "/var/lib/cassmail");
     let should_fail = output.lines().any(|line| line.starts_with("error: "));

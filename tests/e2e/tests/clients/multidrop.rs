@@ -10,7 +10,7 @@ use crate::endpoint::{ClientRun, Endpoint, TlsMode, files, run_successfully};
 use crate::manual;
 use crate::skip::present;
 
-const PAGE: &str = "manual/mail-clients.md";
+const MANUAL_PATH: &str = "manual/mail-clients.md";
 
 /// The account of the catch-all on that page, and its password there.
 const ACCOUNT: &str = "office@clinic.example";
@@ -127,7 +127,7 @@ fn getmail_delivers_by_envelope_recipient() {
 
 /// A file from the manual, with the server and the folders of this test.
 fn settings(file: &str, here: &[(&str, &str)]) -> String {
-    let settings = manual::file(PAGE, file);
+    let settings = manual::file(MANUAL_PATH, file);
     here.iter().fold(settings, |settings, (there, here)| {
         assert!(settings.contains(there), "{file} has {there}");
         settings.replace(there, here)

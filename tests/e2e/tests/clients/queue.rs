@@ -13,10 +13,10 @@ use crate::skip::{keeps, on_a_cluster, say};
 const SENDER: &str = "bob@here.example";
 
 /// The time limit for each part of the queue.
-const PATIENCE: Duration = Duration::from_mins(3);
+const ARRIVAL_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// The number of connections that fill the queue.
-const SENDERS: usize = 4;
+const SENDER_COUNT: usize = 4;
 
 #[test]
 fn kill_9_with_a_full_queue_loses_no_message_for_other_servers() {
@@ -34,20 +34,20 @@ fn kill_9_with_a_full_queue_loses_no_message_for_other_servers() {
         receiver.answer_until(answered);
         // The replies to these messages are delayed, so the server does not know that they have
         // arrived.
-        receiver.wait_for(answered + 1, PATIENCE);
+        receiver.wait_for(answered + 1, ARRIVAL_TIMEOUT);
         may_repeat += receiver.connections();
         server.kill();
         server.start_again();
     }
     receiver.answer_until(usize::MAX);
-    receiver.wait_for(length, PATIENCE);
+    receiver.wait_for(length, ARRIVAL_TIMEOUT);
 
     // Mail that waits after an orderly stop is sent before a new message.
     server.terminate();
     server.wait_until_ended();
     server.start_again();
     send(&server, &["the last one".to_owned()]);
-    receiver.wait_for(length + 1, PATIENCE);
+    receiver.wait_for(length + 1, ARRIVAL_TIMEOUT);
     let repeated: usize = receiver.copies().values().map(|copies| copies - 1).sum();
     say(&format!(
         "{length} messages for another server, {kills} kills: 0 lost, {repeated} repeated, with \
@@ -59,8 +59,8 @@ fn kill_9_with_a_full_queue_loses_no_message_for_other_servers() {
 /// Two servers on one keyspace. The second one has no mail of its own to send.
 #[test]
 fn another_node_sends_the_mail_of_one_that_was_killed() {
-    const LENGTH: usize = 20;
-    const ANSWERED: usize = 5;
+    const QUEUE_LENGTH: usize = 20;
+    const ANSWERED_MESSAGES: usize = 5;
     if !on_a_cluster() {
         return;
     }
@@ -69,16 +69,16 @@ fn another_node_sends_the_mail_of_one_that_was_killed() {
     let (configuration, smarthost) = settings_for(&receiver);
     let other = killed.next_to(&configuration, &smarthost);
     let _other = other.expect("the store is on a cluster");
-    fill(&killed, LENGTH);
-    receiver.answer_until(ANSWERED);
-    receiver.wait_for(ANSWERED + 1, PATIENCE);
+    fill(&killed, QUEUE_LENGTH);
+    receiver.answer_until(ANSWERED_MESSAGES);
+    receiver.wait_for(ANSWERED_MESSAGES + 1, ARRIVAL_TIMEOUT);
     let may_repeat = receiver.connections();
     killed.kill();
     receiver.answer_until(usize::MAX);
-    receiver.wait_for(LENGTH, PATIENCE);
+    receiver.wait_for(QUEUE_LENGTH, ARRIVAL_TIMEOUT);
     let repeated: usize = receiver.copies().values().map(|copies| copies - 1).sum();
     say(&format!(
-        "{LENGTH} messages of a node that was killed: 0 lost, {repeated} repeated, with \
+        "{QUEUE_LENGTH} messages of a node that was killed: 0 lost, {repeated} repeated, with \
          {may_repeat} connections open at the kill"
     ));
     assert!(repeated <= may_repeat, "{repeated} were repeated");
@@ -112,7 +112,7 @@ fn fill(server: &Server, length: usize) {
         .map(|number| format!("queued-{number}"))
         .collect();
     thread::scope(|scope| {
-        for part in names.chunks(length.div_ceil(SENDERS).max(1)) {
+        for part in names.chunks(length.div_ceil(SENDER_COUNT).max(1)) {
             scope.spawn(|| send(server, part));
         }
     });

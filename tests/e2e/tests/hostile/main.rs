@@ -7,7 +7,7 @@ use std::time::Duration;
 use cassmail_e2e::{ACCOUNTS, Options, PASSWORD, Port, Server, run, settings};
 
 /// The time of each scene, and until the server notices that its clients have left.
-const LIMIT: Duration = Duration::from_mins(10);
+const ATTACK_TIMEOUT: Duration = Duration::from_mins(10);
 
 #[test]
 fn a_client_is_served_during_attacks_and_all_resources_are_released() {
@@ -27,7 +27,7 @@ fn a_client_is_served_during_attacks_and_all_resources_are_released() {
         .args(["--pid", &server.id().to_string()])
         .args(["--strength", "10", "--seconds", "2"]);
     // The exit code says whether the normal client was served and nothing remained.
-    run(&mut attack, b"", LIMIT).assert_success();
+    run(&mut attack, b"", ATTACK_TIMEOUT).assert_success();
     server.terminate();
     server.wait_until_ended();
 }

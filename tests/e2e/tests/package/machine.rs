@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use crate::skip;
 
 /// The time limit for building the package.
-const PATIENCE: Duration = Duration::from_mins(3);
+const BUILD_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Does what systemctl does, where systemd does not run.
 const SYSTEMCTL: &str = include_str!("systemctl.sh");
@@ -134,7 +134,7 @@ pub(crate) fn package() -> &'static Path {
         let mut build = Command::new(settings::xtask());
         build.args(["package", "--quick", "--program"]);
         build.arg(settings::binary()).arg("--to").arg(&folder);
-        let built = run(&mut build, b"", PATIENCE).assert_success();
+        let built = run(&mut build, b"", BUILD_TIMEOUT).assert_success();
         let said = String::from_utf8(built.stdout).expect("text");
         PathBuf::from(said.lines().last().expect("it names the file"))
     })

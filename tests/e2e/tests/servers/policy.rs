@@ -14,17 +14,17 @@ use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use crate::skip::say;
 
 /// The port of all web servers with policies.
-const HTTPS: u16 = 443;
+const HTTPS_PORT: u16 = 443;
 
 const POLICY: &str = "version: STSv1\nmode: enforce\nmx: mx.far.example\nmax_age: 86400\n";
 
 /// RFC 8461 3.3.
 #[test]
 fn the_policy_of_a_domain_is_fetched_from_its_web_server() {
-    let Some(address) = free_address(HTTPS) else {
+    let Some(address) = free_address(HTTPS_PORT) else {
         return say("skipped: a web server at port 443, which needs root");
     };
-    let listener = TcpListener::bind((address, HTTPS)).expect("the port is free");
+    let listener = TcpListener::bind((address, HTTPS_PORT)).expect("the port is free");
     let folder = tempfile::tempdir().expect("a temporary folder");
     let [chain, key] = ["chain.pem", "key.pem"].map(|file| folder.path().join(file));
     write_certificate(&["mta-sts.far.example"], &chain, &key);

@@ -15,10 +15,10 @@ use crate::restrictions::{PRIVATE, script};
 use crate::skip;
 
 /// The time limit of each command, and of the start of a service.
-const PATIENCE: Duration = Duration::from_mins(2);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The pause between two polls for something that happens soon.
-const SOON: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The folders that the machine replaces. The one with the test's own files is hidden last.
 const FOLDERS: [&str; 8] = [
@@ -63,7 +63,7 @@ pub(crate) struct RunningUnit {
 impl TestMachine {
     /// A machine with this configuration; none if tests may not mount anything.
     pub(crate) fn with(configuration: &str) -> Option<Self> {
-        let may = run(enter().arg("true"), b"", PATIENCE);
+        let may = run(enter().arg("true"), b"", COMMAND_TIMEOUT);
         if !may.status.success() {
             skip(&format!("no namespace of its own: {}", may.stderr.trim()));
             return None;
@@ -106,7 +106,7 @@ impl TestMachine {
     pub(crate) fn run(&self, typed: &str, input: &str) -> ProgramResult {
         let mut command = self.command();
         command.args(["sh", "-c", typed]);
-        run(&mut command, input.as_bytes(), PATIENCE)
+        run(&mut command, input.as_bytes(), COMMAND_TIMEOUT)
     }
 
     /// Starts the service with the restrictions of its unit, and waits until it is ready.
@@ -150,7 +150,7 @@ impl RunningUnit {
     /// Stops it like `systemctl stop`, and removes its private folders.
     pub(crate) fn stop(self) {
         self.process.terminate();
-        let ended = self.process.wait(PATIENCE).expect("it ends in time");
+        let ended = self.process.wait(COMMAND_TIMEOUT).expect("it ends in time");
         assert!(ended.success(), "{ended}\n{}", text(&self.log));
         fs::remove_dir_all(self.private).expect("they are there");
     }
@@ -182,9 +182,9 @@ fn text(path: &Path) -> String {
 
 #[track_caller]
 fn wait_for(process: &Process, is_so: impl Fn() -> bool) {
-    let deadline = Deadline::after(PATIENCE);
+    let deadline = Deadline::after(COMMAND_TIMEOUT);
     while !is_so() {
-        let ended = process.wait(SOON);
+        let ended = process.wait(POLL_INTERVAL);
         assert!(ended.is_none(), "it ended: {ended:?}");
         assert!(!deadline.passed(), "it does not get ready");
     }

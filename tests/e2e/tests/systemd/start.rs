@@ -17,11 +17,11 @@ use tempfile::TempDir;
 
 use crate::skip;
 
-/// The time limit for everything that happens soon.
-const PATIENCE: Duration = Duration::from_mins(2);
+/// The time limit of a command, and of each wait for the service.
+const STEP_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The pause between two polls.
-const SOON: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A folder with a configuration, and a store with the account bob.
 struct ServiceFolder(TempDir);
@@ -65,7 +65,7 @@ impl ServiceFolder {
     }
 
     fn run(&self, words: &[&str], input: &str) -> ProgramResult {
-        run(&mut self.command(words), input.as_bytes(), PATIENCE)
+        run(&mut self.command(words), input.as_bytes(), STEP_TIMEOUT)
     }
 
     /// The store is intact after all signals.
@@ -136,9 +136,9 @@ impl StartingService {
 
     #[track_caller]
     fn wait_for(&self, mut is_so: impl FnMut(&str) -> bool) {
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(STEP_TIMEOUT);
         while !is_so(&self.log()) {
-            let ended = self.process.wait(SOON);
+            let ended = self.process.wait(POLL_INTERVAL);
             assert!(ended.is_none(), "it ended: {ended:?}\n{}", self.log());
             assert!(
                 !deadline.passed(),
@@ -150,7 +150,7 @@ impl StartingService {
 
     #[track_caller]
     fn assert_ends(&self) {
-        let ended = self.process.wait(PATIENCE);
+        let ended = self.process.wait(STEP_TIMEOUT);
         let ended = ended.unwrap_or_else(|| panic!("it does not end:\n{}", self.log()));
         assert!(ended.success(), "{ended}\n{}", self.log());
     }
@@ -190,7 +190,7 @@ fn the_first_process_of_a_container_can_be_stopped_during_its_start() {
     let may = run(
         Command::new("unshare").args(&enter).arg("true"),
         b"",
-        PATIENCE,
+        STEP_TIMEOUT,
     );
     if !may.status.success() {
         skip(&format!("no namespace of its own: {}", may.stderr.trim()));

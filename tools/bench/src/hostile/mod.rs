@@ -149,14 +149,14 @@ impl HostileReport {
 }
 
 /// The time in which a server has to notice that all attackers have disconnected.
-const SETTLE: Duration = Duration::from_mins(1);
+const DISCONNECT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The idle time after which a server has freed memory that it keeps for the next clients, such as
 /// that of password hashes.
-const REST: Duration = Duration::from_secs(15);
+const MEMORY_RELEASE_DELAY: Duration = Duration::from_secs(15);
 
 /// Memory has returned to normal when it is at most this many times that of the start.
-const RETURNED: f64 = 1.2;
+const MAX_MEMORY_FACTOR: f64 = 1.2;
 
 /// Runs all scenes.
 pub(crate) fn attack(args: &HostileArgs) -> Result<HostileReport> {
@@ -192,7 +192,7 @@ pub(crate) fn attack(args: &HostileArgs) -> Result<HostileReport> {
         .warm_up()
         .context("the neighbour, before the first scene")?;
     targets.furnish()?;
-    thread::sleep(REST);
+    thread::sleep(MEMORY_RELEASE_DELAY);
     let start = monitor.measure()?;
     let wanted = |scene: &&AttackScene| {
         let only = args.only.as_deref();
@@ -203,7 +203,10 @@ pub(crate) fn attack(args: &HostileArgs) -> Result<HostileReport> {
     for scene in scenes::ALL.iter().filter(wanted) {
         played.push(play(scene, args, &targets, &neighbour, &monitor)?);
     }
-    monitor.wait_for_memory(start.memory_mib * RETURNED, REST * 2);
+    monitor.wait_for_memory(
+        start.memory_mib * MAX_MEMORY_FACTOR,
+        MEMORY_RELEASE_DELAY * 2,
+    );
     Ok(HostileReport {
         command: "hostile",
         start,
@@ -233,7 +236,7 @@ fn play(
         stormed.map(|()| (served, watching.join().unwrap_or_default()))
     })?;
     let left = clock::now();
-    let settled = monitor.settle(&before, SETTLE);
+    let settled = monitor.wait_for_disconnects(&before, DISCONNECT_TIMEOUT);
     let settled_seconds = clock::now().duration_since(left).as_secs_f64();
     Ok(SceneResult {
         name: scene.name,

@@ -31,7 +31,7 @@ pub(crate) struct ServerUsage {
     pub(crate) in_flight: Option<u64>,
 }
 
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl ServerMonitor {
     pub(super) fn measure(&self) -> Result<ServerUsage> {
@@ -55,22 +55,22 @@ impl ServerMonitor {
 
     /// The highest values until the scene is over.
     pub(super) fn until(&self, is_over: &AtomicBool) -> ServerUsage {
-        let mut most = ServerUsage::default();
+        let mut peak = ServerUsage::default();
         while !is_over.load(Ordering::Relaxed) {
             if let Ok((sockets, descriptors)) = self.count_descriptors() {
-                most.sockets = most.sockets.max(sockets);
-                most.descriptors = most.descriptors.max(descriptors);
+                peak.sockets = peak.sockets.max(sockets);
+                peak.descriptors = peak.descriptors.max(descriptors);
             }
-            thread::sleep(LOOK_EVERY);
+            thread::sleep(POLL_INTERVAL);
         }
-        most.memory_mib = self.memory("VmHWM:").unwrap_or_default();
-        most
+        peak.memory_mib = self.memory("VmHWM:").unwrap_or_default();
+        peak
     }
 
     /// Waits until there are no more sockets and sessions than before; returns whether this
     /// happened in time.
-    pub(super) fn settle(&self, before: &ServerUsage, patience: Duration) -> bool {
-        let given_up = clock::now() + patience;
+    pub(super) fn wait_for_disconnects(&self, before: &ServerUsage, timeout: Duration) -> bool {
+        let given_up = clock::now() + timeout;
         loop {
             let is_settled = self
                 .measure()
@@ -78,15 +78,15 @@ impl ServerMonitor {
             if is_settled || clock::now() > given_up {
                 return is_settled;
             }
-            thread::sleep(LOOK_EVERY);
+            thread::sleep(POLL_INTERVAL);
         }
     }
 
     /// Waits until the memory use has fallen to this value, or the time is over.
-    pub(super) fn wait_for_memory(&self, mib: f64, patience: Duration) {
-        let given_up = clock::now() + patience;
+    pub(super) fn wait_for_memory(&self, mib: f64, timeout: Duration) {
+        let given_up = clock::now() + timeout;
         while self.memory("VmRSS:").is_some_and(|now| now > mib) && clock::now() < given_up {
-            thread::sleep(LOOK_EVERY);
+            thread::sleep(POLL_INTERVAL);
         }
     }
 

@@ -38,9 +38,9 @@ pub(crate) struct NeighbourResult {
 }
 
 /// Time after which an operation has failed, much longer than any user would wait.
-const PATIENCE: Duration = Duration::from_secs(30);
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause between two connections; stays well below the number that one source may open in a minute.
-const PAUSE: Duration = Duration::from_millis(250);
+const CONNECTION_INTERVAL: Duration = Duration::from_millis(250);
 
 impl NeighbourResult {
     /// Whether there was any operation, and none failed.
@@ -86,7 +86,7 @@ impl Neighbour {
             if is_over.load(Ordering::Relaxed) {
                 return served;
             }
-            thread::sleep(PAUSE);
+            thread::sleep(CONNECTION_INTERVAL);
         }
     }
 
@@ -126,9 +126,10 @@ struct Dialogue {
 
 impl Dialogue {
     fn begin(address: SocketAddr) -> Result<Self> {
-        let stream = TcpStream::connect_timeout(&address, PATIENCE).context("connecting")?;
-        stream.set_read_timeout(Some(PATIENCE))?;
-        stream.set_write_timeout(Some(PATIENCE))?;
+        let stream =
+            TcpStream::connect_timeout(&address, OPERATION_TIMEOUT).context("connecting")?;
+        stream.set_read_timeout(Some(OPERATION_TIMEOUT))?;
+        stream.set_write_timeout(Some(OPERATION_TIMEOUT))?;
         stream.set_nodelay(true)?;
         Ok(Self {
             stream: BufReader::new(stream),

@@ -54,7 +54,7 @@ pub(super) struct AttackerConnection {
 }
 
 /// Time after which an attacker reports an error; longer than any answer takes.
-const PATIENCE: Duration = Duration::from_mins(2);
+const IO_TIMEOUT: Duration = Duration::from_mins(2);
 
 impl AttackTargets {
     /// Connects from one of many source addresses; fifty attackers share each.
@@ -79,7 +79,7 @@ impl AttackTargets {
         let socket = TcpSocket::new_v4()?;
         let own = Ipv4Addr::from_bits(Ipv4Addr::new(127, 1, 0, 1).to_bits() + source);
         socket.bind((own, 0).into())?;
-        let stream = timeout(PATIENCE, socket.connect(target)).await??;
+        let stream = timeout(IO_TIMEOUT, socket.connect(target)).await??;
         self.connections.set(self.connections.get() + 1);
         Ok(AttackerConnection { stream })
     }
@@ -118,7 +118,7 @@ impl AttackTargets {
             .await?;
         let name = ServerName::try_from("localhost").map_err(Error::other)?;
         let connector = TlsConnector::from(Arc::clone(&self.tls));
-        timeout(PATIENCE, connector.connect(name, peer.stream)).await?
+        timeout(IO_TIMEOUT, connector.connect(name, peer.stream)).await?
     }
 
     /// Delivers a large message to each victim's mailbox, for attackers that fetch it and do not
@@ -141,7 +141,7 @@ impl AttackerConnection {
     /// Waits for input and reads it; the end of the connection is an error.
     pub(super) async fn hear(&mut self) -> io::Result<()> {
         let mut octets = [0; 4096];
-        match timeout(PATIENCE, self.stream.read(&mut octets)).await? {
+        match timeout(IO_TIMEOUT, self.stream.read(&mut octets)).await? {
             Ok(0) => Err(io::ErrorKind::UnexpectedEof.into()),
             read => read.map(|_| ()),
         }
@@ -155,7 +155,7 @@ impl AttackerConnection {
     }
 
     pub(super) async fn say(&mut self, octets: &[u8]) -> io::Result<()> {
-        timeout(PATIENCE, self.stream.write_all(octets)).await?
+        timeout(IO_TIMEOUT, self.stream.write_all(octets)).await?
     }
 
     /// Sends the same bytes repeatedly and reads the answers at the same time, so that only the

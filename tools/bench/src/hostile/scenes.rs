@@ -49,7 +49,7 @@ scenes! {
 }
 
 /// Pause of an attacker after the server closed its connection.
-const BREATH: Duration = Duration::from_millis(100);
+const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 /// Delays each attacker by 0.5 ms more than the previous one: a listen queue is limited.
 async fn in_turn(number: u32) {
@@ -148,7 +148,7 @@ const LEAVES: [CloseMode; 3] = [CloseMode::Close, CloseMode::Reset, CloseMode::H
 /// Connects ten times a second, and disconnects at a later stage each time.
 async fn churn(targets: Rc<AttackTargets>, number: u32) -> io::Result<()> {
     for turn in number.. {
-        let started = sleep(BREATH);
+        let started = sleep(RECONNECT_DELAY);
         leave_at(&targets, number * 50, turn, CloseMode::Close).await;
         started.await;
     }
@@ -159,7 +159,7 @@ async fn churn(targets: Rc<AttackTargets>, number: u32) -> io::Result<()> {
 async fn resets(targets: Rc<AttackTargets>, number: u32) -> io::Result<()> {
     in_turn(number).await;
     for turn in number.. {
-        let started = sleep(BREATH);
+        let started = sleep(RECONNECT_DELAY);
         let how = turn as usize / STAGES.len() % LEAVES.len();
         let how = LEAVES.get(how).copied().unwrap_or(CloseMode::Reset);
         leave_at(&targets, number * 5, turn, how).await;
@@ -225,7 +225,7 @@ async fn flood(targets: Rc<AttackTargets>, number: u32) -> io::Result<()> {
     loop {
         // Each new attempt is counted as a connection.
         let _sent_away = flood_once(&targets, number).await;
-        sleep(BREATH).await;
+        sleep(RECONNECT_DELAY).await;
     }
 }
 
@@ -263,7 +263,7 @@ async fn endless_line(targets: Rc<AttackTargets>, number: u32) -> io::Result<()>
         if let Ok(peer) = targets.enter_saying(port, number, lines).await {
             let _sent_away = peer.repeat(&[b'x'; 16 * 1024]).await;
         }
-        sleep(BREATH).await;
+        sleep(RECONNECT_DELAY).await;
     }
 }
 
@@ -277,7 +277,7 @@ async fn endless_header(targets: Rc<AttackTargets>, number: u32) -> io::Result<(
                 .repeat(&b"X-Field: more and more\r\n".repeat(500))
                 .await;
         }
-        sleep(BREATH).await;
+        sleep(RECONNECT_DELAY).await;
     }
 }
 
@@ -324,7 +324,7 @@ async fn deliver_and_look(
         drop(peer);
         drop(targets.enter_saying(MailPort::Pop3, number, &measure).await);
         drop(targets.enter_saying(MailPort::Pop3, number, &remove).await);
-        sleep(BREATH).await;
+        sleep(RECONNECT_DELAY).await;
     }
 }
 
@@ -362,20 +362,20 @@ async fn guess(targets: Rc<AttackTargets>, number: u32) -> io::Result<()> {
         if told.is_err() {
             targets.sent_away.set(targets.sent_away.get() + 1);
         }
-        sleep(BREATH).await;
+        sleep(RECONNECT_DELAY).await;
     }
     Ok(())
 }
 
 /// All attackers connect from one address.
 async fn one_source(targets: Rc<AttackTargets>, number: u32) -> io::Result<()> {
-    const SOURCE: u32 = 10_000;
+    const SOURCE_NUMBER: u32 = 10_000;
     in_turn(number).await;
     let port = if number.is_multiple_of(2) {
         MailPort::Smtp
     } else {
         MailPort::Pop3
     };
-    let mut peer = targets.enter_from(port, SOURCE).await?;
+    let mut peer = targets.enter_from(port, SOURCE_NUMBER).await?;
     peer.hear_all().await
 }

@@ -17,9 +17,10 @@ use crate::random::Random;
 use crate::wire::{ConnectOptions, DialogueError};
 use crate::workers::{self, RunResult, Worker};
 
-const BREATH: Duration = Duration::from_millis(100);
+/// Pause after a failure of the connection.
+const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 /// Messages whose commands are sent at once when pipelining.
-const WINDOW: usize = 32;
+const PIPELINE_DEPTH: usize = 32;
 
 /// The state that the connections of a run share.
 #[derive(Debug)]
@@ -81,7 +82,7 @@ async fn work(pop3_run: Arc<Pop3Run>, worker: Rc<Worker>, number: usize) {
             Err(broken) => {
                 worker.stats().fail(broken.stage, &broken.failure);
                 worker.fail();
-                tokio::time::sleep(BREATH).await;
+                tokio::time::sleep(RECONNECT_DELAY).await;
             }
         }
     }
@@ -105,7 +106,7 @@ async fn session(
         .time("connect", clock::now().duration_since(before));
     match pop3_run.args.mode {
         Mode::Poll | Mode::Stat if pop3_run.args.login.pipeline => {
-            glance_at_once(pop3_run, worker, &mut client, name).await?;
+            glance_pipelined(pop3_run, worker, &mut client, name).await?;
         }
         Mode::Poll | Mode::Stat => glance(pop3_run, worker, &mut client, name).await?,
         Mode::Retrieve | Mode::Drain => fetch(pop3_run, worker, &mut client, name).await?,
@@ -140,7 +141,7 @@ async fn glance(
 }
 
 /// Sends the whole session in one write, the cheapest possible session.
-async fn glance_at_once(
+async fn glance_pipelined(
     pop3_run: &Pop3Run,
     worker: &Worker,
     client: &mut Pop3Client,
@@ -177,7 +178,7 @@ async fn fetch(
     worker.stats().count("listed", listed.len() as u64);
     let (mut deleted, mut text) = (Vec::new(), Vec::new());
     let window = if pop3_run.args.login.pipeline {
-        WINDOW
+        PIPELINE_DEPTH
     } else {
         1
     };
@@ -221,7 +222,7 @@ async fn remove(
     let listed = client.list().await?;
     worker.stats().count("listed", listed.len() as u64);
     let window = if pop3_run.args.login.pipeline {
-        WINDOW
+        PIPELINE_DEPTH
     } else {
         1
     };

@@ -21,7 +21,7 @@ use crate::wire::{ConnectOptions, DialogueError};
 use crate::workers::{self, RunResult, Worker};
 
 /// Pause after a failure of the connection.
-const BREATH: Duration = Duration::from_millis(100);
+const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 /// The state that the connections of a run share.
 #[derive(Debug)]
@@ -165,7 +165,7 @@ impl Sender {
             }
             attempts_left -= 1;
             self.worker.stats().count("retries", 1);
-            tokio::time::sleep(BREATH).await;
+            tokio::time::sleep(RECONNECT_DELAY).await;
         }
     }
 
@@ -267,7 +267,7 @@ impl Sender {
                 Ok(client)
             }
             Err(failed_step) => {
-                tokio::time::sleep(BREATH).await;
+                tokio::time::sleep(RECONNECT_DELAY).await;
                 Err(not_sent(failed_step))
             }
         }

@@ -31,11 +31,11 @@ fn seeds() -> Vec<Vec<u8>> {
 }
 
 fn run(data: &[u8]) {
-    /// The longest message, with the longest name of a scheme.
-    const MOST: usize = 120;
+    /// Bytes of the longest error message, with the longest name of a scheme.
+    const MAX_ERROR_LENGTH: usize = 120;
     let text = String::from_utf8_lossy(data);
     if let Err(error) = imported_scheme(&text) {
-        assert!(error.to_string().len() <= MOST, "{error}");
+        assert!(error.to_string().len() <= MAX_ERROR_LENGTH, "{error}");
     }
     let password = marked_password(&text);
     assert!(password.is_none_or(|password| text.ends_with(password)));

@@ -35,7 +35,7 @@ pub(super) const TARGET: Target = Target {
 };
 
 /// Separates what the server sends at different times.
-const PAUSE: u8 = 0;
+const TURN_SEPARATOR: u8 = 0;
 
 /// Settings of the client, one bit each.
 mod setting {
@@ -55,7 +55,11 @@ fn seeds() -> Vec<Vec<u8>> {
         ];
         let set = bits.iter().filter(|(is_set, _)| *is_set);
         let settings: u8 = set.map(|(_, bit)| bit).sum();
-        [&[settings, 7], &transcript.turns().join(&PAUSE)[..]].concat()
+        [
+            &[settings, 7],
+            &transcript.turns().join(&TURN_SEPARATOR)[..],
+        ]
+        .concat()
     });
     seeds.collect()
 }
@@ -66,7 +70,7 @@ fn run(data: &[u8]) {
         return;
     };
     let mut session = TestSession::new(Session::new(options(*settings)), Reader::default());
-    for part in said.split(|&byte| byte == PAUSE) {
+    for part in said.split(|&byte| byte == TURN_SEPARATOR) {
         if session.rest == SessionState::Handshake {
             session.session.tls_started(tls());
             session.rest = SessionState::Peer(Moment::default());

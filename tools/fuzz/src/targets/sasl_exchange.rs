@@ -37,7 +37,7 @@ pub(super) const TARGET: Target = Target {
 };
 
 /// Separates the responses in the input; no mechanism uses this byte.
-const BETWEEN: u8 = 0x02;
+const RESPONSE_SEPARATOR: u8 = 0x02;
 
 /// The server's nonce, always the same, so that an example can be a complete exchange.
 const NONCE: &str = "nonce";
@@ -83,7 +83,7 @@ fn run(data: &[u8]) {
     };
     let mechanism = Mechanism::ALL[usize::from(*mechanism) % Mechanism::ALL.len()];
     let (mut exchange, _) = Exchange::begin(mechanism, &Offer::default(), channel);
-    for response in said.split(|&byte| byte == BETWEEN) {
+    for response in said.split(|&byte| byte == RESPONSE_SEPARATOR) {
         exchange = match exchange.respond(response) {
             SaslStep::Challenge(next, _) => next,
             SaslStep::Start(starting) => {

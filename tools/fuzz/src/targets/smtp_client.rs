@@ -53,7 +53,7 @@ pub(super) const TARGET: Target = Target {
 
 /// Separates what the server sends at different times. If it says more at once, a part of it comes
 /// before the client has asked.
-const PAUSE: u8 = 0;
+const TURN_SEPARATOR: u8 = 0;
 
 /// Settings of the client, one bit each.
 mod setting {
@@ -74,7 +74,7 @@ fn seeds() -> Vec<Vec<u8>> {
         ];
         let set = bits.iter().filter(|(is_set, _)| *is_set);
         let settings: u8 = set.map(|(_, bit)| bit).sum();
-        let turns = transcript.turns().join(&PAUSE);
+        let turns = transcript.turns().join(&TURN_SEPARATOR);
         for settings in [settings, settings | setting::MOODY] {
             seeds.push([&[settings, 7], &turns[..]].concat());
         }
@@ -90,7 +90,7 @@ fn run(data: &[u8]) {
     let mut random = Random::new(u64::from(*random));
     let world = ClientWorld::new(*settings, random.below(1000));
     let mut session = TestSession::new(Session::new(options(*settings)), world);
-    for part in said.split(|&byte| byte == PAUSE) {
+    for part in said.split(|&byte| byte == TURN_SEPARATOR) {
         if session.rest == SessionState::Handshake {
             session.session.tls_started(tls());
             session.rest = SessionState::Peer(Moment::default());

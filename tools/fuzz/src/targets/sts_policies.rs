@@ -36,13 +36,13 @@ fn seeds() -> Vec<Vec<u8>> {
 }
 
 fn run(data: &[u8]) {
-    /// The fields that every policy has, and the growth of names with other letters.
-    const MOST: usize = 80;
+    /// Bytes for the fields that every policy has, and for the growth of names with other letters.
+    const MAX_OVERHEAD: usize = 80;
     let text = String::from_utf8_lossy(data);
     let Ok(policy) = text.parse::<StsPolicy>() else {
         return;
     };
     let written = policy.to_string();
-    assert!(written.len() <= MOST + 8 * text.len(), "{written}");
+    assert!(written.len() <= MAX_OVERHEAD + 8 * text.len(), "{written}");
     assert_eq!(written.parse(), Ok(policy));
 }

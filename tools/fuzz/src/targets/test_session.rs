@@ -47,10 +47,10 @@ impl SessionState {
 }
 
 /// Steps after one input, at most; a session that needs more hangs.
-const STEPS: usize = 200_000;
+const MAX_STEPS: usize = 200_000;
 
 /// Bytes of output before a flush, at most, including the reply that exceeds the session's limit.
-const GATHERED: usize = 256 * 1024;
+const MAX_OUTPUT_SIZE: usize = 256 * 1024;
 
 impl<W: World> TestSession<W> {
     pub(super) fn new(session: W::Session, world: W) -> Self {
@@ -75,9 +75,9 @@ impl<W: World> TestSession<W> {
 
     pub(super) fn settle(&mut self) {
         let mut output = Vec::new();
-        for _ in 0..STEPS {
+        for _ in 0..MAX_STEPS {
             let step = self.session.next(&mut output);
-            assert!(output.len() <= GATHERED, "output is bounded");
+            assert!(output.len() <= MAX_OUTPUT_SIZE, "output is bounded");
             match step {
                 Step::Flush => self.sent.append(&mut output),
                 Step::Ask(question) => {

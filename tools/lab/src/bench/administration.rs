@@ -19,10 +19,10 @@ use super::people::{address, write_import};
 use super::place::{Place, free_ports};
 use super::report::{Table, median, write_json, write_section};
 
-const PATIENCE: Duration = Duration::from_mins(30);
+const RUN_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// How often each page is requested.
-const LOOKS: usize = 25;
+const REQUESTS_PER_PAGE: usize = 25;
 
 /// The size of the store.
 #[derive(Debug, Clone, Copy)]
@@ -141,7 +141,7 @@ fn measure(
              --connections 32 --idle-wait 60 --count {count}",
             size.accounts
         );
-        generator.deliver(&[service.target.smtp], &words, PATIENCE)
+        generator.deliver(&[service.target.smtp], &words, RUN_TIMEOUT)
     };
     let before = deliver(size.timed)?;
     deliver(size.messages - 2 * size.timed)?;
@@ -207,7 +207,7 @@ struct FullMailbox {
 
 /// The mailbox with the most messages among the first accounts.
 fn fullest(api: &HttpApi, size: StoreSize) -> Result<FullMailbox> {
-    let mut most: Option<(usize, FullMailbox)> = None;
+    let mut fullest: Option<(usize, FullMailbox)> = None;
     for n in 1..=size.first_accounts.min(100) {
         let address = address(n);
         let listed = api.get(&format!("/v1/mailboxes/{address}/messages"))?;
@@ -216,12 +216,15 @@ fn fullest(api: &HttpApi, size: StoreSize) -> Result<FullMailbox> {
         let Some(message) = listed.first().and_then(|first| first["id"].as_str()) else {
             continue;
         };
-        if most.as_ref().is_none_or(|(count, _)| listed.len() > *count) {
+        if fullest
+            .as_ref()
+            .is_none_or(|(count, _)| listed.len() > *count)
+        {
             let message = message.to_owned();
-            most = Some((listed.len(), FullMailbox { address, message }));
+            fullest = Some((listed.len(), FullMailbox { address, message }));
         }
     }
-    Ok(most.context("there is no mail")?.1)
+    Ok(fullest.context("there is no mail")?.1)
 }
 
 /// The HTTP API without TLS, with a connection for each request as on the command line.
@@ -263,10 +266,10 @@ impl HttpApi {
     fn time(&self, what: &'static str, path: &str) -> Result<PageTimes> {
         let mut page = PageTimes {
             what,
-            times: Vec::with_capacity(LOOKS),
+            times: Vec::with_capacity(REQUESTS_PER_PAGE),
             octets: 0,
         };
-        for _ in 0..LOOKS {
+        for _ in 0..REQUESTS_PER_PAGE {
             let begin = clock::now();
             page.octets = self.get(path)?.len();
             let took = clock::now().duration_since(begin);
@@ -296,7 +299,7 @@ fn lines(figures: &AdministrationResults) -> Vec<BudgetLine> {
     vec![
         line(budgets::IMPORT, figures.import.as_secs_f64()),
         line(budgets::LIST, pages.fold(0.0, f64::max)),
-        line(budgets::TRACE_LOOK, figures.trace.median()),
+        line(budgets::TRACE_LOOKUP, figures.trace.median()),
         line(
             budgets::FULL_CPU,
             cpu(&figures.after) / cpu(&figures.before).max(1e-9),

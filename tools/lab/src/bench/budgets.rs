@@ -277,7 +277,7 @@ pub(super) const SOAK_JOURNAL: Budget = Budget {
     half_way: None,
     decimals: 0,
 };
-pub(super) const SOAK_PAUSE: Budget = Budget {
+pub(super) const SOAK_MAX_LATENCY: Budget = Budget {
     what: "the longest that a delivery took",
     unit: "s",
     bound: Bound::AtMost,
@@ -359,7 +359,7 @@ pub(super) const LIST: Budget = Budget {
     half_way: None,
     decimals: 1,
 };
-pub(super) const TRACE_LOOK: Budget = Budget {
+pub(super) const TRACE_LOOKUP: Budget = Budget {
     what: "the trace of a message, by its id: median",
     unit: "ms",
     bound: Bound::AtMost,
@@ -457,7 +457,7 @@ pub(super) const MOVE_MEMORY: Budget = Budget {
     half_way: None,
     decimals: 1,
 };
-pub(super) const MOVE_AGAIN: Budget = Budget {
+pub(super) const MOVE_REPEATED_IMPORT: Budget = Budget {
     what: "an import that finds nothing new: mailboxes per minute, from the slower source",
     unit: "",
     bound: Bound::MoreThan,

@@ -17,10 +17,10 @@ use super::options::Options;
 use super::place::Place;
 use super::report::{Table, median, write_json, write_section};
 
-const FIVE: &str = "user{n}@example.org --users 5";
+const FIVE_USERS: &str = "user{n}@example.org --users 5";
 /// Other accounts for polling: no real mailbox has received ten thousand mails in the last minute.
-const OTHERS: &str = "user{n}@example.org --users 5 --first 6";
-const ALL: u32 = 10;
+const POLLED_USERS: &str = "user{n}@example.org --users 5 --first 6";
+const USER_COUNT: u32 = 10;
 /// As many threads as connections. They wait for the commit log. For two processors, the node's 128
 /// request threads are too many: each mail costs a quarter more.
 const THREADS: [&str; 4] = [
@@ -30,7 +30,7 @@ const THREADS: [&str; 4] = [
     "concurrent_writes: 32",
 ];
 /// Long enough for the background work after a start.
-const A_WHILE: Duration = Duration::from_secs(5);
+const WARM_UP_DELAY: Duration = Duration::from_secs(5);
 
 /// The amount of work.
 #[derive(Debug, Clone, Copy)]
@@ -125,7 +125,7 @@ impl CassandraSetup {
             ring,
             keyspace: "bench",
             centers: &["dc1"],
-            users: ALL,
+            users: USER_COUNT,
             smarthost: None,
         };
         let nodes = Nodes::install(place, site)?;
@@ -142,12 +142,12 @@ impl CassandraSetup {
         let service = services.pop().context("no server runs")?;
         let loads = self.loads(&service);
         say("polls before anything was removed");
-        let fresh = loads.poll(OTHERS, 1)?;
+        let fresh = loads.poll(POLLED_USERS, 1)?;
         say(&format!("{} s to warm up", workload.warm_up));
         let words = format!("--duration {}s", workload.warm_up);
-        loads.deliver(FIVE, &words)?;
-        loads.visit(FIVE, DRAIN)?;
-        loads.poll(OTHERS, workload.warm_up.div_ceil(10))?;
+        loads.deliver(FIVE_USERS, &words)?;
+        loads.visit(FIVE_USERS, DRAIN)?;
+        loads.poll(POLLED_USERS, workload.warm_up.div_ceil(10))?;
         let mut rounds = Vec::new();
         for number in 1..=workload.rounds {
             say(&format!("round {number} of {}", workload.rounds));
@@ -156,7 +156,7 @@ impl CassandraSetup {
         service.stop()?;
         say("memory");
         let service = self.nodes.start(0)?;
-        thread::sleep(A_WHILE);
+        thread::sleep(WARM_UP_DELAY);
         let idle = mebibytes(service.process.resident()?);
         let words = format!("--connections 1000 --size 10KiB --count {}", workload.crowd);
         let crowd = self.peak_of(&service, &words)?;
@@ -179,19 +179,19 @@ impl CassandraSetup {
         let loads = self.loads(service);
         service.process.forget_peak()?;
         let words = format!("--duration {}s", workload.seconds);
-        let accept = loads.deliver(FIVE, &words)?;
-        loads.visit(FIVE, DRAIN)?;
+        let accept = loads.deliver(FIVE_USERS, &words)?;
+        loads.visit(FIVE_USERS, DRAIN)?;
         let words = format!("--count {}", workload.drained);
-        loads.deliver(FIVE, &words)?;
-        let retrieve = loads.visit(FIVE, "--mode retrieve --pipeline --connections 5")?;
-        let drain = loads.visit(FIVE, DRAIN)?;
+        loads.deliver(FIVE_USERS, &words)?;
+        let retrieve = loads.visit(FIVE_USERS, "--mode retrieve --pipeline --connections 5")?;
+        let drain = loads.visit(FIVE_USERS, DRAIN)?;
         retrieve.expect("messages", workload.drained.into())?;
         drain.expect("removed", workload.drained.into())?;
         Ok(CassandraRound {
             accept,
             retrieve,
             drain,
-            poll: loads.poll(OTHERS, workload.seconds)?,
+            poll: loads.poll(POLLED_USERS, workload.seconds)?,
             peak: mebibytes(service.process.peak()?),
         })
     }
@@ -208,7 +208,7 @@ impl CassandraSetup {
     /// The peak memory of the server while it receives these mails.
     fn peak_of(&self, service: &RunningServer, words: &str) -> Result<f64> {
         service.process.forget_peak()?;
-        self.loads(service).deliver(FIVE, words)?;
+        self.loads(service).deliver(FIVE_USERS, words)?;
         Ok(mebibytes(service.process.peak()?))
     }
 }

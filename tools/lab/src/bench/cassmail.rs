@@ -17,7 +17,7 @@ use super::place::{Place, free_ports};
 use super::process::{Process, complete};
 
 /// Time limit for a start, a stop or a command: tables on six cold nodes take a minute.
-const PATIENCE: Duration = Duration::from_mins(5);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// An installation of cassmail, which can be started and stopped repeatedly on the same data.
 #[derive(Debug)]
@@ -139,7 +139,7 @@ impl Cassmail {
                     self.last_words()
                 );
             }
-            if clock::now().duration_since(begin) > PATIENCE {
+            if clock::now().duration_since(begin) > COMMAND_TIMEOUT {
                 bail!("cassmail did not greet; it said: {}", self.last_words());
             }
             thread::sleep(Duration::from_micros(500));
@@ -187,7 +187,7 @@ impl Cassmail {
     /// Runs another command of cassmail with this configuration.
     pub(super) fn run(&self, words: &[&str]) -> Result<()> {
         let name = format!("cassmail {}", words.join(" "));
-        complete(&name, self.command(words), &self.output, PATIENCE)
+        complete(&name, self.command(words), &self.output, COMMAND_TIMEOUT)
     }
 
     pub(super) fn command(&self, words: &[&str]) -> Command {
@@ -206,7 +206,7 @@ impl RunningServer {
     /// Stops the server in an orderly way.
     pub(super) fn stop(mut self) -> Result<()> {
         self.process.terminate()?;
-        let status = self.process.wait(PATIENCE)?;
+        let status = self.process.wait(COMMAND_TIMEOUT)?;
         if !status.success() {
             bail!("cassmail ended with {status}");
         }

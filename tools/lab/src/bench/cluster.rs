@@ -16,7 +16,7 @@ use super::smarthost::Smarthost;
 use crate::cassandra::{self, Node};
 
 /// Time limit for reading the metrics.
-const PATIENCE: Duration = Duration::from_secs(10);
+const METRICS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A Cassandra cluster. If it was started here, dropping it stops the cluster and removes the data;
 /// at the latest, the cluster stops with this process.
@@ -225,7 +225,7 @@ fn configured(nodes: &[Node], keyspace: &str, center: &str, readings: u16) -> St
 /// Requests a page; returns its body.
 fn get(port: u16, path: &str) -> Result<String> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).context("no readings")?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(METRICS_TIMEOUT))?;
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes())?;
     let mut answer = String::new();

@@ -22,12 +22,12 @@ use super::place::Place;
 use super::process::Process;
 use super::report::{Table, write_json, write_section};
 
-const PATIENCE: Duration = Duration::from_mins(5);
-/// 10 000 histories are more than a normal test run has.
-const PATIENCE_FOR_HISTORIES: Duration = Duration::from_hours(2);
+const RUN_TIMEOUT: Duration = Duration::from_mins(5);
+/// Time limit for 10 000 histories, which are more than a normal test run has.
+const HISTORIES_TIMEOUT: Duration = Duration::from_hours(2);
 /// Rounds after which all mail is removed, so that mailboxes stay small enough to be read
 /// completely after each round.
-const ROUNDS_OF_AN_EPOCH: u32 = 10;
+const ROUNDS_PER_EPOCH: u32 = 10;
 /// The smallest segments that the configuration allows, so that they are replaced and cleaned all
 /// the time.
 const SMALL_SEGMENTS: &str = "[store.embedded]\nsegment_size = \"16 MiB\"\n";
@@ -56,7 +56,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
             place.keep();
             return Err(error.context(format!("round {number}")));
         }
-        if number.is_multiple_of(ROUNDS_OF_AN_EPOCH) || number == rounds {
+        if number.is_multiple_of(ROUNDS_PER_EPOCH) || number == rounds {
             say(&format!("{number} of {rounds} rounds: {}", setup.sums()));
         }
     }
@@ -115,7 +115,7 @@ impl CrashSetup {
         self.kill_under_load(service, number)?;
         let service = self.start()?;
         self.verify(&service)?;
-        if !number.is_multiple_of(ROUNDS_OF_AN_EPOCH) && !is_last {
+        if !number.is_multiple_of(ROUNDS_PER_EPOCH) && !is_last {
             return self.kill(service);
         }
         let words = format!(
@@ -124,7 +124,7 @@ impl CrashSetup {
             self.ledger().display()
         );
         let pop3 = [service.target.pop3];
-        self.generator.visit(&pop3, &words, PATIENCE)?;
+        self.generator.visit(&pop3, &words, RUN_TIMEOUT)?;
         self.kill(service)?;
         let service = self.start()?;
         let found = self.verify(&service)?;
@@ -173,15 +173,15 @@ impl CrashSetup {
         let removing = self.generator.start_visits(&pop3, &words)?;
         thread::sleep(Duration::from_millis(self.random.between(50, 1000)));
         self.kill(service)?;
-        sending.stop(PATIENCE)?;
-        removing.stop(PATIENCE)?;
+        sending.stop(RUN_TIMEOUT)?;
+        removing.stop(RUN_TIMEOUT)?;
         Ok(())
     }
 
     fn verify(&self, service: &RunningServer) -> Result<Load> {
         let ledger = self.ledger();
         let pop3 = [service.target.pop3];
-        let found = self.generator.verify(&pop3, &ledger, PATIENCE)?;
+        let found = self.generator.verify(&pop3, &ledger, RUN_TIMEOUT)?;
         found.judge()?;
         Ok(found)
     }
@@ -234,7 +234,7 @@ fn simulate(place: &Place, histories: u32) -> Result<String> {
         place.path().join("compiler"),
     );
     let mut running = Process::start_apart("the histories", command, &output, &complaints)?;
-    let status = running.wait(PATIENCE_FOR_HISTORIES)?;
+    let status = running.wait(HISTORIES_TIMEOUT)?;
     let said = fs::read_to_string(&output).context("the histories said nothing")?;
     if !status.success() {
         let complaints = fs::read_to_string(&complaints).unwrap_or_default();

@@ -16,7 +16,7 @@ use super::place::{Place, free_ports};
 use super::postfix::OWNER;
 use super::process::Process;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const START_STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running Dovecot.
 #[derive(Debug)]
@@ -54,7 +54,7 @@ impl Dovecot {
         command.arg("-F").arg("-c").arg(&configuration);
         let output = folder.join("output");
         let mut process = Process::start("dovecot", command, &output)?;
-        let given_up = clock::now() + PATIENCE;
+        let given_up = clock::now() + START_STOP_TIMEOUT;
         while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
             if process.ended()?.is_some() || clock::now() > given_up {
                 let said = fs::read_to_string(&output).unwrap_or_default();
@@ -77,7 +77,7 @@ impl Drop for Dovecot {
     /// The master stops its helpers before itself.
     fn drop(&mut self) {
         let ended = self.process.terminate().and_then(|()| {
-            let ended = self.process.wait(PATIENCE);
+            let ended = self.process.wait(START_STOP_TIMEOUT);
             ended.context("dovecot was killed")
         });
         // The exit status does not matter.

@@ -88,9 +88,9 @@ impl Generator {
         &self,
         measured_ports: &[MeasuredPort],
         words: &str,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Load> {
-        self.start_delivery(measured_ports, words)?.load(patience)
+        self.start_delivery(measured_ports, words)?.load(timeout)
     }
 
     pub(super) fn start_delivery(
@@ -109,9 +109,9 @@ impl Generator {
         &self,
         measured_ports: &[MeasuredPort],
         words: &str,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Load> {
-        self.start_visits(measured_ports, words)?.load(patience)
+        self.start_visits(measured_ports, words)?.load(timeout)
     }
 
     pub(super) fn start_visits(
@@ -131,12 +131,12 @@ impl Generator {
         &self,
         measured_port: MeasuredPort,
         words: &str,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Load> {
         let mut command = self.command("mailbox", &[measured_port]);
         command.args(["--password", PASSWORD]);
         command.args(words.split_whitespace());
-        self.start(command)?.load(patience)
+        self.start(command)?.load(timeout)
     }
 
     /// Compares the mailboxes with a ledger. Lost or wrong mail is in the report, not an error.
@@ -144,12 +144,12 @@ impl Generator {
         &self,
         measured_ports: &[MeasuredPort],
         ledger: &Path,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Load> {
         let mut command = self.command("verify", measured_ports);
         command.args(["--password", PASSWORD, "--pipeline", "--ledger"]);
         command.arg(ledger);
-        self.start(command)?.report(patience)
+        self.start(command)?.report(timeout)
     }
 
     /// The same with several ledgers; waits for mail that may still arrive.
@@ -157,14 +157,14 @@ impl Generator {
         &self,
         measured_port: MeasuredPort,
         ledgers: &[PathBuf],
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Load> {
         let mut command = self.command("verify", &[measured_port]);
         command.args(["--password", PASSWORD, "--pipeline", "--wait", "90s"]);
         for ledger in ledgers {
             command.arg("--ledger").arg(ledger);
         }
-        self.start(command)?.report(patience)
+        self.start(command)?.report(timeout)
     }
 
     fn command(&self, what: &str, measured_ports: &[MeasuredPort]) -> Command {
@@ -195,8 +195,8 @@ fn watch(command: &mut Command, measured_ports: &[MeasuredPort]) {
 
 impl RunningLoad {
     /// Waits for the report of a run that has to succeed.
-    pub(super) fn load(mut self, patience: Duration) -> Result<Load> {
-        let status = self.process.wait(patience)?;
+    pub(super) fn load(mut self, timeout: Duration) -> Result<Load> {
+        let status = self.process.wait(timeout)?;
         let load = self.read();
         if !status.success() {
             let errors = load.map(|load| load.0["errors"].to_string());
@@ -206,23 +206,23 @@ impl RunningLoad {
     }
 
     /// Waits for a report, also of a failed run.
-    pub(super) fn report(mut self, patience: Duration) -> Result<Load> {
-        let status = self.process.wait(patience)?;
+    pub(super) fn report(mut self, timeout: Duration) -> Result<Load> {
+        let status = self.process.wait(timeout)?;
         self.read()
             .with_context(|| format!("it ended with {status}"))
     }
 
     /// Stops the run after its current work, and returns its report, also if it failed.
-    pub(super) fn finish(mut self, patience: Duration) -> Result<Load> {
+    pub(super) fn finish(mut self, timeout: Duration) -> Result<Load> {
         self.process.terminate()?;
-        self.report(patience)
+        self.report(timeout)
     }
 
     /// Stops the run after its current work, and ignores its result. On a busy machine the signal
     /// may arrive before the program handles signals; then it has not begun.
-    pub(super) fn stop(mut self, patience: Duration) -> Result<()> {
+    pub(super) fn stop(mut self, timeout: Duration) -> Result<()> {
         self.process.terminate()?;
-        let status = self.process.wait(patience)?;
+        let status = self.process.wait(timeout)?;
         if status.signal() == Some(Signal::TERM.as_raw()) {
             return Ok(());
         }

@@ -21,7 +21,7 @@ use super::place::{Place, free_ports};
 use super::process::Process;
 use super::report::{Table, write_json, write_section};
 
-const PATIENCE: Duration = Duration::from_mins(20);
+const ATTACK_TIMEOUT: Duration = Duration::from_mins(20);
 
 /// Runs all attacks, prints the tables, and fails if a budget is missed.
 pub(super) fn run(options: &Options, exempt: Exempt) -> Result<()> {
@@ -92,7 +92,7 @@ fn play(place: &Place, exempt: Exempt, seconds: u32, strength: u32) -> Result<Va
         .arg(&report);
     // Failures are in the report, and are evaluated there.
     let mut playing = Process::start("the attackers", command, &place.path().join("played"))?;
-    playing.wait(PATIENCE)?;
+    playing.wait(ATTACK_TIMEOUT)?;
     let said = fs::read_to_string(&report).context("the attackers left no report")?;
     service.stop()?;
     serde_json::from_str(&said).context("the report of the attackers")
@@ -103,7 +103,7 @@ fn scenes(report: &Value) -> &[Value] {
 }
 
 fn verdicts(report: &Value) -> Vec<BudgetLine> {
-    let most = |figure: &dyn Fn(&Value) -> Option<f64>| {
+    let max_of = |figure: &dyn Fn(&Value) -> Option<f64>| {
         let figures = scenes(report).iter().map(figure);
         figures
             .collect::<Option<Vec<f64>>>()
@@ -120,11 +120,11 @@ fn verdicts(report: &Value) -> Vec<BudgetLine> {
     vec![
         line(
             budgets::HOSTILE_SLOWEST,
-            most(&|scene| scene["neighbour"]["slowest_ms"].as_f64()),
+            max_of(&|scene| scene["neighbour"]["slowest_ms"].as_f64()),
         ),
         line(
             budgets::HOSTILE_FAILED,
-            most(&|scene| scene["neighbour"]["failures"].as_f64()),
+            max_of(&|scene| scene["neighbour"]["failures"].as_f64()),
         ),
         line(
             budgets::HOSTILE_IDLE_MEMORY,
@@ -132,7 +132,7 @@ fn verdicts(report: &Value) -> Vec<BudgetLine> {
         ),
         line(
             budgets::HOSTILE_MEMORY,
-            most(&|scene| scene["peak"]["memory_mib"].as_f64()),
+            max_of(&|scene| scene["peak"]["memory_mib"].as_f64()),
         ),
         line(
             budgets::HOSTILE_RETURN,
@@ -143,7 +143,7 @@ fn verdicts(report: &Value) -> Vec<BudgetLine> {
         ),
         line(
             budgets::HOSTILE_LEFT,
-            most(&|scene| {
+            max_of(&|scene| {
                 scene["settled"]
                     .as_bool()
                     .map(|settled| f64::from(!settled))

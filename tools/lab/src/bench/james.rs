@@ -18,11 +18,11 @@ use super::place::Place;
 use super::process::cpu_of;
 use super::report::{Table, write_json, write_section};
 
-const PATIENCE: Duration = Duration::from_mins(30);
-const USERS: u32 = 80;
+const RUN_TIMEOUT: Duration = Duration::from_mins(30);
+const USER_COUNT: u32 = 80;
 /// The data centers of the servers, in their order.
 const CENTERS: [&str; 4] = ["dc1", "dc1", "dc2", "dc2"];
-const IN_FIRST: usize = 2;
+const SERVERS_IN_FIRST_CENTER: usize = 2;
 /// Rates that are tried to find the limit of this machine, in mails per second.
 const RATES: [u32; 5] = [20, 40, 60, 80, 100];
 
@@ -132,7 +132,7 @@ impl JamesSetup {
             ring,
             keyspace: "bench",
             centers: &CENTERS,
-            users: USERS,
+            users: USER_COUNT,
             smarthost: None,
         };
         let nodes = Nodes::install(place, site)?;
@@ -195,18 +195,18 @@ impl JamesSetup {
     }
 
     fn send(&self, words: &str) -> Result<Load> {
-        let words = format!("--to user{{n}}@example.org --users {USERS} --size 10KiB {words}");
+        let words = format!("--to user{{n}}@example.org --users {USER_COUNT} --size 10KiB {words}");
         let words = self.watched(&words);
         let measured_ports = self.measured_ports(|service| service.target.smtp);
         self.generator
             .start_delivery(&measured_ports, &words)?
-            .report(PATIENCE)
+            .report(RUN_TIMEOUT)
     }
 
     /// STAT of all mailboxes, by the servers of the first and then of the second data center.
     fn list(&self) -> Result<Vec<Load>> {
         let measured_ports = self.measured_ports(|service| service.target.pop3);
-        let (first, second) = measured_ports.split_at(IN_FIRST);
+        let (first, second) = measured_ports.split_at(SERVERS_IN_FIRST_CENTER);
         [first, second]
             .iter()
             .map(|measured_ports| self.visit(measured_ports, "--mode stat --connections 8"))
@@ -220,11 +220,11 @@ impl JamesSetup {
     }
 
     fn visit(&self, measured_ports: &[MeasuredPort], words: &str) -> Result<Load> {
-        let words = format!("--login user{{n}}@example.org --users {USERS} {words}");
+        let words = format!("--login user{{n}}@example.org --users {USER_COUNT} {words}");
         let words = self.watched(&words);
         self.generator
             .start_visits(measured_ports, &words)?
-            .report(PATIENCE)
+            .report(RUN_TIMEOUT)
     }
 
     /// Counts the CPU time of Cassandra as that of the server, too.

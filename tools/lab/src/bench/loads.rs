@@ -12,7 +12,7 @@ use super::generator::{Generator, Load, MeasuredPort};
 use super::process::written_by;
 
 /// Time limit for a single run.
-const PATIENCE: Duration = Duration::from_mins(10);
+const RUN_TIMEOUT: Duration = Duration::from_mins(10);
 
 const REQUESTS: &str = "cassmail_store_requests_total";
 
@@ -49,7 +49,7 @@ impl Loads<'_> {
         let words = format!("--to {users} --size 10KiB --connections 32 {words}");
         let measured_ports = self.measured_ports(|service| service.target.smtp);
         self.cost_of(&words, |words| {
-            self.generator.deliver(&measured_ports, words, PATIENCE)
+            self.generator.deliver(&measured_ports, words, RUN_TIMEOUT)
         })
     }
 
@@ -57,7 +57,7 @@ impl Loads<'_> {
         let words = format!("--login {users} {words}");
         let measured_ports = self.measured_ports(|service| service.target.pop3);
         self.cost_of(&words, |words| {
-            self.generator.visit(&measured_ports, words, PATIENCE)
+            self.generator.visit(&measured_ports, words, RUN_TIMEOUT)
         })
     }
 

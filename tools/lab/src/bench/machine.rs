@@ -14,7 +14,7 @@ use super::clock;
 use super::report::Table;
 
 /// The number of measured flushes.
-const FLUSHES: usize = 200;
+const FLUSH_COUNT: usize = 200;
 
 /// The relevant properties of a machine.
 #[derive(Debug, Clone)]
@@ -146,8 +146,8 @@ fn busy_processors() -> f64 {
 
 /// The busy time of all processors together, since the start of the machine.
 pub(super) fn busy() -> Duration {
-    const MILLISECONDS_OF_A_TICK: u64 = 10;
-    Duration::from_millis(busy_ticks(&read("/proc/stat")) * MILLISECONDS_OF_A_TICK)
+    const MILLISECONDS_PER_TICK: u64 = 10;
+    Duration::from_millis(busy_ticks(&read("/proc/stat")) * MILLISECONDS_PER_TICK)
 }
 
 /// All ticks except idle time, waiting for disks and what is counted twice. proc(5).
@@ -166,8 +166,8 @@ fn busy_ticks(stat: &str) -> u64 {
 fn time_flushes(folder: &Path) -> Result<(Duration, Duration)> {
     let path = folder.join("flushes");
     let mut file = File::create(&path).context("cannot write to the folder")?;
-    let mut times = Vec::with_capacity(FLUSHES);
-    for _ in 0..FLUSHES {
+    let mut times = Vec::with_capacity(FLUSH_COUNT);
+    for _ in 0..FLUSH_COUNT {
         file.seek(SeekFrom::Start(0))?;
         let begin = clock::now();
         file.write_all(&[7; 4096])?;
@@ -176,7 +176,7 @@ fn time_flushes(folder: &Path) -> Result<(Duration, Duration)> {
     }
     fs::remove_file(path)?;
     times.sort_unstable();
-    let at = |hundredth: usize| times.get(FLUSHES * hundredth / 100).copied();
+    let at = |hundredth: usize| times.get(FLUSH_COUNT * hundredth / 100).copied();
     Ok((at(50).unwrap_or_default(), at(99).unwrap_or_default()))
 }
 

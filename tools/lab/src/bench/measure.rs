@@ -11,12 +11,12 @@ use super::cassmail::{Cassmail, RunningServer};
 use super::generator::{Generator, Load, Target};
 
 /// Time limit for a single run.
-const PATIENCE: Duration = Duration::from_mins(5);
+const RUN_TIMEOUT: Duration = Duration::from_mins(5);
 /// A large mailbox, which only cassmail has.
 pub(super) const LARGE: &str = "large@example.org";
-const FIVE: &str = "user{n}@example.org --users 5";
+const FIVE_USERS: &str = "user{n}@example.org --users 5";
 /// Long enough for background work after a start or a load, and for work that runs every second.
-const A_WHILE: Duration = Duration::from_secs(3);
+const BACKGROUND_WORK_DELAY: Duration = Duration::from_secs(3);
 const MEBIBYTE: f64 = 1_048_576.0;
 
 /// The amount of work.
@@ -64,12 +64,13 @@ pub(super) fn round(
     workload: &ComparisonWorkload,
 ) -> Result<ServerRound> {
     let deliver = |words: &str| {
-        let words = format!("--to {FIVE} --size 10KiB --connections 32 --idle-wait 60 {words}");
-        generator.deliver(&[target.smtp], &words, PATIENCE)
+        let words =
+            format!("--to {FIVE_USERS} --size 10KiB --connections 32 --idle-wait 60 {words}");
+        generator.deliver(&[target.smtp], &words, RUN_TIMEOUT)
     };
     let visit = |words: &str| {
-        let words = format!("--login {FIVE} {words}");
-        generator.visit(&[target.pop3], &words, PATIENCE)
+        let words = format!("--login {FIVE_USERS} {words}");
+        generator.visit(&[target.pop3], &words, RUN_TIMEOUT)
     };
     // A first delivery, so that processes that are started once and pages that are read once do not
     // count.
@@ -98,11 +99,12 @@ pub(super) fn poll(
     workload: &ComparisonWorkload,
 ) -> Result<Load> {
     let visit = |words: &str| {
-        let words = format!("--login {FIVE} {words}");
-        generator.visit(&[target.pop3], &words, PATIENCE)
+        let words = format!("--login {FIVE_USERS} {words}");
+        generator.visit(&[target.pop3], &words, RUN_TIMEOUT)
     };
-    let words = format!("--to {FIVE} --size 10KiB --connections 32 --idle-wait 60 --count 500");
-    generator.deliver(&[target.smtp], &words, PATIENCE)?;
+    let words =
+        format!("--to {FIVE_USERS} --size 10KiB --connections 32 --idle-wait 60 --count 500");
+    generator.deliver(&[target.smtp], &words, RUN_TIMEOUT)?;
     // Only the first login of an account computes a hash.
     visit("--mode poll --connections 5 --count 100")?;
     let poll = visit(&format!(
@@ -131,7 +133,7 @@ pub(super) fn alone(
     fresh: Load,
     workload: &ComparisonWorkload,
 ) -> Result<CassmailOnly> {
-    thread::sleep(A_WHILE);
+    thread::sleep(BACKGROUND_WORK_DELAY);
     let used = mebibytes(service.process.resident()?);
 
     say("a large mailbox");
@@ -139,9 +141,9 @@ pub(super) fn alone(
         "--to {LARGE} --size 1KiB --connections 32 --count {}",
         workload.large
     );
-    generator.deliver(&[service.target.smtp], &words, PATIENCE)?;
+    generator.deliver(&[service.target.smtp], &words, RUN_TIMEOUT)?;
     let words = format!("--login {LARGE} --repeat 21");
-    let large = generator.open(service.target.pop3, &words, PATIENCE)?;
+    let large = generator.open(service.target.pop3, &words, RUN_TIMEOUT)?;
     let all = u64::from(workload.large) * large.count("sessions");
     expect("listed", large.count("listed"), all)?;
 
@@ -153,14 +155,14 @@ pub(super) fn alone(
         service = cassmail.start()?;
         starts.push(service.started_in);
     }
-    thread::sleep(A_WHILE);
+    thread::sleep(BACKGROUND_WORK_DELAY);
     let idle = mebibytes(service.process.resident()?);
 
-    let words = format!("--to {FIVE} --size 10KiB --connections 1000 --count 20000");
+    let words = format!("--to {FIVE_USERS} --size 10KiB --connections 1000 --count 20000");
     let (crowd, crowd_load) = peak_of(generator, &service, &words)?;
     service.stop()?;
     let service = cassmail.start()?;
-    let words = format!("--to {FIVE} --size 25MB --connections 32 --count 32");
+    let words = format!("--to {FIVE_USERS} --size 25MB --connections 32 --count 32");
     let (receiving, receiving_load) = peak_of(generator, &service, &words)?;
     service.stop()?;
     Ok(CassmailOnly {
@@ -179,7 +181,7 @@ pub(super) fn alone(
 /// The peak memory of the server while it receives these mails.
 fn peak_of(generator: &Generator, service: &RunningServer, words: &str) -> Result<(f64, Load)> {
     service.process.forget_peak()?;
-    let load = generator.deliver(&[service.target.smtp], words, PATIENCE)?;
+    let load = generator.deliver(&[service.target.smtp], words, RUN_TIMEOUT)?;
     Ok((mebibytes(service.process.peak()?), load))
 }
 

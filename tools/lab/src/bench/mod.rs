@@ -41,22 +41,22 @@ pub(crate) use report::write_section;
 
 /// Measures the budgets of the embedded store.
 pub(crate) fn embedded(words: &[&str]) -> Result<()> {
-    embedded::run(&Options::parse(words)?.at_most(1)?)
+    embedded::run(&Options::parse(words)?.limit_numbers(1)?)
 }
 
 /// Measures the budgets of the store on Cassandra.
 pub(crate) fn cassandra(words: &[&str]) -> Result<()> {
-    cassandra::run(&Options::parse(words)?.at_most(1)?)
+    cassandra::run(&Options::parse(words)?.limit_numbers(1)?)
 }
 
 /// Measures mail to other servers.
 pub(crate) fn outbound(words: &[&str]) -> Result<()> {
-    outbound::run(&Options::parse(words)?.at_most(1)?)
+    outbound::run(&Options::parse(words)?.limit_numbers(1)?)
 }
 
 /// Measures a move from another server.
 pub(crate) fn moving(words: &[&str]) -> Result<()> {
-    moving::run(&Options::parse(words)?.at_most(0)?)
+    moving::run(&Options::parse(words)?.limit_numbers(0)?)
 }
 
 /// Attacks a server.
@@ -71,53 +71,53 @@ pub(crate) fn hostile(words: &[&str]) -> Result<()> {
         .filter(|word| **word != "--exempt")
         .copied()
         .collect();
-    hostile::run(&Options::parse(&others)?.at_most(1)?, exempt)
+    hostile::run(&Options::parse(&others)?.limit_numbers(1)?, exempt)
 }
 
 /// Tests a cluster under faults.
 pub(crate) fn faults(words: &[&str]) -> Result<()> {
     let (names, others): (Vec<&str>, Vec<&str>) =
         words.iter().partition(|word| faults::is_name(word));
-    faults::run(&Options::parse(&others)?.at_most(0)?, &names)
+    faults::run(&Options::parse(&others)?.limit_numbers(0)?, &names)
 }
 
 /// Ten days of a mailbox that is emptied every hour.
 pub(crate) fn tombstones(words: &[&str]) -> Result<()> {
-    tombstones::run(&Options::parse(words)?.at_most(2)?)
+    tombstones::run(&Options::parse(words)?.limit_numbers(2)?)
 }
 
 /// Measures how much a scrub reads.
 pub(crate) fn scrub(words: &[&str]) -> Result<()> {
-    scrub::run(&Options::parse(words)?.at_most(1)?)
+    scrub::run(&Options::parse(words)?.limit_numbers(1)?)
 }
 
 /// The experiment of Apache James.
 pub(crate) fn james(words: &[&str]) -> Result<()> {
-    james::run(&Options::parse(words)?.at_most(1)?)
+    james::run(&Options::parse(words)?.limit_numbers(1)?)
 }
 
 /// Measures how long an administrator waits in a large store.
 pub(crate) fn administration(words: &[&str]) -> Result<()> {
-    administration::run(&Options::parse(words)?.at_most(0)?)
+    administration::run(&Options::parse(words)?.limit_numbers(0)?)
 }
 
 /// Measures which settings of Cassandra matter, how cost grows, and how little code the store
 /// needs.
 pub(crate) fn tuning(words: &[&str]) -> Result<()> {
-    tuning::run(&Options::parse(words)?.at_most(0)?)
+    tuning::run(&Options::parse(words)?.limit_numbers(0)?)
 }
 
 /// Full load on a large index.
 pub(crate) fn soak(words: &[&str]) -> Result<()> {
-    soak::run(&Options::parse(words)?.at_most(1)?)
+    soak::run(&Options::parse(words)?.limit_numbers(1)?)
 }
 
 /// Measures the cost of the message trace.
 pub(crate) fn trace(words: &[&str]) -> Result<()> {
-    trace::run(&Options::parse(words)?.at_most(1)?)
+    trace::run(&Options::parse(words)?.limit_numbers(1)?)
 }
 
 /// The long versions of the crash tests.
 pub(crate) fn crash(words: &[&str]) -> Result<()> {
-    crash::run(&Options::parse(words)?.at_most(2)?)
+    crash::run(&Options::parse(words)?.limit_numbers(2)?)
 }

@@ -109,7 +109,7 @@ impl Options {
     }
 
     /// Fails if there are more numbers than the command uses.
-    pub(super) fn at_most(self, numbers: usize) -> Result<Self> {
+    pub(super) fn limit_numbers(self, numbers: usize) -> Result<Self> {
         match self.numbers.get(numbers) {
             Some(number) => bail!("unknown argument: {number}"),
             None => Ok(self),
@@ -138,7 +138,7 @@ mod tests {
         assert_eq!(options.number(2, 7), 7);
         assert_eq!(options.folder.as_os_str(), "/x");
         assert!(!options.peers);
-        assert!(options.at_most(1).is_err());
+        assert!(options.limit_numbers(1).is_err());
     }
 
     #[test]

@@ -20,8 +20,8 @@ use super::receiver::{Arrivals, Manners, Receiver};
 use super::report::{Table, median, write_json, write_section};
 use super::smarthost::{self, Smarthost};
 
-const PATIENCE: Duration = Duration::from_mins(10);
-const FIVE: &str = "user{n}@example.org --users 5";
+const RUN_TIMEOUT: Duration = Duration::from_mins(10);
+const FIVE_USERS: &str = "user{n}@example.org --users 5";
 
 /// Mail for other servers is accepted and not sent.
 const HOLD: (&str, &str) = ("CASSMAIL_OUTBOUND__MODE", "hold");
@@ -109,14 +109,14 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let place = Place::prepare_built(&options.folder, options.build())?;
     let machine = MachineInfo::look(place.path())?;
     machine.say_doubts();
-    let bench = Bench {
+    let benchmark = RelayBenchmark {
         generator: Generator::new(&place)?,
         receiver: Receiver::start(Manners::Obliging)?,
         place: &place,
         workload,
     };
     let certificate = Certificate::create(place.path())?;
-    let next = bench.receiver.port();
+    let next = benchmark.receiver.port();
     let relaying = RelayInstallation::create(&place, "relaying", next, &certificate, options)?;
     let server = relaying.cassmail.start_first()?;
     let peer = options
@@ -124,13 +124,13 @@ pub(super) fn run(options: &Options) -> Result<()> {
         .then(|| RelayPeer::start(&place, next, &certificate));
     let peer = peer.flatten();
     let version = peer.as_ref().map(|peer| peer.version.clone());
-    let (cassmail, postfix) = bench.relay_all(&relaying.relay(&server), peer.as_ref())?;
+    let (cassmail, postfix) = benchmark.relay_all(&relaying.relay(&server), peer.as_ref())?;
     drop(peer);
     server.stop()?;
     // No server listens there, so all mail for other servers waits.
     let [closed] = free_ports()?;
     let install = |name| RelayInstallation::create(&place, name, closed, &certificate, options);
-    let local = bench.deliver_all(&install("empty")?, &install("full")?)?;
+    let local = benchmark.deliver_all(&install("empty")?, &install("full")?)?;
 
     let figures = OutboundResults {
         cassmail,
@@ -195,14 +195,14 @@ impl RelayInstallation {
 }
 
 /// The common parts of all measurements.
-struct Bench<'a> {
+struct RelayBenchmark<'a> {
     generator: Generator,
     receiver: Receiver,
     place: &'a Place,
     workload: RelayWorkload,
 }
 
-impl Bench<'_> {
+impl RelayBenchmark<'_> {
     /// Both servers relay in turns, so that other work of the machine affects both.
     fn relay_all(
         &self,
@@ -247,7 +247,7 @@ impl Bench<'_> {
     /// Sends mail for another server, and waits until it is there.
     fn send(&self, relay: &Relay, words: &str) -> Result<(Load, Arrivals)> {
         let load = self.submit(relay, words)?;
-        let arrivals = self.receiver.take(load.count("mails"), PATIENCE)?;
+        let arrivals = self.receiver.take(load.count("mails"), RUN_TIMEOUT)?;
         Ok((load, arrivals))
     }
 
@@ -256,7 +256,7 @@ impl Bench<'_> {
             "--to ann@far.example --size 10KiB --idle-wait 300 {} {words}",
             relay.login
         );
-        self.generator.deliver(&[relay.port], &words, PATIENCE)
+        self.generator.deliver(&[relay.port], &words, RUN_TIMEOUT)
     }
 
     /// Local deliveries, to a server with an empty queue and to one whose queue is full.
@@ -284,7 +284,7 @@ impl Bench<'_> {
         let (empty, full) = (empty.cassmail.start()?, full.cassmail.start()?);
         let rounds = (1..=self.workload.rounds).map(|number| {
             say(&format!("round {number}: local deliveries to both at once"));
-            self.deliver_at_once(&empty, &full)
+            self.deliver_concurrently(&empty, &full)
         });
         let rounds = rounds.collect::<Result<_>>()?;
         let memory = mebibytes(&full)? - mebibytes(&empty)?;
@@ -318,26 +318,30 @@ impl Bench<'_> {
     /// The mail stays: while it was removed, the server would put off the entries that are due.
     fn deliver_after_start(&self, installation: &RelayInstallation) -> Result<Load> {
         let server = installation.cassmail.start()?;
-        let load = self.start_deliveries(&server, "")?.load(PATIENCE)?;
+        let load = self.start_deliveries(&server, "")?.load(RUN_TIMEOUT)?;
         server.stop()?;
         Ok(load)
     }
 
     /// Both servers have the same processors at the same moments, so their CPU times can be
     /// compared on a machine whose speed changes.
-    fn deliver_at_once(&self, empty: &RunningServer, full: &RunningServer) -> Result<LocalRound> {
+    fn deliver_concurrently(
+        &self,
+        empty: &RunningServer,
+        full: &RunningServer,
+    ) -> Result<LocalRound> {
         let until_idle = "--idle-wait 60";
         let to_empty = self.start_deliveries(empty, until_idle)?;
         let to_full = self.start_deliveries(full, until_idle)?;
         Ok(LocalRound {
-            empty: to_empty.load(PATIENCE)?,
-            waiting: to_full.load(PATIENCE)?,
+            empty: to_empty.load(RUN_TIMEOUT)?,
+            waiting: to_full.load(RUN_TIMEOUT)?,
         })
     }
 
     fn start_deliveries(&self, server: &RunningServer, more: &str) -> Result<RunningLoad> {
         let words = format!(
-            "--to {FIVE} --size 10KiB --connections 32 --duration {}s {more}",
+            "--to {FIVE_USERS} --size 10KiB --connections 32 --duration {}s {more}",
             self.workload.seconds
         );
         self.generator.start_delivery(&[server.target.smtp], &words)

@@ -22,7 +22,7 @@ use super::generator::{MeasuredPort, USERS};
 use super::place::{Place, free_ports};
 use super::process::{Process, complete};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const START_STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The user ID that owns the mail. No user of the system has it.
 pub(super) const OWNER: u32 = 53_210;
@@ -101,7 +101,7 @@ impl Postfix {
     }
 
     fn wait_until_ready(&mut self) -> Result<()> {
-        let given_up = clock::now() + PATIENCE;
+        let given_up = clock::now() + START_STOP_TIMEOUT;
         while !greets(self.port) {
             if self.process.ended()?.is_some() || clock::now() > given_up {
                 let said = fs::read_to_string(&self.output).unwrap_or_default();
@@ -120,8 +120,8 @@ impl Drop for Postfix {
         let mut command = Command::new("postfix");
         command.arg("-c").arg(&self.configuration).arg("stop");
         // If this fails, the process is killed below, and its helpers end without it.
-        let _: Result<()> = complete("postfix stop", command, &self.output, PATIENCE);
-        let _: Result<_> = self.process.wait(PATIENCE);
+        let _: Result<()> = complete("postfix stop", command, &self.output, START_STOP_TIMEOUT);
+        let _: Result<_> = self.process.wait(START_STOP_TIMEOUT);
     }
 }
 

@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::clock;
 
 /// How often a process is checked for its end.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A child process. Dropping it kills it.
 #[derive(Debug)]
@@ -65,17 +65,17 @@ impl Process {
     }
 
     /// Waits for its end, and kills it at the time limit.
-    pub(super) fn wait(&mut self, patience: Duration) -> Result<ExitStatus> {
-        let given_up = clock::now() + patience;
+    pub(super) fn wait(&mut self, timeout: Duration) -> Result<ExitStatus> {
+        let given_up = clock::now() + timeout;
         loop {
             if let Some(status) = self.ended()? {
                 return Ok(status);
             }
             if clock::now() >= given_up {
                 self.kill()?;
-                bail!("{} did not end within {patience:?}", self.name);
+                bail!("{} did not end within {timeout:?}", self.name);
             }
-            thread::sleep(LOOK_EVERY);
+            thread::sleep(POLL_INTERVAL);
         }
     }
 
@@ -177,14 +177,14 @@ pub(super) fn written_by(process: u32) -> Result<u64> {
 
 /// User and system time; /proc counts hundredths of a second.
 fn cpu_in(stat: &str) -> Option<Duration> {
-    const MILLISECONDS_OF_A_TICK: u64 = 10;
+    const MILLISECONDS_PER_TICK: u64 = 10;
     // The second field is a name, which may have spaces and brackets; utime is the 14th.
     let (_, fields) = stat.rsplit_once(')')?;
     let mut fields = fields.split_ascii_whitespace().skip(11);
     let user: u64 = fields.next()?.parse().ok()?;
     let system: u64 = fields.next()?.parse().ok()?;
     Some(Duration::from_millis(
-        (user + system) * MILLISECONDS_OF_A_TICK,
+        (user + system) * MILLISECONDS_PER_TICK,
     ))
 }
 
@@ -198,9 +198,9 @@ pub(super) fn complete(
     name: &str,
     command: Command,
     output: &Path,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<()> {
-    let status = Process::start(name, command, output)?.wait(patience)?;
+    let status = Process::start(name, command, output)?.wait(timeout)?;
     expect_success(name, status, output)
 }
 
@@ -218,7 +218,7 @@ pub(super) fn complete_measured(
     name: &str,
     command: Command,
     output: &Path,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<ProgramCost> {
     let begin = clock::now();
     let mut process = Process::start(name, command, output)?;
@@ -230,11 +230,11 @@ pub(super) fn complete_measured(
         if let Some(status) = process.ended()? {
             break status;
         }
-        if clock::now().duration_since(begin) >= patience {
+        if clock::now().duration_since(begin) >= timeout {
             process.kill()?;
-            bail!("{name} did not end within {patience:?}");
+            bail!("{name} did not end within {timeout:?}");
         }
-        thread::sleep(LOOK_EVERY);
+        thread::sleep(POLL_INTERVAL);
     };
     let took = clock::now().duration_since(begin);
     expect_success(name, status, output)?;

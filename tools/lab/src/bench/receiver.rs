@@ -94,8 +94,8 @@ impl Receiver {
     }
 
     /// Waits until this number of messages have arrived, and forgets them.
-    pub(super) fn take(&self, count: u64, patience: Duration) -> Result<Arrivals> {
-        let given_up = clock::now() + patience;
+    pub(super) fn take(&self, count: u64, timeout: Duration) -> Result<Arrivals> {
+        let given_up = clock::now() + timeout;
         loop {
             let mut state = self.shared.state();
             if state.arrivals.len() as u64 >= count {

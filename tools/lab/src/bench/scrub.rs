@@ -16,7 +16,7 @@ use super::place::{Build, Place};
 use super::process::Process;
 use super::report::{write_json, write_section};
 
-const PATIENCE: Duration = Duration::from_hours(2);
+const RUN_TIMEOUT: Duration = Duration::from_hours(2);
 
 /// The program creates a keyspace of its own, with one replica, and writes messages of past and
 /// coming days: Cassandra would refuse both.
@@ -72,7 +72,7 @@ fn live(place: &Place, ring: &Ring, messages: u32) -> Result<(Value, Value)> {
     command.args([&node.address.to_string(), "bench", &messages.to_string()]);
     let (output, complaints) = (place.path().join("scrub"), place.path().join("complaints"));
     let mut running = Process::start_apart("scrubbed", command, &output, &complaints)?;
-    let status = running.wait(PATIENCE)?;
+    let status = running.wait(RUN_TIMEOUT)?;
     if !status.success() {
         let said = fs::read_to_string(&complaints).unwrap_or_default();
         bail!("the scrub ended with {status}: {said}");

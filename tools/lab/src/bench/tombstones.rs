@@ -17,7 +17,7 @@ use super::place::{Build, Place};
 use super::process::Process;
 use super::report::{Table, write_json, write_section};
 
-const PATIENCE: Duration = Duration::from_hours(1);
+const RUN_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Runs the days, prints the tables, and fails if a budget is missed.
 pub(super) fn run(options: &Options) -> Result<()> {
@@ -66,7 +66,7 @@ fn live(place: &Place, ring: &Ring, days: u32, mails: u32) -> Result<Vec<Value>>
         .args([days.to_string(), mails.to_string()]);
     let (output, complaints) = (place.path().join("days"), place.path().join("complaints"));
     let mut running = Process::start_apart("tombstones", command, &output, &complaints)?;
-    let status = running.wait(PATIENCE)?;
+    let status = running.wait(RUN_TIMEOUT)?;
     if !status.success() {
         let said = fs::read_to_string(&complaints).unwrap_or_default();
         bail!("the days ended with {status}: {said}");

@@ -16,8 +16,8 @@ use super::options::Options;
 use super::place::{Place, free_ports};
 use super::report::{Table, median, write_json, write_section};
 
-const PATIENCE: Duration = Duration::from_mins(5);
-const FIVE: &str = "user{n}@example.org --users 5";
+const RUN_TIMEOUT: Duration = Duration::from_mins(5);
+const FIVE_USERS: &str = "user{n}@example.org --users 5";
 const OFF: (&str, &str) = ("CASSMAIL_TRACE__KEEP_DAYS", "");
 
 /// The two running servers.
@@ -130,10 +130,11 @@ fn measure(
             ..measured_port
         });
         let watched: Vec<MeasuredPort> = std::iter::once(measured_port).chain(nodes).collect();
-        let words = format!("--to {FIVE} --size 10KiB --connections 32 --idle-wait 60 {words}");
-        let load = generator.deliver(&watched, &words, PATIENCE)?;
-        let drain = format!("--login {FIVE} --mode remove --pipeline --connections 5");
-        generator.visit(&[service.target.pop3], &drain, PATIENCE)?;
+        let words =
+            format!("--to {FIVE_USERS} --size 10KiB --connections 32 --idle-wait 60 {words}");
+        let load = generator.deliver(&watched, &words, RUN_TIMEOUT)?;
+        let drain = format!("--login {FIVE_USERS} --mode remove --pipeline --connections 5");
+        generator.visit(&[service.target.pop3], &drain, RUN_TIMEOUT)?;
         Ok::<_, anyhow::Error>(load)
     };
     say("both, to warm up");

@@ -21,20 +21,20 @@ use super::settings::{Encryption, Settings};
 use super::{java, ready};
 
 /// Time limit for a stop: a node flushes its commit log and says goodbye to the others.
-const STOP: Duration = Duration::from_secs(45);
+const STOP_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// Time limit for a replacement: the others need some 20 s to notice the dead node; then the new
 /// one fetches its data.
-const REPLACED: Duration = Duration::from_mins(5);
+const REPLACEMENT_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Time limit after SIGKILL.
-const END: Duration = Duration::from_secs(10);
+const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the ports of an ended process may stay in use.
-const FREE: Duration = Duration::from_secs(10);
+const PORT_RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Lines of a log that are shown to explain why a process ended.
-const TAIL: usize = 20;
+const LOG_TAIL_LINES: usize = 20;
 
 /// A cluster with its settings, running or not.
 pub(super) struct Cluster {
@@ -128,7 +128,7 @@ impl Cluster {
                         Err(error) => Attempt::NotYet(error.to_string()),
                     })
                 };
-                wait("a free address", FREE, free).with_context(|| {
+                wait("a free address", PORT_RELEASE_TIMEOUT, free).with_context(|| {
                     format!("{address} is taken; stop the cluster there, or take another --net")
                 })?;
             }
@@ -203,7 +203,9 @@ impl Cluster {
     /// Kills nodes, and waits until they have ended.
     pub(super) fn kill(&self, nodes: &[usize]) -> Result<()> {
         self.signal(nodes, Signal::KILL)?;
-        wait("the end of the nodes", END, || Ok(self.look_for(nodes)))
+        wait("the end of the nodes", KILL_TIMEOUT, || {
+            Ok(self.look_for(nodes))
+        })
     }
 
     fn look_for(&self, nodes: &[usize]) -> Attempt {
@@ -234,20 +236,24 @@ impl Cluster {
         if self.process(node).is_some() {
             self.kill(&[node])?;
         }
-        wait("a replacement that the others let in", REPLACED, || {
-            let folder = self.place.node(node);
-            fs::remove_dir_all(folder.path()).context("failed to remove the data")?;
-            self.launch(node, JoinMode::Replacement)?;
-            match ready::wait_for_cql(self, &[node]) {
-                Ok(()) => Ok(Attempt::Done),
-                // Until the others notice its end, they consider it alive, and the replacement
-                // gives up.
-                Err(error) if self.process(node).is_none() => {
-                    Ok(Attempt::NotYet(error.to_string()))
+        wait(
+            "a replacement that the others let in",
+            REPLACEMENT_TIMEOUT,
+            || {
+                let folder = self.place.node(node);
+                fs::remove_dir_all(folder.path()).context("failed to remove the data")?;
+                self.launch(node, JoinMode::Replacement)?;
+                match ready::wait_for_cql(self, &[node]) {
+                    Ok(()) => Ok(Attempt::Done),
+                    // Until the others notice its end, they consider it alive, and the replacement
+                    // gives up.
+                    Err(error) if self.process(node).is_none() => {
+                        Ok(Attempt::NotYet(error.to_string()))
+                    }
+                    Err(error) => Err(error),
                 }
-                Err(error) => Err(error),
-            }
-        })?;
+            },
+        )?;
         ready::wait_for_replicas(self, &[node])
     }
 
@@ -281,7 +287,7 @@ pub(super) fn lock(place: &Place) -> Result<File> {
 
 /// Stops all nodes that run here; returns their number.
 pub(super) fn stop(place: &Place) -> Result<usize> {
-    stop_within(place, STOP)
+    stop_within(place, STOP_TIMEOUT)
 }
 
 /// The same with a longer time limit, after which the nodes are killed.
@@ -305,7 +311,7 @@ pub(super) fn stop_within(place: &Place, limit: Duration) -> Result<usize> {
 fn end_keeper(place: &Place) -> Result<()> {
     if let Some(keeper) = keeper::find(place) {
         keeper.signal(Signal::KILL)?;
-        wait("the end of the keeper", END, || {
+        wait("the end of the keeper", KILL_TIMEOUT, || {
             Ok(match keeper::find(place) {
                 None => Attempt::Done,
                 Some(_) => Attempt::NotYet("it runs".to_owned()),
@@ -330,7 +336,7 @@ fn kill_all(place: &Place) -> Result<()> {
     for process in running(place) {
         process.signal(Signal::KILL)?;
     }
-    wait_for_end(place, END)
+    wait_for_end(place, KILL_TIMEOUT)
 }
 
 fn wait_for_end(place: &Place, limit: Duration) -> Result<()> {
@@ -369,5 +375,5 @@ pub(super) fn tail(log: &Path) -> String {
     let text = fs::read(log).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(TAIL)..].join("\n")
+    lines[lines.len().saturating_sub(LOG_TAIL_LINES)..].join("\n")
 }

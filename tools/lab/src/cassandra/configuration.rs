@@ -169,9 +169,12 @@ mod tests {
 
     #[test]
     fn recommended_settings_for_three_replicas_apply_with_three_nodes() {
-        let least = "minimum_replication_factor_fail_threshold";
+        let threshold = "minimum_replication_factor_fail_threshold";
         for (layout, expected) in [(Layout::Single, "-1"), (Layout::Center, "3")] {
-            assert_eq!(value(&written(&Settings::new(layout), 1), least), expected);
+            assert_eq!(
+                value(&written(&Settings::new(layout), 1), threshold),
+                expected
+            );
         }
     }
 

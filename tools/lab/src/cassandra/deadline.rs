@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 
 /// The time between two attempts.
-const STEP: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Measures the time since its start.
 pub(super) struct Stopwatch(Instant);
@@ -54,7 +54,7 @@ pub(super) fn wait(
         if watch.elapsed() > limit {
             bail!("{what}: not within {} s; {reason}", limit.as_secs());
         }
-        std::thread::sleep(STEP);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 

@@ -17,14 +17,14 @@ use super::ready;
 use super::settings::{Jit, Settings};
 
 /// The addresses of the node that runs to create the class archive.
-const TRAINING: Net = Net(254);
+const TRAINING_NET: Net = Net(254);
 
 /// The JVM writes the archive when it ends. That takes some seconds, on a busy machine a minute.
-const ARCHIVING: Duration = Duration::from_mins(5);
+const ARCHIVE_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Parts of the names of jars with native libraries for other systems. `ppc` alone would match
 /// hppc, which is none of them.
-const FOREIGN: [&str; 5] = ["-osx", "-windows", "-aarch_64", "-riscv64", "-linux-ppc"];
+const FOREIGN_PLATFORMS: [&str; 5] = ["-osx", "-windows", "-aarch_64", "-riscv64", "-linux-ppc"];
 
 /// Statements that use most of what a test uses: a schema, a write, a read.
 const EXERCISE: [&str; 4] = [
@@ -106,7 +106,8 @@ fn remove_foreign(folder: &Path) -> Result<usize> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        if cfg!(target_arch = "x86_64") && FOREIGN.iter().any(|word| name.contains(word)) {
+        if cfg!(target_arch = "x86_64") && FOREIGN_PLATFORMS.iter().any(|word| name.contains(word))
+        {
             fs::remove_file(entry.path())?;
         } else {
             count += 1;
@@ -118,7 +119,7 @@ fn remove_foreign(folder: &Path) -> Result<usize> {
 /// Runs one node briefly, and saves the classes that it loaded.
 fn train() -> Result<()> {
     let watch = Stopwatch::start();
-    let place = Place::of(TRAINING);
+    let place = Place::of(TRAINING_NET);
     let staging = place.home.join("classes.jsa.new");
     cluster::wipe(&place)?;
     let mut settings = Settings::new(Layout::Single);
@@ -127,7 +128,7 @@ fn train() -> Result<()> {
     settings.jvm.extend(java::QUIET_ARCHIVE.map(str::to_owned));
     let cluster = Cluster::create(place.clone(), settings, None)?;
     let trained = cluster.start().and_then(|()| exercise(&cluster));
-    cluster::stop_within(&place, ARCHIVING)?;
+    cluster::stop_within(&place, ARCHIVE_TIMEOUT)?;
     trained?;
     if !staging.exists() {
         let log = place.node(1).log();

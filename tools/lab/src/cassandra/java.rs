@@ -30,7 +30,7 @@ impl std::error::Error for MissingProgram {}
 
 /// The internal packages of the JVM that Cassandra uses, from its own list of server options:
 /// access, module and package.
-const REACHED: [(&str, &str); 23] = [
+const INTERNAL_PACKAGES: [(&str, &str); 23] = [
     ("exports", "java.base/java.lang.ref"),
     ("exports", "java.base/jdk.internal.misc"),
     (
@@ -60,7 +60,7 @@ const REACHED: [(&str, &str); 23] = [
 ];
 
 /// The options of Cassandra's start script, and those that end a node if it cannot continue.
-const USUAL: [&str; 7] = [
+const USUAL_OPTIONS: [&str; 7] = [
     "-Djna.nosys=true",
     "-Djdk.attach.allowAttachSelf=true",
     "-Dio.netty.tryReflectionSetAccessible=true",
@@ -111,7 +111,7 @@ fn release_in(text: &str) -> Option<String> {
 pub(super) fn node(start: &NodeStart<'_>) -> Result<Command> {
     let NodeStart { place, node, .. } = *start;
     let mut java = Command::new(find()?);
-    java.args(USUAL).args(manual::java());
+    java.args(USUAL_OPTIONS).args(manual::java());
     for exception in exceptions(start)? {
         java.args(exception.java);
     }
@@ -191,7 +191,7 @@ pub(super) const QUIET_ARCHIVE: [&str; 3] =
 
 fn reached() -> impl Iterator<Item = String> {
     let option = |(how, what)| format!("--add-{how}={what}=ALL-UNNAMED");
-    REACHED.into_iter().map(option)
+    INTERNAL_PACKAGES.into_iter().map(option)
 }
 
 /// All jars, always in the same order, since a class archive fits only one order. The folder

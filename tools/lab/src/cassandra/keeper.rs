@@ -26,13 +26,13 @@ use super::process::Process;
 pub(super) const VERB: &str = "keep";
 
 /// Time limit for the keeper to bind six addresses on a busy machine.
-const START: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Time limit for an answer.
-const ANSWER: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often the keeper checks whether its owner still runs.
-const LOOK: Duration = Duration::from_millis(300);
+const OWNER_POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The process for which a cluster runs, if there is one.
 pub(super) type Owner = Option<Process>;
@@ -60,7 +60,7 @@ pub(super) fn start(place: &Place, layout: Layout, owner: Owner) -> Result<()> {
     let process = Process::find(keeper.id());
     let process = process.with_context(|| ended(place))?;
     process.write(&folder.process())?;
-    wait("the keeper", START, || look(place, process))
+    wait("the keeper", START_TIMEOUT, || look(place, process))
 }
 
 fn look(place: &Place, keeper: Process) -> Result<Attempt> {
@@ -98,7 +98,7 @@ pub(super) fn cut(place: &Place, nodes: &[usize]) -> Result<()> {
 fn ask(place: &Place, question: &str) -> Result<String> {
     let (_folder, path) = socket(place)?;
     let mut stream = UnixStream::connect(path).context("no keeper answers")?;
-    stream.set_read_timeout(Some(ANSWER))?;
+    stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
     writeln!(stream, "{question}")?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
@@ -130,7 +130,7 @@ pub(super) fn keep(place: &Place, layout: Layout, owner: u32) -> Result<()> {
     let listener = UnixListener::bind(&path).context("failed to listen for commands")?;
     std::thread::spawn(move || answer(&link, &listener));
     while owner.is_none_or(Process::is_alive) {
-        std::thread::sleep(LOOK);
+        std::thread::sleep(OWNER_POLL_INTERVAL);
     }
     cluster::end_for_lost_owner(place)
 }
@@ -143,7 +143,7 @@ fn answer(link: &Link, listener: &UnixListener) {
 }
 
 fn answer_one(link: &Link, mut stream: UnixStream) -> Result<()> {
-    stream.set_read_timeout(Some(ANSWER))?;
+    stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
     let mut line = String::new();
     BufReader::new(&stream).read_line(&mut line)?;
     if let Some(nodes) = line.strip_prefix("cut ") {

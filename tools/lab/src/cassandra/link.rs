@@ -23,24 +23,24 @@ use anyhow::{Context as _, Result, bail};
 
 use super::layout::{Layout, Net, STORAGE_PORT};
 
-/// Octets that are forwarded at once.
-const PIECE: usize = 16 << 10;
+/// Bytes that are forwarded at once.
+const BUFFER_SIZE: usize = 16 << 10;
 
 /// Stack size of the two threads of each connection, which only copy.
-const STACK: usize = 128 << 10;
+const STACK_SIZE: usize = 128 << 10;
 
 /// Time limit for the calling node to identify itself.
-const PATIENCE: Duration = Duration::from_secs(10);
+const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How often the link checks whether a caller that waits because of a cut has gone.
-const LOOK: Duration = Duration::from_millis(200);
+const CALLER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The first four bytes between nodes, since Cassandra 1.
 const MAGIC: [u8; 4] = 0xca55_2dfa_u32.to_be_bytes();
 
 /// The octets that a caller sends first: magic, flags, length of an IPv4 address with its port, the
 /// address (`HandshakeProtocol.Initiate` in Cassandra 4 and later).
-const GREETING: usize = 4 + 4 + 1 + 4;
+const GREETING_SIZE: usize = 4 + 4 + 1 + 4;
 
 /// The nodes that are cut off from the others.
 #[derive(Default)]
@@ -84,7 +84,9 @@ impl Link {
     /// open.
     fn pass_within_a_look(&self, pair: NodePair) -> bool {
         let cut = |away: &mut BTreeSet<usize>| Self::is_cut(away, pair);
-        let waited = self.changed.wait_timeout_while(self.locked(), LOOK, cut);
+        let waited = self
+            .changed
+            .wait_timeout_while(self.locked(), CALLER_POLL_INTERVAL, cut);
         !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
     }
 }
@@ -97,7 +99,9 @@ pub(super) fn listen(link: &Arc<Link>, layout: Layout, net: Net) -> Result<()> {
         let listener = listener.with_context(|| format!("failed to listen on {address:?}"))?;
         let link = Arc::clone(link);
         let accept = move || accept(&link, &listener, net, node);
-        thread::Builder::new().stack_size(STACK).spawn(accept)?;
+        thread::Builder::new()
+            .stack_size(STACK_SIZE)
+            .spawn(accept)?;
     }
     Ok(())
 }
@@ -107,14 +111,14 @@ fn accept(link: &Arc<Link>, listener: &TcpListener, net: Net, called: usize) {
         let link = Arc::clone(link);
         // After an error, the caller tries again.
         let carry = move || drop(carry(&link, stream, net, called));
-        drop(thread::Builder::new().stack_size(STACK).spawn(carry));
+        drop(thread::Builder::new().stack_size(STACK_SIZE).spawn(carry));
     }
 }
 
 /// Forwards one connection, from its first byte to its last.
 fn carry(link: &Arc<Link>, mut caller: TcpStream, net: Net, called: usize) -> Result<()> {
     caller.set_nodelay(true)?;
-    caller.set_read_timeout(Some(PATIENCE))?;
+    caller.set_read_timeout(Some(GREETING_TIMEOUT))?;
     let (name, greeting) = read_greeting(&mut caller)?;
     let pair = NodePair(node_of(net, name)?, called);
     wait_before_cut(link, &caller, pair)?;
@@ -125,18 +129,20 @@ fn carry(link: &Arc<Link>, mut caller: TcpStream, net: Net, called: usize) -> Re
     let back = (node.try_clone()?, caller.try_clone()?);
     let link_back = Arc::clone(link);
     let answers = move || copy(&link_back, back.0, back.1, pair);
-    thread::Builder::new().stack_size(STACK).spawn(answers)?;
+    thread::Builder::new()
+        .stack_size(STACK_SIZE)
+        .spawn(answers)?;
     copy(link, caller, node, pair);
     Ok(())
 }
 
-fn read_greeting(caller: &mut TcpStream) -> Result<(Ipv4Addr, [u8; GREETING])> {
-    let mut greeting = [0; GREETING];
+fn read_greeting(caller: &mut TcpStream) -> Result<(Ipv4Addr, [u8; GREETING_SIZE])> {
+    let mut greeting = [0; GREETING_SIZE];
     caller.read_exact(&mut greeting)?;
     Ok((name_in(greeting)?, greeting))
 }
 
-fn name_in(greeting: [u8; GREETING]) -> Result<Ipv4Addr> {
+fn name_in(greeting: [u8; GREETING_SIZE]) -> Result<Ipv4Addr> {
     let [m0, m1, m2, m3, _, _, _, _, length, a, b, c, d] = greeting;
     if [m0, m1, m2, m3] != MAGIC || length != 6 {
         bail!("no node speaks like this");
@@ -175,7 +181,7 @@ fn has_left(caller: &TcpStream) -> bool {
 
 /// Forwards one direction, and then its end.
 fn copy(link: &Link, mut from: TcpStream, mut to: TcpStream, pair: NodePair) {
-    let mut piece = vec![0; PIECE];
+    let mut piece = vec![0; BUFFER_SIZE];
     loop {
         let count = from.read(&mut piece).unwrap_or_default();
         link.pass(pair);
@@ -210,7 +216,7 @@ mod tests {
         let name = name_in(greeting).unwrap();
         assert_eq!(node_of(Net(9), name).unwrap(), 5);
         assert!(node_of(Net(8), name).is_err());
-        assert!(name_in([0; GREETING]).is_err());
+        assert!(name_in([0; GREETING_SIZE]).is_err());
     }
 
     /// A link between two nodes of a cluster that does not exist; the test plays the nodes.
@@ -239,7 +245,7 @@ mod tests {
 
         fn answer(&self) -> TcpStream {
             let (mut stream, _) = self.node.accept().unwrap();
-            let mut greeting = [0; GREETING + 4];
+            let mut greeting = [0; GREETING_SIZE + 4];
             stream.read_exact(&mut greeting).unwrap();
             assert!(greeting.ends_with(b"rest"));
             stream
@@ -247,7 +253,7 @@ mod tests {
     }
 
     fn is_silent(stream: &TcpStream) -> bool {
-        stream.set_read_timeout(Some(LOOK)).unwrap();
+        stream.set_read_timeout(Some(CALLER_POLL_INTERVAL)).unwrap();
         let heard = stream.peek(&mut [0]);
         stream.set_read_timeout(None).unwrap();
         heard.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)

@@ -3,7 +3,7 @@
 
 /// The page for administrators. Each kind of lines is one code block, which is found by its
 /// language.
-const PAGE: &str = include_str!("../../../../docs/manual/cassandra.md");
+const MANUAL_TEXT: &str = include_str!("../../../../docs/manual/cassandra.md");
 
 /// The placeholder for the password in the statements for roles.
 const PASSWORD: &str = "'SECRET'";
@@ -27,7 +27,7 @@ pub(super) fn roles(password: &str) -> String {
 /// The first code block in this language; empty if there is none, which a test notices.
 fn block(language: &str) -> &'static str {
     let start = format!("\n```{language}\n");
-    let found = PAGE.split_once(&start);
+    let found = MANUAL_TEXT.split_once(&start);
     let found = found.and_then(|(_, rest)| rest.split_once("```"));
     found.map_or("", |(block, _)| block)
 }
@@ -44,7 +44,10 @@ mod tests {
     #[test]
     fn the_page_has_each_kind_of_lines_once() {
         for language in ["yaml", "jvm", "cql"] {
-            assert_eq!(PAGE.matches(&format!("\n```{language}\n")).count(), 1);
+            assert_eq!(
+                MANUAL_TEXT.matches(&format!("\n```{language}\n")).count(),
+                1
+            );
             assert!(!block(language).trim().is_empty(), "{language}");
         }
     }

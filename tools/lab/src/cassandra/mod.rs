@@ -52,7 +52,7 @@ pub(crate) use java::MissingProgram;
 pub(crate) const ROLE: &str = "cassmail";
 
 /// Time limit for statements that people type; some take long.
-const STATEMENT: Duration = Duration::from_mins(2);
+const STATEMENT_TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(crate) const HELP: &str = "\
 cargo lab cassandra COMMAND
@@ -197,7 +197,7 @@ fn nodetool(place: &Place, node: &str, words: &[String]) -> Result<()> {
 fn type_cql(place: &Place, node: &str, level: &str, text: &str) -> Result<()> {
     let cluster = Cluster::open(place.clone())?;
     let node = cluster.settings.layout.select_one(node)?;
-    let mut connection = Connection::open(place.net.cql(node), STATEMENT)
+    let mut connection = Connection::open(place.net.cql(node), STATEMENT_TIMEOUT)
         .with_context(|| format!("node {node} does not answer"))?;
     for statement in cql::split(text) {
         let rows = connection.query(&statement, level);

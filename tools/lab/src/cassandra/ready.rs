@@ -14,13 +14,13 @@ use super::layout::Layout;
 use super::manual;
 
 /// Time limit for six nodes that start at once on a busy machine.
-const START: Duration = Duration::from_mins(10);
+const START_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Nodes that start together may each wait a minute before they fetch the schema of another one.
-const AGREEMENT: Duration = Duration::from_mins(5);
+const SCHEMA_AGREEMENT_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Time limit for one attempt; a wait has many.
-const ONE_ANSWER: Duration = Duration::from_secs(12);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Cassandra's own keyspaces that have to survive the loss of a node or of a data center. Their
 /// default needs more replicas than a single node has.
@@ -75,7 +75,7 @@ fn each(
     look: impl Fn(usize) -> Result<Attempt>,
 ) -> Result<()> {
     let mut left = nodes.to_vec();
-    wait(what, START, || {
+    wait(what, START_TIMEOUT, || {
         cluster.check_owner()?;
         while let Some(node) = left.first().copied() {
             cluster.check_running(node)?;
@@ -98,7 +98,7 @@ fn not_yet(node: usize, reason: &str) -> Result<Attempt> {
 }
 
 pub(super) fn connect(cluster: &Cluster, node: usize) -> Result<Connection> {
-    Connection::open(cluster.place.net.cql(node), ONE_ANSWER)
+    Connection::open(cluster.place.net.cql(node), ATTEMPT_TIMEOUT)
 }
 
 /// The number of nodes that a node knows, and of different schemas among them.
@@ -112,7 +112,7 @@ fn neighbours(connection: &mut Connection) -> Result<(usize, usize)> {
 /// Waits until all nodes that this one knows have its schema. Cassandra confirms a schema change
 /// before the other nodes have it.
 pub(super) fn agree(connection: &mut Connection) -> Result<()> {
-    wait("agreement on the schema", AGREEMENT, || {
+    wait("agreement on the schema", SCHEMA_AGREEMENT_TIMEOUT, || {
         Ok(match neighbours(connection)? {
             (_, 1) => Attempt::Done,
             (_, schemas) => Attempt::NotYet(format!("{schemas} schemas")),
@@ -158,7 +158,7 @@ pub(super) fn make_roles(cluster: &Cluster, nodes: &[usize]) -> Result<()> {
     connection.query(exceptions::RIGHT, "ONE")?;
     each(cluster, nodes, "the role of cassmail", |node| {
         let node = cluster.place.net.cql(node);
-        Connection::open_as(ROLE, node, ONE_ANSWER)?.query(QUESTION, "ONE")?;
+        Connection::open_as(ROLE, node, ATTEMPT_TIMEOUT)?.query(QUESTION, "ONE")?;
         Ok(Attempt::Done)
     })
 }

@@ -23,10 +23,10 @@ const NET: Net = Net(250);
 
 /// Time limit for the failure detector, which needs some 20 s to give up on the other side, and
 /// more on a busy machine.
-const GOSSIP: Duration = Duration::from_secs(90);
+const GOSSIP_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Time limit for the keeper to notice the end of its owner and to end the nodes.
-const OWNER: Duration = Duration::from_secs(15);
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Runs all tests on each layout, and cleans up.
 pub(super) fn run(layouts: &[Layout]) -> Result<()> {
@@ -219,7 +219,7 @@ impl Trial<'_> {
     }
 
     fn wait_for_write(&self, node: usize, number: usize, level: &str) -> Result<()> {
-        wait("a write", GOSSIP, || {
+        wait("a write", GOSSIP_TIMEOUT, || {
             Ok(match self.write(node, number, level) {
                 Ok(()) => Attempt::Done,
                 Err(error) => Attempt::NotYet(format!("{level} by node {node}: {error:#}")),
@@ -229,7 +229,7 @@ impl Trial<'_> {
 
     /// Waits until a node no longer tries to reach the other side: error 1000, Unavailable.
     fn wait_for_unavailable(&self, node: usize) -> Result<()> {
-        wait("the failure detector", GOSSIP, || {
+        wait("the failure detector", GOSSIP_TIMEOUT, || {
             match self.write(node, 22, "EACH_QUORUM") {
                 Ok(()) => bail!("EACH_QUORUM by node {node} during the cut"),
                 Err(error) if error.to_string().starts_with("1000 ") => Ok(Attempt::Done),
@@ -249,7 +249,7 @@ fn try_owner(place: &Place) -> Result<()> {
     sleep.wait()?;
     started?;
     timed("1x1", "end with the owner", || {
-        wait("the end of the cluster", OWNER, || {
+        wait("the end of the cluster", CLEANUP_TIMEOUT, || {
             Ok(match (cluster.process(1), super::keeper::find(place)) {
                 (None, None) => Attempt::Done,
                 _ => Attempt::NotYet("it runs".to_owned()),

@@ -12,10 +12,10 @@ use super::term::bind_keys;
 use super::time::Moment;
 
 /// The guardrail `column_value_size_fail_threshold` of the manual, in bytes.
-const MAX_VALUE: usize = 1 << 20;
+const MAX_VALUE_SIZE: usize = 1 << 20;
 
 /// The guardrail `maximum_timestamp_fail_threshold` of the manual: a day, in microseconds.
-const MAX_AHEAD: i64 = 86_400_000_000;
+const MAX_TIMESTAMP_LEAD: i64 = 86_400_000_000;
 
 /// Cassandra's limit: twenty years, in seconds.
 const MAX_TTL: u64 = 630_720_000;
@@ -71,7 +71,7 @@ impl Update {
         let timestamp = timestamp.and_then(|term| term.bind_number(values));
         let timestamp = timestamp.unwrap_or(now.timestamp());
         // Cassandra does not apply this guardrail to batches.
-        if !is_batch && timestamp > now.timestamp() + MAX_AHEAD {
+        if !is_batch && timestamp > now.timestamp() + MAX_TIMESTAMP_LEAD {
             return Err(Refusal::Invalid("guardrail maximum_timestamp violated"));
         }
         let clustering = bind_keys(&statement.restrictions.clustering, values)?;
@@ -101,7 +101,10 @@ impl Update {
         }
         for (column, term) in &write.cells {
             let value = term.bind(values);
-            if value.as_ref().is_some_and(|value| value.len() > MAX_VALUE) {
+            if value
+                .as_ref()
+                .is_some_and(|value| value.len() > MAX_VALUE_SIZE)
+            {
                 return Err(Refusal::Invalid("guardrail column_value_size violated"));
             }
             match table.columns[*column].is_static {

@@ -8,15 +8,15 @@ use super::time::Moment;
 use crate::random::Random;
 
 /// Time for a message within a data center, and between two.
-const NEAR: Range<Duration> = Duration::from_micros(200)..Duration::from_millis(1);
-const FAR: Range<Duration> = Duration::from_millis(5)..Duration::from_millis(20);
+const LOCAL_LATENCY: Range<Duration> = Duration::from_micros(200)..Duration::from_millis(1);
+const REMOTE_LATENCY: Range<Duration> = Duration::from_millis(5)..Duration::from_millis(20);
 
 /// Some messages are held up, as by a garbage collection, so that later ones overtake them.
-const HICCUP: Range<Duration> = Duration::ZERO..Duration::from_millis(50);
+const HICCUP_DELAY: Range<Duration> = Duration::ZERO..Duration::from_millis(50);
 const HICCUP_PERCENT: u8 = 2;
 
 /// The driver sends requests to a dead node until its keepalive has failed.
-const KEEPALIVE: Duration = Duration::from_secs(5);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The condition of a Cassandra node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -144,7 +144,7 @@ impl Network {
         let nodes = self.layout.nodes_of(data_center);
         let is_known_dead = |node: &usize| {
             let node = &self.nodes[*node];
-            node.state == NodeState::Down && now - node.since >= KEEPALIVE
+            node.state == NodeState::Down && now - node.since >= KEEPALIVE_TIMEOUT
         };
         nodes - (nodes & self.isolated).filter(is_known_dead).collect()
     }
@@ -155,9 +155,13 @@ impl Network {
             return None;
         }
         let is_near = self.layout.data_center_of(from) == self.layout.data_center_of(to);
-        let mut latency = random.duration(if is_near { NEAR } else { FAR });
+        let mut latency = random.duration(if is_near {
+            LOCAL_LATENCY
+        } else {
+            REMOTE_LATENCY
+        });
         if from != to && random.percent(HICCUP_PERCENT) {
-            latency += random.duration(HICCUP);
+            latency += random.duration(HICCUP_DELAY);
         }
         for node in (NodeSet::of(from) | NodeSet::of(to)) & self.slow {
             if let NodeState::Slow(delay) = self.state(node) {

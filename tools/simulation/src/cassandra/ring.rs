@@ -7,7 +7,7 @@ use scylla::statement::Consistency;
 use crate::random::Random;
 
 /// Tokens of each node. Few, so that two nodes of a larger ring share only some of their ranges.
-const TOKENS: usize = 4;
+const TOKENS_PER_NODE: usize = 4;
 
 /// The size of a cluster. Data centers and nodes are numbered from 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -161,7 +161,7 @@ pub(super) struct Ring(Vec<(i64, NodeSet)>);
 impl Ring {
     /// As `NetworkTopologyStrategy` without racks: the next nodes of each data center, clockwise.
     pub(super) fn new(layout: Layout, random: &mut Random) -> Self {
-        let owners = layout.all_nodes().flat_map(|node| [node; TOKENS]);
+        let owners = layout.all_nodes().flat_map(|node| [node; TOKENS_PER_NODE]);
         let mut tokens: Vec<_> = owners
             .map(|node| (random.next().cast_signed(), node))
             .collect();

@@ -58,13 +58,13 @@ fn apply(tables: &mut Vec<Table>, parser: &mut Parser) {
 
 impl Table {
     /// Cassandra's default of `gc_grace_seconds`: ten days.
-    const GC_GRACE: u64 = 864_000;
+    const GC_GRACE_SECONDS: u64 = 864_000;
 
     fn parse(number: usize, parser: &mut Parser) -> Self {
         let mut table = Self {
             number,
             name: parser.word().to_owned(),
-            gc_grace: Self::GC_GRACE,
+            gc_grace: Self::GC_GRACE_SECONDS,
             ..Self::default()
         };
         parser.tuple(|parser| table.parse_definition(parser));

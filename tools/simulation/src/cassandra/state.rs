@@ -31,7 +31,7 @@ const HINT_WINDOW: Duration = Duration::from_hours(3);
 const MAX_HINT_TTL: Duration = Duration::from_hours(24);
 
 /// `hints_flush_period`: younger hints are only in memory.
-const HINT_FLUSH: Duration = Duration::from_secs(10);
+const HINT_FLUSH_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Time between two compactions, each on one node.
 const COMPACTION_INTERVAL: Range<Duration> = Duration::from_mins(1)..Duration::from_hours(2);
@@ -220,7 +220,7 @@ impl State {
             return;
         }
         if state == NodeState::Down {
-            self.hints[node].retain(|hint| self.now - hint.created >= HINT_FLUSH);
+            self.hints[node].retain(|hint| self.now - hint.created >= HINT_FLUSH_INTERVAL);
         }
         self.network.set_state(node, state, self.now);
         self.spread_gossip();

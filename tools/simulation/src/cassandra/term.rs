@@ -25,7 +25,7 @@ impl Term {
     /// The encoded value; `None` if it is unset. Panics if the driver would refuse its type.
     pub(super) fn bind(&self, values: &[Value]) -> Option<Bytes> {
         /// The driver writes the length before a value.
-        const LENGTH: usize = 4;
+        const LENGTH_PREFIX_SIZE: usize = 4;
         let value = match &self.source {
             Source::Literal(value) => value,
             Source::Marker(index) => match &values[*index] {
@@ -37,7 +37,7 @@ impl Term {
         if let Err(error) = value.serialize(&self.kind, CellWriter::new(&mut encoded)) {
             panic!("a bound value has the wrong type: {error}");
         }
-        Some(Bytes::from(encoded).slice(LENGTH..))
+        Some(Bytes::from(encoded).slice(LENGTH_PREFIX_SIZE..))
     }
 
     /// The value of a key column, which has to be set and valid.

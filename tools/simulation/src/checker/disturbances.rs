@@ -9,13 +9,13 @@ use crate::cassandra::{Cql, Outcome, Request};
 use crate::process::ProcessId;
 
 /// A request that takes longer than this disturbs its process, even if it succeeds.
-const SLOW_REQUEST: Duration = Duration::from_millis(500);
+const SLOW_REQUEST_THRESHOLD: Duration = Duration::from_millis(500);
 
 /// Maximum time between two beats of a node that can write them. It writes one every 10 seconds.
 pub(crate) const MAX_BEAT_INTERVAL: Duration = Duration::from_secs(20);
 
 /// How long after a cut both sides may still act on what they saw during it.
-const AFTER_A_CUT: Duration = Duration::from_mins(1);
+const CUT_RECOVERY_TIME: Duration = Duration::from_mins(1);
 
 type Period = RangeInclusive<Duration>;
 
@@ -74,7 +74,7 @@ impl Disturbances {
     }
 
     pub(crate) fn cut(&mut self, period: Period) {
-        let end = period.end().saturating_add(AFTER_A_CUT);
+        let end = period.end().saturating_add(CUT_RECOVERY_TIME);
         match self.cuts.last_mut() {
             Some(last) if last.contains(period.start()) => {
                 *last = *last.start()..=end.max(*last.end());
@@ -105,7 +105,7 @@ impl Disturbances {
         let Some(record) = self.processes.get_mut(&process) else {
             return Ok(());
         };
-        if request.outcome != Outcome::Done || request.duration > SLOW_REQUEST {
+        if request.outcome != Outcome::Done || request.duration > SLOW_REQUEST_THRESHOLD {
             record.disturbed.push(now..=now + request.duration);
             if request.table == "node" {
                 record.disturb_beats(now + request.duration);

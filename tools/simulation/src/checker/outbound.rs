@@ -11,7 +11,7 @@ use crate::history::Timestamp;
 use crate::process::ProcessId;
 
 /// An undisturbed node has recorded the reply of another server after this time.
-const RECORDING: Duration = Duration::from_secs(2);
+const MAX_RECORDING_DELAY: Duration = Duration::from_secs(2);
 
 /// No message is given up before this age unless it is rejected or cancelled: `outbound.lifetime`,
 /// less what two wrong clocks can add.
@@ -78,7 +78,8 @@ impl Recipient {
         let Some(replied_at) = last.replied_at else {
             return true;
         };
-        let is_unrecorded = faults.has_any(last.process, last.at..=replied_at + RECORDING);
+        let is_unrecorded =
+            faults.has_any(last.process, last.at..=replied_at + MAX_RECORDING_DELAY);
         let is_unknown_there = !faults.are_neighbours(last.process, next.process)
             && (last.was_degraded || faults.has_long_cut(&(self.offered_at..=next.at)));
         is_unrecorded || is_unknown_there

@@ -27,7 +27,7 @@ const RECORDS: &str = "
 const ROUND_TRIP: Duration = Duration::from_millis(30);
 
 /// The time for a slow reply to the final dot. It is shorter than a shutdown waits.
-const SLOW_REPLY: Duration = Duration::from_secs(15);
+const SLOW_REPLY_DELAY: Duration = Duration::from_secs(15);
 
 /// The DNS of all runs.
 pub(crate) fn resolver() -> Arc<dyn Resolver> {
@@ -235,7 +235,7 @@ impl<'a> Connection<'a> {
         let has = |wanted| recipients.iter().any(|(_, treatment)| *treatment == wanted);
         self.is_closed = has(Treatment::HangUp);
         if has(Treatment::Slow) {
-            self.delay = SLOW_REPLY;
+            self.delay = SLOW_REPLY_DELAY;
         }
         let run = self.client.run();
         let transfer = Transfer {

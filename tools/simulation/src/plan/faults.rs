@@ -12,10 +12,10 @@ use crate::cassandra::{Cql, Failure, NodeState};
 use crate::random::Random;
 
 /// Seconds near which something changes: beats, time limits, the fence, the silence of the dead.
-const SHORT: &[u64] = &[1, 5, 10, 20, 25, 45, 65, 75, 90, 110, 200];
+const SHORT_FAULT_SECONDS: &[u64] = &[1, 5, 10, 20, 25, 45, 65, 75, 90, 110, 200];
 
 /// Seconds near which buckets are retired, and data centers take over from each other.
-const LONG: &[u64] = &[1800, 3000, 3300, 3300, 3600, 3900];
+const LONG_FAULT_SECONDS: &[u64] = &[1800, 3000, 3300, 3300, 3600, 3900];
 
 /// Writes after which the next step of a protocol is still to come.
 const CRITICAL_WRITES: &[Cql] = &[
@@ -227,7 +227,7 @@ impl FaultDraw<'_> {
     }
 
     fn pause(&mut self) {
-        let lasting = self.random.near(SHORT);
+        let lasting = self.random.near(SHORT_FAULT_SECONDS);
         self.push_anywhere(FaultKind::Pause { lasting });
     }
 
@@ -261,7 +261,7 @@ impl FaultDraw<'_> {
         let state = self
             .random
             .pick(&[NodeState::Down, NodeState::CutOff, slow]);
-        let lasting = self.random.near(SHORT);
+        let lasting = self.random.near(SHORT_FAULT_SECONDS);
         self.push_anywhere(FaultKind::Replicas {
             nodes,
             state,
@@ -354,7 +354,7 @@ impl FaultDraw<'_> {
     fn add_long_faults(&mut self) {
         let has_other_centers = self.plan.layout.data_centers > 1;
         self.at = self.plan.rush_at.unwrap_or_default();
-        let (machine, lasting) = (self.any_machine(), self.random.near(LONG));
+        let (machine, lasting) = (self.any_machine(), self.random.near(LONG_FAULT_SECONDS));
         match self.random.below(if has_other_centers { 6 } else { 2 }) {
             0 | 1 => {
                 let after = self

@@ -17,7 +17,7 @@ use crate::work::{Job, JobKind};
 pub(crate) use faults::{FaultKind, PlannedFault, RequestScope, Trigger};
 
 /// How long a rush of mail lasts.
-const RUSH: Duration = Duration::from_mins(6);
+const RUSH_DURATION: Duration = Duration::from_mins(6);
 
 /// How long the faults of a run last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -103,7 +103,7 @@ impl Plan {
             mailboxes: random.between(2, if length == Length::Hours { 2 } else { 4 }),
             retries_queue: length != Length::Minutes || random.percent(80),
             polls_at_home: length == Length::Hours || random.percent(20),
-            rush_at: (length == Length::Hours).then(|| random.up_to(RUSH)),
+            rush_at: (length == Length::Hours).then(|| random.up_to(RUSH_DURATION)),
             jobs: Vec::new(),
             faults: Vec::new(),
         };
@@ -147,11 +147,11 @@ impl Plan {
         }
         if let Some(rush_at) = self.rush_at {
             for _ in 0..50 {
-                let at = rush_at + random.up_to(RUSH);
+                let at = rush_at + random.up_to(RUSH_DURATION);
                 jobs.push(self.job(at, JobKind::Deliver, random));
             }
             for _ in 0..3 {
-                let at = rush_at + RUSH / 6 + random.up_to(RUSH / 3);
+                let at = rush_at + RUSH_DURATION / 6 + random.up_to(RUSH_DURATION / 3);
                 jobs.push(self.job(at, JobKind::Burst, random));
             }
         }

@@ -19,9 +19,9 @@ use crate::run::Run;
 use crate::server::{HOSTNAME, Server};
 
 /// Bytes of a body that is stored next to its row, in one chunk, and in several.
-const SMALL: usize = 100;
-const LARGE: usize = 36_000;
-const HUGE: usize = 280_000;
+const SMALL_BODY_SIZE: usize = 100;
+const LARGE_BODY_SIZE: usize = 36_000;
+const HUGE_BODY_SIZE: usize = 280_000;
 
 /// Another server delivers a message to one or two mailboxes.
 pub(super) async fn deliver(server: &Server, random: &mut Random) {
@@ -32,7 +32,7 @@ pub(super) async fn deliver(server: &Server, random: &mut Random) {
 }
 
 pub(super) async fn deliver_small(server: &Server, mailbox: &str, random: &mut Random) {
-    let message = compose(server.run(), SMALL, random);
+    let message = compose(server.run(), SMALL_BODY_SIZE, random);
     send(server, None, vec![mailbox.to_owned()], &message).await;
 }
 
@@ -59,7 +59,7 @@ pub(super) async fn submit(server: &Server, user: &str, random: &mut Random) {
 /// Up to four messages arrive at the old server. Some take longer to fetch than a login waits.
 pub(super) fn deliver_to_old_server(run: &Run, random: &mut Random) {
     for _ in 0..random.between(0, 4) {
-        let message = compose(run, SMALL, random);
+        let message = compose(run, SMALL_BODY_SIZE, random);
         let delay = Duration::from_millis(random.weighted(&[(4, 50), (1, 25_000)]));
         run.history.note(format_args!(
             "{} arrives at the old server",
@@ -81,7 +81,11 @@ fn some_mailboxes(server: &Server, count: usize, random: &mut Random) -> Vec<Str
 }
 
 fn any_size(random: &mut Random) -> usize {
-    random.weighted(&[(84, SMALL), (15, LARGE), (1, HUGE)])
+    random.weighted(&[
+        (84, SMALL_BODY_SIZE),
+        (15, LARGE_BODY_SIZE),
+        (1, HUGE_BODY_SIZE),
+    ])
 }
 
 /// A message with a subject of its own, and a body that cannot be compressed.

@@ -20,7 +20,7 @@ use faults::Recovery;
 use machine::Machine;
 
 /// Maximum time that the world waits for a start, a stop or a command when there are no faults.
-const TIMEOUT: Duration = Duration::from_mins(30);
+const STEP_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// The time until all nodes know a new domain: they cache what they have read.
 const CACHE_TTL: Duration = Duration::from_secs(31);
@@ -132,7 +132,7 @@ impl World {
         let is_steady = |machine: &Machine| machine.running.is_none() || machine.server().is_some();
         let are_steady =
             |world: &Self| world.agenda.is_empty() && world.machines.iter().all(is_steady);
-        let are_steady = self.pass_until(TIMEOUT, are_steady)?;
+        let are_steady = self.pass_until(STEP_TIMEOUT, are_steady)?;
         require(
             are_steady,
             "without faults, a server starts and stops",
@@ -156,7 +156,7 @@ impl World {
             let value = task.await;
             *slot.lock() = Some(value);
         });
-        self.pass_until(TIMEOUT, |_| result.lock().is_some())?;
+        self.pass_until(STEP_TIMEOUT, |_| result.lock().is_some())?;
         let value = result.lock().take();
         value.ok_or_else(|| command_failed(&"it has not ended"))
     }

@@ -21,13 +21,13 @@ use crate::steps::{Column, Steps, columns, is_read};
 use crate::support::{SystemClock, create_keyspace, options, session, variable};
 
 const SEED: u64 = 1;
-const STEPS: usize = 4000;
+const STEP_COUNT: usize = 4000;
 
 /// After this many steps all tables are compared, and a second passes so that cells expire.
-const CHECKPOINT: usize = 500;
+const STEPS_PER_CHECKPOINT: usize = 500;
 
 /// Attempts of one request on a busy machine.
-const ATTEMPTS: usize = 100;
+const MAX_ATTEMPTS: usize = 100;
 
 /// The values of each row.
 type Table = Vec<Vec<Option<CqlValue>>>;
@@ -64,7 +64,7 @@ impl Both {
         request: impl AsyncFn() -> Result<T, ExecutionError>,
     ) -> Option<T> {
         let mut failure = None;
-        for _ in 0..ATTEMPTS {
+        for _ in 0..MAX_ATTEMPTS {
             let start = SystemClock.wall().as_micros();
             let answer = request().await;
             self.time.store(start, Ordering::SeqCst);
@@ -139,7 +139,7 @@ impl Both {
         let columns = columns(&self.session, keyspace).await;
         let mut steps = Steps::new(SEED, &self.session, &columns).await;
         let mut with_rows = BTreeSet::new();
-        for step in 1..=STEPS {
+        for step in 1..=STEP_COUNT {
             match &steps.next(second())[..] {
                 [(cql, values)] if is_read(*cql) => {
                     let page_size = [None, Some(1), Some(2), Some(3)][steps.below(4)];
@@ -154,7 +154,7 @@ impl Both {
                 }
                 change => self.write(change).await,
             }
-            if step % CHECKPOINT == 0 {
+            if step % STEPS_PER_CHECKPOINT == 0 {
                 self.compare_tables(&columns).await;
                 SystemClock.sleep(Duration::from_secs(1)).await;
             }

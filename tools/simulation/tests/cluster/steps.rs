@@ -12,10 +12,10 @@ use scylla::value::{CqlTimeuuid, CqlValue, MaybeUnset};
 use uuid::Uuid;
 
 /// Values of each type in a column; those of a partition key are the first two.
-const VALUES: usize = 6;
+const VALUES_PER_TYPE: usize = 6;
 
 /// They sort differently as bytes, as a `uuid` and as a `timeuuid`.
-const TIMEUUIDS: [u128; VALUES] = [
+const TIMEUUIDS: [u128; VALUES_PER_TYPE] = [
     0xffff_ffff_0000_1000_8000_0000_0000_0000,
     0x0000_0000_0001_1000_8000_0000_0000_0000,
     0x0000_0000_0001_1000_8000_0000_0000_00ff,
@@ -23,7 +23,7 @@ const TIMEUUIDS: [u128; VALUES] = [
     0x0000_0000_0001_1000_7f00_0000_0000_0000,
     0x0000_0000_0000_1f00_8000_0000_0000_0000,
 ];
-const UUIDS: [u128; VALUES] = [
+const UUIDS: [u128; VALUES_PER_TYPE] = [
     TIMEUUIDS[0],
     0x8000_0000_0000_4000_8000_0000_0000_00ff,
     0x8000_0000_0000_4000_8000_0000_0000_0001,
@@ -31,8 +31,8 @@ const UUIDS: [u128; VALUES] = [
     0x0000_0000_0000_8000_8000_0000_0000_0000,
     TIMEUUIDS[1],
 ];
-const TEXTS: [&str; VALUES] = ["a", "\u{e9}t\u{e9}", "", "a\0", "ab", "B"];
-const NUMBERS: [i8; VALUES] = [0, -1, 1, i8::MIN, i8::MAX, 2];
+const TEXTS: [&str; VALUES_PER_TYPE] = ["a", "\u{e9}t\u{e9}", "", "a\0", "ab", "B"];
+const NUMBERS: [i8; VALUES_PER_TYPE] = [0, -1, 1, i8::MIN, i8::MAX, 2];
 
 /// A column as `system_schema.columns` describes it.
 pub(crate) struct Column {
@@ -195,7 +195,7 @@ impl Steps {
                 (_, Role::Other) if !is_read(cql) && self.below(4) == 0 => {
                     return MaybeUnset::Unset;
                 }
-                _ => value(&marker.kind, self.below(VALUES)),
+                _ => value(&marker.kind, self.below(VALUES_PER_TYPE)),
             })
         };
         markers.into_iter().map(bind).collect()

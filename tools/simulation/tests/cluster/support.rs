@@ -15,7 +15,7 @@ const ROLE: &str = "cassmail";
 
 /// Time limit of a statement: on a busy machine, dropping a keyspace takes longer than the 30
 /// seconds that the driver waits by default.
-const TIMEOUT: Duration = Duration::from_mins(5);
+const STATEMENT_TIMEOUT: Duration = Duration::from_mins(5);
 
 pub(crate) struct SystemClock;
 
@@ -64,7 +64,7 @@ pub(crate) async fn create_keyspace(options: &Options, data_centers: &[&str], re
 
 /// For statements that the store does not have.
 pub(crate) async fn session(options: &Options) -> Session {
-    let profile = ExecutionProfile::builder().request_timeout(Some(TIMEOUT));
+    let profile = ExecutionProfile::builder().request_timeout(Some(STATEMENT_TIMEOUT));
     let builder = SessionBuilder::new()
         .default_execution_profile_handle(profile.build().into_handle())
         .known_nodes(&options.contact_points)

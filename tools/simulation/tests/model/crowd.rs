@@ -10,13 +10,13 @@ use futures_util::future::join_all;
 
 use crate::support::{TWO_BY_FOUR, TestCluster, TestServer};
 
-const OWNERS: usize = 4;
+const OWNER_COUNT: usize = 4;
 
 /// Maximum number of messages of one server that are under way at once.
-const AT_ONCE: usize = 4;
+const MAX_CONCURRENT_MESSAGES: usize = 4;
 
 /// The servers work this long before some of them crash.
-const WORK: Duration = Duration::from_millis(700);
+const CRASH_DELAY: Duration = Duration::from_millis(700);
 
 /// What was submitted, and whether it was acknowledged.
 type Ledger = BTreeMap<MessageId, bool>;
@@ -38,11 +38,16 @@ async fn work_and_crash(
         ledger
     };
     let crash = async {
-        cluster.pass(WORK).await;
+        cluster.pass(CRASH_DELAY).await;
         join_all(crashing.iter().map(|server| server.store.abandon())).await;
         is_over.set(true);
     };
-    let work = join_all(working.repeat(AT_ONCE).into_iter().map(&submit));
+    let work = join_all(
+        working
+            .repeat(MAX_CONCURRENT_MESSAGES)
+            .into_iter()
+            .map(&submit),
+    );
     let (ledgers, ()) = tokio::join!(work, crash);
     ledgers.into_iter().flatten().collect()
 }
@@ -78,7 +83,7 @@ async fn of_ten_servers_three_crash_and_then_a_data_center_and_every_message_is_
         servers.push(cluster.server_ahead(usize::from(number >= 5), ahead).await);
     }
     let mut accounts = Vec::new();
-    for number in 0..OWNERS {
+    for number in 0..OWNER_COUNT {
         accounts.push(servers[0].account(&format!("crowd{number}")).await);
     }
     let all: Vec<_> = servers.iter().collect();

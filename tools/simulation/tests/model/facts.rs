@@ -14,11 +14,11 @@ use scylla::value::{CqlTimeuuid, CqlValue, MaybeUnset, Row};
 use tokio::sync::{mpsc, oneshot};
 
 /// What has to happen eventually is checked this many times, with a pause in between.
-const ATTEMPTS: usize = 600;
-const PAUSE: Duration = Duration::from_millis(300);
+const MAX_POLLS: usize = 600;
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The driver chooses coordinators at random: this many equal answers show that all three agree.
-const UNANIMOUS: usize = 40;
+const EQUAL_ANSWER_COUNT: usize = 40;
 
 /// The data centers.
 const HERE: usize = 0;
@@ -169,11 +169,11 @@ impl Sides {
 
     /// Repeats a request until it returns something.
     async fn eventually<T, W: Future<Output = Option<T>>>(&self, request: impl Fn() -> W) -> T {
-        for _ in 0..ATTEMPTS {
+        for _ in 0..MAX_POLLS {
             if let Some(answer) = request().await {
                 return answer;
             }
-            self.clock.sleep(PAUSE).await;
+            self.clock.sleep(POLL_INTERVAL).await;
         }
         panic!("it does not happen");
     }
@@ -212,7 +212,7 @@ impl Sides {
             _ => return,
         };
         let is_unanimous = || async {
-            for side in [HERE, THERE].repeat(UNANIMOUS) {
+            for side in [HERE, THERE].repeat(EQUAL_ANSWER_COUNT) {
                 if self.read(side, profile, Cql::ReadMeta, &[text("-")]).await != expected {
                     return None;
                 }

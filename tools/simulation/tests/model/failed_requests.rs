@@ -15,14 +15,14 @@ use cassmail_store::{
     StoreResult,
 };
 
-use crate::support::{TIMEOUT, TestCluster, TestServer, delivery, new_account};
+use crate::support::{STORE_TIMEOUT, TestCluster, TestServer, delivery, new_account};
 
 /// Longer than any time limit of a request, and than the peer waits.
-const LATE: Duration = Duration::from_secs(30);
+const LATE_REQUEST_DELAY: Duration = Duration::from_secs(30);
 
 const FAILURES: [Failure; 6] = [
     Failure::Lost,
-    Failure::Late(LATE),
+    Failure::Late(LATE_REQUEST_DELAY),
     Failure::Unavailable,
     Failure::Overloaded,
     Failure::TimedOut,
@@ -30,16 +30,16 @@ const FAILURES: [Failure; 6] = [
 ];
 
 /// Bodies next to their row, in chunks, and shared.
-const SIZES: [usize; 3] = [1_000, 140_000, 2_000];
+const BODY_SIZES: [usize; 3] = [1_000, 140_000, 2_000];
 
 /// What a sweep has to finish is looked for this many times, with a pause in between.
-const LOOKS: usize = 30;
-const PAUSE: Duration = Duration::from_secs(5);
+const MAX_POLLS: usize = 30;
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 const ANN: &str = "ann@far.example";
 
 /// One run of a flow.
-struct Flow {
+struct FaultScenario {
     cluster: TestCluster,
     server: TestServer,
     /// A server whose requests do not fail.
@@ -51,7 +51,7 @@ struct Flow {
     felt: Cell<Option<ErrorKind>>,
 }
 
-impl Flow {
+impl FaultScenario {
     async fn new(fault: Option<(Failure, Fault)>) -> Self {
         let cluster = TestCluster::new(1, Layout::SINGLE);
         Self {
@@ -77,7 +77,7 @@ impl Flow {
         self.requests
             .set((before, self.server.store.requests_sent()));
         self.server.client.calm();
-        self.cluster.pass(LATE).await;
+        self.cluster.pass(LATE_REQUEST_DELAY).await;
         self.server.store.settled().await;
     }
 
@@ -104,11 +104,11 @@ impl Flow {
 
     /// Waits until something is true that a sweep may have to bring about.
     async fn eventually(&self, is_true: impl AsyncFn() -> StoreResult<bool>) {
-        for _ in 0..LOOKS {
+        for _ in 0..MAX_POLLS {
             if self.insist(&is_true).await {
                 return;
             }
-            self.cluster.pass(PAUSE).await;
+            self.cluster.pass(POLL_INTERVAL).await;
         }
         panic!("it does not happen with {:?}", self.fault);
     }
@@ -130,23 +130,28 @@ impl Flow {
         self.begin_fault();
         let ids = [(); 3].map(|()| server.mint());
         let owners = [&[a][..], &[a], &[a, b]];
-        for ((id, owners), size) in ids.into_iter().zip(owners).zip(SIZES) {
+        for ((id, owners), size) in ids.into_iter().zip(owners).zip(BODY_SIZES) {
             self.insist(async || server.try_deliver(id, owners, size).await)
                 .await;
         }
         self.await_listing(a, &ids).await;
         self.await_listing(b, &ids[2..]).await;
-        for (id, size) in ids.into_iter().zip(SIZES) {
+        for (id, size) in ids.into_iter().zip(BODY_SIZES) {
             assert_eq!(self.insist(async || server.read(a, id).await).await, size);
         }
-        let remove = async || server.store.remove(a, vec![ids[0], ids[2]], TIMEOUT).await;
+        let remove = async || {
+            server
+                .store
+                .remove(a, vec![ids[0], ids[2]], STORE_TIMEOUT)
+                .await
+        };
         assert_eq!(self.insist(remove).await.count(), 2, "{fault:?}");
         self.end_fault().await;
         for (account, kept) in [(a, 1), (b, 2)] {
             let listed = witness.list(account).await;
             assert_eq!(listed.expect("a listing"), [ids[kept]], "{fault:?}");
             let read = witness.read(account, ids[kept]).await;
-            assert_eq!(read.expect("a body"), SIZES[kept], "{fault:?}");
+            assert_eq!(read.expect("a body"), BODY_SIZES[kept], "{fault:?}");
         }
     }
 
@@ -163,11 +168,11 @@ impl Flow {
         self.begin_fault();
         let ids = [(); 3].map(|()| server.mint());
         let owners = [&[][..], &[], &[account]];
-        for ((id, owners), size) in ids.into_iter().zip(owners).zip(SIZES) {
+        for ((id, owners), size) in ids.into_iter().zip(owners).zip(BODY_SIZES) {
             self.insist(async || server.commit(id, for_ann(id, owners), size).await)
                 .await;
         }
-        for (id, size) in ids.into_iter().zip(SIZES) {
+        for (id, size) in ids.into_iter().zip(BODY_SIZES) {
             self.eventually(async || Ok(store.entry(entry_of(id)).await?.is_some()))
                 .await;
             assert_eq!(
@@ -278,10 +283,10 @@ async fn read_queued(server: &TestServer, id: MessageId) -> StoreResult<usize> {
 }
 
 /// Runs a flow without a fault to count its requests, then with each failure at each of them.
-async fn each_failure_at_each_request(run: impl AsyncFn(&Flow)) {
-    let flow = Flow::new(None).await;
-    run(&flow).await;
-    let (before, after) = flow.requests.get();
+async fn each_failure_at_each_request(run: impl AsyncFn(&FaultScenario)) {
+    let scenario = FaultScenario::new(None).await;
+    run(&scenario).await;
+    let (before, after) = scenario.requests.get();
     let mut felt = Vec::new();
     for (number, failure) in (0..).zip(FAILURES) {
         for spared in 0..after - before {
@@ -291,9 +296,9 @@ async fn each_failure_at_each_request(run: impl AsyncFn(&Flow)) {
                 u64::MAX
             };
             let fault = Fault::new(failure).after(spared).times(times);
-            let flow = Flow::new(Some((failure, fault))).await;
-            run(&flow).await;
-            felt.extend(flow.felt.get());
+            let scenario = FaultScenario::new(Some((failure, fault))).await;
+            run(&scenario).await;
+            felt.extend(scenario.felt.get());
         }
     }
     let is_unavailable = |kind: &ErrorKind| matches!(kind, ErrorKind::Unavailable(_));
@@ -302,15 +307,15 @@ async fn each_failure_at_each_request(run: impl AsyncFn(&Flow)) {
 
 #[tokio::test]
 async fn mail_is_listed_once_and_stays_removed_whichever_request_fails() {
-    each_failure_at_each_request(Flow::mail).await;
+    each_failure_at_each_request(FaultScenario::mail).await;
 }
 
 #[tokio::test]
 async fn mail_for_other_servers_is_queued_and_completed_once_whichever_request_fails() {
-    each_failure_at_each_request(Flow::queue).await;
+    each_failure_at_each_request(FaultScenario::queue).await;
 }
 
 #[tokio::test]
 async fn accounts_are_created_and_changed_once_whichever_request_fails() {
-    each_failure_at_each_request(Flow::accounts).await;
+    each_failure_at_each_request(FaultScenario::accounts).await;
 }

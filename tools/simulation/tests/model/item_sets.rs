@@ -14,17 +14,17 @@ use cassmail_store_cassandra::FinishError;
 
 use crate::support::{TWO_BY_FOUR, TestCluster};
 
-/// All nodes have noticed a change, and all hints have arrived.
-const SETTLED: Duration = Duration::from_mins(2);
+/// After this time all nodes have noticed a change, and all hints have arrived.
+const CONVERGENCE_TIME: Duration = Duration::from_mins(2);
 
 async fn cut(cluster: &TestCluster) {
     cluster.model.cut(1);
-    cluster.pass(SETTLED).await;
+    cluster.pass(CONVERGENCE_TIME).await;
 }
 
 async fn heal(cluster: &TestCluster) {
     cluster.model.heal(1);
-    cluster.pass(SETTLED).await;
+    cluster.pass(CONVERGENCE_TIME).await;
 }
 
 #[tokio::test]

@@ -11,16 +11,16 @@ use uuid::Uuid;
 use crate::support::{TWO_BY_FOUR, TestCluster};
 
 /// A session that removes this many messages of a bucket always leaves it.
-const ENOUGH: usize = 64;
+const REMOVALS_TO_LEAVE_BUCKET: usize = 64;
 
 /// A bucket is left after thirty days: six hours after this time.
-const NEARLY_OLD: Duration = Duration::from_hours(30 * 24 - 6);
+const NEARLY_MAX_BUCKET_AGE: Duration = Duration::from_hours(30 * 24 - 6);
 
 /// With a clock that is this far ahead, such a bucket is old.
-const AHEAD: Duration = Duration::from_hours(12);
+const CLOCK_SKEW: Duration = Duration::from_hours(12);
 
 /// Longer than a bucket has to wait for writers that trust an old directory.
-const WAIT: Duration = Duration::from_mins(50);
+const RETIREMENT_DELAY: Duration = Duration::from_mins(50);
 
 /// The newest bucket of an account on any replica, and how many rows it has.
 fn newest(cluster: &TestCluster, account: AccountId) -> (CqlValue, usize) {
@@ -45,14 +45,17 @@ async fn mail_delivered_after_a_cut_is_listed_though_the_other_side_emptied_its_
     let filler = cluster.server(0).await;
     let (account, other) = (filler.account("a").await, filler.account("b").await);
     let mut older = Vec::new();
-    while newest(&cluster, account).1 < ENOUGH {
-        assert!(older.len() < 100 * ENOUGH, "no bucket gets enough rows");
+    while newest(&cluster, account).1 < REMOVALS_TO_LEAVE_BUCKET {
+        assert!(
+            older.len() < 100 * REMOVALS_TO_LEAVE_BUCKET,
+            "no bucket gets enough rows"
+        );
         older.push(filler.deliver(&[account], 100).await);
     }
     filler.store.close().await.expect("closing");
     drop(filler);
-    cluster.pass(NEARLY_OLD).await;
-    let one = cluster.server_ahead(0, AHEAD).await;
+    cluster.pass(NEARLY_MAX_BUCKET_AGE).await;
+    let one = cluster.server_ahead(0, CLOCK_SKEW).await;
     let (successor, two) = (cluster.server(0).await, cluster.server(1).await);
 
     // In the first data center a bucket is opened for a message with two owners. Its process dies
@@ -70,7 +73,7 @@ async fn mail_delivered_after_a_cut_is_listed_though_the_other_side_emptied_its_
     // The owner empties the older bucket there, and time passes.
     successor.list(account).await.expect("a listing");
     successor.remove(account, older).await;
-    cluster.pass(WAIT).await;
+    cluster.pass(RETIREMENT_DELAY).await;
 
     // In the second one the older bucket is the newest.
     let fetched = two.deliver(&[account], 100).await;

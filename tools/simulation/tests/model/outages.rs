@@ -12,8 +12,8 @@ use scylla::value::{MaybeUnset, Row};
 
 use crate::support::{TWO_BY_FOUR, TestCluster};
 
-/// All nodes have noticed a change, and all hints have arrived.
-const SETTLED: Duration = Duration::from_mins(1);
+/// After this time all nodes have noticed a change, and all hints have arrived.
+const CONVERGENCE_TIME: Duration = Duration::from_mins(1);
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -67,7 +67,7 @@ async fn hints_cover_three_hours_of_a_cut_and_a_repair_the_rest() {
         assert!(put(&here, key).await);
     }
     cluster.model.heal(1);
-    cluster.pass(SETTLED).await;
+    cluster.pass(CONVERGENCE_TIME).await;
     assert!(has(&there, Profile::Read, "early").await);
     assert!(!has(&there, Profile::Read, "late").await);
     assert_eq!(cluster.model.counters().replayed_hints, 3);
@@ -82,9 +82,9 @@ async fn a_hint_expires_after_a_day() {
     let cluster = TestCluster::new(1, TWO_BY_FOUR);
     cluster.model.cut(1);
     assert!(put(&connect(&cluster, 0), "key").await);
-    cluster.pass(DAY + SETTLED).await;
+    cluster.pass(DAY + CONVERGENCE_TIME).await;
     cluster.model.heal(1);
-    cluster.pass(SETTLED).await;
+    cluster.pass(CONVERGENCE_TIME).await;
     assert!(!has(&connect(&cluster, 1), Profile::Read, "key").await);
 }
 
@@ -98,7 +98,7 @@ async fn a_deleted_row_comes_back_after_a_cut_longer_than_gc_grace() {
         assert!(write(&here, Cql::DropLease, &[CqlValue::BigInt(2), text("key")]).await);
         cluster.pass(days * DAY).await;
         cluster.model.heal(1);
-        cluster.pass(SETTLED).await;
+        cluster.pass(CONVERGENCE_TIME).await;
         assert_eq!(has(&here, Profile::Proof, "key").await, comes_back);
         assert_eq!(cluster.model.counters().purged_tombstones > 0, comes_back);
     }
@@ -114,7 +114,7 @@ async fn half_of_a_large_ring_serves_some_keys_and_no_scan() {
     let cluster = TestCluster::new(1, layout);
     let client = connect(&cluster, 0);
     (0..6).for_each(|node| cluster.model.set_node(node, NodeState::Down));
-    cluster.pass(SETTLED).await;
+    cluster.pass(CONVERGENCE_TIME).await;
     let mut written = 0;
     for key in 0..100 {
         written += usize::from(put(&client, &key.to_string()).await);
@@ -125,7 +125,7 @@ async fn half_of_a_large_ring_serves_some_keys_and_no_scan() {
         None
     );
     cluster.model.calm();
-    cluster.pass(SETTLED).await;
+    cluster.pass(CONVERGENCE_TIME).await;
     let versions = TestCluster::new(1, layout).count("meta", "k");
     let found = count(&client, Profile::Walk, Cql::ReadFacts, &[]).await;
     assert_eq!(found, Some(versions + written));
@@ -136,14 +136,14 @@ async fn a_late_write_arrives_after_its_sender_has_given_up() {
     let cluster = TestCluster::new(1, Layout::SINGLE);
     let client = connect(&cluster, 0);
     client.inject(
-        Fault::new(Failure::Late(SETTLED))
+        Fault::new(Failure::Late(CONVERGENCE_TIME))
             .writes()
             .partition("late"),
     );
     assert!(put(&client, "other").await);
     assert!(!put(&client, "late").await);
     assert!(!has(&client, Profile::Read, "late").await);
-    cluster.pass(SETTLED).await;
+    cluster.pass(CONVERGENCE_TIME).await;
     assert!(has(&client, Profile::Read, "late").await);
     assert_eq!(cluster.model.counters().late_writes, 1);
 }

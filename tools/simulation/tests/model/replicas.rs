@@ -7,7 +7,7 @@ use cassmail_simulation::cassandra::{Layout, NodeState};
 use crate::facts::{self, Fact, Phase, Sides, for_all_facts};
 use crate::support::TestCluster;
 
-const SEEDS: u64 = 10;
+const SEED_COUNT: u64 = 10;
 
 const TWO_BY_THREE: Layout = Layout {
     data_centers: 2,
@@ -26,7 +26,7 @@ macro_rules! tests {
 for_all_facts!(tests);
 
 async fn check(fact: Fact) {
-    for seed in 0..SEEDS {
+    for seed in 0..SEED_COUNT {
         let TestCluster { model, clock } = TestCluster::new(seed, TWO_BY_THREE);
         let clock = Arc::new(clock);
         let sides = Sides {

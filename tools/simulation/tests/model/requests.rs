@@ -5,7 +5,7 @@ use std::time::Duration;
 use cassmail_simulation::cassandra::Layout;
 use cassmail_store::{Accounts, Maildrops};
 
-use crate::support::{TIMEOUT, TestCluster, TestServer};
+use crate::support::{STORE_TIMEOUT, TestCluster, TestServer};
 
 /// With one replica, no read has to be repeated because the nearest one is behind.
 async fn single_node() -> (TestCluster, TestServer) {
@@ -98,7 +98,7 @@ async fn a_listed_small_mail_is_read_by_one_request_and_a_hundred_are_removed_by
     let read = async { assert_eq!(server.read(alice, ids[7]).await.expect("a body"), 1000) };
     assert_eq!(server.cost(read).await, 1);
     let remove = async {
-        let removed = server.store.remove(alice, ids.clone(), TIMEOUT).await;
+        let removed = server.store.remove(alice, ids.clone(), STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), 100);
     };
     // All rows at once; then the directory, and another bucket, since this one is full of
@@ -115,7 +115,7 @@ async fn a_body_in_chunks_leaves_nothing_behind_when_its_last_owner_removes_it()
     let shared = server.deliver(&[alice, bob], 300_000).await;
     assert_eq!(cluster.count("blob", "id"), 6);
     let remove = async |account, id| {
-        let removed = server.store.remove(account, vec![id], TIMEOUT).await;
+        let removed = server.store.remove(account, vec![id], STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), 1);
         server.store.settled().await;
     };
@@ -139,7 +139,7 @@ async fn a_maildrop_that_was_emptied_is_cheap_again_after_an_hour() {
             ids.push(server.deliver(&[alice], 100).await);
         }
         assert_eq!(server.store.list(alice).await.expect("listed").len(), 300);
-        let removed = server.store.remove(alice, ids, TIMEOUT).await;
+        let removed = server.store.remove(alice, ids, STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), 300, "{round}");
         server.store.settled().await;
     }

@@ -11,10 +11,10 @@ use cassmail_store_contract::{Subject, contract_tests};
 use crate::support::{TWO_BY_FOUR, TestCluster, TestServer};
 
 /// Within this time another process has continued the work of one that has stopped.
-const AFTER_STOP: Duration = Duration::from_mins(1);
+const STOP_TAKEOVER_DELAY: Duration = Duration::from_mins(1);
 
 /// Within this time another process has continued the work of one that has crashed.
-const AFTER_CRASH: Duration = Duration::from_mins(3);
+const CRASH_TAKEOVER_DELAY: Duration = Duration::from_mins(3);
 
 /// The tables with bodies, each with the columns of its key.
 const BODIES: [(&str, &str); 3] = [
@@ -55,13 +55,13 @@ impl Subject for StoreOnModel {
     async fn reopen(&mut self) {
         self.server.store.close().await.expect("closing");
         self.server = self.cluster.sender(0).await;
-        self.cluster.pass(AFTER_STOP).await;
+        self.cluster.pass(STOP_TAKEOVER_DELAY).await;
     }
 
     async fn crash(&mut self) {
         self.server.store.abandon().await;
         self.server = self.cluster.sender(0).await;
-        self.cluster.pass(AFTER_CRASH).await;
+        self.cluster.pass(CRASH_TAKEOVER_DELAY).await;
     }
 
     async fn exhaust(&mut self) {

@@ -14,7 +14,7 @@ use cassmail_store_cassandra::{Cassandra, Options, QueueDuty, QueueRole};
 use crate::time::VirtualClock;
 
 /// How long the peer of a store waits.
-pub(crate) const TIMEOUT: Timeout = Timeout(Duration::from_secs(10));
+pub(crate) const STORE_TIMEOUT: Timeout = Timeout(Duration::from_secs(10));
 
 /// Two data centers, each with more nodes than replicas.
 pub(crate) const TWO_BY_FOUR: Layout = Layout {
@@ -24,7 +24,7 @@ pub(crate) const TWO_BY_FOUR: Layout = Layout {
 };
 
 /// The queues of another data center are continued after this time.
-const FAR_SILENCE: Duration = Duration::from_hours(1);
+const REMOTE_TAKEOVER_DELAY: Duration = Duration::from_hours(1);
 
 pub(crate) struct TestCluster {
     pub(crate) model: Cluster,
@@ -82,7 +82,7 @@ impl TestCluster {
         let server = self.server(data_center).await;
         server
             .store
-            .join_queue_service(QueueDuty::new(QueueRole::Send, FAR_SILENCE));
+            .join_queue_service(QueueDuty::new(QueueRole::Send, REMOTE_TAKEOVER_DELAY));
         server
     }
 
@@ -133,7 +133,7 @@ impl TestServer {
     ) -> StoreResult<()> {
         let mut writer = self.store.begin(id).await?;
         writer.write(noise(bytes)).await?;
-        writer.commit(delivery, TIMEOUT).await.map(drop)
+        writer.commit(delivery, STORE_TIMEOUT).await.map(drop)
     }
 
     pub(crate) async fn list(&self, account: AccountId) -> StoreResult<Vec<MessageId>> {
@@ -154,7 +154,7 @@ impl TestServer {
     /// Removes messages, and waits for what the store does about that in the background.
     pub(crate) async fn remove(&self, account: AccountId, ids: Vec<MessageId>) {
         let count = ids.len();
-        let removed = self.store.remove(account, ids, TIMEOUT).await;
+        let removed = self.store.remove(account, ids, STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), count);
         self.store.settled().await;
     }

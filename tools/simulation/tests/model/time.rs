@@ -10,11 +10,11 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 /// The true time at the start of a test: December 2026.
-const START: Duration = Duration::from_secs(1_798_000_007);
+const START_TIME: Duration = Duration::from_secs(1_798_000_007);
 
 /// A task that yields runs again after all others that are ready. After this many turns, all
 /// that could run without time passing has run.
-const TURNS: usize = 4;
+const MAX_YIELDS: usize = 4;
 
 /// The true time, and a wall clock that may be ahead of it.
 #[derive(Clone)]
@@ -50,7 +50,7 @@ impl VirtualClock {
 
     async fn run(timers: Weak<Mutex<Timers>>) {
         loop {
-            for _ in 0..TURNS {
+            for _ in 0..MAX_YIELDS {
                 tokio::task::yield_now().await;
             }
             let Some(timers) = timers.upgrade() else {
@@ -69,7 +69,7 @@ impl VirtualClock {
 
 impl Clock for VirtualClock {
     fn wall(&self) -> UnixTime {
-        let now = START + self.now().0 + self.ahead;
+        let now = START_TIME + self.now().0 + self.ahead;
         UnixTime::from_micros(u64::try_from(now.as_micros()).expect("a time that fits"))
     }
 

@@ -11,7 +11,7 @@ use cassmail_e2e::{Deadline, Port, Process, free_offset};
 use serde_json::{Value, json};
 
 /// The time limit of a request: the first page takes long on a busy machine.
-const PATIENCE: Duration = Duration::from_mins(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The key that moves the focus to the next control.
 pub(super) const TAB: &str = "\u{e004}";
@@ -50,7 +50,7 @@ impl Browser {
             .env("TMPDIR", profile.path())
             .stdout(Stdio::null());
         let driver = Process::start(&mut command, &[format!("--port={port}")]);
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(REQUEST_TIMEOUT);
         while TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_err() {
             // Polls, since chromedriver does not notify its parent when it listens.
             let ended = driver.wait(Duration::from_millis(10));
@@ -109,7 +109,7 @@ impl Browser {
     /// Waits until the page has this text: a click may load another page a moment later.
     #[track_caller]
     pub(super) fn says(&self, words: &str) {
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(REQUEST_TIMEOUT);
         loop {
             let text = self.text();
             if text.contains(words) {
@@ -216,7 +216,7 @@ fn request(port: u16, method: &str, path: &str, body: &Value) -> Value {
 fn exchange(port: u16, method: &str, path: &str, body: &Value) -> std::io::Result<Value> {
     let body = body.to_string();
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(REQUEST_TIMEOUT))?;
     write!(
         stream,
         "{method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\

@@ -61,8 +61,9 @@ impl Fetcher for Fetchmail {
     }
 }
 
-/// Longer lines do not fit into its buffer, and it writes what is behind the buffer in memory.
-const LONGEST_LINE: usize = 8188;
+/// In bytes. Longer lines do not fit into the buffer of fetchmail, which then writes what follows
+/// the buffer in memory.
+const MAX_LINE_LENGTH: usize = 8188;
 
 /// fetchmail changes messages in four ways that no setting prevents: it damages lines that do not
 /// fit into its buffer; it removes `From ` and `>From ` lines from the header; it leaves dots there
@@ -71,7 +72,7 @@ fn handed_on(stored: &[u8]) -> Option<Vec<u8>> {
     let mut all = Vec::with_capacity(stored.len());
     let mut in_header = true;
     for line in stored.split_inclusive(|octet| *octet == b'\n') {
-        if line.len() > LONGEST_LINE {
+        if line.len() > MAX_LINE_LENGTH {
             return None;
         }
         in_header &= line != b"\r\n";

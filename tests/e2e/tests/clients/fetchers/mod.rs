@@ -25,8 +25,8 @@ pub(crate) trait Fetcher {
     /// Whether it supports STLS.
     const UPGRADES: bool = true;
 
-    /// The longest message that it can fetch.
-    const LONGEST: usize = usize::MAX;
+    /// Bytes of the largest message that the client can fetch.
+    const MAX_MESSAGE_SIZE: usize = usize::MAX;
 
     /// The messages that it always changes. It must return all others as they are stored.
     const CHANGED: &'static [&'static str] = &[];
@@ -55,7 +55,7 @@ fn everything_is_fetched<F: Fetcher>() {
     }
     let messages = written().into_iter().chain(generated());
     let messages: Vec<Message> = messages
-        .filter(|message| message.octets.len() <= F::LONGEST)
+        .filter(|message| message.octets.len() <= F::MAX_MESSAGE_SIZE)
         .collect();
     // Ports without passwords in clear are tested with TLS.
     let options = |plaintext| Options {

@@ -17,7 +17,7 @@ const PASSWORD: &str = "open sesame";
 const LETTER: &[u8] = b"From: bob@here.example\nSubject: by login\n\nIt works.\n";
 
 /// The time limit of one run of a client.
-const LIMIT: Duration = Duration::from_mins(2);
+const CLIENT_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A server with the account bob, a home folder for a client, and the issuer of its tokens, if any.
 struct LoginTest {
@@ -99,7 +99,7 @@ impl LoginTest {
         let config = self.write("msmtprc", &config);
         let mut command = self.command("msmtp");
         command.args([&format!("--file={config}"), "-f", BOB, "--", BOB]);
-        run(&mut command, LETTER, LIMIT)
+        run(&mut command, LETTER, CLIENT_TIMEOUT)
     }
 
     /// Fetches all letters; returns the output of mpop.
@@ -115,7 +115,7 @@ impl LoginTest {
         let config = self.write("mpoprc", &config);
         let mut command = self.command("mpop");
         command.arg(format!("--file={config}"));
-        run(&mut command, b"", LIMIT)
+        run(&mut command, b"", CLIENT_TIMEOUT)
     }
 
     /// Logs in with a token by curl, which gets the mechanism in the URL.
@@ -123,7 +123,7 @@ impl LoginTest {
         let mut command = self.command("curl");
         command.args(["--disable", "--silent", "--show-error", "--insecure"]);
         command.args(["--max-time", "60", "--user", BOB, "--oauth2-bearer", token]);
-        run(command.arg(url), b"", LIMIT)
+        run(command.arg(url), b"", CLIENT_TIMEOUT)
     }
 
     /// Logs in by SCRAM as in the RFC; returns the result.
@@ -135,7 +135,7 @@ impl LoginTest {
         let mut command = self.command("python3");
         command.args(["-c", include_str!("scram.py"), protocol]);
         command.args([&self.port(port).to_string(), user, password, how]);
-        let ended = run(&mut command, b"", LIMIT).assert_success();
+        let ended = run(&mut command, b"", CLIENT_TIMEOUT).assert_success();
         String::from_utf8_lossy(&ended.stdout).trim_end().to_owned()
     }
 

@@ -11,7 +11,7 @@ use super::reply::Reply;
 use crate::skip::say;
 
 /// The section with the reasons.
-const PAGE: &str = "../../docs/engineering/behaviour.md";
+const DOCUMENT_PATH: &str = "../../docs/engineering/behaviour.md";
 const SECTION: &str = "## Beside Postfix and Dovecot\n";
 
 /// An input that the servers treat differently.
@@ -165,7 +165,7 @@ pub(super) fn judge(outcome: &ComparisonResult) {
 }
 
 fn reasons() -> Vec<Reason> {
-    let page = std::fs::read_to_string(PAGE).expect("the page is there");
+    let page = std::fs::read_to_string(DOCUMENT_PATH).expect("the page is there");
     let (_, section) = page.split_once(SECTION).expect("the section is there");
     let section = section.split("\n## ").next().unwrap_or_default();
     section.lines().filter_map(reason).collect()

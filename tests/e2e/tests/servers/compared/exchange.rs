@@ -22,16 +22,16 @@ pub(super) fn label(port: Port) -> String {
 
 /// How long the client waits for a reply before it continues. A late reply is not lost: all replies
 /// are compared in their order.
-const SILENCE: Duration = Duration::from_secs(5);
+const FIRST_REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long the client waits for further replies after one.
-const PAUSE: Duration = Duration::from_millis(15);
+/// How long the client waits for another reply after it has got one.
+const NEXT_REPLY_TIMEOUT: Duration = Duration::from_millis(15);
 
 /// How long a server may take after its client has ended.
-const END: Duration = Duration::from_secs(30);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Sessions at the same time.
-const AT_ONCE: usize = 12;
+/// Sessions that are played at the same time.
+const MAX_CONCURRENT_SESSIONS: usize = 12;
 
 /// All replies of a server to an input; `at` is the number of its port.
 pub(super) fn replies(at: u16, input: &Input) -> Vec<u8> {
@@ -50,7 +50,7 @@ pub(super) fn replies(at: u16, input: &Input) -> Vec<u8> {
         is_open = said && hear(&mut wire, &mut heard);
     }
     // The server has closed the connection.
-    if is_open && wire.end().is_ok() && wire.read_within(END).is_ok() {
+    if is_open && wire.end().is_ok() && wire.read_within(CLOSE_TIMEOUT).is_ok() {
         drop(wire.read_to_end(&mut heard));
     }
     heard
@@ -62,7 +62,11 @@ fn hear(wire: &mut Wire, heard: &mut Vec<u8>) -> bool {
     let mut octets = [0; 16 * 1024];
     loop {
         let is_answered = heard[start..].ends_with(b"\n");
-        let limit = if is_answered { PAUSE } else { SILENCE };
+        let limit = if is_answered {
+            NEXT_REPLY_TIMEOUT
+        } else {
+            FIRST_REPLY_TIMEOUT
+        };
         wire.read_within(limit).expect("the connection is ours");
         match wire.read(&mut octets) {
             Ok(0) => return false,
@@ -90,7 +94,9 @@ pub(super) fn each<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync)
         }
     };
     let mut all = thread::scope(|scope| {
-        let workers: Vec<_> = (0..AT_ONCE).map(|_| scope.spawn(worker)).collect();
+        let workers: Vec<_> = (0..MAX_CONCURRENT_SESSIONS)
+            .map(|_| scope.spawn(worker))
+            .collect();
         let done = workers.into_iter().map(ScopedJoinHandle::join);
         done.flat_map(|done| done.expect("the work is done"))
             .collect::<Vec<_>>()

@@ -14,7 +14,7 @@ use super::reply::{self, Reply};
 use super::variants::{LOGIN, hello};
 
 /// How long the mail may take from Postfix to the mailbox.
-const PATIENCE: Duration = Duration::from_mins(2);
+const DELIVERY_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Unusual line ends and ends of the text; each is a message of its own.
 const TEXTS: [(&str, &str); 14] = [
@@ -120,7 +120,7 @@ fn is_accepted(replies: &[Reply]) -> bool {
 
 /// Waits for this number of messages; returns each with the number in its address.
 fn fetch(pop3: u16, wanted: usize, other_servers: &OtherServers) -> BTreeMap<usize, Vec<u8>> {
-    let deadline = Deadline::after(PATIENCE);
+    let deadline = Deadline::after(DELIVERY_TIMEOUT);
     loop {
         let wire = Wire::connect(pop3).expect("the server listens");
         let mut maildrop = Maildrop::over(wire, "bob", "secret").expect("logs in");

@@ -8,7 +8,7 @@ use cassmail_e2e::{EnclosedProgram, Enclosure, Port, free_port, write_certificat
 use super::PEOPLE;
 use super::dovecot::Dovecot;
 
-const PATIENCE: Duration = Duration::from_mins(1);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A running Postfix with a port for each of its services.
 pub(super) struct Postfix {
@@ -71,16 +71,16 @@ impl Postfix {
         let settings = SETTINGS.iter().copied();
         let settings = settings.chain(more.iter().map(String::as_str));
         let words: Vec<&str> = ["postconf", "-e"].into_iter().chain(settings).collect();
-        enclosure.run(&words, PATIENCE).assert_success();
+        enclosure.run(&words, COMMAND_TIMEOUT).assert_success();
         let words = ["postconf", "-MX", "smtp/inet"];
-        enclosure.run(&words, PATIENCE).assert_success();
+        enclosure.run(&words, COMMAND_TIMEOUT).assert_success();
         let encrypted = format!("-o smtpd_tls_security_level=encrypt {OF_USERS}");
         let wrapped = format!("-o smtpd_tls_wrappermode=yes {OF_USERS}");
         for (port, options) in [(mx, ""), (submission, &encrypted), (submissions, &wrapped)] {
             let own = format!("127.0.0.1:{port}");
             let service = format!("{own}/inet={own} inet n - n - - smtpd {options}");
             enclosure
-                .run(&["postconf", "-M", &service], PATIENCE)
+                .run(&["postconf", "-M", &service], COMMAND_TIMEOUT)
                 .assert_success();
         }
         let home = enclosure.serve(&["sh", "-c", START], &folder.join("output"), mx);

@@ -11,8 +11,8 @@ use super::dovecot::Dovecot;
 use super::exchange::{Input, each, label, replies};
 use super::{reply, variants};
 
-/// Longer inputs are not sent: the limits for them have their own tests.
-const LONGEST: usize = 256 * 1024;
+/// In bytes. Longer inputs are not sent: the limits for them have their own tests.
+const MAX_INPUT_SIZE: usize = 256 * 1024;
 
 /// The messages in bob's mailbox.
 const MESSAGES: [&[u8]; 3] = [
@@ -65,7 +65,7 @@ fn written(folder: &str) -> Vec<Input> {
     let transcripts = transcripts_in(&folder).expect("transcripts can be read");
     let inputs = transcripts.iter().filter_map(input);
     inputs
-        .filter(|input| input.turns.iter().map(Vec::len).sum::<usize>() <= LONGEST)
+        .filter(|input| input.turns.iter().map(Vec::len).sum::<usize>() <= MAX_INPUT_SIZE)
         .collect()
 }
 

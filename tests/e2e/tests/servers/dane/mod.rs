@@ -22,7 +22,7 @@ use names::NameServer;
 use postfix::Postfix;
 
 /// The time limit for the decisions of a server.
-const PATIENCE: Duration = Duration::from_mins(1);
+const DECISION_TIMEOUT: Duration = Duration::from_mins(1);
 
 const SENDER: &str = "bob@here.example";
 
@@ -167,7 +167,7 @@ fn decisions(
     domains: &[Domain],
     decide: impl Fn(&str) -> Decision,
 ) -> BTreeMap<&'static str, Decision> {
-    let deadline = Deadline::after(PATIENCE);
+    let deadline = Deadline::after(DECISION_TIMEOUT);
     loop {
         let decisions = domains.iter().map(|of| (of.name, decide(&of.recipient())));
         let decisions: BTreeMap<_, _> = decisions.collect();

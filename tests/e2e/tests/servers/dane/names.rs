@@ -20,7 +20,7 @@ mv "$key.key" trusted.key
 "#;
 
 /// The time limit for signing.
-const PATIENCE: Duration = Duration::from_mins(1);
+const SIGNING_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The running name server.
 pub(super) struct NameServer {
@@ -59,7 +59,7 @@ impl NameServer {
         enclosure.write("/run/names/root.zone", &root);
         enclosure.write("/run/names/unbound.conf", &configuration);
         enclosure
-            .run(&["sh", "-euc", SIGN], PATIENCE)
+            .run(&["sh", "-euc", SIGN], SIGNING_TIMEOUT)
             .assert_success();
         remove_signatures(&enclosure.file("/run/names/signed.zone"), domains);
         let words = ["unbound", "-d", "-c", "/run/names/unbound.conf"];

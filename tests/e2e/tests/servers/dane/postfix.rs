@@ -11,7 +11,7 @@ use super::Decision;
 use super::certificates::Certificates;
 
 /// The time limit of each command.
-const PATIENCE: Duration = Duration::from_mins(1);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A running server.
 pub(super) struct Postfix {
@@ -64,7 +64,7 @@ impl Postfix {
             "inet_protocols=ipv4",
             "maillog_file=/var/log/postfix.log",
         ];
-        let run = |words: &[&str]| drop(enclosure.run(words, PATIENCE).assert_success());
+        let run = |words: &[&str]| drop(enclosure.run(words, COMMAND_TIMEOUT).assert_success());
         run(&[common.as_slice(), settings].concat());
         run(&["postconf", "-MX", "smtp/inet"]);
         // Its own folder has no copy of resolv.conf.

@@ -7,7 +7,7 @@ use cassmail_e2e::{Enclosure, Machine, ManualStep, is_alike, manual_steps, setti
 use crate::skip::installed;
 
 const OLD_SERVER: &str = include_str!("old_server.sh");
-const LAST_DAY: &str = include_str!("last_day.sh");
+const FINAL_IMPORT_SCRIPT: &str = include_str!("last_day.sh");
 
 /// Hashes that no login has replaced yet: Dovecot reads all of them in an export, too.
 const HASHES: &str = "
@@ -56,7 +56,7 @@ fn mailboxes_move_as_the_manual_describes_and_dovecot_can_take_them_back() {
             }
             ManualStep::Run { command, output } => {
                 if command.contains("--from pop3s:") && command.contains("--final") {
-                    machine.typed(LAST_DAY);
+                    machine.typed(FINAL_IMPORT_SCRIPT);
                 }
                 printed += usize::from(!output.is_empty());
                 run_typed(&machine, &command, &output);

@@ -22,7 +22,7 @@ const HOST: &str = "mail.here.example";
 const ADDRESSES: [&str; 2] = ["127.0.0.1", "127.0.0.2"];
 
 /// The time limit of getmail and fetchmail.
-const PATIENCE: Duration = Duration::from_mins(2);
+const FETCH_TIMEOUT: Duration = Duration::from_mins(2);
 
 #[test]
 fn mail_programs_fetch_only_the_new_message_after_a_move() {
@@ -175,7 +175,7 @@ impl MailPrograms {
         let words = [&home, words].concat();
         self.thunderbird
             .enclosure
-            .run(&words, PATIENCE)
+            .run(&words, FETCH_TIMEOUT)
             .assert_success();
     }
 

@@ -66,7 +66,7 @@ fn is_sent_to<S: NextServer>(route: Route) {
 }
 
 /// The time limit of each command of a mail server.
-const PATIENCE: Duration = Duration::from_mins(1);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The name of the server, which is in its certificate.
 const NAME: &str = "mx.far.example";

@@ -6,7 +6,7 @@
 
 use cassmail_e2e::{EnclosedProgram, Enclosure};
 
-use super::{CHAIN, KEY, MAIL, MAILBOXES, NAME, NextServer, PATIENCE, Place};
+use super::{CHAIN, COMMAND_TIMEOUT, KEY, MAIL, MAILBOXES, NAME, NextServer, Place};
 
 pub(super) struct OpenSmtpd;
 
@@ -33,10 +33,10 @@ impl NextServer for OpenSmtpd {
     fn accept_all(home: &EnclosedProgram) {
         for name in TABLES {
             let file = format!("/etc/{name}");
-            home.run(&["truncate", "-s", "0", &file], PATIENCE)
+            home.run(&["truncate", "-s", "0", &file], COMMAND_TIMEOUT)
                 .assert_success();
             let words = ["smtpctl", "update", "table", name];
-            home.run(&words, PATIENCE).assert_success();
+            home.run(&words, COMMAND_TIMEOUT).assert_success();
         }
     }
 }

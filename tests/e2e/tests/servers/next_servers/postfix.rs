@@ -2,7 +2,7 @@
 
 use cassmail_e2e::{EnclosedProgram, Enclosure};
 
-use super::{CHAIN, KEY, MAIL, MAILBOXES, NAME, NextServer, PATIENCE, Place, dovecot};
+use super::{CHAIN, COMMAND_TIMEOUT, KEY, MAIL, MAILBOXES, NAME, NextServer, Place, dovecot};
 
 pub(super) struct Postfix;
 
@@ -48,15 +48,15 @@ impl NextServer for Postfix {
             &format!("smtpd_sasl_path=inet:127.0.0.1:{login}"),
         ];
         let words = [["postconf", "-e"].as_slice(), &settings].concat();
-        enclosure.run(&words, PATIENCE).assert_success();
+        enclosure.run(&words, COMMAND_TIMEOUT).assert_success();
         let words = ["postconf", "-MX", "smtp/inet"];
-        enclosure.run(&words, PATIENCE).assert_success();
+        enclosure.run(&words, COMMAND_TIMEOUT).assert_success();
         let mx = format!("{}:25", place.address);
         let submission = format!("127.0.0.1:{}", place.submission);
         for (own, options) in [(mx, ""), (submission, FOR_USERS)] {
             let service = format!("{own}/inet={own} inet n - n - - smtpd {options}");
             let words = ["postconf", "-M", &service];
-            enclosure.run(&words, PATIENCE).assert_success();
+            enclosure.run(&words, COMMAND_TIMEOUT).assert_success();
         }
         let words = ["sh", "-c", START];
         let home = enclosure.serve(&words, &place.output(), place.submission);
@@ -65,7 +65,8 @@ impl NextServer for Postfix {
 
     fn accept_all(home: &EnclosedProgram) {
         let words = ["postconf", "-e", "smtpd_recipient_restrictions="];
-        home.run(&words, PATIENCE).assert_success();
-        home.run(&["postfix", "reload"], PATIENCE).assert_success();
+        home.run(&words, COMMAND_TIMEOUT).assert_success();
+        home.run(&["postfix", "reload"], COMMAND_TIMEOUT)
+            .assert_success();
     }
 }

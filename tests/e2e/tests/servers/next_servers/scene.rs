@@ -21,10 +21,10 @@ const SENDER: &str = "bob@here.example";
 const OTHER_NAME: &str = "other.far.example";
 
 /// The time limit for the arrival of a message.
-const PATIENCE: Duration = Duration::from_mins(1);
+const ARRIVAL_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// The time after which cassmail has retried mail that was refused for now.
-const RETRIED: Duration = Duration::from_mins(10);
+/// The time after which cassmail has retried deferred mail.
+const MAX_RETRY_DELAY: Duration = Duration::from_mins(10);
 
 /// How cassmail finds the next server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,7 +105,7 @@ impl Scene {
             return;
         }
         S::accept_all(&self.programs[0]);
-        self.server.start_again_after(RETRIED);
+        self.server.start_again_after(MAX_RETRY_DELAY);
         self.arrives("grey", &message);
         self.arrives("busy", &second);
         assert_eq!(self.mail("ann").len(), 1);
@@ -198,7 +198,7 @@ impl Scene {
     /// Polls, since nothing tells when mail has arrived.
     #[track_caller]
     fn wait_for<T>(&self, what: &str, look: impl Fn() -> Option<T>) -> T {
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(ARRIVAL_TIMEOUT);
         loop {
             if let Some(found) = look() {
                 return found;

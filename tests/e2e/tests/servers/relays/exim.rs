@@ -5,17 +5,17 @@ use std::time::Duration;
 
 use cassmail_e2e::{EnclosedProgram, Enclosure};
 
-use super::{PATIENCE, Protocol, Relay, Route};
+use super::{COMMAND_TIMEOUT, Protocol, Relay, Route};
 
 pub(super) struct Exim;
 
 /// A runner sends one message after the other.
-const RUNNERS: usize = 4;
+const QUEUE_RUNNERS: usize = 4;
 
 impl Relay for Exim {
     const PACKAGE: &'static str = "exim4-daemon-light";
     /// The messages that follow on an open connection, besides the runners.
-    const CONNECTIONS: usize = 2 * RUNNERS;
+    const MAX_CONNECTIONS: usize = 2 * QUEUE_RUNNERS;
 
     fn program(route: Route) -> Vec<String> {
         let own = format!("[127.0.0.1]:{}", route.own_port);
@@ -40,7 +40,7 @@ impl Relay for Exim {
         let router = "/^hubbed_hosts:/a self = send";
         let template = "/etc/exim4/exim4.conf.template";
         enclosure
-            .run(&["sed", "-i", router, template], PATIENCE)
+            .run(&["sed", "-i", router, template], COMMAND_TIMEOUT)
             .assert_success();
         if route.protocol == Protocol::Lmtp {
             // Its default is a service name that Debian's list of services does not have.
@@ -49,11 +49,11 @@ impl Relay for Exim {
                 route.next_port
             );
             enclosure
-                .run(&["sed", "-i", &transport, template], PATIENCE)
+                .run(&["sed", "-i", &transport, template], COMMAND_TIMEOUT)
                 .assert_success();
         }
         enclosure
-            .run(&["update-exim4.conf"], PATIENCE)
+            .run(&["update-exim4.conf"], COMMAND_TIMEOUT)
             .assert_success();
     }
 
@@ -62,14 +62,14 @@ impl Relay for Exim {
     fn flush(home: &EnclosedProgram) {
         // A runner may be killed with the server at any moment.
         thread::scope(|scope| {
-            for _ in 0..RUNNERS {
+            for _ in 0..QUEUE_RUNNERS {
                 scope.spawn(|| home.run(&["exim4", "-qff"], Duration::from_mins(3)));
             }
         });
     }
 
     fn is_empty(home: &EnclosedProgram) -> bool {
-        let count = home.run(&["exim4", "-bpc"], PATIENCE);
+        let count = home.run(&["exim4", "-bpc"], COMMAND_TIMEOUT);
         count.stdout == b"0\n"
     }
 }

@@ -54,8 +54,8 @@ fn a_queue_comes_in<R: Relay>(protocol: Protocol) {
     }
 }
 
-/// The time limit of each of their commands.
-pub(super) const PATIENCE: Duration = Duration::from_mins(1);
+/// The time limit of each command of a mail server.
+pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The protocol to the next server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,7 +78,7 @@ pub(super) trait Relay {
     const PACKAGE: &'static str;
 
     /// The default limit of connections to one server. On each of them one reply can be lost.
-    const CONNECTIONS: usize;
+    const MAX_CONNECTIONS: usize;
 
     /// The command line of the program that runs as long as the server.
     fn program(route: Route) -> Vec<String>;
@@ -127,7 +127,7 @@ impl<R: Relay> Running<R> {
 
     /// Starts it again after it was killed.
     pub(super) fn start_again(&mut self) {
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(COMMAND_TIMEOUT);
         // The system kills the remaining processes of an enclosure after its first one.
         while listens(self.route.own_port) {
             assert!(!deadline.passed(), "{} is still there", R::PACKAGE);

@@ -2,14 +2,14 @@
 
 use cassmail_e2e::{EnclosedProgram, Enclosure};
 
-use super::{PATIENCE, Protocol, Relay, Route};
+use super::{COMMAND_TIMEOUT, Protocol, Relay, Route};
 
 pub(super) struct OpenSmtpd;
 
 impl Relay for OpenSmtpd {
     const PACKAGE: &'static str = "opensmtpd";
     /// The default of max-conn-per-route.
-    const CONNECTIONS: usize = 20;
+    const MAX_CONNECTIONS: usize = 20;
 
     fn program(_route: Route) -> Vec<String> {
         ["/usr/sbin/smtpd", "-d", "-P", "mta"]
@@ -36,16 +36,16 @@ impl Relay for OpenSmtpd {
     }
 
     fn release(home: &EnclosedProgram) {
-        home.run(&["smtpctl", "resume", "mta"], PATIENCE)
+        home.run(&["smtpctl", "resume", "mta"], COMMAND_TIMEOUT)
             .assert_success();
     }
 
     fn flush(home: &EnclosedProgram) {
-        home.run(&["smtpctl", "schedule", "all"], PATIENCE);
+        home.run(&["smtpctl", "schedule", "all"], COMMAND_TIMEOUT);
     }
 
     fn is_empty(home: &EnclosedProgram) -> bool {
-        let listed = home.run(&["smtpctl", "show", "queue"], PATIENCE);
+        let listed = home.run(&["smtpctl", "show", "queue"], COMMAND_TIMEOUT);
         listed.status.success() && listed.stdout.is_empty()
     }
 }

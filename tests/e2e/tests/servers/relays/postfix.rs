@@ -2,14 +2,14 @@
 
 use cassmail_e2e::{EnclosedProgram, Enclosure};
 
-use super::{PATIENCE, Protocol, Relay, Route};
+use super::{COMMAND_TIMEOUT, Protocol, Relay, Route};
 
 pub(super) struct Postfix;
 
 impl Relay for Postfix {
     const PACKAGE: &'static str = "postfix";
     /// The default of default_destination_concurrency_limit.
-    const CONNECTIONS: usize = 20;
+    const MAX_CONNECTIONS: usize = 20;
 
     fn program(_route: Route) -> Vec<String> {
         ["postfix", "start-fg"].map(str::to_owned).into()
@@ -31,30 +31,31 @@ impl Relay for Postfix {
         ];
         for setting in &settings {
             enclosure
-                .run(&["postconf", "-e", setting], PATIENCE)
+                .run(&["postconf", "-e", setting], COMMAND_TIMEOUT)
                 .assert_success();
         }
         let service = format!("{own}/inet={own} inet n - y - - smtpd");
         enclosure
-            .run(&["postconf", "-MX", "smtp/inet"], PATIENCE)
+            .run(&["postconf", "-MX", "smtp/inet"], COMMAND_TIMEOUT)
             .assert_success();
         enclosure
-            .run(&["postconf", "-M", &service], PATIENCE)
+            .run(&["postconf", "-M", &service], COMMAND_TIMEOUT)
             .assert_success();
     }
 
     fn release(home: &EnclosedProgram) {
-        home.run(&["postconf", "-e", "defer_transports="], PATIENCE)
+        home.run(&["postconf", "-e", "defer_transports="], COMMAND_TIMEOUT)
             .assert_success();
-        home.run(&["postfix", "reload"], PATIENCE).assert_success();
+        home.run(&["postfix", "reload"], COMMAND_TIMEOUT)
+            .assert_success();
     }
 
     fn flush(home: &EnclosedProgram) {
-        home.run(&["postqueue", "-f"], PATIENCE);
+        home.run(&["postqueue", "-f"], COMMAND_TIMEOUT);
     }
 
     fn is_empty(home: &EnclosedProgram) -> bool {
-        let listed = home.run(&["postqueue", "-p"], PATIENCE);
+        let listed = home.run(&["postqueue", "-p"], COMMAND_TIMEOUT);
         listed.stdout.starts_with(b"Mail queue is empty")
     }
 }

@@ -20,7 +20,7 @@ use cassmail_e2e::{
 use super::{Protocol, Relay, Route, Running};
 
 /// The time limit for a whole queue.
-const LIMIT: Duration = Duration::from_mins(5);
+const QUEUE_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// The recipients.
 const RECIPIENT: &str = "bob@here.example";
@@ -71,7 +71,7 @@ pub(super) fn comes_in<R: Relay>(
     fill(route.own_port, &queue);
     R::release(running.home());
 
-    let deadline = Deadline::after(LIMIT);
+    let deadline = Deadline::after(QUEUE_TIMEOUT);
     let (at_the_first_kill, at_the_second_kill) = pushing(&running, || {
         let first = wait_for(&server, length / 3, deadline);
         server.kill();
@@ -98,7 +98,7 @@ pub(super) fn comes_in<R: Relay>(
         at_the_second_kill,
         ..compare(&server, &queue)
     };
-    let limit = 2 * R::CONNECTIONS;
+    let limit = 2 * R::MAX_CONNECTIONS;
     assert!(
         outcome.repeated <= limit,
         "more than {limit} came again: {outcome}"

@@ -15,7 +15,7 @@ use cassmail_e2e::{
 use crate::skip::{installed, say};
 
 /// The time limit of one start with its steps.
-const PATIENCE: Duration = Duration::from_mins(3);
+const RUN_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// cassmail ends the header of the first two. Thunderbird quotes lines that begin with `From ` in
 /// its mailbox files.
@@ -152,9 +152,10 @@ impl Thunderbird {
             "--no-remote",
             "--profile",
         ];
-        let ended = self
-            .enclosure
-            .run(&[&words, [profile.as_str()].as_slice()].concat(), PATIENCE);
+        let ended = self.enclosure.run(
+            &[&words, [profile.as_str()].as_slice()].concat(),
+            RUN_TIMEOUT,
+        );
         let answer = fs::read_to_string(&answer).unwrap_or_default();
         let counts = answer.strip_prefix("well ");
         let counts = counts.unwrap_or_else(|| panic!("{account:?} {steps:?}: {answer}\n{ended:?}"));

@@ -12,7 +12,7 @@ use super::super::cluster::Nodes;
 const ACKNOWLEDGED: &str = "cassmail_messages_total{outcome=\"ok\"}";
 
 /// How often the servers are asked.
-const EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Watches the servers of one data center until the result is requested.
 pub(super) struct CenterMonitor {
@@ -25,21 +25,21 @@ impl CenterMonitor {
     pub(super) fn begin(nodes: Arc<Nodes>, numbers: Range<usize>) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
         let told = Arc::clone(&is_over);
-        let watcher = thread::spawn(move || longest_gap(&nodes, &numbers, &told));
+        let watcher = thread::spawn(move || max_gap(&nodes, &numbers, &told));
         Self { is_over, watcher }
     }
 
     /// The longest time in which no server acknowledged a message.
-    pub(super) fn longest_gap(self) -> Duration {
+    pub(super) fn max_gap(self) -> Duration {
         self.is_over.store(true, Ordering::Relaxed);
         self.watcher.join().unwrap_or(Duration::MAX)
     }
 }
 
-fn longest_gap(nodes: &Nodes, numbers: &Range<usize>, is_over: &AtomicBool) -> Duration {
+fn max_gap(nodes: &Nodes, numbers: &Range<usize>, is_over: &AtomicBool) -> Duration {
     let mut seen = vec![0.0; numbers.len()];
     let mut since = clock::now();
-    let mut longest = Duration::ZERO;
+    let mut max_gap = Duration::ZERO;
     loop {
         let mut has_moved = false;
         for (seen, number) in seen.iter_mut().zip(numbers.clone()) {
@@ -52,10 +52,10 @@ fn longest_gap(nodes: &Nodes, numbers: &Range<usize>, is_over: &AtomicBool) -> D
         if has_moved {
             since = now;
         }
-        longest = longest.max(now.duration_since(since));
+        max_gap = max_gap.max(now.duration_since(since));
         if is_over.load(Ordering::Relaxed) {
-            return longest;
+            return max_gap;
         }
-        thread::sleep(EVERY);
+        thread::sleep(POLL_INTERVAL);
     }
 }

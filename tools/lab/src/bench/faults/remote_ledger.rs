@@ -17,7 +17,7 @@ pub(super) const RECIPIENTS: &str = "ann@far.example,ben@far.example,user8@examp
 const HERE: &str = "user8@example.org";
 
 /// Examples in an error.
-const EXAMPLES: usize = 3;
+const MAX_EXAMPLES: usize = 3;
 
 /// What has become of the mail in a scene.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -118,7 +118,7 @@ impl RemoteLedger {
         }
         if !flaws.is_empty() {
             let flaws = flaws.iter().map(|(flaw, tokens)| {
-                let examples = tokens.get(..EXAMPLES).unwrap_or(tokens).join(", ");
+                let examples = tokens.get(..MAX_EXAMPLES).unwrap_or(tokens).join(", ");
                 format!("{} {flaw} ({examples})", tokens.len())
             });
             let flaws: Vec<String> = flaws.collect();

@@ -29,29 +29,29 @@ use super::seconds;
 
 const KEYSPACE: &str = "faults";
 
-const USERS: u32 = 5;
+const LOCAL_USER_COUNT: u32 = 5;
 
-/// With those who send to other servers.
-const ALL_USERS: u32 = USERS + 3;
+/// Includes the users who send to other servers.
+const USER_COUNT: u32 = LOCAL_USER_COUNT + 3;
 
 /// Two servers in each data center.
 const CENTERS: [&str; 4] = ["dc1", "dc1", "dc2", "dc2"];
 
 /// Clients start this long before the fault and continue this long after its end; in a short run, a
 /// third of it.
-const AROUND: Duration = Duration::from_secs(15);
+const LOAD_MARGIN: Duration = Duration::from_secs(15);
 
 /// Time limit for anything that ends by itself.
-const PATIENCE: Duration = Duration::from_mins(10);
+const RUN_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Time limit after a fault: until then, all data centers have to acknowledge mail again, and
 /// missed data have to be healed.
-const HEALED: Duration = Duration::from_mins(3);
+const HEALING_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Mails and sessions per second on each side: enough to notice the fault, and few enough for six
 /// nodes on two processors.
-const MAILS: u32 = 8;
-const SESSIONS: u32 = 2;
+const MAILS_PER_SECOND: u32 = 8;
+const SESSIONS_PER_SECOND: u32 = 2;
 
 pub(super) struct FaultSetup {
     generator: Generator,
@@ -92,7 +92,7 @@ impl FaultSetup {
             ring: &ring,
             keyspace: KEYSPACE,
             centers: &CENTERS,
-            users: ALL_USERS,
+            users: USER_COUNT,
             smarthost: Some(Smarthost {
                 port: receiver.port(),
                 certificate: &certificate,
@@ -125,7 +125,11 @@ impl FaultSetup {
         let ledgers = Ledgers::new(&self.folder, fault);
         let unconfirmed = self.receiver.unconfirmed();
         let sides = [self.begin(0, &ledgers)?, self.begin(1, &ledgers)?];
-        let around = if is_short { AROUND / 3 } else { AROUND };
+        let around = if is_short {
+            LOAD_MARGIN / 3
+        } else {
+            LOAD_MARGIN
+        };
         thread::sleep(around);
         let struck = clock::now();
         fault.strike(self)?;
@@ -135,10 +139,10 @@ impl FaultSetup {
         thread::sleep(around);
         let (mut errors, mut gaps) = (0, [Duration::ZERO; 2]);
         for (side, gap) in sides.into_iter().zip(&mut gaps) {
-            *gap = side.monitor.longest_gap();
-            errors += side.sending.finish(PATIENCE)?.number("failed");
-            errors += side.sending_far.finish(PATIENCE)?.number("failed");
-            errors += side.draining.finish(PATIENCE)?.number("failed");
+            *gap = side.monitor.max_gap();
+            errors += side.sending.finish(RUN_TIMEOUT)?.number("failed");
+            errors += side.sending_far.finish(RUN_TIMEOUT)?.number("failed");
+            errors += side.draining.finish(RUN_TIMEOUT)?.number("failed");
         }
         self.retry_remote_mail()?;
         self.wait_until_healed()?;
@@ -180,15 +184,15 @@ impl FaultSetup {
         let sending_far = self.send_far(side, &common(&ledgers.remote[side]))?;
         let common = common(&ledgers.sides[side]);
         let words = format!(
-            "--to user{{n}}@example.org --users {USERS} --size spec --recipients \
-             spec --connections 24 --rate {MAILS} {common}"
+            "--to user{{n}}@example.org --users {LOCAL_USER_COUNT} --size spec --recipients \
+             spec --connections 24 --rate {MAILS_PER_SECOND} {common}"
         );
         let sending = self
             .generator
             .start_delivery(&targets.map(|target| target.smtp), &words)?;
         let words = format!(
             "--login user{{n}}@example.org --users 2 --first {seed} --mode \
-             drain --pipeline --connections 1 --rate {SESSIONS} {common}"
+             drain --pipeline --connections 1 --rate {SESSIONS_PER_SECOND} {common}"
         );
         let draining = self
             .generator
@@ -266,7 +270,7 @@ impl FaultSetup {
 
     /// Waits until every server reports that no data center misses data.
     fn wait_until_healed(&self) -> Result<()> {
-        let end = clock::now() + HEALED;
+        let end = clock::now() + HEALING_TIMEOUT;
         loop {
             let mut waiting = 0.0;
             for number in self.running() {
@@ -281,7 +285,7 @@ impl FaultSetup {
             if clock::now() > end {
                 bail!(
                     "not healed within {}: {waiting} partitions wait",
-                    seconds(HEALED)
+                    seconds(HEALING_TIMEOUT)
                 );
             }
             thread::sleep(Duration::from_millis(500));
@@ -303,7 +307,7 @@ impl FaultSetup {
             let measured_port = self.service(number)?.target.pop3;
             let found = self
                 .generator
-                .verify_all(measured_port, &ledgers, PATIENCE)?;
+                .verify_all(measured_port, &ledgers, RUN_TIMEOUT)?;
             found
                 .judge()
                 .with_context(|| format!("seen from {}", CENTERS[number]))?;
@@ -322,7 +326,7 @@ impl FaultSetup {
             "cassmail scrub",
             command,
             &self.folder.join("scrub"),
-            PATIENCE,
+            RUN_TIMEOUT,
         )
     }
 
@@ -330,11 +334,12 @@ impl FaultSetup {
     fn remove_all(&self, ledgers: &[PathBuf]) -> Result<()> {
         let ledger = ledgers[0].display();
         let words = format!(
-            "--login user{{n}}@example.org --users {USERS} --mode drain --pipeline --connections 5 \
+            "--login user{{n}}@example.org --users {LOCAL_USER_COUNT} --mode drain --pipeline --connections 5 \
              --timeout 90s --ledger {ledger}"
         );
         let measured_port = self.service(0)?.target.pop3;
-        self.generator.visit(&[measured_port], &words, PATIENCE)?;
+        self.generator
+            .visit(&[measured_port], &words, RUN_TIMEOUT)?;
         self.verify(ledgers).map(drop)
     }
 

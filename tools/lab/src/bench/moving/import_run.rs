@@ -10,7 +10,7 @@ use crate::bench::cassmail::{Cassmail, RunningServer};
 use crate::bench::place::Place;
 use crate::bench::process::{ProgramCost, complete_measured};
 
-const PATIENCE: Duration = Duration::from_mins(30);
+const IMPORT_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// An import of several mailboxes.
 #[derive(Debug, Clone)]
@@ -56,7 +56,7 @@ impl ImportRun {
         let _ = fs::remove_file(&output);
         let before = server.process.cpu()?;
         let command = cassmail.command(&[&["mailbox", "import"], source].concat());
-        let command = complete_measured(what, command, &output, PATIENCE)?;
+        let command = complete_measured(what, command, &output, IMPORT_TIMEOUT)?;
         let server = server.process.cpu()?.saturating_sub(before);
         let ExpectedMail {
             mailboxes,

@@ -24,7 +24,7 @@ use super::report::{Table, write_json, write_section};
 use import_run::{COLUMNS, ExpectedMail, ImportRun};
 use old_mailboxes::OldMailboxes;
 
-const PATIENCE: Duration = Duration::from_mins(10);
+const RUN_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The hash of [`PASSWORD`], as `openssl passwd -6` prints it.
 const SHA512: &str = "$6$benchmark$0J9n1bb9nvROHLd1R04SP/\
@@ -121,7 +121,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let peer = peer.flatten();
     let cassmail = Cassmail::install(&place, &options.store, None, "")?;
     let server = cassmail.start_first()?;
-    let bench = Bench {
+    let benchmark = ImportBenchmark {
         generator: Generator::new(&place)?,
         place: &place,
         cassmail: &cassmail,
@@ -130,7 +130,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         mail,
         size,
     };
-    let figures = bench.measure()?;
+    let figures = benchmark.measure()?;
     let version = peer.as_ref().map(|peer| peer.version.clone());
     drop(peer);
     server.stop()?;
@@ -156,7 +156,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
 }
 
 /// The common parts of all measurements.
-struct Bench<'a> {
+struct ImportBenchmark<'a> {
     generator: Generator,
     place: &'a Place,
     cassmail: &'a Cassmail,
@@ -168,7 +168,7 @@ struct Bench<'a> {
     size: MoveSize,
 }
 
-impl Bench<'_> {
+impl ImportBenchmark<'_> {
     fn measure(&self) -> Result<MoveResults> {
         let MoveSize { full, known, .. } = self.size;
         say(&format!("{} accounts", self.size.accounts));
@@ -203,7 +203,7 @@ impl Bench<'_> {
         // Several, since one pause of the disk would decide about the slowest of a few deliveries.
         let during = domains.map(|domain| self.import_files("during deliveries", domain, all));
         let during = during.into_iter().collect::<Result<_>>()?;
-        let deliveries = [without, deliveries.finish(PATIENCE)?];
+        let deliveries = [without, deliveries.finish(RUN_TIMEOUT)?];
 
         self.create_accounts("known.example", known.addresses("known.example"))?;
         let mailboxes = known.mailboxes;
@@ -260,7 +260,7 @@ impl Bench<'_> {
         let log_in = || {
             let visited = self
                 .generator
-                .visit(&[self.server.target.pop3], &words, PATIENCE)?;
+                .visit(&[self.server.target.pop3], &words, RUN_TIMEOUT)?;
             Ok::<_, anyhow::Error>(visited.latency("login", "p50"))
         };
         Ok(LoginTimes {
@@ -340,7 +340,7 @@ impl Bench<'_> {
                 mailboxes.name, mailboxes.mailboxes
             );
             let port = old_server.measured_port();
-            self.generator.visit(&[port], &words, PATIENCE)?;
+            self.generator.visit(&[port], &words, RUN_TIMEOUT)?;
         }
         Ok(())
     }
@@ -348,7 +348,7 @@ impl Bench<'_> {
     fn deliver(&self, seconds: u32) -> Result<Load> {
         let port = self.server.target.smtp;
         self.generator
-            .deliver(&[port], &delivery(seconds), PATIENCE)
+            .deliver(&[port], &delivery(seconds), RUN_TIMEOUT)
     }
 }
 
@@ -382,7 +382,7 @@ impl MoveResults {
                 budgets::MOVE_MEMORY,
                 self.imports().map(ImportRun::memory).reduce(f64::max),
             ),
-            line(budgets::MOVE_AGAIN, again.reduce(f64::min)),
+            line(budgets::MOVE_REPEATED_IMPORT, again.reduce(f64::min)),
             line(
                 budgets::MOVE_DELIVERIES,
                 Some(p99(during) / p99(without).max(1e-3)),

@@ -31,15 +31,15 @@ use results::{SoakPart, SoakResults, lines, text};
 use watch::watch;
 
 /// Time limit for anything that ends by itself; millions of messages take long.
-const PATIENCE: Duration = Duration::from_hours(6);
+const RUN_TIMEOUT: Duration = Duration::from_hours(6);
 
-const USERS: u32 = 200;
+const USER_COUNT: u32 = 200;
 
 /// Accounts that fetch their mail repeatedly.
-const FETCHING: u32 = 20;
+const FETCHING_USER_COUNT: u32 = 20;
 
 /// Connections that deliver mail.
-const SENDERS: u32 = 64;
+const SENDER_COUNT: u32 = 64;
 
 /// The amount of work.
 #[derive(Debug, Clone, Copy)]
@@ -67,7 +67,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let machine = MachineInfo::look(place.path())?;
     machine.say_doubts();
     let [smtp, pop3] = free_ports()?;
-    let accounts = (1..=USERS).map(|n| format!("user{n}@example.org"));
+    let accounts = (1..=USER_COUNT).map(|n| format!("user{n}@example.org"));
     let installation = Installation {
         name: "cassmail",
         store: &options.store,
@@ -125,7 +125,7 @@ impl SoakSetup {
         let words = format!("--count {} {}", workload.messages, self.deliveries(1));
         let filled = self.part("filling", service.process.id(), || {
             let smtp = [service.target.smtp];
-            self.generator.deliver(&smtp, &words, PATIENCE)
+            self.generator.deliver(&smtp, &words, RUN_TIMEOUT)
         })?;
 
         say("half load, alone and with a check and a backup beside it");
@@ -166,7 +166,7 @@ impl SoakSetup {
         let pop3 = service.target.pop3;
         let verified = self
             .generator
-            .verify_all(pop3, &[self.ledger()], PATIENCE)?;
+            .verify_all(pop3, &[self.ledger()], RUN_TIMEOUT)?;
         if let Err(broken) = verified.judge() {
             say(&format!("broken: {broken:#}"));
         }
@@ -225,7 +225,7 @@ impl SoakSetup {
         let smtp = [service.target.smtp];
         let sending = self.generator.start_delivery(&smtp, &words)?;
         beside()?;
-        sending.finish(PATIENCE)
+        sending.finish(RUN_TIMEOUT)
     }
 
     /// Delivers to all mailboxes and empties some, at full load, until the time is over and
@@ -233,17 +233,17 @@ impl SoakSetup {
     fn load(
         &self,
         service: &mut RunningServer,
-        least: Duration,
+        min_duration: Duration,
         (seed, how): (u32, LoadEnd),
         beside: impl FnOnce() -> Result<()>,
     ) -> Result<Load> {
-        let over = clock::now() + least;
+        let over = clock::now() + min_duration;
         let common = format!("{} --allow-errors", until_stopped());
         let words = format!("{common} {}", self.deliveries(seed));
         let smtp = [service.target.smtp];
         let sending = self.generator.start_delivery(&smtp, &words)?;
         let words = format!(
-            "{common} --login user{{n}}@example.org --users {FETCHING} --mode drain --pipeline \
+            "{common} --login user{{n}}@example.org --users {FETCHING_USER_COUNT} --mode drain --pipeline \
              --connections 2 --seed {seed} --ledger {}",
             self.ledger().display()
         );
@@ -254,15 +254,15 @@ impl SoakSetup {
         if how == LoadEnd::Killed {
             service.process.kill()?;
         }
-        let sent = sending.finish(PATIENCE)?;
-        fetching.finish(PATIENCE)?;
+        let sent = sending.finish(RUN_TIMEOUT)?;
+        fetching.finish(RUN_TIMEOUT)?;
         Ok(sent)
     }
 
     fn deliveries(&self, seed: u32) -> String {
         format!(
-            "--to user{{n}}@example.org --users {USERS} --pick random --size 600 --connections \
-             {SENDERS} --seed {seed} --ledger {}",
+            "--to user{{n}}@example.org --users {USER_COUNT} --pick random --size 600 --connections \
+             {SENDER_COUNT} --seed {seed} --ledger {}",
             self.ledger().display()
         )
     }
@@ -273,7 +273,7 @@ impl SoakSetup {
         for words in [&["store", "check"][..], &["store", "backup", &to]] {
             let output = self.folder.join("upkeep");
             let command = self.cassmail.command(words);
-            complete(&words.join(" "), command, &output, PATIENCE)?;
+            complete(&words.join(" "), command, &output, RUN_TIMEOUT)?;
         }
         fs::remove_dir_all(&copy).context("cannot remove the backup")
     }
@@ -285,5 +285,5 @@ impl SoakSetup {
 
 /// The argument for a load that does not end by itself.
 fn until_stopped() -> String {
-    format!("--duration {}h", PATIENCE.as_secs() / 3600)
+    format!("--duration {}h", RUN_TIMEOUT.as_secs() / 3600)
 }

@@ -5,15 +5,15 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::watch::PeakValues;
-use super::{SoakWorkload, USERS};
+use super::{SoakWorkload, USER_COUNT};
 use crate::bench::budgets::{self, BudgetLine};
 use crate::bench::generator::{BROKEN, Load};
 use crate::bench::machine::MachineInfo;
 use crate::bench::options::Options;
 use crate::bench::report::Table;
 
-/// Octets of its tables that the index may keep in memory: `index_cache` of the embedded store.
-const CACHE: u64 = 8 * 1024 * 1024;
+/// Bytes of its tables that the index may keep in memory: `index_cache` of the embedded store.
+const INDEX_CACHE_SIZE: u64 = 8 * 1024 * 1024;
 
 /// A part of the run.
 pub(super) struct SoakPart {
@@ -112,18 +112,18 @@ fn broken(verified: &Load) -> f64 {
 }
 
 pub(super) fn lines(figures: &SoakResults) -> Vec<BudgetLine> {
-    let most =
+    let max_of =
         |figure: fn(&SoakPart) -> f64| figures.parts().into_iter().map(figure).fold(0.0, f64::max);
     let measured = [
         (
             budgets::SOAK_MEMORY,
-            most(|part| mebibytes(part.seen.memory.saturating_sub(CACHE))),
+            max_of(|part| mebibytes(part.seen.memory.saturating_sub(INDEX_CACHE_SIZE))),
         ),
         (
             budgets::SOAK_JOURNAL,
-            most(|part| megabytes(part.seen.journal)),
+            max_of(|part| megabytes(part.seen.journal)),
         ),
-        (budgets::SOAK_PAUSE, most(SoakPart::pause)),
+        (budgets::SOAK_MAX_LATENCY, max_of(SoakPart::pause)),
         (budgets::SOAK_UPKEEP_MEMORY, figures.upkeep_memory()),
         (budgets::SOAK_UPKEEP_RATE, figures.upkeep_deliveries()),
         (budgets::SOAK_STOP, figures.stopped_in.as_secs_f64()),
@@ -149,7 +149,7 @@ pub(super) fn text(
         parts.row(part.cells());
     }
     format!(
-        "Store {}{}; {} messages of 600 octets in {USERS} mailboxes, then load; {} acknowledged, \
+        "Store {}{}; {} messages of 600 octets in {USER_COUNT} mailboxes, then load; {} acknowledged, \
          {} removed.\n\n{}\n{}\n{}",
         options.store,
         options.doubt(),

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::bench::process::{cpu_of_threads, resident};
 
 /// How often memory and journal are measured.
-const EVERY: Duration = Duration::from_millis(100);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The thread that merges tables of the index.
 const MERGER: &str = "fjall:worker";
@@ -35,7 +35,7 @@ pub(super) fn watch(process: u32, index: &Path, is_over: &AtomicBool) -> PeakVal
             // The threads of a process that was killed have no times any more.
             seen.merging = now.saturating_sub(before).max(seen.merging);
         }
-        thread::sleep(EVERY);
+        thread::sleep(SAMPLE_INTERVAL);
     }
     seen
 }

@@ -19,7 +19,7 @@ const KEYSPACE: &str = "bench";
 /// The accounts that receive mail, and others for polls.
 const USERS: &str = "user{n}@example.org --users 5";
 const POLLED: &str = "user{n}@example.org --users 5 --first 6";
-const ALL: u32 = 10;
+const USER_COUNT: u32 = 10;
 
 /// The data centers of servers, in their order.
 const CENTERS: [&str; 4] = ["dc1", "dc2", "dc1", "dc2"];
@@ -80,8 +80,8 @@ impl MeasurementOptions<'_> {
     /// Measures deliveries to this many mailboxes, all equally likely.
     pub(super) fn fill(self, mailboxes: u32) -> Result<Value> {
         self.run(&RECOMMENDED, 1, |loads, place| {
-            if mailboxes > ALL {
-                let file = write_import(place.path(), ALL + 1..=mailboxes)?;
+            if mailboxes > USER_COUNT {
+                let file = write_import(place.path(), USER_COUNT + 1..=mailboxes)?;
                 output(loads.nodes.command(0, &["account", "import", &file])?)?;
             }
             let users = format!("user{{n}}@example.org --users {mailboxes} --pick random --seed 1");
@@ -107,7 +107,7 @@ impl MeasurementOptions<'_> {
             ring: &ring,
             keyspace: KEYSPACE,
             centers: &centers[..servers],
-            users: ALL,
+            users: USER_COUNT,
             smarthost: None,
         };
         let nodes = Nodes::install(&place, site)?;

@@ -25,8 +25,8 @@ const DOCUMENT: &str = "docs/engineering/evaluation.md";
 
 /// Cassandra layouts, with the number of nodes.
 const LAYOUTS: [(&str, &str); 3] = [("1x1", "1"), ("1x3", "3"), ("2x3", "6")];
-const SERVERS: [usize; 3] = [1, 2, 4];
-const MAILBOXES: [u32; 3] = [10, 1_000, 100_000];
+const SERVER_COUNTS: [usize; 3] = [1, 2, 4];
+const MAILBOX_COUNTS: [u32; 3] = [10, 1_000, 100_000];
 
 const WHOLE: LoadTimes = LoadTimes {
     warm_up: 30,
@@ -120,10 +120,10 @@ fn nodes(results: &mut Results, bench: MeasurementOptions) -> Result<Table> {
     ]);
     for (layout, number) in LAYOUTS {
         let name = format!("{layout}, all numbers of servers");
-        let Some(found) = results.get(&name, || bench.spread(layout, &SERVERS))? else {
+        let Some(found) = results.get(&name, || bench.spread(layout, &SERVER_COUNTS))? else {
             continue;
         };
-        for (place, servers) in SERVERS.iter().enumerate() {
+        for (place, servers) in SERVER_COUNTS.iter().enumerate() {
             let mut row = vec![number.to_owned(), servers.to_string()];
             row.extend(costs(&found[place]));
             table.row(row);
@@ -139,7 +139,7 @@ fn mailboxes(results: &mut Results, bench: MeasurementOptions) -> Result<Table> 
         "CPU ms per mail, Cassandra",
         "requests per mail",
     ]);
-    for mailboxes in MAILBOXES {
+    for mailboxes in MAILBOX_COUNTS {
         let name = format!("{mailboxes} mailboxes");
         let Some(found) = results.get(&name, || bench.fill(mailboxes))? else {
             continue;

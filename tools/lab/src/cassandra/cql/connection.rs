@@ -30,8 +30,8 @@ const VERSION: u8 = 4;
 const BAD_CREDENTIALS: &str = "0100 ";
 /// No flags in a header: nothing compressed, nothing traced (section 2.2).
 const NO_FLAGS: u8 = 0;
-/// Octets of an answer, at most.
-const LARGEST_ANSWER: u32 = 64 << 20;
+/// Maximum size of an answer, in bytes.
+const MAX_ANSWER_SIZE: u32 = 64 << 20;
 
 /// Messages (section 2.4).
 mod code {
@@ -46,7 +46,7 @@ mod code {
 /// role is read at QUORUM, so it cannot log in while the data centers are cut off from each other;
 /// all others are read at LOCAL_QUORUM. The password of each role is its name.
 pub(in super::super) const OPERATOR: &str = "operator";
-const FIRST: &str = "cassandra";
+const DEFAULT_SUPERUSER: &str = "cassandra";
 
 /// A connection that is ready for statements.
 pub(in super::super) struct Connection {
@@ -58,7 +58,7 @@ impl Connection {
     pub(in super::super) fn open(node: SocketAddr, limit: Duration) -> Result<Self> {
         match Self::open_as(OPERATOR, node, limit) {
             Err(error) if error.to_string().starts_with(BAD_CREDENTIALS) => {
-                Self::open_as(FIRST, node, limit)
+                Self::open_as(DEFAULT_SUPERUSER, node, limit)
             }
             opened => opened,
         }
@@ -95,7 +95,7 @@ impl Connection {
         self.stream.read_exact(&mut header)?;
         let [_, flags, _, _, answer, length @ ..] = header;
         let length = u32::from_be_bytes(length);
-        if length > LARGEST_ANSWER {
+        if length > MAX_ANSWER_SIZE {
             bail!("an answer of {length} bytes");
         }
         let mut body = vec![0; usize::try_from(length)?];

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use super::reader::FrameReader;
 
 /// Nested types, at most; real ones are nested less.
-const DEEPEST: usize = 8;
+const MAX_TYPE_DEPTH: usize = 8;
 
 /// The result of a statement.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -48,7 +48,7 @@ fn read_rows(reader: &mut FrameReader<'_>) -> Result<Rows> {
             skip_table(reader)?;
         }
         columns.push(reader.string()?.to_owned());
-        types.push(Type::read(reader, DEEPEST)?);
+        types.push(Type::read(reader, MAX_TYPE_DEPTH)?);
     }
     let count = reader.int()?;
     let rows = (0..count).map(|_| read_row(reader, &types));
@@ -235,7 +235,7 @@ mod tests {
     #[test]
     fn types_within_types_are_read_to_a_depth() {
         let nested = [0x00_u8, 0x20].repeat(20);
-        assert!(Type::read(&mut FrameReader::new(&nested), DEEPEST).is_err());
+        assert!(Type::read(&mut FrameReader::new(&nested), MAX_TYPE_DEPTH).is_err());
     }
 
     #[test]

@@ -15,9 +15,9 @@ use crate::say;
 use crate::single_run::{Summary, run_apart};
 
 /// The seeds that have found an error, each with what it found.
-const KEPT_SEEDS: &str = include_str!("../../../seeds.txt");
+const REGRESSION_SEEDS: &str = include_str!("../../../seeds.txt");
 
-/// The seeds that CI runs besides the kept ones, and those that it runs twice.
+/// The seeds that CI runs besides the regression seeds, and those that it runs twice.
 const FIXED_SEEDS: Range<u64> = 0..200;
 const REPEATED_SEEDS: Range<u64> = 0..10;
 
@@ -33,7 +33,7 @@ pub(crate) struct Results(BTreeMap<u64, Summary>);
 
 /// What CI runs. Returns whether all seeds pass, repeat exactly, and reach each rare event.
 pub(crate) fn check() -> Result<bool> {
-    let seeds: BTreeSet<_> = kept_seeds()?.into_iter().chain(FIXED_SEEDS).collect();
+    let seeds: BTreeSet<_> = regression_seeds()?.into_iter().chain(FIXED_SEEDS).collect();
     let results = Campaign::default().run(seeds.into_iter())?;
     let mut has_passed = results.has_passed();
     for (event, _) in results
@@ -63,8 +63,10 @@ fn real_time() -> Instant {
     Instant::now()
 }
 
-fn kept_seeds() -> Result<Vec<u64>> {
-    let lines = KEPT_SEEDS.lines().filter(|line| !line.starts_with('#'));
+fn regression_seeds() -> Result<Vec<u64>> {
+    let lines = REGRESSION_SEEDS
+        .lines()
+        .filter(|line| !line.starts_with('#'));
     let numbers = lines.filter_map(|line| line.split_whitespace().next());
     numbers
         .map(|number| {

@@ -13,13 +13,13 @@ use serde::{Deserialize, Serialize};
 use crate::say;
 
 /// Maximum real time of a run. Only a task that never waits needs more.
-const TIMEOUT: Duration = Duration::from_mins(10);
+const RUN_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Unoptimized futures of the store need more stack than a thread has by default.
 const STACK_SIZE: usize = 64 << 20;
 
 /// How many of the last events a summary has.
-const LAST_EVENTS: usize = 12;
+const MAX_SUMMARY_EVENTS: usize = 12;
 
 /// The result of a run, as one process tells it to another.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ pub(crate) fn run_here(options: RunOptions, is_summary: bool) -> Result<bool> {
     let thread = std::thread::Builder::new().stack_size(STACK_SIZE);
     thread.spawn(move || sender.send(simulate(&options)).is_ok())?;
     let mut result = receiver
-        .recv_timeout(TIMEOUT)
+        .recv_timeout(RUN_TIMEOUT)
         .context("the run has panicked, or does not end")?;
     result.history.push(match &result.violation {
         Some(violation) => format!("VIOLATED: {}: {}", violation.rule, violation.detail),
@@ -84,7 +84,7 @@ pub(crate) fn arguments(seed: u64, without: &BTreeSet<usize>) -> Vec<String> {
 impl Summary {
     fn of(mut result: RunResult) -> Self {
         let rare_events = result.rare_events.iter();
-        let first_shown = result.history.len().saturating_sub(LAST_EVENTS);
+        let first_shown = result.history.len().saturating_sub(MAX_SUMMARY_EVENTS);
         Self {
             hash: result.hash,
             faults: result.faults,

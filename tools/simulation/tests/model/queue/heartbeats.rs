@@ -7,7 +7,7 @@ use cassmail_simulation::cassandra::{Cluster, Failure, Fault, Layout};
 use cassmail_store::{Health, Queue, Store};
 use cassmail_store_cassandra::QueueRole::Send;
 
-use super::{Node, RECOVERY, cluster, seconds};
+use super::{MAX_RECOVERY_TIME, Node, cluster, seconds};
 use crate::support::{TWO_BY_FOUR, TestCluster};
 
 fn without_partition(name: &str) -> Fault {
@@ -58,7 +58,7 @@ async fn no_node_takes_another_for_dead_after_an_outage_of_both() {
         let queued = [nodes[0].queue(2).await, nodes[1].queue(2).await];
         nodes[0].client.inject(fault.clone().lasting(seconds(300)));
         nodes[1].client.inject(fault.lasting(seconds(315)));
-        cluster.pass(seconds(315) + RECOVERY).await;
+        cluster.pass(seconds(315) + MAX_RECOVERY_TIME).await;
         assert_eq!([nodes[0].waiting().await, nodes[1].waiting().await], queued);
     }
 }
@@ -74,11 +74,11 @@ async fn mail_is_sent_and_taken_over_without_any_one_partition_of_the_beats() {
         for node in [&killed, &heir] {
             node.client.inject(without_partition(partition));
         }
-        cluster.pass(RECOVERY).await;
+        cluster.pass(MAX_RECOVERY_TIME).await;
         let queued = killed.queue(2).await;
         assert!(!killed.store.is_fenced(), "{partition}");
         killed.store.abandon().await;
-        cluster.pass(RECOVERY).await;
+        cluster.pass(MAX_RECOVERY_TIME).await;
         assert_eq!(heir.waiting().await, queued, "{partition}");
     }
 }
@@ -121,10 +121,10 @@ async fn a_data_center_is_found_again_although_the_partition_of_one_probe_is_una
         node.client.inject(fault.partition(key));
     }
     cluster.model.cut(1);
-    cluster.pass(RECOVERY).await;
+    cluster.pass(MAX_RECOVERY_TIME).await;
     assert!(matches!(node.store.health(), Health::Degraded(_)));
     cluster.model.heal(1);
-    cluster.pass(RECOVERY).await;
+    cluster.pass(MAX_RECOVERY_TIME).await;
     assert_eq!(node.store.health(), Health::Healthy);
 }
 

@@ -25,7 +25,7 @@ const RECIPIENT: &str = "ann@far.example";
 const NEVER: UnixTime = UnixTime::from_micros(u64::MAX);
 
 /// After any failure, waiting mail has a sender again within this time.
-const RECOVERY: Duration = Duration::from_mins(3);
+const MAX_RECOVERY_TIME: Duration = Duration::from_mins(3);
 
 fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)

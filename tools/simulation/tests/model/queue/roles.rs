@@ -3,7 +3,7 @@
 use cassmail_simulation::cassandra::{Failure, Fault};
 use cassmail_store_cassandra::QueueRole::{Hold, Off, Send};
 
-use super::{Node, RECOVERY, cluster, seconds};
+use super::{MAX_RECOVERY_TIME, Node, cluster, seconds};
 use crate::support::{TWO_BY_FOUR, TestCluster};
 
 #[tokio::test]
@@ -25,7 +25,7 @@ async fn a_node_that_is_off_lists_a_spooled_message_and_leaves_it_to_the_next_se
             .await
             .expect("a receipt");
         killed.store.abandon().await;
-        cluster.pass(RECOVERY).await;
+        cluster.pass(MAX_RECOVERY_TIME).await;
         assert_eq!(off.list(account).await.expect("a listing"), [id]);
         assert_eq!(off.waiting().await, []);
         let sender = Node::start(&cluster, Send).await;
@@ -49,7 +49,7 @@ async fn a_node_on_hold_takes_nothing_while_another_one_sends() {
         cluster.pass(seconds(15)).await;
         stopped.stop().await;
     }
-    cluster.pass(RECOVERY).await;
+    cluster.pass(MAX_RECOVERY_TIME).await;
     assert_eq!(sender.waiting().await, queued);
     assert_eq!(hold.waiting().await, held);
 }
@@ -79,7 +79,7 @@ async fn another_data_center_sends_the_mail_of_one_in_which_no_node_sends() {
     let far = Node::start_in(&cluster, 1, Send).await;
     let queued = killed.queue(3).await;
     killed.store.abandon().await;
-    cluster.pass(RECOVERY).await;
+    cluster.pass(MAX_RECOVERY_TIME).await;
     assert_eq!(far.waiting().await, queued);
 }
 
@@ -99,7 +99,7 @@ async fn mail_that_a_lost_data_center_has_accepted_alone_is_sent_when_it_is_back
     assert_eq!(near.waiting().await, before);
     cluster.model.heal(1);
     // The last beats of the dead node arrive only now.
-    cluster.pass(seconds(3600) + 2 * RECOVERY).await;
+    cluster.pass(seconds(3600) + 2 * MAX_RECOVERY_TIME).await;
     assert_eq!(near.waiting().await, [before, alone].concat());
 }
 
@@ -112,7 +112,7 @@ async fn a_data_center_that_comes_back_does_not_send_what_another_one_has_sent()
     let queued = killed.queue(3).await;
     killed.store.abandon().await;
     cluster.model.cut(0);
-    cluster.pass(seconds(3600) + RECOVERY).await;
+    cluster.pass(seconds(3600) + MAX_RECOVERY_TIME).await;
     assert_eq!(far.waiting().await, queued);
     for id in queued {
         far.complete(id).await;
@@ -122,6 +122,6 @@ async fn a_data_center_that_comes_back_does_not_send_what_another_one_has_sent()
     cluster.model.heal(0);
     cluster.pass(seconds(60)).await;
     let restarted = Node::start_in(&cluster, 0, Send).await;
-    cluster.pass(RECOVERY).await;
+    cluster.pass(MAX_RECOVERY_TIME).await;
     assert_eq!(restarted.waiting().await, []);
 }

@@ -7,7 +7,7 @@ use cassmail_simulation::cassandra::{Cql, CqlValue, Failure, Fault};
 use cassmail_store::{DueEntry, DuePosition, ErrorKind, NodeStatuses, Queue};
 use cassmail_store_cassandra::QueueRole::Send;
 
-use super::{Node, RECOVERY, cluster, entry_of, seconds, waiting_on};
+use super::{MAX_RECOVERY_TIME, Node, cluster, entry_of, seconds, waiting_on};
 use crate::support::{TWO_BY_FOUR, TestCluster};
 
 #[tokio::test]
@@ -26,7 +26,7 @@ async fn restarts_in_turns_leave_each_message_with_one_sender() {
             nodes[turn % 2] = Node::start(&cluster, Send).await;
             cluster.pass(seconds(seed * 4)).await;
         }
-        cluster.pass(RECOVERY).await;
+        cluster.pass(MAX_RECOVERY_TIME).await;
         assert_eq!(waiting_on(nodes.each_ref()).await, queued, "{seed}");
     }
 }
@@ -79,7 +79,7 @@ async fn a_successor_that_dies_with_uncertain_claims_has_a_successor_for_them() 
     cluster.pass(seconds(25)).await;
     killed.store.abandon().await;
     let last = Node::start(&cluster, Send).await;
-    cluster.pass(RECOVERY).await;
+    cluster.pass(MAX_RECOVERY_TIME).await;
     assert_eq!(last.waiting().await, queued);
 }
 
@@ -123,7 +123,7 @@ async fn a_node_that_was_taken_for_dead_sends_only_what_is_still_its_own() {
     let heir = Node::start(&cluster, Send).await;
     let queued = silent.queue(3).await;
     silent.client.inject(Fault::new(Failure::Unavailable));
-    cluster.pass(RECOVERY).await;
+    cluster.pass(MAX_RECOVERY_TIME).await;
     assert_eq!(heir.waiting().await, queued);
     silent.client.calm();
     for _ in 0..600 {
@@ -143,7 +143,7 @@ async fn a_message_that_is_taken_from_a_node_that_comes_back_waits_for_its_attem
     silent.client.inject(Fault::new(Failure::Unavailable));
     heir.client
         .inject(Fault::new(Failure::Unavailable).statement(Cql::PutQueued));
-    cluster.pass(RECOVERY).await;
+    cluster.pass(MAX_RECOVERY_TIME).await;
     silent.client.calm();
     cluster.pass(seconds(40)).await;
     assert_eq!(silent.waiting().await, queued, "no claim is stored yet");
@@ -157,10 +157,10 @@ async fn a_message_that_is_taken_from_a_node_that_comes_back_waits_for_its_attem
 
 #[tokio::test]
 async fn a_large_takeover_lists_what_is_due_first_and_works_on_many_at_once() {
-    const MESSAGES: usize = 1500;
+    const MESSAGE_COUNT: usize = 1500;
     let cluster = TestCluster::new(8, TWO_BY_FOUR);
     let stopped = Node::start(&cluster, Send).await;
-    let queued = stopped.queue(MESSAGES).await;
+    let queued = stopped.queue(MESSAGE_COUNT).await;
     let later = cluster.clock.wall().as_micros() + 3_600_000_000;
     let postponed = queued.iter().map(|&id| DueEntry {
         position: DuePosition {
@@ -181,7 +181,7 @@ async fn a_large_takeover_lists_what_is_due_first_and_works_on_many_at_once() {
     let heir = Node::start(&cluster, Send).await;
     cluster.pass(seconds(10)).await;
     let mut tenths = 0;
-    while heir.waiting().await.len() <= MESSAGES {
+    while heir.waiting().await.len() <= MESSAGE_COUNT {
         let listed = heir.waiting().await;
         assert!(listed.is_empty() || listed.contains(&due));
         cluster.pass(Duration::from_millis(100)).await;

@@ -92,7 +92,7 @@ impl Fetcher for NodePop3 {
     const UPGRADES: bool = false;
     /// It waits forever if CRLF, dot and CRLF do not arrive in one piece. Messages that fit into
     /// one TLS record with their trace fields are safe.
-    const LONGEST: usize = 15_000;
+    const MAX_MESSAGE_SIZE: usize = 15_000;
     const CHANGED: &'static [&'static str] = &[
         "body-all-octets",
         "body-every-octet-alone",

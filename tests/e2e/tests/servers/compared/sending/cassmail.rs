@@ -15,7 +15,7 @@ use super::internet::{DNS_PORT, Internet};
 use super::{SMTP_TIMEOUT, wait_for};
 
 /// An entry that is due in more than this number of seconds has had its attempt.
-const SOON: u64 = 5;
+const MIN_RETRY_DELAY_SECONDS: u64 = 5;
 
 /// A running server with the accounts, aliases and routes of all cases.
 pub(super) struct Cassmail {
@@ -124,7 +124,11 @@ impl Cassmail {
         let entry = |line| serde_json::from_str(line).expect("each line is JSON");
         let entries: Vec<Value> = queue.lines().map(entry).collect();
         let now = UNIX_EPOCH.elapsed().expect("it is after 1970").as_secs();
-        let is_due = |entry: &Value| entry["next_at"].as_u64().is_some_and(|at| at < now + SOON);
+        let is_due = |entry: &Value| {
+            entry["next_at"]
+                .as_u64()
+                .is_some_and(|at| at < now + MIN_RETRY_DELAY_SECONDS)
+        };
         (!entries.iter().any(is_due)).then_some(entries)
     }
 }

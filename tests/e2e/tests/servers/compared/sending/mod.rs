@@ -27,7 +27,7 @@ use postfix::Postfix;
 const SMTP_TIMEOUT: &str = "10s";
 
 /// The time limit for one attempt for all cases, and for each command.
-const TIME_LIMIT: Duration = Duration::from_mins(5);
+const STEP_TIMEOUT: Duration = Duration::from_mins(5);
 
 #[test]
 fn postfix_sends_as_the_table_of_its_verdicts_says() {
@@ -91,12 +91,12 @@ fn submit(mut conversation: Conversation, case: &Case) -> bool {
 /// Polls until there is a result, since neither sender tells when it has tried all of its mail.
 #[track_caller]
 fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Deadline::after(TIME_LIMIT);
+    let deadline = Deadline::after(STEP_TIMEOUT);
     loop {
         if let Some(found) = look() {
             return found;
         }
-        assert!(!deadline.passed(), "no {what} within {TIME_LIMIT:?}");
+        assert!(!deadline.passed(), "no {what} within {STEP_TIMEOUT:?}");
         thread::sleep(Duration::from_secs(1));
     }
 }

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use cassmail_e2e::{run, settings};
 
-use super::TIME_LIMIT;
+use super::STEP_TIMEOUT;
 use crate::skip::say;
 
 /// Creates the networks that `cassmail_sending_cases::Reach` names, and runs its arguments. Hosts
@@ -38,7 +38,7 @@ pub(super) fn in_own_network(test: &str, body: impl FnOnce()) {
     // No cluster can be reached from there.
     command.env_remove("CASSMAIL_STORE");
     command.env(settings::OWN_NETWORK, "1");
-    let result = run(&mut command, b"", 4 * TIME_LIMIT).assert_success();
+    let result = run(&mut command, b"", 4 * STEP_TIMEOUT).assert_success();
     let summary = String::from_utf8_lossy(&result.stdout);
     assert!(summary.contains(" 1 passed;"), "{test}: {summary}");
     result.stderr.lines().for_each(say);

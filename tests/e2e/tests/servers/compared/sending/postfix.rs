@@ -13,13 +13,13 @@ use cassmail_sending_cases::{
 use tempfile::TempDir;
 
 use super::internet::Internet;
-use super::{SMTP_TIMEOUT, TIME_LIMIT, wait_for};
+use super::{SMTP_TIMEOUT, STEP_TIMEOUT, wait_for};
 
 /// Postfix relays all mail that it gets at this port of the loopback.
 const PORT: u16 = 2525;
 
 /// `minimal_backoff_time`: Postfix sends mail of this age in clear if TLS fails.
-const BACKOFF: Duration = Duration::from_secs(20);
+const MIN_BACKOFF: Duration = Duration::from_secs(20);
 
 /// The parameters `smtp_*_timeout`.
 const TIMEOUTS: [&str; 10] = [
@@ -72,12 +72,12 @@ impl Postfix {
         let timeouts = TIMEOUTS.map(|name| format!("smtp_{name}_timeout={SMTP_TIMEOUT}"));
         let more = [
             format!("myhostname={DOMAIN}"),
-            format!("minimal_backoff_time={}s", BACKOFF.as_secs()),
+            format!("minimal_backoff_time={}s", MIN_BACKOFF.as_secs()),
         ];
         let more: Vec<_> = timeouts.iter().chain(&more).map(String::as_str).collect();
         let postconf = |words: &[&str]| {
             let words = [&["postconf"], words].concat();
-            enclosure.run(&words, TIME_LIMIT).assert_success();
+            enclosure.run(&words, STEP_TIMEOUT).assert_success();
         };
         postconf(&[&["-e"], &SETTINGS[..], &more].concat());
         postconf(&["-MX", "smtp/inet"]);
@@ -101,11 +101,11 @@ impl Postfix {
     /// Observes the first attempt for the submitted cases, and a second one after the backoff.
     pub(super) fn observe_attempts(&self, observer: &mut Observer) {
         // Postfix counts whole seconds.
-        let backoff = Deadline::after(BACKOFF + Duration::from_secs(1));
+        let backoff = Deadline::after(MIN_BACKOFF + Duration::from_secs(1));
         self.observe_attempt(1, observer);
         thread::sleep(backoff.left());
         self.program
-            .run(&["postqueue", "-f"], TIME_LIMIT)
+            .run(&["postqueue", "-f"], STEP_TIMEOUT)
             .assert_success();
         self.observe_attempt(2, observer);
     }
@@ -127,7 +127,7 @@ impl Postfix {
     fn is_idle(&self) -> bool {
         let queue = self
             .program
-            .run(&["postqueue", "-j"], TIME_LIMIT)
+            .run(&["postqueue", "-j"], STEP_TIMEOUT)
             .assert_success();
         let queue = String::from_utf8_lossy(&queue.stdout);
         let mut messages = queue.lines();

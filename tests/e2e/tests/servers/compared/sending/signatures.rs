@@ -12,7 +12,7 @@ use cassmail_sending_cases::{DOMAIN, OTHER_DOMAIN, ReceivedMessage, cases};
 use super::cassmail::PublicKey;
 use super::internet::Internet;
 use super::postfix::Postfix;
-use super::{TIME_LIMIT, wait_for};
+use super::{STEP_TIMEOUT, wait_for};
 use crate::skip::say;
 
 /// Prints the names of the files in a folder whose signature is valid.
@@ -80,7 +80,7 @@ fn invalid(messages: &[NamedMessage], key: &PublicKey) -> Vec<String> {
     }
     // Debian's Python, which has Debian's packages.
     let mut python = Command::new("/usr/bin/python3");
-    let valid = run(python.arg(VERIFY).args([texts, keys]), b"", TIME_LIMIT).assert_success();
+    let valid = run(python.arg(VERIFY).args([texts, keys]), b"", STEP_TIMEOUT).assert_success();
     let valid = String::from_utf8_lossy(&valid.stdout);
     let names = messages.iter().map(|(name, _)| name.clone());
     let is_invalid = |name: &String| !valid.lines().any(|line| line == name);

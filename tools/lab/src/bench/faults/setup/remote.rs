@@ -13,23 +13,23 @@ use super::super::super::people;
 use super::super::super::process::complete;
 use super::super::super::smarthost;
 use super::super::remote_ledger::{self, RemoteLedger, RemoteMail};
-use super::{ALL_USERS, FaultSetup, PATIENCE, USERS};
+use super::{FaultSetup, LOCAL_USER_COUNT, RUN_TIMEOUT, USER_COUNT};
 
 /// One user of each side sends to other servers. The last user gets some of that mail.
-const SENDERS: [u32; 2] = [USERS + 1, USERS + 2];
+const SENDERS: [u32; 2] = [LOCAL_USER_COUNT + 1, LOCAL_USER_COUNT + 2];
 
 /// Mails per second on each side.
-const MAILS: u32 = 1;
+const MAILS_PER_SECOND: u32 = 1;
 
 /// Time limit after everything else was verified. A node takes the queue of a dead one over within
 /// three minutes.
-const DELIVERED: Duration = Duration::from_mins(4);
+const DELIVERY_TIMEOUT: Duration = Duration::from_mins(4);
 
 /// The time between two looks at the queue.
-const LOOK: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The same before a server is killed.
-const SOON: Duration = Duration::from_millis(500);
+/// The time between two looks at the queue before a server is killed.
+const KILL_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 impl FaultSetup {
     /// Begins to send from one side. `common` are further arguments of the generator.
@@ -40,7 +40,7 @@ impl FaultSetup {
             Ok(MeasuredPort { port, process })
         };
         let words = format!(
-            "--to {} --recipients 2 --size spec --connections 4 --rate {MAILS} {} {common}",
+            "--to {} --recipients 2 --size spec --connections 4 --rate {MAILS_PER_SECOND} {} {common}",
             remote_ledger::RECIPIENTS,
             smarthost::login(&people::address(SENDERS[side])),
         );
@@ -50,7 +50,7 @@ impl FaultSetup {
 
     /// Waits until a server has mail that another server wants later.
     pub(super) fn wait_until_deferred(&self, number: usize) -> Result<()> {
-        let end = clock::now() + DELIVERED;
+        let end = clock::now() + DELIVERY_TIMEOUT;
         loop {
             let entries = output(self.nodes.command(number, &["queue", "list", "--json"])?)?;
             if remote_ledger::has_deferred(&entries) {
@@ -59,7 +59,7 @@ impl FaultSetup {
             if clock::now() > end {
                 bail!("no mail for other servers was deferred");
             }
-            thread::sleep(SOON);
+            thread::sleep(KILL_POLL_INTERVAL);
         }
     }
 
@@ -69,7 +69,7 @@ impl FaultSetup {
             let words = ["queue", "retry", "--all", "--yes"];
             let command = self.nodes.command(number, &words)?;
             let output = self.folder.join("retry");
-            complete("cassmail queue retry", command, &output, PATIENCE)?;
+            complete("cassmail queue retry", command, &output, RUN_TIMEOUT)?;
         }
         Ok(())
     }
@@ -82,13 +82,13 @@ impl FaultSetup {
         ledgers: &[PathBuf; 3],
         unconfirmed: u64,
     ) -> Result<RemoteMail> {
-        let end = clock::now() + DELIVERED;
+        let end = clock::now() + DELIVERY_TIMEOUT;
         loop {
             let settled = self.remote_mail(ledgers, unconfirmed);
             if settled.is_ok() || clock::now() > end {
                 return settled;
             }
-            thread::sleep(LOOK);
+            thread::sleep(POLL_INTERVAL);
             self.retry_remote_mail()?;
         }
     }
@@ -104,11 +104,12 @@ impl FaultSetup {
             "--login user{{n}}@example.org --first {} --users {} --mode drain --pipeline \
              --timeout 90s --allow-errors --ledger {}",
             SENDERS[0],
-            ALL_USERS - USERS,
+            USER_COUNT - LOCAL_USER_COUNT,
             fetched.display()
         );
         let measured_port = self.service(0)?.target.pop3;
-        self.generator.visit(&[measured_port], &words, PATIENCE)?;
+        self.generator
+            .visit(&[measured_port], &words, RUN_TIMEOUT)?;
         let may_repeat = self.receiver.unconfirmed() - unconfirmed;
         RemoteLedger::read(ledgers)?.judge(&self.receiver.arrivals(), may_repeat)
     }
