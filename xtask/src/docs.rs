@@ -52,7 +52,7 @@ pub(crate) fn check() -> Result<()> {
     Ok(())
 }
 
-/// The same for the document that needs no compiler.
+/// Fails if the table of RFC coverage is not up to date. This check needs no compiler.
 pub(crate) fn check_coverage() -> Result<()> {
     let found = fs::read_to_string(root().join(COVERAGE)).unwrap_or_default();
     if found != rfc::coverage()? {

@@ -9,9 +9,9 @@ use crate::command::{command, output, root};
 
 /// A source file of the project.
 pub struct Source {
-    /// Its path relative to the root.
+    /// The path of the file, relative to the root.
     pub path: PathBuf,
-    /// Its content.
+    /// The content of the file.
     pub text: String,
 }
 

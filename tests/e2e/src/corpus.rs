@@ -8,7 +8,7 @@ use toml::{Table, Value};
 /// One message before dots are stuffed; every line ends with CRLF.
 #[derive(Debug, Clone)]
 pub struct Message {
-    /// Its name in `tests/messages/INDEX.md`, without the ending.
+    /// The name of the message in `tests/messages/INDEX.md`, without the ending.
     pub name: String,
     /// The whole message.
     pub octets: Vec<u8>,
@@ -59,7 +59,7 @@ pub fn large(name: &str, octets: usize, seed: u64) -> Message {
     })
 }
 
-/// The same lines as a message of a user, who has to write their own address in `From`.
+/// The lines of [`large`] as a message of a user, who has to write their own address in `From`.
 ///
 /// # Panics
 ///

@@ -13,11 +13,12 @@ pub fn ask(wire: Wire, request: &str, token: &str) -> String {
     ask_with(wire, request, token, "", "")
 }
 
-/// The same with further header lines, each with its line end, and a JSON body.
+/// Sends a request like [`ask`], with additional header lines, each with its line end, and a JSON
+/// body.
 ///
 /// # Panics
 ///
-/// As above.
+/// If the connection fails, or the response is not UTF-8.
 pub fn ask_with(mut wire: Wire, request: &str, token: &str, more: &str, body: &str) -> String {
     let authorization = if token.is_empty() {
         String::new()

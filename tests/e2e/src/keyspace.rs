@@ -70,7 +70,8 @@ impl Keyspace {
         self.configuration_at("dc1", &self.cluster.contact_points)
     }
 
-    /// The same for a server in the second data center, if there is one.
+    /// The part of a configuration that names the keyspace, for a server in the second data center,
+    /// if there is one.
     pub(crate) fn configuration_of_the_other(&self) -> Option<String> {
         let points = &self.cluster.other_points;
         (!points.is_empty()).then(|| self.configuration_at("dc2", points))

@@ -79,7 +79,7 @@ impl Machine {
     ///
     /// # Panics
     ///
-    /// As above.
+    /// If they fail.
     #[track_caller]
     pub fn run_in_terminal(&self, folder: &str, line: &str, answers: &[&str]) -> ProgramResult {
         fs::write(self.file("/run/terminal.py"), TERMINAL).expect("free disk space");

@@ -10,16 +10,16 @@ use std::path::Path;
 pub enum ManualStep {
     /// Write a file with this text.
     Write {
-        /// Its name.
+        /// The name of the file.
         file: String,
-        /// Its text.
+        /// The text of the file.
         text: String,
     },
     /// Run a command, which has to print this.
     Run {
         /// The command, in one line.
         command: String,
-        /// Its output.
+        /// The output of the command.
         output: String,
     },
 }

@@ -38,7 +38,7 @@ impl Maildrop {
         Self::greeted(wire)?.log_in(user, password)
     }
 
-    /// The same for a client that reads UTF-8 (RFC 6856 2.1). Some servers send others a notice
+    /// Logs in as a client that reads UTF-8 (RFC 6856 2.1). Some servers send others a notice
     /// instead of an internationalized message.
     ///
     /// # Errors

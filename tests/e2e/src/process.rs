@@ -14,11 +14,11 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, wa
 /// The result of a program.
 #[derive(Debug)]
 pub struct ProgramResult {
-    /// Its exit status.
+    /// The exit status.
     pub status: ExitStatus,
-    /// Its standard output.
+    /// The standard output.
     pub stdout: Vec<u8>,
-    /// Its standard error, as text.
+    /// The standard error, as text.
     pub stderr: String,
 }
 

@@ -56,7 +56,7 @@ impl MailReceiver {
         Self { port, shared }
     }
 
-    /// Its port on the loopback.
+    /// The receiver's port on the loopback.
     pub fn port(&self) -> u16 {
         self.port
     }

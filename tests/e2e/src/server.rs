@@ -87,17 +87,17 @@ impl Server {
     ///
     /// # Panics
     ///
-    /// As above.
+    /// With its output, if it does not become ready.
     pub fn configured(configuration: &Configuration) -> Self {
         Self::configured_with(configuration, "")
     }
 
-    /// The same, with further tables in the file. If there is a certificate, `[tls]` is the open
-    /// table at the end of the file.
+    /// Starts a server with a configuration and additional tables in its file. If there is a
+    /// certificate, `[tls]` is the open table at the end of the file.
     ///
     /// # Panics
     ///
-    /// As above.
+    /// With its output, if it does not become ready.
     pub fn configured_with(configuration: &Configuration, more: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let offset = free_offset();
@@ -125,7 +125,7 @@ impl Server {
     ///
     /// # Panics
     ///
-    /// As above.
+    /// With its output, if it does not become ready.
     pub fn over(
         configuration: &Configuration,
         more: &str,
@@ -152,7 +152,7 @@ impl Server {
     ///
     /// # Panics
     ///
-    /// As above.
+    /// With its output, if it does not become ready.
     pub fn beside(&self, configuration: &Configuration, more: &str) -> Option<Self> {
         let store = self.keyspace.as_ref()?.configuration_of_the_other()?;
         Some(Self::of_binary(
@@ -163,11 +163,12 @@ impl Server {
         ))
     }
 
-    /// The same in the same data center; none if the store under test is on no cluster.
+    /// Starts another server on the same keyspace, in the same data center; none if the store under
+    /// test is on no cluster.
     ///
     /// # Panics
     ///
-    /// As above.
+    /// With its output, if it does not become ready.
     pub fn next_to(&self, configuration: &Configuration, more: &str) -> Option<Self> {
         let store = self.keyspace.as_ref()?.configuration();
         Some(Self::of_binary(
@@ -231,18 +232,18 @@ impl Server {
         self.answer(words, input);
     }
 
-    /// The same; returns its output.
+    /// Runs an administrative command that has to succeed, and returns its output.
     ///
     /// # Panics
     ///
-    /// As above.
+    /// If the command fails.
     #[track_caller]
     pub fn answer(&self, words: &[&str], input: &str) -> String {
         let ended = self.command(words, input).assert_success();
         String::from_utf8_lossy(&ended.stdout).into_owned()
     }
 
-    /// The same for a command that may fail.
+    /// Runs an administrative command that may fail.
     ///
     /// # Panics
     ///
@@ -277,7 +278,7 @@ impl Server {
         self.folder.path()
     }
 
-    /// Its log so far.
+    /// The server's log so far.
     pub fn log(&self) -> String {
         text(&self.folder.path().join("stderr"))
     }
@@ -328,7 +329,7 @@ impl Server {
         assert!(ended.is_none(), "the server ended: {ended:?}");
     }
 
-    /// Its standard output so far.
+    /// The server's standard output so far.
     pub fn stdout(&self) -> String {
         text(&self.folder.path().join("stdout"))
     }

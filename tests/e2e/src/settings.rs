@@ -195,8 +195,9 @@ pub fn command() -> Command {
     without_settings(Command::new(binary()))
 }
 
-/// The same for a server. It dies with the thread that starts it, even if the tests are killed and
-/// nothing is dropped. Without `setpriv` (util-linux), such a server would go on running.
+/// A [`command`] for a server. The server dies with the thread that starts it, even if the tests
+/// are killed and nothing is dropped. Without `setpriv` (util-linux), such a server would go on
+/// running.
 pub fn server_command() -> Command {
     server_command_of(&binary())
 }

@@ -23,11 +23,11 @@ impl Conversation {
         Self::over(Wire::connect(port)?, "EHLO")
     }
 
-    /// The same for LMTP.
+    /// Connects to an LMTP port and says LHLO.
     ///
     /// # Errors
     ///
-    /// As above.
+    /// If the connection breaks or the server refuses it.
     pub fn open_lmtp(port: u16) -> Result<Self> {
         Self::over(Wire::connect(port)?, "LHLO")
     }
@@ -62,39 +62,39 @@ impl Conversation {
         self.offer_raw(account, &stuffed(message))
     }
 
-    /// The same for a message whose dots are stuffed already, or on purpose are not.
+    /// Offers a message whose dots are stuffed already, or on purpose are not.
     ///
     /// # Errors
     ///
-    /// As above.
+    /// If the connection breaks, or a command before the end of data is refused.
     pub fn offer_raw(&mut self, account: &str, wire: &[u8]) -> Result<String> {
         self.offer_to(&format!("{account}@example.org"), wire)
     }
 
-    /// The same for any recipient.
+    /// Offers a message with stuffed dots to any address, and returns the last reply.
     ///
     /// # Errors
     ///
-    /// As above.
+    /// If the connection breaks, or a command before the end of data is refused.
     pub fn offer_to(&mut self, recipient: &str, wire: &[u8]) -> Result<String> {
         let sender = "<alice@example.org>";
         self.hand_over(sender, &format!("<{recipient}>"), wire)
     }
 
-    /// The same for any paths with their parameters.
+    /// Sends a message with stuffed dots. Sender and recipient are paths with their parameters.
     ///
     /// # Errors
     ///
-    /// As above.
+    /// If the connection breaks, or a command before the end of data is refused.
     pub fn hand_over(&mut self, sender: &str, recipient: &str, wire: &[u8]) -> Result<String> {
         self.hand_over_to_all(sender, &[recipient.to_owned()], wire)
     }
 
-    /// The same for several recipients.
+    /// Sends a message with stuffed dots to several recipients, each a path with its parameters.
     ///
     /// # Errors
     ///
-    /// As above.
+    /// If the connection breaks, or a command before the end of data is refused.
     pub fn hand_over_to_all(
         &mut self,
         sender: &str,

@@ -45,11 +45,11 @@ impl Wire {
         self.into_tls_of("localhost")
     }
 
-    /// The same; requests the certificate for this name.
+    /// Starts TLS, and requests the certificate for this name.
     ///
     /// # Errors
     ///
-    /// As above.
+    /// If the handshake fails, or TLS has started already.
     pub fn into_tls_of(self, name: &str) -> Result<Self> {
         let Self::Clear(mut stream) = self else {
             return Err(Error::other("TLS is active already"));

@@ -267,7 +267,7 @@ pub(crate) struct LoadArgs {
     /// the next one at once.
     #[arg(long, value_parser = parse_rate)]
     pub(crate) rate: Option<f64>,
-    /// The same seed gives the same load.
+    /// Seed of the random numbers: equal seeds give equal loads.
     #[arg(long, default_value_t = 1)]
     pub(crate) seed: u64,
     /// Processes of the server whose CPU time and memory are reported, with their children.

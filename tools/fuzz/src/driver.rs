@@ -16,7 +16,7 @@ use crate::targets::Target;
 pub struct Plan {
     /// The time for each target.
     pub time: Duration,
-    /// The same seed tries the same inputs in the same order.
+    /// Runs with equal seeds try the same inputs in the same order.
     pub seed: u64,
 }
 
@@ -146,7 +146,7 @@ fn shortened(target: &Target, mut input: Vec<u8>, mut message: String) -> Findin
     Finding { input, message }
 }
 
-/// Runs the targets in their order, `concurrency` at the same time.
+/// Runs the targets in their order, up to `concurrency` at the same time.
 pub fn run_all(
     targets: &[&'static Target],
     plan: Plan,

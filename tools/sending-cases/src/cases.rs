@@ -120,7 +120,7 @@ fn failing_hosts() -> Vec<(String, Host)> {
     hosts
 }
 
-/// Those of the [`failing_hosts`] that fail between MAIL and the end of the text.
+/// The [`failing_hosts`] that fail between MAIL and the end of the text.
 fn failing_transactions() -> Vec<(String, Host)> {
     let steps = [Step::Mail, Step::Rcpt, Step::Data, Step::Dot];
     let mut hosts = failing_hosts();

@@ -36,11 +36,11 @@ pub struct Host {
 /// What happens to a connection to a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
-    /// It is accepted. The host is in 198.18.0.0/16 or 2001:db8::/48.
+    /// The connection is accepted. The host is in 198.18.0.0/16 or 2001:db8::/48.
     Listens,
-    /// It is refused. The host is in the same networks as one that listens.
+    /// The connection is refused. The host is in the same networks as one that listens.
     Refuses,
-    /// Its packets are lost. The host is in 198.19.0.0/17 or 2001:db8:1::/48.
+    /// The packets of the connection are lost. The host is in 198.19.0.0/17 or 2001:db8:1::/48.
     Silent,
     /// There is no route. The host is in 198.19.128.0/17 or 2001:db8:2::/48.
     NoRoute,
@@ -92,17 +92,17 @@ pub(crate) enum Step {
 /// What a server does in place of its usual reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// It sends this reply. After 421 it closes the connection.
+    /// The host sends this reply. After 421 it closes the connection.
     Reply(&'static str),
-    /// It closes the connection.
+    /// The host closes the connection.
     Closed,
-    /// It never sends anything again.
+    /// The host never sends anything again.
     Silent,
-    /// It sends a line that is no reply, and closes the connection.
+    /// The host sends a line that is no reply, and closes the connection.
     Malformed,
-    /// It sends a line that is no reply, and then the usual reply.
+    /// The host sends a line that is no reply, and then the usual reply.
     Noise,
-    /// It sends the usual reply, and then an empty line.
+    /// The host sends the usual reply, and then an empty line.
     EmptyLine,
 }
 
@@ -215,7 +215,7 @@ impl Host {
         };
     }
 
-    /// Its name in verdicts.
+    /// The name of the host in verdicts.
     pub(crate) fn label(&self) -> String {
         let family = if self.address.is_ipv6() { "/v6" } else { "" };
         format!("{}{family}", self.name)

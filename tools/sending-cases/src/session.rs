@@ -65,11 +65,11 @@ struct Transaction {
 /// What the driver of a session does after it has sent the output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Next {
-    /// It passes what the client sends to [`Session::receive`].
+    /// The caller passes what the client sends to [`Session::receive`].
     Receive,
-    /// It does the TLS handshake, and calls [`Session::tls_started`].
+    /// The caller does the TLS handshake, and calls [`Session::tls_started`].
     StartTls,
-    /// It closes the connection.
+    /// The caller closes the connection.
     Close,
 }
 

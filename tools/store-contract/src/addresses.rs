@@ -319,7 +319,8 @@ async fn page(fixture: &Fixture, after: Option<&String>, limit: usize) -> Vec<St
     page_of(fixture, AddressFilter::InUse, after, limit).await
 }
 
-/// The same with a filter.
+/// The names that a filter selects on a page of example.org, after the last one of the previous
+/// page.
 async fn page_of(
     fixture: &Fixture,
     filter: AddressFilter,

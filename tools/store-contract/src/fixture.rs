@@ -75,7 +75,7 @@ impl Fixture {
         self.subject.damage().await;
     }
 
-    /// The next id; ids of one fixture increase.
+    /// Returns a new message id, greater than all earlier ones of this fixture.
     pub(crate) fn mint(&self) -> MessageId {
         self.minter
             .mint(UnixTime::from_micros(1_700_000_000_000_000))
@@ -141,7 +141,7 @@ pub(crate) async fn submit(
     submit_as(store, id, pieces, delivery(id, owners)).await
 }
 
-/// The same for any delivery.
+/// Writes the pieces of a message and commits it with this delivery.
 pub(crate) async fn submit_as(
     store: &dyn Store,
     id: MessageId,

@@ -351,7 +351,9 @@ macro_rules! functions_of {
     ($run:ident, $module:ident: [$($test:ident,)*]) => {
         $(
             pub fn $test(back_end: $crate::BackEnd) {
-                $crate::fixture::$run(back_end, |fixture| Box::pin($crate::$module::$test(fixture)));
+                $crate::fixture::$run(back_end, |fixture| {
+                    Box::pin($crate::$module::$test(fixture))
+                });
             }
         )*
     };

@@ -556,7 +556,7 @@ struct StoreContents {
     accounts: Vec<(AccountId, Option<(Profile, Credentials)>)>,
     /// With a checksum of each body, so that a difference can be printed.
     maildrops: Vec<(AccountId, Vec<(MaildropEntry, u64)>)>,
-    /// The same for the queue.
+    /// The entries of the queue, each with a checksum of its body.
     queue: Vec<(QueueEntry, u64)>,
 }
 

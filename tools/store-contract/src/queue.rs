@@ -289,7 +289,7 @@ pub async fn a_damaged_queued_body_is_corrupt(mut fixture: Fixture) {
     fixture.damage().await;
     for id in ids {
         assert_eq!(kind(fixture.read_queued(id).await), ErrorKind::Corrupt);
-        // It can still be given up.
+        // The message can still be given up.
         fixture.record(id, 0, 1, vec![(ANN, rejected())]).await;
     }
     assert!(fixture.entries().await.is_empty());

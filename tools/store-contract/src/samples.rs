@@ -1,4 +1,4 @@
-//! Creates bodies, owners and deliveries for tests.
+//! Sample data for tests: bodies, owners and deliveries.
 //!
 //! Bodies have megabytes and tests are not optimized, so they are made and compared in blocks.
 

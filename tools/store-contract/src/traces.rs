@@ -215,7 +215,7 @@ pub async fn only_events_of_the_time_range_are_found(fixture: Fixture) {
     let message = fixture.mint();
     let events: Vec<_> = (0..9).map(|_| accepted(&fixture, message)).collect();
     record(&fixture, &events).await;
-    // The ids of a fixture are one tick apart; ten ticks are a microsecond.
+    // The ids that the fixture mints are one tick apart; ten ticks are a microsecond.
     let last = events[8].at();
     for key in [None, Some(TraceKey::Message(message))] {
         let at = |from: UnixTime, until: UnixTime| TraceQuery {

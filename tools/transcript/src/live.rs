@@ -95,10 +95,10 @@ pub fn run_live(
     run_live_at(Pace::AsWritten, transcript, server)
 }
 
-/// The same with the octets split in this way.
+/// Plays a transcript against a live server, with the bytes split as `pace` says.
 ///
 /// # Errors
-/// As above.
+/// What differed, or that the connection broke or the server was silent for too long.
 pub fn run_live_at(
     pace: Pace,
     transcript: &Transcript,

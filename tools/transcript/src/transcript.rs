@@ -50,7 +50,7 @@ pub struct Transcript {
 /// Why a file is no transcript.
 #[derive(Debug, thiserror::Error)]
 pub enum ParseError {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("failed to read {path}")]
     Read {
         /// The file.

@@ -15,7 +15,7 @@ const STARTED_VARIABLE: &str = "CI_STARTED";
 /// For the ordinary run. `--full` has no limit by default.
 const DEFAULT_BUDGET: Duration = Duration::from_hours(1);
 
-/// A moment behind which no test runs.
+/// A moment after which no test runs.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Budget {
     started: SystemTime,

@@ -23,7 +23,7 @@ const HOOK: &str = "etc/letsencrypt/renewal-hooks/deploy/cassmail";
 
 const UNITS: &str = "usr/lib/systemd/system";
 
-/// It has no effect without a jail that names it.
+/// The filter has no effect without a jail that names it.
 const FAIL2BAN_FILTER: &str = "etc/fail2ban/filter.d/cassmail.conf";
 
 /// Files of `deploy` that are installed as they are, each with its place.

@@ -13,7 +13,7 @@ pub(super) struct Release {
     maintainer: String,
     /// As in headers of mail.
     date: String,
-    /// The same since 1970.
+    /// The date in seconds since 1970.
     pub(super) seconds: String,
 }
 

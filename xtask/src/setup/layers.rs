@@ -38,7 +38,7 @@ const LAYERS: [(&str, &[&str]); 13] = [
     ("exim4-daemon-light", &["exim4-daemon-light"]),
     // With the module that reads the journal.
     ("fail2ban", &["fail2ban", "python3-systemd", "systemd"]),
-    // It excludes nothing, but has 125 packages.
+    // lintian excludes nothing, but has 125 packages.
     ("lintian", &["lintian"]),
     ("opendkim", &["opendkim"]),
     ("opensmtpd", &["opensmtpd"]),

@@ -51,7 +51,7 @@ const CLIENTS: [(&str, &str); 28] = [
 /// Which tests are going to run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Extent {
-    /// Those of `cargo xtask ci`.
+    /// The tests of `cargo xtask ci`.
     Ordinary,
     /// Also those with other mail servers, Thunderbird and the package.
     Full,

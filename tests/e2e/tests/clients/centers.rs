@@ -19,7 +19,7 @@ fn settled(more: &str) -> Option<(Server, Server)> {
     settled_as(&Configuration::default(), more)
 }
 
-/// The same with other options.
+/// Starts the servers in both data centers with this configuration, and creates the account bob.
 fn settled_as(configuration: &Configuration, more: &str) -> Option<(Server, Server)> {
     let (near, far) = in_two_centers(configuration, more)?;
     near.administer(&["domain", "add", "here.example"], "");
@@ -105,7 +105,7 @@ fn administrative_changes_apply_in_both_data_centers() {
     assert_eq!(tag(&look(&far, &path, token)), tag(&before));
     let done = put_state(&far, token, tag(&before), "disabled");
     assert!(done.starts_with("HTTP/1.1 204 "), "{done}");
-    // It was changed meanwhile, on the other server.
+    // The account was changed meanwhile, on the other server.
     let refused = put_state(&near, token, tag(&before), "disabled");
     assert!(refused.starts_with("HTTP/1.1 412 "), "{refused}");
     let after = look(&near, &path, token);

@@ -11,7 +11,7 @@ use cassmail_e2e::{PASSWORD, Port, ProgramResult, Server, run};
 /// How a connection starts TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TlsMode {
-    /// It does not.
+    /// The connection stays in clear.
     Clear,
     /// By STARTTLS or STLS.
     Upgrade,

@@ -11,7 +11,7 @@ pub(crate) fn present(program: &str) -> bool {
     present_if(program, installed(program))
 }
 
-/// The same for a client that is not just a program, such as a library.
+/// Whether a test can run with a client that is not just a program, such as a library.
 pub(crate) fn present_if(name: &str, is_installed: bool) -> bool {
     assert!(
         is_installed || !settings::all_clients_wanted(),

@@ -88,7 +88,7 @@ impl DebianMachine {
             fs::set_permissions(enclosure.file(&path), executable).expect("a writable file");
         }
         enclosure.write("/etc/sudoers.d/manual", SUDOERS);
-        // Its presence means that systemd runs.
+        // The presence of this folder means that systemd runs.
         fs::create_dir_all(enclosure.file("/run/systemd/system")).expect("a temporary folder");
         // Look-ups fail at once.
         enclosure.write("/etc/resolv.conf", "nameserver 127.0.0.1\n");

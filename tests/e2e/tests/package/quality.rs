@@ -30,7 +30,7 @@ fn systemd_accepts_the_installed_units() {
     };
     machine.install();
     let unit = "/usr/lib/systemd/system/cassmail*";
-    // It also looks for the program and the manual page that the unit names.
+    // The verification also looks for the program and the manual page that the unit names.
     let verified = machine
         .run(&format!("systemd-analyze verify {unit}"))
         .assert_success();

@@ -42,7 +42,7 @@ done
 echo "$verb" >> /run/systemctl.log
 case $name in
     cassmail-backup.timer)
-        # It never elapses here.
+        # A timer never elapses here.
         link=/etc/systemd/system/timers.target.wants/$name
         case $verb in
             enable) mkdir -p "${link%/*}"; ln -sf "/usr/lib/systemd/system/$name" "$link" ;;

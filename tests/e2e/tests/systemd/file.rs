@@ -15,7 +15,7 @@ impl Unit {
         unit
     }
 
-    /// The same with a drop-in of the operator.
+    /// Adds a drop-in of the operator.
     pub(crate) fn with(mut self, drop_in: &str) -> Self {
         self.add(drop_in);
         self

@@ -80,9 +80,9 @@ struct Sender {
 #[derive(Debug, Clone, Copy)]
 enum NextMail {
     Nothing,
-    /// Its scheduled time is not reached yet.
+    /// The mail's scheduled time is not reached yet.
     Permitted(OperationPermit),
-    /// It is created, and its envelope was sent.
+    /// The mail is created, and its envelope was sent.
     Announced {
         permit: OperationPermit,
     },

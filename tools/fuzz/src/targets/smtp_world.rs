@@ -82,7 +82,8 @@ pub(super) fn begun(settings: u8) -> TestSession<SmtpWorld> {
     TestSession::new(session, SmtpWorld::default())
 }
 
-/// The same after this opening; from then on the handler may decide at random.
+/// A session with these settings, after this opening; from then on the handler may decide at
+/// random.
 pub(super) fn opened(settings: u8, opening: &[u8], seed: u64) -> TestSession<SmtpWorld> {
     let mut test_session = begun(settings);
     test_session.say(opening);

@@ -79,7 +79,7 @@ impl Cassmail {
         Self::install_as(place, installation)
     }
 
-    /// The same for one of several installations.
+    /// Installs cassmail as one of several installations.
     pub(super) fn install_as(place: &Place, installation: Installation) -> Result<Self> {
         let Installation {
             name,
@@ -116,7 +116,7 @@ impl Cassmail {
     /// Starts the server and waits for its first 220.
     pub(super) fn start(&self) -> Result<RunningServer> {
         match self.store.as_str() {
-            // It remembers nothing.
+            // This store remembers nothing.
             "memory" => self.start_first(),
             _ => self.launch(),
         }

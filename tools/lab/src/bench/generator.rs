@@ -152,7 +152,7 @@ impl Generator {
         self.start(command)?.report(timeout)
     }
 
-    /// The same with several ledgers; waits for mail that may still arrive.
+    /// Compares the mailboxes with several ledgers; waits for mail that may still arrive.
     pub(super) fn verify_all(
         &self,
         measured_port: MeasuredPort,

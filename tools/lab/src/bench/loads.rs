@@ -33,7 +33,7 @@ pub(super) struct Loads<'a> {
 /// A load and its cost.
 #[derive(Debug, Clone)]
 pub(super) struct Cost {
-    /// Its CPU time is that of servers and Cassandra together, until all are idle.
+    /// The CPU time of this load is that of servers and Cassandra together, until all are idle.
     pub(super) load: Load,
     /// The CPU time of the servers alone.
     own: Duration,

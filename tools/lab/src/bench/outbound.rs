@@ -194,7 +194,7 @@ impl RelayInstallation {
     }
 }
 
-/// The common parts of all measurements.
+/// What all measurements of relaying share.
 struct RelayBenchmark<'a> {
     generator: Generator,
     receiver: Receiver,
@@ -211,7 +211,7 @@ impl RelayBenchmark<'_> {
     ) -> Result<(Vec<RelayRound>, Vec<RelayRound>)> {
         let postfix = peer.map(|peer| Relay {
             port: peer.measured_port(),
-            // It relays for the loopback without a login.
+            // Postfix relays for the loopback without a login.
             login: format!("--from {} --tls starttls", USERS[0]),
         });
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
@@ -315,7 +315,7 @@ impl RelayBenchmark<'_> {
         Ok(LocalRound { empty, waiting })
     }
 
-    /// The mail stays: while it was removed, the server would put off the entries that are due.
+    /// The mail stays: while it was removed, the server would defer the entries that are due.
     fn deliver_after_start(&self, installation: &RelayInstallation) -> Result<Load> {
         let server = installation.cassmail.start()?;
         let load = self.start_deliveries(&server, "")?.load(RUN_TIMEOUT)?;

@@ -63,7 +63,7 @@ impl Peers {
 #[derive(Debug)]
 pub(super) struct RelayPeer {
     postfix: Postfix,
-    /// Its name and version.
+    /// The name and version of the server.
     pub(super) version: String,
 }
 
@@ -91,7 +91,7 @@ impl RelayPeer {
 #[derive(Debug)]
 pub(super) struct OldServerPeer {
     dovecot: Dovecot,
-    /// Its name and version.
+    /// The name and version of the server.
     pub(super) version: String,
 }
 

@@ -52,7 +52,7 @@ impl Place {
         Self::prepare_for(parent, build, what)
     }
 
-    /// The same with these arguments for cargo.
+    /// Builds the programs with these arguments for cargo, and prepares a place for them.
     pub(super) fn prepare_for(parent: &Path, build: Build, what: &[&str]) -> Result<Self> {
         match build {
             Build::Dist => run(cargo(&[&["build", "--profile", "dist"], what].concat()))?,

@@ -58,7 +58,7 @@ impl Process {
         self.child.id()
     }
 
-    /// Its exit status; none while it runs.
+    /// The exit status; none while the process runs.
     pub(super) fn ended(&mut self) -> Result<Option<ExitStatus>> {
         let ended = self.child.try_wait();
         ended.with_context(|| format!("failed to ask for {}", self.name))
@@ -96,12 +96,12 @@ impl Process {
         Ok(())
     }
 
-    /// Its resident memory, in octets.
+    /// The resident memory of the process, in bytes.
     pub(super) fn resident(&self) -> Result<u64> {
         self.status("VmRSS:")
     }
 
-    /// Its peak resident memory since `forget_peak`, in octets.
+    /// The peak resident memory of the process since `forget_peak`, in bytes.
     pub(super) fn peak(&self) -> Result<u64> {
         self.status("VmHWM:")
     }
@@ -124,7 +124,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended long ago. Another error cannot be reported here.
+        // The process may have ended long ago. Another error cannot be reported here.
         let _: Result<()> = self.kill();
     }
 }
@@ -209,7 +209,7 @@ pub(super) fn complete(
 pub(super) struct ProgramCost {
     pub(super) took: Duration,
     pub(super) cpu: Duration,
-    /// Its peak resident memory, in octets.
+    /// The peak resident memory of the process, in bytes.
     pub(super) peak: u64,
 }
 

@@ -29,10 +29,10 @@ pub(super) struct Arrival {
 /// How the server treats its clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Manners {
-    /// It accepts everything at once.
+    /// The receiver accepts everything at once.
     Obliging,
-    /// It takes half a second for each message, as if it scanned the text. Of ten messages it
-    /// accepts two only when they come again, and rejects one.
+    /// The receiver takes half a second for each message, as if it scanned the text. Of ten
+    /// messages it accepts two only when they come again, and rejects one.
     Difficult,
 }
 

@@ -73,7 +73,7 @@ pub(crate) fn write_section(name: &str, text: &str) -> Result<()> {
     write_section_of(DOCUMENT, name, text)
 }
 
-/// The same in another document.
+/// Replaces a section of this document.
 pub(super) fn write_section_of(document: &str, name: &str, text: &str) -> Result<()> {
     let path = root().join(document);
     let found = fs::read_to_string(&path).with_context(|| format!("cannot read {document}"))?;

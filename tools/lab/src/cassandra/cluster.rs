@@ -290,7 +290,7 @@ pub(super) fn stop(place: &Place) -> Result<usize> {
     stop_within(place, STOP_TIMEOUT)
 }
 
-/// The same with a longer time limit, after which the nodes are killed.
+/// Stops all nodes that run here, and kills those that outlast the limit; returns their number.
 pub(super) fn stop_within(place: &Place, limit: Duration) -> Result<usize> {
     let nodes = running(place);
     // A node takes too long to stop if it cannot reach the others, so a cut is ended first. Without

@@ -143,7 +143,7 @@ pub(super) fn nodetool(place: &Place, node: usize, words: &[String]) -> Result<C
         ])
         .args(files(place, node))
         .arg(format!("-Dcassandra.storagedir={at}"))
-        // It writes a history of commands to the home folder of its user.
+        // nodetool writes a history of commands to the home folder of its user.
         .arg(format!("-Duser.home={at}/tmp"))
         .args(reached())
         .args([

@@ -108,7 +108,7 @@ pub(crate) fn run(words: &[&str]) -> Result<()> {
 /// A node, for users of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Node {
-    /// Its address for CQL.
+    /// The node's address for CQL.
     pub(crate) address: SocketAddr,
     pub(crate) center: String,
     /// None while it does not run.

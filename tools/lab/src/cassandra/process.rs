@@ -52,7 +52,7 @@ impl Process {
         Stat::read(self.id).is_some_and(|stat| stat.state == 'T')
     }
 
-    /// Its resident memory, in MiB.
+    /// The resident memory of the process, in MiB.
     pub(super) fn resident_mib(self) -> u64 {
         let status = fs::read_to_string(format!("/proc/{}/status", self.id)).unwrap_or_default();
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));

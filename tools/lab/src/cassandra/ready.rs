@@ -149,7 +149,7 @@ pub(super) fn make_roles(cluster: &Cluster, nodes: &[usize]) -> Result<()> {
          WITH PASSWORD = '{OPERATOR}' AND LOGIN = true AND SUPERUSER = true"
     );
     connection.query(&operator, "ONE")?;
-    // It may be left from a failed start.
+    // The role may be left from a failed start.
     connection.query(&format!("DROP ROLE IF EXISTS {ROLE}"), "ONE")?;
     for statement in split(&manual::roles(ROLE)) {
         let done = connection.query(&statement, "ONE");

@@ -37,7 +37,7 @@ pub struct Client {
 pub struct Request {
     /// The [`Client::id`] of its sender.
     pub client: usize,
-    /// Its statement; the first one of a batch.
+    /// The statement of the request; the first one of a batch.
     pub statement: Cql,
     /// The table of that statement.
     pub table: &'static str,

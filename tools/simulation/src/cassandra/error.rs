@@ -26,7 +26,7 @@ pub(super) enum Refusal {
 /// What the sender of a request learns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Outcome {
-    /// It has succeeded.
+    /// The request has succeeded.
     Done,
     /// Too few nodes are alive; nothing was written.
     Unavailable,
@@ -34,7 +34,7 @@ pub enum Outcome {
     Overloaded,
     /// There was no answer in time, or none that tells what happened; a write may take effect.
     TimedOut,
-    /// It breaks a rule or a guardrail of Cassandra; nothing was written.
+    /// The request breaks a rule or a guardrail of Cassandra; nothing was written.
     Invalid,
 }
 

@@ -12,18 +12,19 @@ use crate::random::Random;
 /// What happens to a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Failure {
-    /// It never arrives, and the driver stops waiting.
+    /// The request never arrives, and the driver stops waiting.
     Lost,
     /// A write arrives this much later, a read is answered this much later. The driver may have
     /// stopped waiting by then.
     Late(Duration),
-    /// It is refused at once with `Unavailable`.
+    /// The request is refused at once with `Unavailable`.
     Unavailable,
-    /// It is refused at once with `Overloaded`.
+    /// The request is refused at once with `Overloaded`.
     Overloaded,
     /// A write takes effect, but is answered with `WriteTimeout`; a read gets `ReadTimeout`.
     TimedOut,
-    /// It takes effect, but is answered with `ServerError`, which tells nothing about that.
+    /// The request takes effect, but is answered with `ServerError`, which tells nothing about
+    /// that.
     ServerError,
 }
 

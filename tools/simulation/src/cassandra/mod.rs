@@ -138,7 +138,7 @@ impl Cluster {
         format!("dc{}", data_center + 1)
     }
 
-    /// Its size.
+    /// The size of the cluster.
     pub fn layout(&self) -> Layout {
         self.0.layout
     }

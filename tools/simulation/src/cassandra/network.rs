@@ -21,9 +21,9 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The condition of a Cassandra node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeState {
-    /// It works.
+    /// The node works.
     Up,
-    /// It does nothing, and keeps its data.
+    /// The node does nothing, and keeps its data.
     Down,
     /// Each message to or from it takes up to this much longer.
     Slow(Duration),

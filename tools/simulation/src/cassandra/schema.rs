@@ -18,7 +18,7 @@ pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
 
 #[derive(Debug, Default)]
 pub(super) struct Table {
-    /// Its index in [`TABLES`].
+    /// The index of the table in [`TABLES`].
     pub(super) number: usize,
     pub(super) name: String,
     pub(super) columns: Vec<Column>,
@@ -121,7 +121,7 @@ impl Table {
         match option {
             "default_time_to_live" => self.default_ttl = parser.number(),
             "gc_grace_seconds" => self.gc_grace = parser.number(),
-            // These change what a request costs, but not its result.
+            // These options change what a request costs, but not its result.
             "compaction" | "compression" => while parser.word() != "}" {},
             "bloom_filter_fp_chance" => drop(parser.word()),
             _ => parser.fail("unknown option"),

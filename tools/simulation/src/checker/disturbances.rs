@@ -32,7 +32,7 @@ struct ProcessRecord {
     started_at: Duration,
     /// When it was paused or dead, or one of its requests was slow or failed.
     disturbed: Vec<Period>,
-    /// Its last beat, unless something has kept it from beating since then.
+    /// The last beat of the process, unless something has kept it from beating since then.
     last_beat: Option<Duration>,
     /// The end of the last pause, or of the last failed request about beats.
     beats_disturbed_until: Duration,

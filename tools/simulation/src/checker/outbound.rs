@@ -47,7 +47,7 @@ struct Recipient {
     offered_to: ProcessId,
     offered_at: Duration,
     is_accepted: bool,
-    /// It was rejected by its server, or cancelled by an administrator.
+    /// The recipient was rejected by its server, or cancelled by an administrator.
     may_fail: bool,
     transfers: Vec<Transfer>,
     /// The unique IDs of the reports of its failure.

@@ -50,9 +50,9 @@ const TABLES: &[&str] = &[
 /// The step of a process after which a fault strikes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trigger {
-    /// It has sent this statement to Cassandra.
+    /// The process has sent this statement to Cassandra.
     Write(Cql),
-    /// It has sent DATA to another server, but not yet the message.
+    /// The process has sent DATA to another server, but not yet the message.
     DataCommand,
 }
 
@@ -350,7 +350,8 @@ impl FaultDraw<'_> {
         self.push(machine, None, kind);
     }
 
-    /// Faults that outlast the retirement of a bucket, or the patience of another data center.
+    /// Faults that outlast the retirement of a bucket, or the takeover delay of another data
+    /// center.
     fn add_long_faults(&mut self) {
         let has_other_centers = self.plan.layout.data_centers > 1;
         self.at = self.plan.rush_at.unwrap_or_default();

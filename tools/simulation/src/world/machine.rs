@@ -87,7 +87,7 @@ impl Machine {
         });
     }
 
-    /// Its server, if that takes new clients.
+    /// The machine's server, if that takes new clients.
     pub(crate) fn server(&self) -> Option<&Arc<Server>> {
         let running = self.running.as_ref()?;
         let is_listening = running.paused_at.is_none() && !running.is_stopping;

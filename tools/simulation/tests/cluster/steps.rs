@@ -14,7 +14,7 @@ use uuid::Uuid;
 /// Values of each type in a column; those of a partition key are the first two.
 const VALUES_PER_TYPE: usize = 6;
 
-/// They sort differently as bytes, as a `uuid` and as a `timeuuid`.
+/// These values sort differently as bytes, as a `uuid` and as a `timeuuid`.
 const TIMEUUIDS: [u128; VALUES_PER_TYPE] = [
     0xffff_ffff_0000_1000_8000_0000_0000_0000,
     0x0000_0000_0001_1000_8000_0000_0000_0000,

@@ -1,4 +1,4 @@
-//! Requests that are lost, late or refused: each request of a flow, with each failure, once or
+//! Requests that are lost, late or refused: each request of a scenario, with each failure, once or
 //! permanently in turn. Whatever an operation returns, its repetition succeeds and has one effect.
 
 use std::cell::Cell;
@@ -38,7 +38,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 const ANN: &str = "ann@far.example";
 
-/// One run of a flow.
+/// One run of a scenario (mail, queue or accounts) on a new cluster, with at most one fault.
 struct FaultScenario {
     cluster: TestCluster,
     server: TestServer,
@@ -282,7 +282,7 @@ async fn read_queued(server: &TestServer, id: MessageId) -> StoreResult<usize> {
     Ok(bytes)
 }
 
-/// Runs a flow without a fault to count its requests, then with each failure at each of them.
+/// Runs a scenario without a fault to count its requests, then with each failure at each of them.
 async fn each_failure_at_each_request(run: impl AsyncFn(&FaultScenario)) {
     let scenario = FaultScenario::new(None).await;
     run(&scenario).await;

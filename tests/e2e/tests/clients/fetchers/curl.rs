@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::{Fetcher, count};
 use crate::endpoint::{ClientRun, TlsMode, files, login, run_successfully};
 
-/// It unstuffs dots and changes nothing else.
+/// curl unstuffs dots and changes nothing else.
 pub(super) struct Curl;
 
 impl Fetcher for Curl {

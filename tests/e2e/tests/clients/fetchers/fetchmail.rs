@@ -5,8 +5,8 @@ use cassmail_e2e::PASSWORD;
 use super::Fetcher;
 use crate::endpoint::{ClientRun, TlsMode, files, run_successfully, with_crlf};
 
-/// It converts line ends to those of Unix. Its settings: add no `Received`, rewrite nothing, accept
-/// malformed headers.
+/// fetchmail converts line ends to those of Unix. Its settings: add no `Received`, rewrite nothing,
+/// accept malformed headers.
 pub(super) struct Fetchmail;
 
 impl Fetcher for Fetchmail {

@@ -7,15 +7,15 @@ use cassmail_e2e::{GETMAIL, PASSWORD};
 use super::Fetcher;
 use crate::endpoint::{ClientRun, TlsMode, files, run_successfully, with_crlf};
 
-/// It parses each message with Python's `email` and writes it again, which no setting prevents: it
-/// folds headers again or ends them at unusual lines, joins the parts of a body by its own rules,
-/// and keeps only one `Return-Path`. For such messages the test expects what getmail's own class
-/// makes of the stored message. Its setting: add no trace fields.
+/// getmail parses each message with Python's `email` and writes it again, which no setting
+/// prevents: it folds headers again or ends them at unusual lines, joins the parts of a body by its
+/// own rules, and keeps only one `Return-Path`. For such messages the test expects what getmail's
+/// own class makes of the stored message. Its setting: add no trace fields.
 pub(super) struct Getmail;
 
 impl Fetcher for Getmail {
     const NAME: &'static str = "getmail";
-    /// It has no STLS.
+    /// getmail has no STLS.
     const UPGRADES: bool = false;
     const CHANGED: &'static [&'static str] = &[
         "body-absent",

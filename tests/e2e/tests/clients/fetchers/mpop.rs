@@ -5,7 +5,7 @@ use cassmail_e2e::PASSWORD;
 use super::Fetcher;
 use crate::endpoint::{ClientRun, TlsMode, files, run_successfully, with_crlf};
 
-/// It converts line ends to those of Unix. Its setting: add no `Received`.
+/// mpop converts line ends to those of Unix. Its setting: add no `Received`.
 pub(super) struct Mpop;
 
 impl Fetcher for Mpop {

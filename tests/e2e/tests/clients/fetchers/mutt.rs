@@ -7,7 +7,7 @@ use cassmail_e2e::{Maildrop, PASSWORD, Port};
 use super::Fetcher;
 use crate::endpoint::{ClientRun, TlsMode, with_crlf};
 
-/// It stores each message that it opens in its cache, unchanged but for line ends. A pipe to
+/// mutt stores each message that it opens in its cache, unchanged but for line ends. A pipe to
 /// `/dev/null` makes it open all of them.
 pub(super) struct Mutt;
 

@@ -5,7 +5,7 @@ use cassmail_e2e::Message;
 use super::Sender;
 use crate::endpoint::{ClientRun, TlsMode, login, run_successfully};
 
-/// It stuffs dots itself and changes nothing else.
+/// curl stuffs dots itself and changes nothing else.
 pub(super) struct Curl;
 
 impl Sender for Curl {

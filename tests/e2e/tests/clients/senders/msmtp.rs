@@ -8,7 +8,7 @@ use cassmail_e2e::{Message, PASSWORD};
 use super::Sender;
 use crate::endpoint::{ClientRun, TlsMode, run_successfully, with_lf};
 
-/// Its setting: do not change the header.
+/// msmtp is told not to change the header.
 pub(super) struct Msmtp;
 
 impl Sender for Msmtp {

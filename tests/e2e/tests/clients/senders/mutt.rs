@@ -6,7 +6,7 @@ use cassmail_e2e::{Message, PASSWORD, delivery};
 use super::Sender;
 use crate::endpoint::{ClientRun, TlsMode, with_lf};
 
-/// It adds `Resent-` fields in front (RFC 5322 3.6.6). It ends a header at the first line that is
+/// mutt adds `Resent-` fields in front (RFC 5322 3.6.6). It ends a header at the first line that is
 /// no field, and writes an empty line there. It removes `From ` lines and the fields of mail
 /// readers.
 pub(super) struct Mutt;

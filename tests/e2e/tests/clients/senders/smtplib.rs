@@ -5,7 +5,7 @@ use cassmail_e2e::{Message, PASSWORD};
 use super::Sender;
 use crate::endpoint::{ClientRun, run_successfully};
 
-/// It sends octets unchanged and stuffs dots itself.
+/// smtplib sends octets unchanged and stuffs dots itself.
 pub(super) struct Smtplib;
 
 impl Sender for Smtplib {

@@ -5,7 +5,7 @@ use cassmail_e2e::{Message, PASSWORD, stuffed};
 use super::Sender;
 use crate::endpoint::{ClientRun, TlsMode, run_successfully};
 
-/// It sends its data unchanged, so the test stuffs dots and adds the end of data.
+/// swaks sends its data unchanged, so the test stuffs dots and adds the end of data.
 pub(super) struct Swaks;
 
 impl Sender for Swaks {

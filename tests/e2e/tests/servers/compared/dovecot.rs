@@ -139,7 +139,7 @@ fn make(folder: &Path) {
     allow(folder, 0o777);
 }
 
-/// The same for everything in a folder.
+/// Lets every user write to a folder and to everything in it.
 fn allow_all(path: &Path) {
     allow(path, 0o777);
     for entry in fs::read_dir(path).into_iter().flatten() {

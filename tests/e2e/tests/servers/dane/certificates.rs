@@ -44,7 +44,7 @@ impl Certificates {
         format!("3 1 1 {}", digest(&self.public_key))
     }
 
-    /// The same for the certificate of the authority.
+    /// The data of a record that describes the certificate of the authority.
     pub(super) fn authority(&self) -> String {
         format!("2 0 1 {}", digest(&self.authority))
     }

@@ -24,9 +24,9 @@ const SIGNING_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The running name server.
 pub(super) struct NameServer {
-    /// It listens at port 53 of this address, for programs that know no other port,
+    /// The name server listens at port 53 of this address, for programs that know no other port.
     pub(super) address: Ipv4Addr,
-    /// and at this port of the loopback.
+    /// The name server also listens at this port of the loopback.
     pub(super) port: u16,
     _program: EnclosedProgram,
 }

@@ -15,7 +15,7 @@ const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A running server.
 pub(super) struct Postfix {
-    /// It accepts mail for everywhere at this port of the loopback.
+    /// Postfix accepts mail for everywhere at this port of the loopback.
     pub(super) port: u16,
     enclosure: Enclosure,
     _program: EnclosedProgram,
@@ -67,7 +67,7 @@ impl Postfix {
         let run = |words: &[&str]| drop(enclosure.run(words, COMMAND_TIMEOUT).assert_success());
         run(&[common.as_slice(), settings].concat());
         run(&["postconf", "-MX", "smtp/inet"]);
-        // Its own folder has no copy of resolv.conf.
+        // The chroot folder of Postfix has no copy of resolv.conf.
         run(&["postconf", "-F", "smtp/unix/chroot=n"]);
         for own in [services, &[format!("127.0.0.1:{port}")]].concat() {
             run(&[

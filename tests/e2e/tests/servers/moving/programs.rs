@@ -78,7 +78,7 @@ enum MailProgram {
 }
 
 impl MailProgram {
-    /// Those that are installed.
+    /// The programs that are installed.
     fn installed() -> Vec<Self> {
         let mut all = vec![Self::Thunderbird];
         for (program, name) in [(Self::Getmail, "getmail"), (Self::Fetchmail, "fetchmail")] {

@@ -31,7 +31,7 @@ const MAX_RETRY_DELAY: Duration = Duration::from_mins(10);
 pub(super) enum Route {
     /// As the configured smarthost, with a login.
     Smarthost,
-    /// The same, by a name that is not in its certificate.
+    /// As the configured smarthost, by a name that is not in its certificate.
     OtherName,
     /// As the MX host of far.example in the DNS.
     MailHost,

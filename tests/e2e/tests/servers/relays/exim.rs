@@ -43,7 +43,7 @@ impl Relay for Exim {
             .run(&["sed", "-i", router, template], COMMAND_TIMEOUT)
             .assert_success();
         if route.protocol == Protocol::Lmtp {
-            // Its default is a service name that Debian's list of services does not have.
+            // Exim's default is a service name that Debian's list of services does not have.
             let transport = format!(
                 "/^remote_smtp:/,/driver/s/driver.*/&\\n  protocol = lmtp\\n  port = {}/",
                 route.next_port

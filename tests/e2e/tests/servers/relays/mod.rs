@@ -137,7 +137,7 @@ impl<R: Relay> Running<R> {
         R::release(&self.home);
     }
 
-    /// Its output to the terminal.
+    /// The mail server's output to the terminal.
     pub(super) fn output(&self) -> String {
         let output = std::fs::read(&self.output).unwrap_or_default();
         String::from_utf8_lossy(&output).into_owned()

@@ -25,7 +25,7 @@ const CHANGED: [&str; 3] = [
     "mbox-from-lines",
 ];
 
-/// Its numbers for the kinds of TLS.
+/// Thunderbird's numbers for the kinds of TLS.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum TlsMode {
     Clear = 0,
@@ -60,7 +60,7 @@ fn thunderbird_fetches_keeps_and_deletes_messages() {
         all - CHANGED.len()
     ));
 
-    // They are not fetched again after a restart either (UIDL), but new ones are.
+    // Old messages are not fetched again after a restart either (UIDL), but new ones are.
     offer(&server, b"Subject: one more\r\n\r\nbody\r\n");
     assert_eq!(works(TlsMode::Implicit, &["fetch"]), [all + 1]);
     assert_eq!(listed(&server), all + 1);

@@ -24,7 +24,7 @@ const MAX_EXAMPLES: usize = 3;
 pub(super) struct RemoteMail {
     /// Messages that were answered with 250.
     pub(super) acknowledged: u64,
-    /// Those that were rejected, and whose senders have a report.
+    /// Messages that were rejected, and whose senders have a report.
     pub(super) reported: u64,
     /// Further copies of messages that had arrived.
     pub(super) repeated: u64,

@@ -155,7 +155,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     budgets::judge(&lines)
 }
 
-/// The common parts of all measurements.
+/// What all measurements of imports and exports share.
 struct ImportBenchmark<'a> {
     generator: Generator,
     place: &'a Place,

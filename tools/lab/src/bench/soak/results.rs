@@ -27,7 +27,7 @@ pub(super) struct SoakResults {
     pub(super) filled: SoakPart,
     /// Mail comes half as fast as while the mailboxes were filled.
     pub(super) half_load: SoakPart,
-    /// The same during a check and a backup.
+    /// Half the load, during a check and a backup.
     pub(super) half_load_upkeep: SoakPart,
     pub(super) before_kill: SoakPart,
     pub(super) after_kill: SoakPart,

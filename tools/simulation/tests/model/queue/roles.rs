@@ -117,7 +117,7 @@ async fn a_data_center_that_comes_back_does_not_send_what_another_one_has_sent()
     for id in queued {
         far.complete(id).await;
     }
-    // It would heal what it has written.
+    // The store would heal what it has written.
     far.store.abandon().await;
     cluster.model.heal(0);
     cluster.pass(seconds(60)).await;

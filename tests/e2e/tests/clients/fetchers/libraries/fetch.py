@@ -6,7 +6,7 @@ import sys
 
 port, tls, user, password, folder = sys.argv[1:]
 context = ssl._create_unverified_context()
-# Its default is 2048 octets; lines of mail have no limit.
+# The default of poplib is 2048 octets; lines of mail have no limit.
 poplib._MAXLINE = 1 << 24
 if tls == "Implicit":
     server = poplib.POP3_SSL("127.0.0.1", int(port), timeout=60, context=context)

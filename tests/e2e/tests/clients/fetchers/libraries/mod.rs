@@ -11,7 +11,7 @@ use cassmail_e2e::PASSWORD;
 use super::Fetcher;
 use crate::endpoint::{ClientRun, files, run_successfully};
 
-/// It returns lines without their ends; the program adds CRLF.
+/// poplib returns lines without their ends; the program adds CRLF.
 pub(super) struct Poplib;
 
 impl Fetcher for Poplib {
@@ -48,7 +48,7 @@ pub(super) struct NetPop3;
 impl Fetcher for NetPop3 {
     const NAME: &'static str = "Ruby's Net::POP3";
     const DELETES: bool = true;
-    /// It has no STLS.
+    /// This library has no STLS.
     const UPGRADES: bool = false;
 
     fn is_installed() -> bool {
@@ -66,7 +66,7 @@ pub(super) struct MailPop3Client;
 impl Fetcher for MailPop3Client {
     const NAME: &'static str = "Perl's Mail::POP3Client";
     const DELETES: bool = true;
-    /// It has no STLS.
+    /// This library has no STLS.
     const UPGRADES: bool = false;
 
     fn is_installed() -> bool {
@@ -75,7 +75,7 @@ impl Fetcher for MailPop3Client {
 
     fn fetch(client: &ClientRun<'_>) -> Vec<Vec<u8>> {
         let mut perl = client.command("perl");
-        // It always checks certificates.
+        // The library always checks certificates.
         perl.env("SSL_CERT_FILE", client.certificate());
         fetch(client, perl.arg("-"), include_bytes!("fetch.pl"))
     }
@@ -88,10 +88,10 @@ pub(super) struct NodePop3;
 impl Fetcher for NodePop3 {
     const NAME: &'static str = "node-pop3";
     const DELETES: bool = true;
-    /// It has no STLS.
+    /// This library has no STLS.
     const UPGRADES: bool = false;
-    /// It waits forever if CRLF, dot and CRLF do not arrive in one piece. Messages that fit into
-    /// one TLS record with their trace fields are safe.
+    /// In bytes. The library waits forever if CRLF, dot and CRLF do not arrive in one piece.
+    /// Messages that fit into one TLS record with their trace fields are safe.
     const MAX_MESSAGE_SIZE: usize = 15_000;
     const CHANGED: &'static [&'static str] = &[
         "body-all-octets",
@@ -162,7 +162,7 @@ pub(super) struct GoPop3;
 impl Fetcher for GoPop3 {
     const NAME: &'static str = "go-pop3";
     const DELETES: bool = true;
-    /// It has no STLS.
+    /// This library has no STLS.
     const UPGRADES: bool = false;
 
     fn is_installed() -> bool {
