@@ -1,4 +1,4 @@
-//! Tests of the usage of maildrops, and of the notes about it.
+//! Tests of the usage of maildrops, and of the records about it.
 
 use cassmail_mail::{AccountId, MaildropEntry, Owner};
 use cassmail_store::{CountingNode, MailboxCount, Store, Usage, UsageRecords};
@@ -7,14 +7,14 @@ use crate::Fixture;
 use crate::fixture::{submit, together};
 use crate::samples::{STORE_TIMEOUT, address, hello, noise, owner};
 
-async fn notes(fixture: &Fixture, account: AccountId) -> UsageRecords {
-    fixture.store().usage(account).await.expect("notes")
+async fn usage_records(fixture: &Fixture, account: AccountId) -> UsageRecords {
+    fixture.store().usage(account).await.expect("records")
 }
 
 async fn deliver(fixture: &Fixture, account: AccountId, node: u64, messages: u64) {
     let store = fixture.store();
     let put = store.put_delivered(account, CountingNode(node), usage(messages));
-    put.await.expect("a note");
+    put.await.expect("a record");
 }
 
 async fn count(fixture: &Fixture, account: AccountId, messages: u64) {
@@ -111,13 +111,19 @@ pub async fn the_exact_usage_has_all_changes_made_at_once(fixture: Fixture) {
 /// Usages::usage, Promise: a new account has none.
 pub async fn a_new_account_has_no_notes(fixture: Fixture) {
     let alice = fixture.account("alice").await;
-    assert_eq!(notes(&fixture, alice).await, UsageRecords::default());
+    assert_eq!(
+        usage_records(&fixture, alice).await,
+        UsageRecords::default()
+    );
     let unknown = AccountId::from_key([9; 16]);
-    assert_eq!(notes(&fixture, unknown).await, UsageRecords::default());
+    assert_eq!(
+        usage_records(&fixture, unknown).await,
+        UsageRecords::default()
+    );
 }
 
-/// Usages::usage, Promise: the last note of each node, also of those with the largest ids;
-/// put_delivered: replaces its last note; no note of another node is changed.
+/// Usages::usage, Promise: the last record of each node, also of those with the largest ids;
+/// put_delivered: replaces its last record; no record of another node is changed.
 pub async fn the_last_note_of_each_node_is_read(fixture: Fixture) {
     let [alice, bob] = [fixture.account("alice").await, fixture.account("bob").await];
     for round in 1..4 {
@@ -128,34 +134,40 @@ pub async fn the_last_note_of_each_node_is_read(fixture: Fixture) {
             (CountingNode(7), usage(round)),
             (CountingNode(u64::MAX), usage(round * 10)),
         ];
-        let seen = notes(&fixture, alice).await;
+        let seen = usage_records(&fixture, alice).await;
         assert_eq!(seen.delivered, expected.into());
         assert_eq!(seen.counted, None);
     }
-    let of_bob = notes(&fixture, bob).await.delivered;
+    let of_bob = usage_records(&fixture, bob).await.delivered;
     assert_eq!(of_bob, [(CountingNode(7), usage(100))].into());
 }
 
-/// Usages::put_delivered, Promise: replaces the last note, also when that was larger.
+/// Usages::put_delivered, Promise: replaces the last record, also when that was larger.
 pub async fn a_node_may_note_less_than_before(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     for messages in [5, 3, 4] {
         deliver(&fixture, alice, 7, messages).await;
-        let seen = notes(&fixture, alice).await.delivered;
+        let seen = usage_records(&fixture, alice).await.delivered;
         assert_eq!(seen, [(CountingNode(7), usage(messages))].into());
     }
 }
 
-/// Usages::put_counted, Promise: replaces the last one; no note of a node is changed.
+/// Usages::put_counted, Promise: replaces the last one; no record of a node is changed.
 /// put_delivered: no count is changed.
 pub async fn the_last_count_is_read_together_with_the_notes(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     count(&fixture, alice, 3).await;
-    assert_eq!(notes(&fixture, alice).await.counted, Some(counted(3)));
+    assert_eq!(
+        usage_records(&fixture, alice).await.counted,
+        Some(counted(3))
+    );
     deliver(&fixture, alice, 7, 5).await;
-    assert_eq!(notes(&fixture, alice).await.counted, Some(counted(3)));
+    assert_eq!(
+        usage_records(&fixture, alice).await.counted,
+        Some(counted(3))
+    );
     count(&fixture, alice, 8).await;
-    let seen = notes(&fixture, alice).await;
+    let seen = usage_records(&fixture, alice).await;
     assert_eq!(seen.counted, Some(counted(8)));
     assert_eq!(seen.delivered, [(CountingNode(7), usage(5))].into());
 }
@@ -166,7 +178,7 @@ pub async fn notes_and_counts_can_be_put_again(fixture: Fixture) {
     for _ in 0..3 {
         count(&fixture, alice, 2).await;
         deliver(&fixture, alice, 7, 4).await;
-        let seen = notes(&fixture, alice).await;
+        let seen = usage_records(&fixture, alice).await;
         assert_eq!(seen.counted, Some(counted(2)));
         assert_eq!(seen.delivered, [(CountingNode(7), usage(4))].into());
     }
@@ -179,13 +191,13 @@ pub async fn notes_and_counts_survive_a_crash(mut fixture: Fixture) {
     count(&fixture, alice, 2).await;
     deliver(&fixture, alice, 7, 3).await;
     fixture.crash().await;
-    let seen = notes(&fixture, alice).await;
+    let seen = usage_records(&fixture, alice).await;
     assert_eq!(seen.counted, Some(counted(2)));
     assert_eq!(seen.delivered, [(CountingNode(7), usage(3))].into());
 }
 
-/// Usages::put_counted, Promise: of two that are noted at once one stays, unmixed.
-/// put_delivered: no note of another node is changed, whatever is noted at the same time.
+/// Usages::put_counted, Promise: of two that are recorded at once one stays, unmixed.
+/// put_delivered: no record of another node is changed, whatever is recorded at the same time.
 pub async fn notes_at_the_same_time_do_not_mix(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     let mut tasks = tokio::task::JoinSet::new();
@@ -193,14 +205,14 @@ pub async fn notes_at_the_same_time_do_not_mix(fixture: Fixture) {
         let store = fixture.store();
         tasks.spawn(async move {
             let put = store.put_delivered(alice, CountingNode(n), usage(n));
-            put.await.expect("a note");
+            put.await.expect("a record");
             store.put_counted(alice, counted(n)).await.expect("a count");
         });
     }
     while let Some(done) = tasks.join_next().await {
         done.expect("the task does not panic");
     }
-    let seen = notes(&fixture, alice).await;
+    let seen = usage_records(&fixture, alice).await;
     assert_eq!(
         seen.delivered,
         (1..=20).map(|n| (CountingNode(n), usage(n))).collect()
@@ -209,7 +221,7 @@ pub async fn notes_at_the_same_time_do_not_mix(fixture: Fixture) {
     assert_eq!(left, counted(left.usage.messages));
 }
 
-/// Usages::usage, Promise: a new account has none, whatever was noted of the previous one.
+/// Usages::usage, Promise: a new account has none, whatever was recorded of the previous one.
 pub async fn a_re_created_account_has_no_notes(fixture: Fixture) {
     let first = fixture.account("alice").await;
     count(&fixture, first, 3).await;
@@ -219,8 +231,14 @@ pub async fn a_re_created_account_has_no_notes(fixture: Fixture) {
     removed.expect("a removal");
     let second = fixture.account("alice").await;
     assert_ne!(first, second);
-    assert_eq!(notes(&fixture, second).await, UsageRecords::default());
-    // A late note for the old account does no harm.
+    assert_eq!(
+        usage_records(&fixture, second).await,
+        UsageRecords::default()
+    );
+    // A late record for the old account does no harm.
     deliver(&fixture, first, 7, 6).await;
-    assert_eq!(notes(&fixture, second).await, UsageRecords::default());
+    assert_eq!(
+        usage_records(&fixture, second).await,
+        UsageRecords::default()
+    );
 }

@@ -91,7 +91,7 @@ async fn the_notes_of_listed_imports_are_found_without_reading_all_others() {
     let removed: ImportedMessages = (0..3000).map(digest).collect();
     let noted = put_removed_imports(&server.store, account, &removed).await;
     noted.expect("notes");
-    // All notes would take 30 requests.
+    // Reading all records would take 30 requests.
     cluster.model.set_max_page_size(100);
     let requests = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&requests);
