@@ -334,8 +334,8 @@ impl FaultSetup {
     fn remove_all(&self, ledgers: &[PathBuf]) -> Result<()> {
         let ledger = ledgers[0].display();
         let words = format!(
-            "--login user{{n}}@example.org --users {LOCAL_USER_COUNT} --mode drain --pipeline --connections 5 \
-             --timeout 90s --ledger {ledger}"
+            "--login user{{n}}@example.org --users {LOCAL_USER_COUNT} --mode drain --pipeline \
+             --connections 5 --timeout 90s --ledger {ledger}"
         );
         let measured_port = self.service(0)?.target.pop3;
         self.generator

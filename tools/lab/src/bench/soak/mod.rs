@@ -243,8 +243,8 @@ impl SoakSetup {
         let smtp = [service.target.smtp];
         let sending = self.generator.start_delivery(&smtp, &words)?;
         let words = format!(
-            "{common} --login user{{n}}@example.org --users {FETCHING_USER_COUNT} --mode drain --pipeline \
-             --connections 2 --seed {seed} --ledger {}",
+            "{common} --login user{{n}}@example.org --users {FETCHING_USER_COUNT} --mode drain \
+             --pipeline --connections 2 --seed {seed} --ledger {}",
             self.ledger().display()
         );
         let pop3 = [service.target.pop3];
@@ -261,8 +261,8 @@ impl SoakSetup {
 
     fn deliveries(&self, seed: u32) -> String {
         format!(
-            "--to user{{n}}@example.org --users {USER_COUNT} --pick random --size 600 --connections \
-             {SENDER_COUNT} --seed {seed} --ledger {}",
+            "--to user{{n}}@example.org --users {USER_COUNT} --pick random --size 600 \
+             --connections {SENDER_COUNT} --seed {seed} --ledger {}",
             self.ledger().display()
         )
     }

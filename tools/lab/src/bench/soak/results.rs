@@ -149,8 +149,8 @@ pub(super) fn text(
         parts.row(part.cells());
     }
     format!(
-        "Store {}{}; {} messages of 600 octets in {USER_COUNT} mailboxes, then load; {} acknowledged, \
-         {} removed.\n\n{}\n{}\n{}",
+        "Store {}{}; {} messages of 600 octets in {USER_COUNT} mailboxes, then load; \
+         {} acknowledged, {} removed.\n\n{}\n{}\n{}",
         options.store,
         options.doubt(),
         workload.messages,

@@ -40,7 +40,8 @@ impl FaultSetup {
             Ok(MeasuredPort { port, process })
         };
         let words = format!(
-            "--to {} --recipients 2 --size spec --connections 4 --rate {MAILS_PER_SECOND} {} {common}",
+            "--to {} --recipients 2 --size spec --connections 4 --rate {MAILS_PER_SECOND} \
+             {} {common}",
             remote_ledger::RECIPIENTS,
             smarthost::login(&people::address(SENDERS[side])),
         );
