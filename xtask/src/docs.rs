@@ -30,9 +30,7 @@ const PLACES: [&[&str]; 2] = [
 
 /// Writes all generated documents.
 pub(crate) fn write() -> Result<()> {
-    let text = rfc::coverage()?;
-    fs::write(root().join(COVERAGE), text)
-        .with_context(|| format!("failed to write {COVERAGE}"))?;
+    write_coverage()?;
     for place in PLACES {
         let mut command = cargo(&[&["test"], place, &[TESTS]].concat());
         command.env("CASSMAIL_BLESS", "1");
@@ -40,6 +38,12 @@ pub(crate) fn write() -> Result<()> {
     }
     say("all generated documents are written");
     Ok(())
+}
+
+/// Writes only the RFC coverage, which needs no compiler.
+pub(crate) fn write_coverage() -> Result<()> {
+    let text = rfc::coverage()?;
+    fs::write(root().join(COVERAGE), text).with_context(|| format!("failed to write {COVERAGE}"))
 }
 
 /// Fails if a document is not up to date.
@@ -56,7 +60,7 @@ pub(crate) fn check() -> Result<()> {
 pub(crate) fn check_coverage() -> Result<()> {
     let found = fs::read_to_string(root().join(COVERAGE)).unwrap_or_default();
     if found != rfc::coverage()? {
-        bail!("{COVERAGE} is not up to date; to update it: cargo xtask docs");
+        bail!("{COVERAGE} is not up to date; to update it: cargo xtask docs --quick");
     }
     Ok(())
 }

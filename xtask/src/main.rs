@@ -24,6 +24,7 @@ cargo xtask COMMAND
   check --quick      the same without the lints: nothing is compiled
   bless              rewrite the S: lines of the transcripts; read the diff
   docs               write the generated documents again
+  docs --quick       write only rfc-coverage.md: the product is not compiled
   docs --check       fail when a generated document is not up to date
   package            build the Debian package in target/package, with the profile dist; with
                      --program FILE from a program that is built already, with --to FOLDER elsewhere
@@ -43,6 +44,7 @@ fn main() -> ExitCode {
         ["check", "--quick"] => check::sources(),
         ["bless"] => bless::run(),
         ["docs"] => docs::write(),
+        ["docs", "--quick"] => docs::write_coverage(),
         ["docs", "--check"] => docs::check(),
         ["package", rest @ ..] => package::run(rest),
         ["setup"] => setup::run(Extent::Full),

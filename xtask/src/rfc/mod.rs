@@ -1,5 +1,5 @@
-//! Generates `docs/engineering/rfc-coverage.md`: the status of each section of each RFC, and the
-//! files that name it.
+//! Generates `docs/engineering/rfc-coverage.md`, and checks the status of each section of each RFC
+//! against the sources.
 //!
 //! The status is in `docs/rfc/NNNN.toml`, written by hand; the sources are searched for the names
 //! of sections. Both are compared: if a section is marked as implemented, code and a test have to
@@ -24,29 +24,23 @@ pub(crate) fn coverage() -> Result<String> {
     let tables = table::read_all()?;
     let others = table::read_others()?;
     let mentions = tree::read()?;
-    let mut faults: Vec<String> = tables.iter().flat_map(|t| unkept(t, &mentions)).collect();
+    let mut faults: Vec<String> = tables.iter().flat_map(|t| unproven(t, &mentions)).collect();
     faults.extend(tables.iter().flat_map(table::reason_faults));
     faults.extend(mentions.unknown(&tables, &others));
     if faults.is_empty() {
-        let beside = table::read_beside()?;
-        return Ok(page::write(
-            &tables,
-            &beside,
-            &mentions,
-            tree::transcripts()?,
-        ));
+        return Ok(page::write(&tables, &table::read_without_rfc()?));
     }
     bail!("docs/rfc does not fit the sources:\n{}", faults.join("\n"))
 }
 
 /// Sections that are marked as implemented, but that no code or no test names.
-fn unkept(table: &Table, mentions: &Mentions) -> Vec<String> {
+fn unproven(table: &Table, mentions: &Mentions) -> Vec<String> {
     let mut faults = Vec::new();
-    let kept = table
+    let implemented = table
         .sections
         .iter()
         .filter(|(_, row)| row.state == State::Yes);
-    for (section, row) in kept {
+    for (section, row) in implemented {
         let found = mentions.below(table.number, section);
         let name = format!("RFC {} {section} ({})", table.number, row.title);
         if found.code.is_empty() {
@@ -89,7 +83,7 @@ mod tests {
     fn mentions(files: &[(&str, &str)]) -> Mentions {
         let mut mentions = Mentions::default();
         for (path, text) in files {
-            mentions.take(&Source {
+            mentions.add(&Source {
                 path: path.into(),
                 text: (*text).to_owned(),
             });
@@ -108,11 +102,26 @@ mod tests {
         let code = ("crates/pop3/src/reply.rs", "// RFC 1939 3. Replies.");
         let unit = ("crates/pop3/src/state.rs", "#[cfg(test)]\n// RFC 1939 3");
         let transcript = ("tests/transcripts/pop3/noop.txt", "# RFC 1939 3. Nothing.");
-        assert_eq!(unkept(&table, &mentions(&[])).len(), 2);
-        assert_eq!(unkept(&table, &mentions(&[code])).len(), 1);
-        assert_eq!(unkept(&table, &mentions(&[transcript])).len(), 1);
-        assert!(unkept(&table, &mentions(&[code, transcript])).is_empty());
-        assert!(unkept(&table, &mentions(&[code, unit])).is_empty());
+        assert_eq!(unproven(&table, &mentions(&[])).len(), 2);
+        assert_eq!(unproven(&table, &mentions(&[code])).len(), 1);
+        assert_eq!(unproven(&table, &mentions(&[transcript])).len(), 1);
+        assert!(unproven(&table, &mentions(&[code, transcript])).is_empty());
+        assert!(unproven(&table, &mentions(&[code, unit])).is_empty());
+    }
+
+    #[test]
+    fn the_page_counts_all_sections_and_lists_those_that_are_not_yes() {
+        let page = |state, reason| page::write(&[table(state, reason)], &BTreeMap::new());
+        let implemented = page(State::Yes, "");
+        assert!(
+            implemented.contains("| [1939](../rfc/1939.toml) | POP3 | POP3 | 1 |  |  |  |  |\n")
+        );
+        assert!(!implemented.contains("Basic operation"));
+        assert!(!implemented.contains("## Not implemented"));
+        for state in State::ALL.into_iter().filter(|&state| state != State::Yes) {
+            let row = "| 1939 | 3 Basic operation (ADR 0004) |\n";
+            assert!(page(state, "ADR 0004").ends_with(row), "{state:?}");
+        }
     }
 
     #[test]

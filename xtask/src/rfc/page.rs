@@ -1,119 +1,88 @@
-//! Writes the text of the document.
+//! Writes the page of RFC coverage: a summary, and the sections whose status is not `yes`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::section::Section;
-use super::table::{Part, Row, State, Table};
-use super::tree::{Mentions, SectionFiles};
+use super::table::{State, Table};
 
 const HEAD: &str = "\
 # RFC coverage
 
-Each section of each RFC that cassmail implements, and the files that name it. `cargo xtask docs`
-generates this page: the status is in `docs/rfc`, the files are found by the references in them. The
-generator refuses `yes` if no code or no test names the section.
+`cargo xtask docs` generates this page from `docs/rfc`, which has the status of every section. The
+number of an RFC links to its file, where some implemented sections have a remark on their limits.
+To find the code and the tests of a section, search for it: `git grep 'RFC 5321 4.1.1.4'`.
 
-* **yes**: implemented and tested
+* **yes**: implemented; `cargo xtask check` fails unless both code and a test name the section
 * **partly**, **no**: implemented in part, or not at all; the reason is a decision record
   (`docs/adr`) or what it waits for
-* **other**: a duty of others: of clients, of gateways, of registries
+* **other**: a duty of others, such as clients or gateways
 * **informative**: nothing to implement
-
-Transcripts are files in `tests/transcripts`, {transcripts} of them, and are listed without
-`.txt`. Each runs against the pure session, cut at every byte. Those of `smtp` and `pop3` without a
-scripted answer also run against the program, over real sockets, byte by byte too, with each store.
-Other files are listed without `crates/`.
 ";
 
-/// Writes the document.
-pub(super) fn write(
-    tables: &[Table],
-    beside: &BTreeMap<String, [String; 2]>,
-    mentions: &Mentions,
-    transcripts: usize,
-) -> String {
-    let mut page = HEAD.replace("{transcripts}", &transcripts.to_string());
+/// The heading for each status whose sections are listed, in the order of the page.
+const HEADINGS: [(State, &str); 4] = [
+    (State::No, "Not implemented"),
+    (State::Partly, "Implemented in part"),
+    (State::Other, "Duties of others"),
+    (State::Informative, "Informative sections"),
+];
+
+/// Writes the page. `without_rfc` has name, status and remark of extensions that no RFC defines.
+pub(super) fn write(tables: &[Table], without_rfc: &BTreeMap<String, [String; 2]>) -> String {
+    let mut page = HEAD.to_owned();
     summarize(&mut page, tables);
-    for (part, title) in [
-        (Part::Smtp, "SMTP"),
-        (Part::Pop3, "POP3"),
-        (Part::Both, "Both"),
-    ] {
-        let _ = write!(page, "\n## {title}\n");
-        for table in tables.iter().filter(|table| table.part == part) {
-            write_table(&mut page, table, mentions);
-        }
-    }
-    page.push_str("\n## Beside the RFCs\n\n| | |\n|---|---|\n");
-    for (name, [state, remark]) in beside {
+    page.push_str("\n## Extensions without an RFC\n\n| name | status |\n|---|---|\n");
+    for (name, [state, remark]) in without_rfc {
         let _ = writeln!(page, "| {name} | {state}: {remark} |");
+    }
+    for (state, heading) in HEADINGS {
+        let rows = rows(tables, state);
+        if !rows.is_empty() {
+            let _ = write!(
+                page,
+                "\n## {heading}\n\n| RFC | sections |\n|---|---|\n{rows}"
+            );
+        }
     }
     page
 }
 
 fn summarize(page: &mut String, tables: &[Table]) {
-    page.push_str("\n| RFC | title | yes | partly | no | other | informative |\n");
-    page.push_str("|---|---|---|---|---|---|---|\n");
+    page.push_str("\n| RFC | title | protocol | yes | partly | no | other | informative |\n");
+    page.push_str("|---|---|---|---|---|---|---|---|\n");
     for table in tables {
-        let count = |state| {
-            table
-                .sections
-                .values()
-                .filter(|row| row.state == state)
-                .count()
-        };
-        let counts = State::ALL.map(|state| match count(state) {
+        let counts = State::ALL.map(|state| match sections(table, state).len() {
             0 => String::new(),
             count => count.to_string(),
         });
         let Table { number, title, .. } = table;
         let _ = writeln!(
             page,
-            "| [{number}](#rfc-{number}) | {title} | {} |",
+            "| [{number}](../rfc/{number}.toml) | {title} | {} | {} |",
+            table.part.word(),
             counts.join(" | ")
         );
     }
 }
 
-fn write_table(page: &mut String, table: &Table, mentions: &Mentions) {
-    let Table { number, title, .. } = table;
-    let _ = write!(page, "\n### RFC {number}\n\n{title}.");
-    let whole = mentions.at(*number, &Section::whole());
-    if !table.sections.contains_key(&Section::whole()) && !whole.code.is_empty() {
-        let _ = write!(page, " Named as a whole in {}.", names(&whole.code));
+/// One row for each RFC that has sections with this status.
+fn rows(tables: &[Table], state: State) -> String {
+    let mut rows = String::new();
+    for table in tables {
+        let sections = sections(table, state);
+        if !sections.is_empty() {
+            let _ = writeln!(rows, "| {} | {} |", table.number, sections.join("; "));
+        }
     }
-    page.push_str("\n\n| section | | code | tests |\n|---|---|---|---|\n");
-    for (section, row) in &table.sections {
-        let places = mentions.at(*number, section);
-        let _ = writeln!(page, "{}", line(section, row, &places));
-    }
+    rows
 }
 
-fn line(section: &Section, row: &Row, places: &SectionFiles) -> String {
-    let Row {
-        title,
-        state,
-        reason,
-    } = row;
-    let reason = match reason.as_str() {
-        "" => String::new(),
-        reason => format!(": {reason}"),
-    };
-    format!(
-        "| {section} {title} | {}{reason} | {} | {} |",
-        state.word(),
-        names(&places.code),
-        names(&places.tests)
-    )
-}
-
-fn names(paths: &BTreeSet<String>) -> String {
-    let short = |path: &String| {
-        let transcript = path.strip_prefix("tests/transcripts/");
-        let transcript = transcript.and_then(|name| name.strip_suffix(".txt"));
-        let name = transcript.or_else(|| path.strip_prefix("crates/"));
-        name.unwrap_or(path).to_owned()
-    };
-    paths.iter().map(short).collect::<Vec<_>>().join(", ")
+/// Number, title and reason of each section with this status.
+fn sections(table: &Table, state: State) -> Vec<String> {
+    let matching = table.sections.iter().filter(|(_, row)| row.state == state);
+    let texts = matching.map(|(section, row)| match row.reason.as_str() {
+        "" => format!("{section} {}", row.title),
+        reason => format!("{section} {} ({reason})", row.title),
+    });
+    texts.collect()
 }

@@ -41,13 +41,13 @@ fn joined(text: &str) -> String {
     lines.collect::<Vec<_>>().join(" ")
 }
 
-/// The sections behind the number of an RFC; the whole RFC if there are none.
+/// The sections after the number of an RFC; the whole RFC if there are none.
 fn sections(text: &str) -> Vec<Section> {
     let mut sections = Vec::new();
     let mut rest = text.strip_prefix(' ').unwrap_or_default().trim_start();
-    while let Some((section, behind)) = first_section(rest) {
+    while let Some((section, after)) = first_section(rest) {
         sections.push(section);
-        let Some(next) = behind_separator(behind) else {
+        let Some(next) = after_separator(after) else {
             break;
         };
         rest = next;
@@ -71,7 +71,7 @@ fn first_section(text: &str) -> Option<(Section, &str)> {
 }
 
 /// What follows a comma or an `and`, with an optional remark in parentheses before it.
-fn behind_separator(text: &str) -> Option<&str> {
+fn after_separator(text: &str) -> Option<&str> {
     let text = match text.strip_prefix(" (") {
         Some(remark) => remark.split_once(')')?.1,
         None => text,

@@ -29,6 +29,16 @@ pub(super) enum Part {
     Both,
 }
 
+impl Part {
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Self::Smtp => "SMTP",
+            Self::Pop3 => "POP3",
+            Self::Both => "both",
+        }
+    }
+}
+
 /// The status of a section.
 pub(super) struct Row {
     pub(super) title: String,
@@ -56,7 +66,7 @@ impl State {
         Self::Informative,
     ];
 
-    pub(super) fn word(self) -> &'static str {
+    fn word(self) -> &'static str {
         match self {
             Self::Yes => "yes",
             Self::Partly => "partly",
@@ -109,7 +119,7 @@ fn read(path: &Path, number: u32) -> Result<Table> {
     })
 }
 
-/// Parses `["yes", "title"]`, with an optional reason behind the title.
+/// Parses `["yes", "title"]`, with an optional reason after the title.
 fn row(cells: Vec<String>) -> Result<Row> {
     let mut cells = cells.into_iter();
     let (Some(word), Some(title)) = (cells.next(), cells.next()) else {
@@ -139,9 +149,9 @@ pub(super) fn read_others() -> Result<BTreeMap<u32, String>> {
     numbered.collect()
 }
 
-/// Supported protocols without an RFC: name, state and remark.
-pub(super) fn read_beside() -> Result<BTreeMap<String, [String; 2]>> {
-    let text = fs::read_to_string(root().join(FOLDER).join("beside.toml"))?;
+/// Extensions that no RFC defines: name, state and remark.
+pub(super) fn read_without_rfc() -> Result<BTreeMap<String, [String; 2]>> {
+    let text = fs::read_to_string(root().join(FOLDER).join("without-rfc.toml"))?;
     Ok(toml::from_str(&text)?)
 }
 
@@ -165,8 +175,8 @@ pub(super) fn reason_faults(table: &Table) -> Vec<String> {
 }
 
 fn missing_record(reason: &str) -> Option<String> {
-    let (_, behind) = reason.split_once("ADR ")?;
-    let number: String = behind.chars().take_while(char::is_ascii_digit).collect();
+    let (_, after) = reason.split_once("ADR ")?;
+    let number: String = after.chars().take_while(char::is_ascii_digit).collect();
     let records = fs::read_dir(root().join("docs/adr"))
         .into_iter()
         .flatten()

@@ -10,7 +10,7 @@ use super::section::Section;
 use super::table::Table;
 
 /// The files that name a section, sorted by name.
-#[derive(Debug, Default, Clone)]
+#[derive(Debug, Default)]
 pub(super) struct SectionFiles {
     pub(super) code: BTreeSet<String>,
     pub(super) tests: BTreeSet<String>,
@@ -38,17 +38,10 @@ pub(super) fn read() -> Result<Mentions> {
     let mut mentions = Mentions::default();
     for ending in ["rs", "toml", "cql", "txt", "md"] {
         for source in tracked(ending)? {
-            mentions.take(&source);
+            mentions.add(&source);
         }
     }
     Ok(mentions)
-}
-
-/// The number of transcripts.
-pub(super) fn transcripts() -> Result<usize> {
-    let files = tracked("txt")?;
-    let is_transcript = |source: &&Source| source.path.starts_with("tests/transcripts");
-    Ok(files.iter().filter(is_transcript).count())
 }
 
 impl Mentions {
@@ -63,13 +56,6 @@ impl Mentions {
             all.tests.extend(places.tests.iter().cloned());
         }
         all
-    }
-
-    /// The files that name exactly this section.
-    pub(super) fn at(&self, rfc: u32, section: &Section) -> SectionFiles {
-        let section = section.clone();
-        let places = self.places.get(&Reference { rfc, section });
-        places.cloned().unwrap_or_default()
     }
 
     /// References to sections that no table has.
@@ -100,12 +86,12 @@ impl Mentions {
     }
 
     /// Adds the references of a file.
-    pub(super) fn take(&mut self, source: &Source) {
+    pub(super) fn add(&mut self, source: &Source) {
         let path = source.path.to_string_lossy().into_owned();
-        let Some(weight) = weight(&path) else {
+        let Some(kind) = kind_of(&path) else {
             return;
         };
-        match weight {
+        match kind {
             MentionKind::Code => {
                 let tests = source
                     .text
@@ -115,13 +101,13 @@ impl Mentions {
                 self.put(code, &path, MentionKind::Code);
                 self.put(tests, &path, MentionKind::Test);
             }
-            weight => self.put(&source.text, &path, weight),
+            kind => self.put(&source.text, &path, kind),
         }
     }
 
-    fn put(&mut self, text: &str, path: &str, weight: MentionKind) {
+    fn put(&mut self, text: &str, path: &str, kind: MentionKind) {
         for reference in references(text) {
-            match weight {
+            match kind {
                 MentionKind::Code => self.places(reference).code.insert(path.to_owned()),
                 MentionKind::Test => self.places(reference).tests.insert(path.to_owned()),
                 MentionKind::Aside => self.asides.insert(reference, path.to_owned()).is_none(),
@@ -135,7 +121,7 @@ impl Mentions {
 }
 
 /// The kind of a file; none if its references do not count.
-fn weight(path: &str) -> Option<MentionKind> {
+fn kind_of(path: &str) -> Option<MentionKind> {
     let of_tools = [
         "tools/transcript/",
         "tools/bench/",
