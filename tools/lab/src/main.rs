@@ -71,7 +71,7 @@ cargo lab COMMAND
                      a cluster of two data centers that loses nodes, links and disks under
                      load; up to an hour. --running takes a cluster that was started before
 
-  All benchmarks take --write (the tables go into docs/engineering/benchmarks.md), --json FILE,
+  All benchmarks take --write (the tables go into their page in docs/engineering), --json FILE,
   --dir DIR (where the servers keep their files, /var/tmp), --quick, and --release (without
   link-time optimization, to build faster); the first four --no-peers and --store KIND; those with
   Cassandra --net NET, as the commands of cassandra do.

@@ -15,7 +15,7 @@ pub(super) struct Options {
     pub(super) folder: PathBuf,
     /// The file for the figures as JSON.
     pub(super) json: Option<PathBuf>,
-    /// Whether to write the tables to docs/engineering/benchmarks.md.
+    /// Whether to write the tables to their page in docs/engineering.
     pub(super) write: bool,
     /// The store of cassmail; any other than embedded is for trying this program.
     pub(super) store: String,

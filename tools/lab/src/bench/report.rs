@@ -1,4 +1,4 @@
-//! Writes tables and JSON, and updates the tables in docs/engineering/benchmarks.md.
+//! Writes tables and JSON, and updates the tables in docs/engineering.
 
 use std::fs;
 use std::path::Path;
@@ -7,8 +7,13 @@ use anyhow::{Context as _, Result};
 use serde_json::Value;
 use xtask::command::{root, say};
 
-/// The document with the tables.
-const DOCUMENT: &str = "docs/engineering/benchmarks.md";
+/// The document with the results of a command: proofs are apart from measurements of speed.
+fn document_of(name: &str) -> &'static str {
+    match name {
+        "crash" | "faults" | "fuzz" => "docs/engineering/durability-tests.md",
+        _ => "docs/engineering/benchmarks.md",
+    }
+}
 
 /// A Markdown table, aligned so that it is readable as text.
 #[derive(Debug, Clone)]
@@ -68,9 +73,9 @@ pub(super) fn write_json(path: &Path, figures: &Value) -> Result<()> {
     Ok(())
 }
 
-/// Replaces a section of docs/engineering/benchmarks.md.
+/// Replaces a section of docs/engineering/benchmarks.md, or of durability-tests.md for a proof.
 pub(crate) fn write_section(name: &str, text: &str) -> Result<()> {
-    write_section_of(DOCUMENT, name, text)
+    write_section_of(document_of(name), name, text)
 }
 
 /// Replaces a section of this document.
@@ -100,7 +105,7 @@ fn replaced(document: &str, name: &str, text: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{DOCUMENT, Table, median, replaced};
+    use super::{Table, document_of, median, replaced};
     use xtask::command::root;
 
     #[test]
@@ -127,7 +132,6 @@ mod tests {
 
     #[test]
     fn the_document_has_a_place_for_each_command() {
-        let document = std::fs::read_to_string(root().join(DOCUMENT)).unwrap();
         for name in [
             "embedded",
             "outbound",
@@ -139,7 +143,12 @@ mod tests {
             "james",
             "faults",
             "hostile",
+            "soak",
+            "scrub",
+            "trace",
+            "administration",
         ] {
+            let document = std::fs::read_to_string(root().join(document_of(name))).unwrap();
             assert!(replaced(&document, name, "").is_some(), "{name}");
         }
     }
