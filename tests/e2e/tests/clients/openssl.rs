@@ -1,5 +1,5 @@
 //! Checks with `openssl s_client` which versions, cipher suites, curves, tickets and protocols the
-//! server supports. docs/engineering/compatibility.md has the table that this test prints.
+//! server supports. docs/engineering/compatibility.md has the results.
 
 use std::collections::BTreeSet;
 use std::process::Command;
