@@ -40,19 +40,19 @@ use role::{ROLE, login};
 const USAGE: &str = "scrubbed CONTACT_POINT KEYSPACE MESSAGES";
 
 /// Messages for each mailbox.
-const IN_A_MAILBOX: usize = 500;
+const MESSAGES_PER_MAILBOX: usize = 500;
 
 /// At most this many messages are delivered at once.
-const AT_ONCE: usize = 64;
+const MAX_CONCURRENT_DELIVERIES: usize = 64;
 
-const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+const STORE_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
 /// One of ten messages is large, and one of a hundred has two owners.
-const SMALL: usize = 10 * 1024;
-const LARGE: usize = 200 * 1024;
+const SMALL_BODY_SIZE: usize = 10 * 1024;
+const LARGE_BODY_SIZE: usize = 200 * 1024;
 
 /// Bodies in chunks are checked when they are older than nine days.
-const OLD: Duration = Duration::from_hours(10 * 24);
+const MESSAGE_AGE: Duration = Duration::from_hours(10 * 24);
 
 /// A store, and what mints its IDs.
 struct FilledServer {
@@ -81,16 +81,16 @@ async fn main() {
     let builder = SessionBuilder::new().known_node(point).user(ROLE, ROLE);
     let session = builder.build().await.expect("a session");
     say(&fill(&options, &clock, messages).await);
-    clock.advance(OLD);
+    clock.advance(MESSAGE_AGE);
     say(&measure(&options, &clock, &session).await);
 }
 
 /// Delivers the messages.
 async fn fill(options: &Options, clock: &OffsetClock, messages: usize) -> Value {
-    let server = FilledServer::open(options, messages.div_ceil(IN_A_MAILBOX).max(2)).await;
+    let server = FilledServer::open(options, messages.div_ceil(MESSAGES_PER_MAILBOX).max(2)).await;
     let began = clock.real();
     let deliveries = (0..messages).map(|number| server.deliver(clock.wall(), number));
-    let octets = stream::iter(deliveries).buffer_unordered(AT_ONCE);
+    let octets = stream::iter(deliveries).buffer_unordered(MAX_CONCURRENT_DELIVERIES);
     let octets = octets.fold(0, async |sum, octets| sum + octets).await;
     server.store.settled().await;
     server.store.close().await.expect("closing");
@@ -161,13 +161,13 @@ impl FilledServer {
             )
         };
         let made = (0..accounts).map(|number| store.create_account(new(number)));
-        let made = stream::iter(made).buffered(AT_ONCE);
+        let made = stream::iter(made).buffered(MAX_CONCURRENT_DELIVERIES);
         let made: Vec<_> = made.map(|made| made.expect("an account")).collect().await;
         Self {
             store,
             minter: IdMinter::new(node),
             accounts: made,
-            noise: Random::new(1).bytes(LARGE).into(),
+            noise: Random::new(1).bytes(LARGE_BODY_SIZE).into(),
         }
     }
 
@@ -175,9 +175,9 @@ impl FilledServer {
     async fn deliver(&self, now: UnixTime, number: usize) -> usize {
         let id: MessageId = self.minter.mint(now);
         let octets = if number.is_multiple_of(10) {
-            LARGE
+            LARGE_BODY_SIZE
         } else {
-            SMALL
+            SMALL_BODY_SIZE
         };
         let owners = if number.is_multiple_of(100) { 2 } else { 1 };
         let owners = (0..owners).map(|next| {
@@ -198,7 +198,7 @@ impl FilledServer {
             remote: None,
             owners: owners.collect(),
         };
-        let stored = writer.commit(delivery, TIMEOUT).await;
+        let stored = writer.commit(delivery, STORE_TIMEOUT).await;
         assert_eq!(stored.expect("a receipt").id(), id);
         octets
     }

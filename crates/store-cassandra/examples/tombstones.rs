@@ -31,16 +31,16 @@ use role::login;
 const USAGE: &str = "tombstones CONTACT_POINT KEYSPACE DAYS MAILS_A_DAY";
 
 /// Each hour ends with a session.
-const HOURS: usize = 24;
+const HOURS_PER_DAY: usize = 24;
 
 /// The grace period of the directory, as the schema sets it.
 const GRACE_IN_DAYS: usize = 3;
 
 /// Each listing is timed this often; the median counts.
-const LISTINGS: usize = 21;
+const TIMED_LISTINGS: usize = 21;
 
 /// Fewer for the other layout, which takes long.
-const LISTINGS_OF_ONE: usize = 5;
+const TIMED_LISTINGS_OF_ONE_PARTITION: usize = 5;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
@@ -64,13 +64,13 @@ async fn main() {
     for day in 1..=days {
         let began = clock.real();
         let mut reads = Vec::new();
-        for hour in 0..HOURS {
-            let arrived = |hour| mails * hour / HOURS;
+        for hour in 0..HOURS_PER_DAY {
+            let arrived = |hour| mails * hour / HOURS_PER_DAY;
             waiting = arrived(hour + 1) - arrived(hour);
             emptied.pass_an_hour(waiting).await;
             reads.push(emptied.read().await);
             // The last mails of all are listed once more.
-            if (day, hour + 1) != (days, HOURS) {
+            if (day, hour + 1) != (days, HOURS_PER_DAY) {
                 assert_eq!(emptied.empty().await, waiting);
             }
         }
@@ -129,7 +129,7 @@ async fn compare(emptied: &EmptiedMailbox, mails: usize) -> Value {
 
 async fn time_listing(emptied: &EmptiedMailbox, account: AccountId) -> Duration {
     let mut times = Vec::new();
-    for number in 0..LISTINGS {
+    for number in 0..TIMED_LISTINGS {
         let store = &emptied.writers[number % 2].store;
         let begin = emptied.clock.now();
         store.list(account).await.expect("a listing");
@@ -140,7 +140,7 @@ async fn time_listing(emptied: &EmptiedMailbox, account: AccountId) -> Duration 
 
 async fn time_one_partition(emptied: &EmptiedMailbox) -> Option<Duration> {
     let mut times = Vec::new();
-    for _ in 0..LISTINGS_OF_ONE {
+    for _ in 0..TIMED_LISTINGS_OF_ONE_PARTITION {
         let begin = emptied.clock.now();
         emptied.one.list(emptied.account).await?;
         times.push(emptied.clock.now().since(begin));

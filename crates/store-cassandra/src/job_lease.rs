@@ -27,10 +27,10 @@ const LEASE: Verb = "lock the store for a job";
 const PREFIX: &str = "claim/";
 
 /// A lease that is not written again expires after this many seconds.
-const KEPT: i32 = 300;
+const LEASE_TTL: i32 = 300;
 
 /// Time between two writes of a lease.
-const EVERY: Duration = Duration::from_mins(1);
+const RENEWAL_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A job that needs the store for itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,7 +91,7 @@ impl JobLease {
     /// before every step that would harm the other job.
     pub(crate) async fn hold(&mut self) -> StoreResult<Result<(), Taken>> {
         let now = self.core.clock().now();
-        if now.since(self.written) >= EVERY {
+        if now.since(self.written) >= RENEWAL_INTERVAL {
             self.write().await?;
         }
         Ok(self.others().await?.map_or(Ok(()), Err))
@@ -101,7 +101,7 @@ impl JobLease {
         let now = self.core.clock().now();
         let wall = Micros(bigint(self.core.clock().wall().as_micros()));
         self.at = wall.max(self.at.plus(1));
-        let row = row![&*self.key, self.job.name(), self.at, KEPT];
+        let row = row![&*self.key, self.job.name(), self.at, LEASE_TTL];
         self.change(Cql::PutLease, row).await?;
         self.written = now;
         Ok(())

@@ -33,17 +33,17 @@ const FIND: Verb = "search the message trace";
 const EXPIRE: Verb = "remove old parts of the message trace";
 
 /// Keys fall into this many parts, by their digests. The part after these has every page.
-const PARTS: u32 = 256;
-const WHOLE: i16 = 256;
+const PART_COUNT: u32 = 256;
+const PART_WITH_ALL_PAGES: i16 = 256;
 
 const HOUR: u64 = 3600 * 1_000_000;
 
 /// At most this many requests run at once, so that a search leaves room for those of mail.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_REQUESTS: usize = 8;
 
 /// At most this many hours are read together. A search begins with the last one and doubles their
 /// number: it may soon have enough, and without a key it reads all events of an hour.
-const HOURS: u64 = 24;
+const MAX_HOURS_PER_STEP: u64 = 24;
 
 /// The digest of a key and the number of a page.
 type KeyPage = (u32, i16);
@@ -121,7 +121,7 @@ fn by_hour(events: &[TraceEvent]) -> BTreeMap<u64, Vec<TraceEvent>> {
 }
 
 fn part_of(digest: u32) -> i16 {
-    i16::try_from(digest % PARTS).unwrap_or_default()
+    i16::try_from(digest % PART_COUNT).unwrap_or_default()
 }
 
 impl Core {
@@ -162,7 +162,9 @@ impl Core {
         let puts = changes
             .into_iter()
             .map(|change| self.change_for(RECORD, deadline, keep, change));
-        at_once(AT_ONCE, puts.collect()).await.map(drop)
+        at_once(MAX_CONCURRENT_REQUESTS, puts.collect())
+            .await
+            .map(drop)
     }
 
     /// Searches the hours of the query, the last ones first, until it has enough.
@@ -183,7 +185,7 @@ impl Core {
                 break;
             }
             next = begin;
-            hours = (hours * 2).min(HOURS);
+            hours = (hours * 2).min(MAX_HOURS_PER_STEP);
         }
         Ok(())
     }
@@ -191,11 +193,11 @@ impl Core {
     async fn find_in(self: &Arc<Self>, hours: Vec<u64>, search: &mut Search) -> StoreResult<()> {
         let digest = search.query().key.as_ref().map(TraceKey::digest);
         let reads = hours.into_iter().map(|hour| self.hits(hour, digest));
-        let hits = at_once(AT_ONCE, reads.collect()).await?;
+        let hits = at_once(MAX_CONCURRENT_REQUESTS, reads.collect()).await?;
         let mut hits: Vec<_> = hits.into_iter().flatten().collect();
         hits.retain(|hit| search.query().may_find_between(hit.oldest, hit.newest));
         hits.sort_unstable_by_key(|hit| std::cmp::Reverse(hit.newest));
-        for some in hits.chunks(AT_ONCE) {
+        for some in hits.chunks(MAX_CONCURRENT_REQUESTS) {
             if some
                 .first()
                 .is_some_and(|hit| search.is_full_above(hit.newest))
@@ -206,7 +208,7 @@ impl Core {
                 let numbers = hit.pages.iter();
                 numbers.map(|n| self.page(hit.batch, *n))
             });
-            for events in at_once(AT_ONCE, pages.collect()).await? {
+            for events in at_once(MAX_CONCURRENT_REQUESTS, pages.collect()).await? {
                 search.offer(events);
             }
         }
@@ -221,7 +223,7 @@ impl Core {
             Option<CqlTimeuuid>,
             Option<Vec<u8>>,
         );
-        let part = digest.map_or(WHOLE, part_of);
+        let part = digest.map_or(PART_WITH_ALL_PAGES, part_of);
         let key = row![bigint(hour), part];
         let read = self
             .session
@@ -270,7 +272,7 @@ fn index(events: &[TraceEvent], pages: &[Page]) -> BTreeMap<i16, BTreeSet<KeyPag
     for (n, page) in (0_i16..).zip(pages) {
         let (of_page, others) = rest.split_at(page.events.min(rest.len()));
         rest = others;
-        parts.entry(WHOLE).or_default().insert((0, n));
+        parts.entry(PART_WITH_ALL_PAGES).or_default().insert((0, n));
         for key in of_page.iter().flat_map(TraceEvent::keys) {
             let digest = key.digest();
             let part = parts.entry(part_of(digest)).or_default();

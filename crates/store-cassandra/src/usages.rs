@@ -26,9 +26,9 @@ const READ: Verb = "read the quota usage";
 const PUT_BROUGHT: Verb = "save the quota usage";
 const PUT_COUNTED: Verb = "save the counted quota usage";
 
-/// How long notes and counts are kept, in seconds. The default of the table is 40 days, and older
-/// versions write with that.
-const KEPT: i32 = 10 * 24 * 60 * 60;
+/// Time to live of usage records and counts, in seconds. The default of the table is 40 days, and
+/// older versions write with that.
+const USAGE_TTL: i32 = 10 * 24 * 60 * 60;
 
 /// A row: a process and what it added; then the count and when it was written, in every row.
 type UsageCells = (Option<i64>, Option<Vec<u8>>, Option<Vec<u8>>, Option<i64>);
@@ -79,7 +79,7 @@ impl Core {
 
 /// Whether notes that are not in a count may have expired.
 fn is_too_old(written_at: i64, now: Micros) -> bool {
-    now.0.saturating_sub(written_at) / 1_000_000 >= i64::from(KEPT)
+    now.0.saturating_sub(written_at) / 1_000_000 >= i64::from(USAGE_TTL)
 }
 
 impl Usages for Cassandra {
@@ -106,7 +106,7 @@ impl Usages for Cassandra {
             let at = core.last_note.next(core.later_than(None));
             let change = vec![(
                 Cql::PutBrought,
-                row![account, node, brought.encode(), at, KEPT],
+                row![account, node, brought.encode(), at, USAGE_TTL],
             )];
             let deadline = core.session.deadline(CHANGE_TIMEOUT);
             core.session.change(PUT_BROUGHT, deadline, change).await
@@ -117,7 +117,10 @@ impl Usages for Cassandra {
         self.core.carry_out(PUT_COUNTED, move |core| async move {
             let (_, written_at) = core.usage(PUT_COUNTED, account).await?;
             let at = core.later_than(written_at);
-            let change = vec![(Cql::PutCounted, row![account, counted.encode(), at, KEPT])];
+            let change = vec![(
+                Cql::PutCounted,
+                row![account, counted.encode(), at, USAGE_TTL],
+            )];
             let deadline = core.session.deadline(CHANGE_TIMEOUT);
             core.session.change(PUT_COUNTED, deadline, change).await
         })

@@ -15,7 +15,7 @@ use crate::shared::{Verb, damaged_row, unreadable};
 use crate::writer::{Group, StepError};
 
 /// Bytes that a change of an account counts for in the write queue.
-const OCTETS: usize = 1024;
+const QUEUED_CHANGE_SIZE: usize = 1024;
 
 impl Embedded {
     /// Reads a row and decodes it.
@@ -66,7 +66,7 @@ impl Embedded {
         verb: Verb,
         step: impl FnOnce(&mut Group<'_>) -> Result<T, StepError> + Send + 'static,
     ) -> StoreFuture<'_, T> {
-        Box::pin(self.shared.change(verb, OCTETS, step))
+        Box::pin(self.shared.change(verb, QUEUED_CHANGE_SIZE, step))
     }
 }
 

@@ -61,16 +61,16 @@ fn put_audit(group: &mut Group<'_>, record: &AuditRecord) -> Result<(), StepErro
     Ok(())
 }
 
-/// Removes up to `STEP` records that are older than `time`: more than are added, so the log
+/// Removes up to `MAX_REMOVALS` records that are older than `time`: more than are added, so the log
 /// shrinks.
 fn forget_before(group: &mut Group<'_>, time: UnixTime) -> Result<(), StepError> {
-    const STEP: usize = 8;
+    const MAX_REMOVALS: usize = 8;
     let base = Arc::clone(group.batch.base());
     let (space, end) = audit_key(MessageId::bound_at(time));
     let mut old = Vec::new();
     base.scan(space, &[], Some(&end), &mut |key, _| {
         old.push(key.to_vec());
-        go_on_while(old.len() < STEP)
+        go_on_while(old.len() < MAX_REMOVALS)
     })?;
     for key in old {
         group.batch.remove((space, key));

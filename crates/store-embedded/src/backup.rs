@@ -35,7 +35,7 @@ pub struct BackupReport {
 }
 
 /// Bytes that are copied at once.
-const COPY: usize = 1024 * 1024;
+const COPY_BUFFER_SIZE: usize = 1024 * 1024;
 
 impl Embedded {
     /// Copies everything that was acknowledged before the call to a new folder, durably.
@@ -115,12 +115,12 @@ fn copy_segment(
     let source = disk.open(number).map_err(failed)?;
     let target = FolderDisk::new(folder.bodies()).create(number, length);
     let target = target.map_err(failed)?;
-    let mut buffer = vec![0; COPY];
+    let mut buffer = vec![0; COPY_BUFFER_SIZE];
     let mut at = 0;
     while at < length {
         shared.ensure_not_stopping()?;
         let rest = usize::try_from(length - at).unwrap_or(usize::MAX);
-        let piece = &mut buffer[..rest.min(COPY)];
+        let piece = &mut buffer[..rest.min(COPY_BUFFER_SIZE)];
         source.read_at(piece, at).map_err(failed)?;
         target.write_at(piece, at).map_err(failed)?;
         at += octets(piece.len());

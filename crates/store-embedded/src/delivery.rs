@@ -20,7 +20,7 @@ use crate::format::Format;
 use crate::index::Space;
 use crate::queue::enqueue;
 use crate::rows::{MaildropRow, MessageOwner, MessageRow, account_key};
-use crate::segment::{Chunk, Head, Kind, PIECE_HEADER, Record, encode_piece};
+use crate::segment::{Chunk, Head, Kind, PIECE_HEADER_SIZE, Record, encode_piece};
 use crate::shared::{Shared, engine};
 use crate::write_queue::Urgency;
 use crate::writer::{Group, PlacedChunk, Request, StepError};
@@ -129,7 +129,7 @@ impl IncomingMessage {
             chunks: octets(placed.len()),
             delivery,
         };
-        let mut payload = head.encode(PIECE_HEADER.saturating_add(plain.len()));
+        let mut payload = head.encode(PIECE_HEADER_SIZE.saturating_add(plain.len()));
         if placed.is_empty() {
             encode_piece(&mut payload, &plain, shared.codec);
         }

@@ -16,7 +16,7 @@ use crate::folder::{Folder, Lock};
 use crate::format::{Format, FormatFile};
 use crate::index::{FjallIndex, Index};
 use crate::recovery::{self, RecoveredStore};
-use crate::segment::{CHUNK, StoreId};
+use crate::segment::{CHUNK_SIZE, StoreId};
 use crate::segment_cache::SegmentCache;
 use crate::shared::{Shared, State, engine};
 use crate::traces::TraceLog;
@@ -54,7 +54,7 @@ pub(crate) struct StoreParts {
     pub(crate) parallel_sync: Box<dyn ParallelSync>,
     pub(crate) ballast: Option<Ballast>,
     pub(crate) lock: Option<Lock>,
-    /// Size of a chunk in bytes, at most [`CHUNK`]; simulations have smaller ones.
+    /// Size of a chunk in bytes, at most [`CHUNK_SIZE`]; simulations have smaller ones.
     pub(crate) chunk: usize,
 }
 
@@ -217,7 +217,7 @@ fn open_parts(options: &Options) -> Result<StoreParts, OpenError> {
         parallel_sync: Box::new(parallel_sync),
         ballast: Some(ballast),
         lock: Some(lock),
-        chunk: CHUNK,
+        chunk: CHUNK_SIZE,
     })
 }
 

@@ -14,7 +14,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::Embedded;
 use crate::listing_cache::Coverage;
-use crate::maildrops::{LIST, LISTED_AT_ONCE, Listing};
+use crate::maildrops::{LIST, Listing, MAX_DIRECTLY_LISTED};
 use crate::shared::{Shared, engine};
 use crate::writer::ListingChange;
 
@@ -159,7 +159,7 @@ impl Embedded {
             if let Some(usage) = self.shared.usage_table.get(account) {
                 return Ok(usage);
             }
-            if let Some(usage) = count(&self.shared, account, LISTED_AT_ONCE)? {
+            if let Some(usage) = count(&self.shared, account, MAX_DIRECTLY_LISTED)? {
                 return Ok(usage);
             }
             let shared = Arc::clone(&self.shared);

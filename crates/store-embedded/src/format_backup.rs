@@ -24,14 +24,14 @@ use crate::shared::Shared;
 use crate::writer::Checkpoint;
 use crate::{Embedded, OpenError};
 
-/// For how long a backup stays.
-const KEPT: Duration = Duration::from_hours(7 * 24);
+/// How long a backup is kept.
+const BACKUP_TTL: Duration = Duration::from_hours(7 * 24);
 
 /// For how long a marker stays without its folder, which is created right after it.
-const RESERVED: Duration = Duration::from_mins(1);
+const MARKER_TTL: Duration = Duration::from_mins(1);
 
-/// The beginning of its name; a version follows.
-const NAME: &str = "before-";
+/// The beginning of a backup's name; a version follows.
+const NAME_PREFIX: &str = "before-";
 
 /// The extension that is added to the name of a backup for its marker file.
 const MARKER: &str = "temporary";
@@ -45,7 +45,7 @@ pub(crate) fn back_up(shared: &Shared, checkpoint: Checkpoint) -> Result<(), Ope
     let Some(backups) = shared.format_file.backups() else {
         return Ok(());
     };
-    let folder = backups.join(format!("{NAME}{}", env!("CARGO_PKG_VERSION")));
+    let folder = backups.join(format!("{NAME_PREFIX}{}", env!("CARGO_PKG_VERSION")));
     let copied =
         reserve(&backups, &folder).and_then(|()| copy(shared, checkpoint, &*shared.disk, &folder));
     let path = folder.display();
@@ -104,7 +104,7 @@ impl Embedded {
             // A backup that was moved away leaves its marker, which must not mark another one.
             let is_due = |folder: &PathBuf| {
                 let age = age(&marker_of(folder), now);
-                shared.is_full() || age >= KEPT || (age >= RESERVED && !folder.exists())
+                shared.is_full() || age >= BACKUP_TTL || (age >= MARKER_TTL && !folder.exists())
             };
             for folder in made_before_a_format(&backups).into_iter().filter(is_due) {
                 remove(&folder)?;

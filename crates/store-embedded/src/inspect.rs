@@ -9,7 +9,7 @@ use cassmail_mail::{EntryId, MessageId};
 use crate::Codec;
 use crate::queue::{QueuedMessage, decode_entry, encode_entry};
 use crate::rows::{AddedMessage, MaildropRow, MessageRow, decode_added, encode_added};
-use crate::segment::{CHUNK, Chunk, Head, Position, decode_piece, encode_piece};
+use crate::segment::{CHUNK_SIZE, Chunk, Head, Position, decode_piece, encode_piece};
 
 /// A format of stored bytes; `rows.rs` and `segment/record.rs` have the details.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,7 +81,7 @@ pub fn describe(format: StoredFormat, octets: &[u8]) -> Option<Decoded> {
             Decoded::new(&chunk, chunk.encode())
         }
         StoredFormat::Piece => {
-            let piece = decode_piece(&Bytes::copy_from_slice(octets), CHUNK)?;
+            let piece = decode_piece(&Bytes::copy_from_slice(octets), CHUNK_SIZE)?;
             let mut encoded = Vec::new();
             encode_piece(&mut encoded, &piece, Codec::Lz4);
             Decoded::new(&piece, encoded)

@@ -16,13 +16,13 @@ use cassmail_mail::{AccountId, MaildropEntry, MessageId};
 use parking_lot::{Mutex, MutexGuard};
 
 /// Number of maildrops in the cache; at the limit, all are forgotten at once.
-const MAILDROPS: usize = 50_000;
+const MAX_MAILDROPS: usize = 50_000;
 
 /// Number of entries up to which a whole listing is kept.
-const SHORT: usize = 256;
+const MAX_ENTRIES_PER_LISTING: usize = 256;
 
 /// Number of entries in all kept listings, some 4 MiB; at the limit, all listings are forgotten.
-const ENTRIES: usize = 100_000;
+const MAX_ENTRIES: usize = 100_000;
 
 /// What is known of the maildrops that were in use since the store was opened.
 #[derive(Debug, Default)]
@@ -97,7 +97,10 @@ impl ListingCache {
         }
         let first = entries.first().map_or(u128::MAX, |entry| number(entry.id));
         maildrop.first = maildrop.first.max(first);
-        if coverage == Coverage::Complete && entries.len() <= SHORT && maildrop.listing.is_none() {
+        if coverage == Coverage::Complete
+            && entries.len() <= MAX_ENTRIES_PER_LISTING
+            && maildrop.listing.is_none()
+        {
             maildrop.listing = Some(entries.into());
             state.entries = state.entries.saturating_add(entries.len());
             state.forget_listings_when_too_many();
@@ -130,7 +133,7 @@ pub(crate) enum Coverage {
 
 impl CacheState {
     fn of(&mut self, account: AccountId) -> &mut Maildrop {
-        if self.maildrops.len() >= MAILDROPS && !self.maildrops.contains_key(&account) {
+        if self.maildrops.len() >= MAX_MAILDROPS && !self.maildrops.contains_key(&account) {
             self.maildrops.clear();
             self.entries = 0;
             self.epoch = self.epoch.wrapping_add(1);
@@ -139,7 +142,7 @@ impl CacheState {
     }
 
     fn forget_listings_when_too_many(&mut self) {
-        if self.entries > ENTRIES {
+        if self.entries > MAX_ENTRIES {
             self.entries = 0;
             for maildrop in self.maildrops.values_mut() {
                 maildrop.listing = None;
@@ -210,7 +213,10 @@ mod tests {
             &[entry(10)],
             Coverage::Partial,
         );
-        let long: Vec<_> = (10..).map(entry).take(SHORT + 1).collect();
+        let long: Vec<_> = (10..)
+            .map(entry)
+            .take(MAX_ENTRIES_PER_LISTING + 1)
+            .collect();
         listing_cache.remember(alice, &listing_cache.get(alice), &long, Coverage::Complete);
         assert_eq!(listing_cache.get(alice).listing(), None);
         assert_eq!(listing_cache.get(alice).below(), Some(entry(9).id));
@@ -220,7 +226,7 @@ mod tests {
     fn the_cache_is_bounded() {
         let listing_cache = ListingCache::default();
         let cached = listing_cache.get(account(0));
-        let found: Vec<_> = (10..).map(entry).take(SHORT).collect();
+        let found: Vec<_> = (10..).map(entry).take(MAX_ENTRIES_PER_LISTING).collect();
         for generation in 1..=60_000 {
             let one = account(generation);
             listing_cache.changed(one, Some(entry(5).id));
@@ -228,7 +234,7 @@ mod tests {
                 listing_cache.remember(one, &listing_cache.get(one), &found, Coverage::Complete);
             }
             let state = listing_cache.lock();
-            assert!(state.entries <= ENTRIES && state.maildrops.len() <= MAILDROPS);
+            assert!(state.entries <= MAX_ENTRIES && state.maildrops.len() <= MAX_MAILDROPS);
         }
         listing_cache.remember(account(0), &cached, &found, Coverage::Complete);
         assert_eq!(listing_cache.get(account(0)).listing(), None);

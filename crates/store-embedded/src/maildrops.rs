@@ -22,11 +22,11 @@ const REMOVE: Verb = "remove messages";
 
 /// Entries up to which a maildrop is listed directly, which takes a fraction of a millisecond.
 /// Longer listings run in a thread that may block, so that they do not delay other sessions.
-pub(crate) const LISTED_AT_ONCE: usize = 1000;
+pub(crate) const MAX_DIRECTLY_LISTED: usize = 1000;
 
 /// Messages that are removed in one step. Deliveries wait for a step, and it reads the rows of each
 /// message from the index: emptying a mailbox of 100,000 messages at once would take seconds.
-const REMOVED_AT_ONCE: usize = 500;
+const MAX_REMOVALS_PER_STEP: usize = 500;
 
 impl Maildrops for Embedded {
     fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
@@ -52,7 +52,7 @@ impl Maildrops for Embedded {
             let Some(mut listing) = Listing::begin(snapshot, account, cached.below())? else {
                 return Ok(Vec::new());
             };
-            let coverage = listing.read(LISTED_AT_ONCE)?;
+            let coverage = listing.read(MAX_DIRECTLY_LISTED)?;
             let listing_cache = &self.shared.listing_cache;
             listing_cache.remember(account, &cached, &listing.entries, coverage);
             if coverage == Coverage::Partial {
@@ -77,7 +77,7 @@ impl Maildrops for Embedded {
         _timeout: Timeout,
     ) -> StoreFuture<'_, Removed> {
         Box::pin(async move {
-            for (n, portion) in ids.chunks(REMOVED_AT_ONCE).enumerate() {
+            for (n, portion) in ids.chunks(MAX_REMOVALS_PER_STEP).enumerate() {
                 let removed = self.remove_at_once(account, portion.to_vec()).await;
                 removed.map_err(|error| match n {
                     0 => error,

@@ -14,8 +14,8 @@ use crate::index::{RowKey, Snapshot, Space};
 use crate::queue::{QueuedMessage, queued_key};
 use crate::rows::{MaildropRow, MessageRow, account_key, maildrop_key, message_key};
 use crate::segment::{
-    CHUNK, Chunk, Damage, Extent, Head, Kind, ReadError, StoreId, decode_piece, read_cached_record,
-    read_record,
+    CHUNK_SIZE, Chunk, Damage, Extent, Head, Kind, ReadError, StoreId, decode_piece,
+    read_cached_record, read_record,
 };
 use crate::shared::{Shared, damaged_row, engine, unreadable};
 
@@ -54,7 +54,7 @@ async fn open_stored<T>(
     id: MessageId,
     find: impl Fn(&dyn Snapshot) -> StoreResult<T>,
 ) -> StoreResult<(T, Box<dyn BodyReader>)> {
-    const TRIES: usize = 4;
+    const MAX_ATTEMPTS: usize = 4;
     let mut tries = 0;
     loop {
         let snapshot = shared.snapshot(OPEN)?;
@@ -73,7 +73,7 @@ async fn open_stored<T>(
                 });
                 return Ok((owned, stored));
             }
-            Err(error) if error.kind() == io::ErrorKind::NotFound && tries < TRIES => {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && tries < MAX_ATTEMPTS => {
                 tokio::task::yield_now().await;
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -172,7 +172,7 @@ impl SegmentBodyReader {
             let chunk = Chunk::parse(payload)?;
             (chunk.number == self.returned).then_some(Chunk::BODY_START)?
         };
-        decode_piece(&payload.slice(start..), CHUNK)
+        decode_piece(&payload.slice(start..), CHUNK_SIZE)
     }
 }
 

@@ -31,7 +31,7 @@ use crate::rows::{
     AddedMessage, MessageOwner, decode_added, decode_number, maildrop_key, message_key, meta,
     meta_key, segment_key,
 };
-use crate::segment::{Extent, PREAMBLE, Position, ReadError, Record, StoreId, read_record};
+use crate::segment::{Extent, PREAMBLE_SIZE, Position, ReadError, Record, StoreId, read_record};
 use crate::writer::{Bodies, FatalError, Group, StepError};
 
 /// The result of recovery.
@@ -43,7 +43,7 @@ pub(crate) struct RecoveredStore {
 }
 
 /// Bytes of the last groups that are read before they are written again.
-const REWRITE_STEP: u64 = 4 * 1024 * 1024;
+const REWRITE_BUFFER_SIZE: u64 = 4 * 1024 * 1024;
 
 /// Writes the rows of a new store to an empty index.
 pub(crate) fn create_index(index: &dyn Index, store: StoreId) -> Result<(), OpenError> {
@@ -99,7 +99,7 @@ pub(crate) fn recover(
     let last = last_bodies(&group, named.keys(), proven).map_err(verifying)?;
     free_unused_space(&**disk, group.bodies, proven, &last)?;
     let length: u64 = last.iter().map(|extent| extent.length).sum();
-    let needed = length.saturating_add(octets(PREAMBLE));
+    let needed = length.saturating_add(octets(PREAMBLE_SIZE));
     group.bodies.set_segment_size(needed.min(segment_size));
     for (id, owners) in named {
         let rescued = rescue(&mut group, &**disk, proven, &AddedMessage { id, owners });
@@ -257,7 +257,7 @@ fn rewrite(group: &mut Group<'_>, disk: &dyn Disk, at: Extent) -> Result<Extent,
         checksum: header.checksum,
     };
     let new = group.append(&record).map_err(RewriteError::Refused)?;
-    if new.offset % REWRITE_STEP < new.length {
+    if new.offset % REWRITE_BUFFER_SIZE < new.length {
         let written = group.bodies.write_out();
         written.map_err(|error| RewriteError::Refused(error.into()))?;
     }

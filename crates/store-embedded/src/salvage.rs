@@ -35,7 +35,7 @@ use crate::rows::{
     record_key, segment_key,
 };
 use crate::segment::{
-    Chunk, Damage, Extent, Head, Kind, PREAMBLE, Position, ReadError, StoreId, next_header,
+    Chunk, Damage, Extent, Head, Kind, PREAMBLE_SIZE, Position, ReadError, StoreId, next_header,
     read_header, read_preamble, read_record,
 };
 
@@ -59,10 +59,10 @@ pub struct SalvageReport {
 }
 
 /// Generations that are tried to recognize an account.
-const GENERATIONS: u64 = 64;
+const MAX_GENERATIONS: u64 = 64;
 
 /// Changes that go into one batch.
-const BATCH: usize = 4096;
+const MAX_CHANGES_PER_BATCH: usize = 4096;
 
 /// Builds a new index for the store in `folder`; the old one, if any is left, is kept next to it
 /// under another name. Blocks until all bodies are read. Loses everything that only the index has,
@@ -197,7 +197,7 @@ impl FoundAccount {
         }
         if self.first.is_none() {
             self.first = spellings(recipient).into_iter().find_map(|address| {
-                let mut generations = 1..=GENERATIONS;
+                let mut generations = 1..=MAX_GENERATIONS;
                 let right = generations.find(|&n| AccountId::of(&address, n) == account)?;
                 Some((address, right))
             });
@@ -242,7 +242,7 @@ impl<'a> Salvage<'a> {
     ) -> Result<(), OpenError> {
         let mut at = Position {
             segment,
-            offset: octets(PREAMBLE),
+            offset: octets(PREAMBLE_SIZE),
         };
         loop {
             let found = match read_header(&**file, self.store, at) {
@@ -351,7 +351,7 @@ impl<'a> Salvage<'a> {
             };
             self.put(maildrop_key(owner.account, id), listed.encode());
         }
-        self.write_when(BATCH)
+        self.write_when(MAX_CHANGES_PER_BATCH)
     }
 
     /// The head and the chunks of the same attempt; none if a chunk is missing.

@@ -22,7 +22,7 @@ use crate::writer::{Checkpoint, ClosureStep, Group, MoreWork, Request, StepError
 use crate::{Codec, OpenError, Pace, format_backup};
 
 /// Mailboxes whose usage is kept in memory: some 20 MB, if all of them have a quota.
-const KNOWN_USAGES: usize = 450_000;
+const USAGE_TABLE_CAPACITY: usize = 450_000;
 
 /// Shared by the writer, the sessions and the store itself.
 pub(crate) struct Shared {
@@ -74,7 +74,7 @@ impl Shared {
             write_queue: WriteQueue::new(),
             segment_cache,
             listing_cache: ListingCache::default(),
-            usage_table: UsageTable::at_most(KNOWN_USAGES),
+            usage_table: UsageTable::at_most(USAGE_TABLE_CAPACITY),
             format_file,
             codec: how.codec,
             chunk,

@@ -9,8 +9,8 @@ use crate::rows::{account_key, usage_key};
 use crate::shared::{Verb, unreadable};
 use crate::writer::{Group, StepError};
 
-/// Bytes that a note counts for in the write queue.
-const OCTETS: usize = 256;
+/// Bytes that a usage record counts for in the write queue.
+const QUEUED_CHANGE_SIZE: usize = 256;
 
 impl Usages for Embedded {
     fn exact_usage(&self, account: AccountId) -> Option<StoreFuture<'_, Usage>> {
@@ -66,6 +66,6 @@ impl Embedded {
             group.batch.put(key, notes.encode());
             Ok(())
         };
-        Box::pin(self.shared.change(verb, OCTETS, step))
+        Box::pin(self.shared.change(verb, QUEUED_CHANGE_SIZE, step))
     }
 }

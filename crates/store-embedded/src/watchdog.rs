@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// A batch that takes longer makes the store unhealthy. Disks that retry by themselves take some
 /// seconds; peers wait for minutes, and are better served by another server.
-const LONGEST_BATCH: Duration = Duration::from_secs(30);
+const MAX_BATCH_DURATION: Duration = Duration::from_secs(30);
 
 /// Checks the writer from time to time. It reads no clock: the caller says how long each pause was.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ impl Watchdog {
             _ => Duration::ZERO,
         };
         self.batch = batch;
-        self.lasts >= LONGEST_BATCH
+        self.lasts >= MAX_BATCH_DURATION
     }
 }
 

@@ -10,20 +10,20 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use crate::writer::Request;
 
 /// Bytes that may wait to be written, so that memory is bounded however slow the disk is.
-const OCTETS_WAITING: usize = 32 * 1024 * 1024;
+const MAX_QUEUED_SIZE: usize = 32 * 1024 * 1024;
 
 /// Bytes that a request without a body counts for.
-const SMALL: usize = 512;
+const SMALL_REQUEST_SIZE: usize = 512;
 
 /// How long a request that is not urgent waits for others. A sync takes about the same
 /// processor time for one request as for ten. The price: on a store with no other writes, each
 /// connection to another server sends fewer than a thousand messages a second.
-const GATHER: Duration = Duration::from_millis(1);
+const GROUP_COMMIT_DELAY: Duration = Duration::from_millis(1);
 
 /// When the writer begins with a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Urgency {
-    /// With the next urgent one, or after [`GATHER`]: no client waits for it.
+    /// With the next urgent one, or after [`GROUP_COMMIT_DELAY`]: no client waits for it.
     Soon,
     /// As soon as it is free.
     Now,
@@ -86,7 +86,7 @@ impl WriteQueue {
         Self {
             waiting: Mutex::default(),
             changed: Condvar::new(),
-            room: Arc::new(Semaphore::new(OCTETS_WAITING)),
+            room: Arc::new(Semaphore::new(MAX_QUEUED_SIZE)),
             batches: AtomicU64::new(0),
         }
     }
@@ -100,7 +100,7 @@ impl WriteQueue {
         octets: usize,
         urgency: Urgency,
     ) -> Result<(), QueueClosed> {
-        let octets = octets.clamp(SMALL, OCTETS_WAITING);
+        let octets = octets.clamp(SMALL_REQUEST_SIZE, MAX_QUEUED_SIZE);
         let permits = u32::try_from(octets).unwrap_or(u32::MAX);
         let room = Arc::clone(&self.room).acquire_many_owned(permits).await;
         let room = room.map_err(|_| QueueClosed)?;
@@ -154,7 +154,7 @@ impl WriteQueue {
         if self.current_batch().is_some() {
             self.batches.fetch_add(1, Ordering::Relaxed);
         }
-        let mut waiting = self.gather(self.wait_for_any(), GATHER);
+        let mut waiting = self.gather(self.wait_for_any(), GROUP_COMMIT_DELAY);
         self.batches.fetch_add(1, Ordering::Relaxed);
         Self::take_from(&mut waiting)
     }

@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// Bytes in a piece that a reader returns, at most.
-const PIECE: usize = 256 * 1024;
+const MAX_PIECE_SIZE: usize = 256 * 1024;
 
 /// A store in memory. Its data exists as long as the store or one that was
 /// [reopened](MemoryStore::reopened) from it.
@@ -716,7 +716,7 @@ struct MemoryReader {
 impl BodyReader for MemoryReader {
     fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(async {
-            let piece = self.rest.split_to(self.rest.len().min(PIECE));
+            let piece = self.rest.split_to(self.rest.len().min(MAX_PIECE_SIZE));
             Ok((!piece.is_empty()).then_some(piece))
         })
     }
@@ -771,13 +771,16 @@ mod tests {
         let error = deliver(&store, second, alice).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable(Reason::Full));
 
-        let removed = store.remove(alice, vec![first], TIMEOUT).await.unwrap();
+        let removed = store
+            .remove(alice, vec![first], STORE_TIMEOUT)
+            .await
+            .unwrap();
         assert_eq!(removed.count(), 1);
         assert_eq!(store.health(), Health::Healthy);
         deliver(&store, second, alice).await.unwrap();
     }
 
-    const TIMEOUT: Timeout = Timeout(Duration::from_secs(10));
+    const STORE_TIMEOUT: Timeout = Timeout(Duration::from_secs(10));
 
     async fn alice(store: &MemoryStore) -> AccountId {
         let new = NewAccount::new(
@@ -807,6 +810,6 @@ mod tests {
             remote: None,
             owners: vec![owner],
         };
-        Ok(writer.commit(delivery, TIMEOUT).await?.id())
+        Ok(writer.commit(delivery, STORE_TIMEOUT).await?.id())
     }
 }

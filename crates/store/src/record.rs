@@ -294,7 +294,7 @@ impl Credentials {
     /// Remembers the keys of a password that was changed or removed, if it had some.
     pub fn note_former(&mut self, scram_sha_256: Option<String>, ended_at: UnixTime) {
         /// Number of former passwords that are remembered.
-        const MOST: usize = 4;
+        const MAX_FORMER_PASSWORDS: usize = 4;
         let Some(scram_sha_256) = scram_sha_256 else {
             return;
         };
@@ -302,7 +302,7 @@ impl Credentials {
             scram_sha_256,
             ended_at: ended_at.as_micros(),
         });
-        let too_many = self.former.len().saturating_sub(MOST);
+        let too_many = self.former.len().saturating_sub(MAX_FORMER_PASSWORDS);
         self.former.drain(..too_many);
     }
 }

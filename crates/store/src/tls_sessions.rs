@@ -118,10 +118,13 @@ impl TlsFailures {
 impl TlsDay {
     /// Its bytes in the store, roughly.
     fn size(&self) -> usize {
-        const FIELDS: usize = 120;
+        const FIXED_FIELDS_SIZE: usize = 120;
         let failures = self.policies.iter().flat_map(|one| &one.failures);
-        let texts = failures.map(|one| FIELDS + one.reason.len() + one.host.len());
-        FIELDS + self.domain.as_str().len() + FIELDS * self.policies.len() + texts.sum::<usize>()
+        let texts = failures.map(|one| FIXED_FIELDS_SIZE + one.reason.len() + one.host.len());
+        FIXED_FIELDS_SIZE
+            + self.domain.as_str().len()
+            + FIXED_FIELDS_SIZE * self.policies.len()
+            + texts.sum::<usize>()
     }
 }
 

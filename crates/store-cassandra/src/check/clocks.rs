@@ -4,14 +4,14 @@ use super::Finding;
 use super::nodes::NodeAnswer;
 
 /// From this many milliseconds on, Cassandra's own advice is to look at the clock.
-const ALARM: i64 = 100;
+const WARNING_OFFSET_MILLIS: i64 = 100;
 
 /// A node drops a write that was sent this many milliseconds ago by its own clock
 /// (`write_request_timeout`), so it gets nothing from nodes that are as far behind.
-const DROPPED: i64 = 2000;
+const WRITE_TIMEOUT_MILLIS: i64 = 2000;
 
 /// Message IDs are times: nothing here works with clocks that are wrong by this many milliseconds.
-const LIMIT: i64 = 3_600_000;
+const FAILURE_OFFSET_MILLIS: i64 = 3_600_000;
 
 const REMEDY: &str = "synchronize the clocks of all nodes and of this machine with NTP";
 
@@ -29,9 +29,9 @@ fn against_this_machine(answer: &NodeAnswer) -> Finding {
     } = answer;
     let found = format!("{ahead:+} ms from this machine (accuracy {doubt} ms)");
     let surely = ahead.abs() - doubt;
-    if surely >= LIMIT {
+    if surely >= FAILURE_OFFSET_MILLIS {
         Finding::failure(address, found, REMEDY)
-    } else if surely >= ALARM {
+    } else if surely >= WARNING_OFFSET_MILLIS {
         Finding::warning(address, found, REMEDY)
     } else {
         Finding::ok(address, found)
@@ -43,7 +43,7 @@ fn between_nodes(answers: &[&NodeAnswer]) -> Option<Finding> {
     let first = answers.iter().max_by_key(|answer| answer.ahead)?;
     let last = answers.iter().min_by_key(|answer| answer.ahead)?;
     let apart = first.ahead - last.ahead;
-    (apart - first.doubt - last.doubt >= DROPPED).then(|| {
+    (apart - first.doubt - last.doubt >= WRITE_TIMEOUT_MILLIS).then(|| {
         let found = format!(
             "{apart} ms ahead of {}, so it drops writes and hints from that node",
             last.address

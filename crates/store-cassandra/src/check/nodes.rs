@@ -53,9 +53,9 @@ async fn answer(
     options: &Options,
     node: &Arc<Node>,
 ) -> Result<NodeAnswer, QueryError> {
-    const TIMES: usize = 4;
+    const QUERIES_PER_NODE: usize = 4;
     let mut best = own(session, options, node).await?;
-    for _ in 1..TIMES {
+    for _ in 1..QUERIES_PER_NODE {
         let next = own(session, options, node).await?;
         if next.doubt < best.doubt {
             best = next;

@@ -12,8 +12,8 @@ use crate::statements::node_queries;
 
 const TABLES: [&str; 3] = ["mbox", "mbox_body", "blob_ref"];
 
-/// Three days before the grace period of ten days ends.
-const WITHIN_DAYS: i64 = 7;
+/// Maximum age of the last repair, in days: three days before the grace period of ten days ends.
+const INTERVAL_DAYS: i64 = 7;
 
 const DAY: i64 = 86_400_000;
 
@@ -59,7 +59,7 @@ async fn history(cluster: &CheckedCluster<'_>) -> Result<Vec<Repair>, QueryError
 /// None for a repair that left out replicas or did not succeed: it proves nothing.
 fn repair(keyspace: &str, (of, tables, at, options, ranges): RepairCells) -> Option<Repair> {
     /// The options of a repair of all data on all replicas.
-    const WHOLE: [(&str, &str); 5] = [
+    const FULL_REPAIR_OPTIONS: [(&str, &str); 5] = [
         ("dataCenters", ""),
         ("hosts", ""),
         ("forceRepair", "false"),
@@ -68,7 +68,7 @@ fn repair(keyspace: &str, (of, tables, at, options, ranges): RepairCells) -> Opt
     ];
     let options = options.unwrap_or_default();
     let has = |(name, value): &(&str, &str)| options.get(*name).is_none_or(|is| is == value);
-    (of? == keyspace && WHOLE.iter().all(has)).then_some(())?;
+    (of? == keyspace && FULL_REPAIR_OPTIONS.iter().all(has)).then_some(())?;
     Some(Repair {
         tables: tables?,
         at: at?.0,
@@ -90,16 +90,16 @@ fn of_table(table: &str, history: &[Repair], now: i64) -> Finding {
         return Finding::warning(table, "never repaired", remedy);
     };
     let days = (now - last) / DAY;
-    let since = now - WITHIN_DAYS * DAY;
+    let since = now - INTERVAL_DAYS * DAY;
     let recent = history.iter().filter(|repair| repair.at >= since);
     let parts = covered_permille(recent.flat_map(|repair| repair.ranges.iter().copied()));
     if parts == 1000 {
         let found =
-            format!("whole ring repaired within {WITHIN_DAYS} days, last repair {days} days ago");
+            format!("whole ring repaired within {INTERVAL_DAYS} days, last repair {days} days ago");
         return Finding::ok(table, found);
     }
     let found = format!(
-        "{}.{} % of the ring repaired within {WITHIN_DAYS} days, last repair {days} days ago",
+        "{}.{} % of the ring repaired within {INTERVAL_DAYS} days, last repair {days} days ago",
         parts / 10,
         parts % 10
     );
@@ -108,8 +108,8 @@ fn of_table(table: &str, history: &[Repair], now: i64) -> Finding {
 
 /// How much of the ring these ranges cover, in thousandths; only the whole ring is 1000.
 fn covered_permille(ranges: impl Iterator<Item = (i64, i64)>) -> u64 {
-    const LOWEST: i128 = i64::MIN as i128;
-    const HIGHEST: i128 = i64::MAX as i128;
+    const MIN_TOKEN: i128 = i64::MIN as i128;
+    const MAX_TOKEN: i128 = i64::MAX as i128;
     let mut straight = Vec::new();
     for (begin, end) in ranges {
         let (begin, end) = (i128::from(begin), i128::from(end));
@@ -117,12 +117,12 @@ fn covered_permille(ranges: impl Iterator<Item = (i64, i64)>) -> u64 {
             straight.push((begin, end));
         } else {
             // Over the end of the ring; with equal ends it is the whole ring.
-            straight.push((begin, HIGHEST));
-            straight.push((LOWEST, end));
+            straight.push((begin, MAX_TOKEN));
+            straight.push((MIN_TOKEN, end));
         }
     }
     straight.sort_unstable();
-    let (mut covered, mut reached) = (0, LOWEST);
+    let (mut covered, mut reached) = (0, MIN_TOKEN);
     for (begin, end) in straight {
         let begin = begin.max(reached);
         if end > begin {
@@ -130,7 +130,7 @@ fn covered_permille(ranges: impl Iterator<Item = (i64, i64)>) -> u64 {
             reached = end;
         }
     }
-    u64::try_from(covered * 1000 / (HIGHEST - LOWEST)).unwrap_or_default()
+    u64::try_from(covered * 1000 / (MAX_TOKEN - MIN_TOKEN)).unwrap_or_default()
 }
 
 #[cfg(test)]

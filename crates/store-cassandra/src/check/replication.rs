@@ -7,8 +7,8 @@ use super::{CheckedCluster, Finding};
 use crate::cluster::node_query::QueryError;
 use crate::statements::node_queries;
 
-/// With fewer, no node can be lost without losing the quorum.
-const ENOUGH: usize = 3;
+/// With fewer replicas, no node can be lost without losing the quorum.
+const MIN_REPLICAS: usize = 3;
 
 pub(super) async fn findings(cluster: &CheckedCluster<'_>, nodes: &[QueriedNode]) -> Vec<Finding> {
     let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
@@ -90,7 +90,7 @@ fn of_mail(keyspace: &str, map: &Replicas, sizes: &BTreeMap<&str, usize>) -> Vec
                 let remedy = "add nodes, or ALTER KEYSPACE with fewer replicas";
                 Finding::failure(about, found, remedy)
             }
-            few if few < ENOUGH => {
+            few if few < MIN_REPLICAS => {
                 let remedy =
                     "ALTER KEYSPACE with 3 replicas: with fewer, mail stops when one node fails";
                 Finding::warning(about, found, remedy)
@@ -103,7 +103,7 @@ fn of_mail(keyspace: &str, map: &Replicas, sizes: &BTreeMap<&str, usize>) -> Vec
 
 fn of_logins(map: &Replicas, sizes: &BTreeMap<&str, usize>) -> Finding {
     let about = "system_auth";
-    let is_few = |(&center, &size): (&&str, &usize)| replicas(map, center) < size.min(ENOUGH);
+    let is_few = |(&center, &size): (&&str, &usize)| replicas(map, center) < size.min(MIN_REPLICAS);
     let few: Vec<_> = sizes.iter().filter(|center| is_few(*center)).collect();
     let remedy = "ALTER KEYSPACE system_auth with 3 replicas in each data center, then repair it: \
                   otherwise logins fail when a node or a data center fails";

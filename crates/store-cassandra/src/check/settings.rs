@@ -15,7 +15,7 @@ use crate::error::SYNCED;
 use crate::statements::node_queries;
 
 const COMMIT_LOG: &str = "commitlog_sync";
-const HINT_LIFE: &str = "cassandra.maxHintTTL";
+const HINT_TTL_PROPERTY: &str = "cassandra.maxHintTTL";
 
 /// Settings of cassandra.yaml, and properties of the process, by their names.
 pub(super) type NodeSettings = BTreeMap<String, String>;
@@ -30,7 +30,7 @@ pub(super) async fn settings(
     let names: Vec<_> = names.map(|name| format!("'{name}'")).collect();
     let questions = [
         format!("{} ({})", node_queries::SETTINGS, names.join(", ")),
-        format!("{} ('{HINT_LIFE}')", node_queries::PROPERTIES),
+        format!("{} ('{HINT_TTL_PROPERTY}')", node_queries::PROPERTIES),
     ];
     let mut found = NodeSettings::new();
     for question in questions {
@@ -109,23 +109,23 @@ pub(super) fn commit_logs(answers: &[&NodeAnswer]) -> Vec<Finding> {
 
 /// Whether a hint expires before the tombstone that it could outlive.
 pub(super) fn hints(answers: &[&NodeAnswer]) -> Vec<Finding> {
-    const MOST: u64 = 86_400;
+    const MAX_HINT_TTL_SECS: u64 = 86_400;
     let remedy = "set -Dcassandra.maxHintTTL=86400 in jvm-server.options of every node: hints that \
                   outlive the tombstones would bring back removed mail";
     let finding = |(value, nodes): (String, Vec<&str>)| {
         let about = on(&nodes, answers.len());
         match value.parse::<u64>() {
-            Ok(seconds) if seconds <= MOST => {
+            Ok(seconds) if seconds <= MAX_HINT_TTL_SECS => {
                 Finding::ok(about, format!("hints expire after {seconds} s"))
             }
             Ok(seconds) => {
                 let found = format!("hints expire only after {seconds} s");
                 Finding::warning(about, found, remedy)
             }
-            Err(_) => Finding::warning(about, format!("{HINT_LIFE} is {value}"), remedy),
+            Err(_) => Finding::warning(about, format!("{HINT_TTL_PROPERTY} is {value}"), remedy),
         }
     };
-    let by_life = by_value(answers, HINT_LIFE);
+    let by_life = by_value(answers, HINT_TTL_PROPERTY);
     by_life.into_iter().map(finding).collect()
 }
 
@@ -157,8 +157,8 @@ mod tests {
     #[test]
     fn hints_live_for_a_day_at_most() {
         let nodes = [
-            node("a", &[(HINT_LIFE, "86400")]),
-            node("b", &[(HINT_LIFE, "864000")]),
+            node("a", &[(HINT_TTL_PROPERTY, "86400")]),
+            node("b", &[(HINT_TTL_PROPERTY, "864000")]),
             node("c", &[]),
         ];
         let answers: Vec<_> = nodes.iter().collect();

@@ -23,7 +23,7 @@ impl TableOptions {
     }
 }
 
-const GRACE: &str = "gc_grace_seconds";
+const GC_GRACE_OPTION: &str = "gc_grace_seconds";
 
 pub(super) async fn findings(cluster: &CheckedCluster<'_>) -> Vec<Finding> {
     let mut findings = vec![version(cluster).await];
@@ -100,7 +100,7 @@ async fn there(cluster: &CheckedCluster<'_>) -> Result<BTreeMap<String, TableOpt
         let map = |map: Option<HashMap<_, _>>| map.unwrap_or_default().into_iter().collect();
         let settings = TableOptions {
             single: BTreeMap::from([
-                (GRACE.to_owned(), number(grace)),
+                (GC_GRACE_OPTION.to_owned(), number(grace)),
                 ("default_time_to_live".to_owned(), number(life)),
             ]),
             maps: BTreeMap::from([
@@ -208,7 +208,7 @@ fn differences(table: &str, expected: &TableOptions, there: Option<&TableOptions
 fn single(table: &str, name: &str, found: &str, expected: &str) -> Finding {
     let text = format!("{name} is {found}, expected {expected}");
     let number = |text: &str| text.parse::<i64>().unwrap_or_default();
-    if name == GRACE && number(found) < number(expected) {
+    if name == GC_GRACE_OPTION && number(found) < number(expected) {
         let remedy = format!(
             "{}; otherwise removed mail could come back",
             remedy(table, name)
@@ -233,16 +233,19 @@ mod tests {
         let expected = expected();
         assert!(expected.len() >= 13, "{}", expected.len());
         for (table, settings) in &expected {
-            assert!(settings.single.contains_key(GRACE), "{table}");
+            assert!(settings.single.contains_key(GC_GRACE_OPTION), "{table}");
             assert!(settings.maps["compaction"].contains_key("class"), "{table}");
         }
         let mail = &expected["mbox"];
-        assert_eq!(mail.single[GRACE], "864000");
+        assert_eq!(mail.single[GC_GRACE_OPTION], "864000");
         assert_eq!(mail.maps["compaction"]["scaling_parameters"], "L4");
         assert_eq!(mail.maps["compression"]["chunk_length_in_kb"], "4");
         assert_eq!(expected["spool"].single["default_time_to_live"], "604800");
         let directory = &expected["mbox_dir"];
-        assert_eq!(directory.single[GRACE], "259200", "a later file changed it");
+        assert_eq!(
+            directory.single[GC_GRACE_OPTION], "259200",
+            "a later file changed it"
+        );
         assert!(directory.maps.contains_key("compaction"));
     }
 
@@ -267,8 +270,8 @@ mod tests {
             assert_eq!(found.len(), 1);
             found[0].state
         };
-        assert_eq!(state(GRACE, "3600"), State::Failed);
-        assert_eq!(state(GRACE, "1728000"), State::Warning);
+        assert_eq!(state(GC_GRACE_OPTION, "3600"), State::Failed);
+        assert_eq!(state(GC_GRACE_OPTION, "1728000"), State::Warning);
         let mut there = expected["mbox"].clone();
         let compaction = there.maps.get_mut("compaction").unwrap();
         compaction.insert("scaling_parameters".to_owned(), "T4".to_owned());

@@ -12,7 +12,7 @@ use cassmail_mail::Moment;
 use parking_lot::Mutex;
 
 /// Requests have to fail for this long before Cassandra counts as silent.
-const LONG: Duration = Duration::from_secs(5);
+const MIN_OUTAGE_DURATION: Duration = Duration::from_secs(5);
 
 /// While requests fail, the time before each read of a random partition.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ struct Failing {
 
 impl Failing {
     fn is_long(self) -> bool {
-        self.last.since(self.since) >= LONG
+        self.last.since(self.since) >= MIN_OUTAGE_DURATION
     }
 }
 

@@ -24,10 +24,10 @@ use crate::statements::Cql;
 use crate::{CommitLog, Options};
 
 /// Time between two checks of all nodes.
-const EVERY: Duration = Duration::from_hours(1);
+const CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
-/// The same while the answer of a node is missing: it may come back with another setting.
-const UNTIL_ALL_ANSWER: Duration = Duration::from_mins(1);
+/// Time between two checks while a node has not answered: it may come back with another setting.
+const RETRY_INTERVAL: Duration = Duration::from_mins(1);
 
 /// What a node does with a write, as far as it is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -139,9 +139,9 @@ impl CqlSession {
     /// Whether there ever was a domain: without one no mail was accepted. A removed one leaves its
     /// row.
     async fn has_served(self: &Arc<Self>) -> Result<bool, OpenError> {
-        const LOOK: &str = "check whether the store is in use";
-        let rows = self.read::<(String, Option<Vec<u8>>)>(LOOK, Cql::ReadDomains, row![]);
-        let rows = rows.await.map_err(OpenError::other(LOOK))?;
+        const VERB: &str = "check whether the store is in use";
+        let rows = self.read::<(String, Option<Vec<u8>>)>(VERB, Cql::ReadDomains, row![]);
+        let rows = rows.await.map_err(OpenError::other(VERB))?;
         Ok(!rows.is_empty())
     }
 
@@ -169,9 +169,9 @@ impl CqlSession {
     fn pause_before_next_check(&self) -> Duration {
         let missing = [SyncMode::Hidden, SyncMode::Unknown].map(|sync| self.commit_logs.all(sync));
         if missing.iter().all(Vec::is_empty) {
-            EVERY
+            CHECK_INTERVAL
         } else {
-            UNTIL_ALL_ANSWER
+            RETRY_INTERVAL
         }
     }
 

@@ -17,12 +17,12 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::cluster::heartbeats::Heartbeat;
 use crate::queue::duty::QueueRole;
 
-/// A node without a new beat for this long is dead.
-const SILENCE: Duration = Duration::from_secs(90);
+/// A node without a new heartbeat for this long is dead.
+const DEAD_NODE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// The time between two looks counts for at most this much silence. After an outage or a pause of
-/// all nodes, the first one that looks must not find the others dead.
-const MAX_LOOK_GAP: Duration = Duration::from_secs(30);
+/// The time between two reads of the heartbeats adds at most this much to a node's silence. After
+/// an outage or a pause of all nodes, the first one that reads must not find the others dead.
+const MAX_SILENCE_PER_READ: Duration = Duration::from_secs(30);
 
 /// What this process knows of the others. What is no longer listed is forgotten.
 #[derive(Default)]
@@ -42,7 +42,7 @@ struct OtherNode {
 
 impl OtherNode {
     fn is_living(&self) -> bool {
-        !self.last.has_stopped && self.silence < SILENCE
+        !self.last.has_stopped && self.silence < DEAD_NODE_TIMEOUT
     }
 
     fn update(&mut self, last: Heartbeat, passed: Duration) {
@@ -68,7 +68,7 @@ impl OtherNodes {
         let gap = began.since(last_look);
         self.looked_at = Some(began);
         let passed = if counts_silence {
-            gap.min(MAX_LOOK_GAP)
+            gap.min(MAX_SILENCE_PER_READ)
         } else {
             Duration::ZERO
         };
@@ -148,7 +148,8 @@ impl OtherNodes {
             if last.center == own.center {
                 return !other.is_living();
             }
-            last.has_stopped || self.is_center_silent(&last.center, far_silence.max(SILENCE))
+            last.has_stopped
+                || self.is_center_silent(&last.center, far_silence.max(DEAD_NODE_TIMEOUT))
         })
     }
 

@@ -33,7 +33,7 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The threshold above which Cassandra refuses all writes.
-const LAST_THRESHOLD: &str = "data_disk_usage_percentage_fail_threshold";
+const DISK_FAIL_THRESHOLD_SETTING: &str = "data_disk_usage_percentage_fail_threshold";
 
 /// A session of the driver, with all statements prepared.
 pub struct Driver {
@@ -156,7 +156,10 @@ impl Connection for Driver {
             if nodes.iter().all(|(_, state)| state.is_none()) {
                 return Ok(Vec::new());
             }
-            let text = format!("{} ('{LAST_THRESHOLD}')", node_queries::SETTINGS);
+            let text = format!(
+                "{} ('{DISK_FAIL_THRESHOLD_SETTING}')",
+                node_queries::SETTINGS
+            );
             let settings = self.query::<(String, Option<String>)>(&text).await?;
             let last = settings.into_iter().find_map(|(_, value)| value);
             let has_last = last.is_some_and(|last| last.parse().is_ok_and(|last: i64| last > 0));

@@ -15,10 +15,10 @@ use crate::cluster::session::{CqlChange, Deadline};
 use crate::error::Verb;
 
 /// The last second of 32 bits that Cassandra accepts, in seconds since 1970.
-const LAST: u64 = 0x7fff_fffe;
+const MAX_EXPIRY_TIME: u64 = 0x7fff_fffe;
 
 /// The clock of a Cassandra node may be ahead of the local one by this many seconds.
-const MARGIN: u64 = 3600;
+const MAX_CLOCK_SKEW_SECS: u64 = 3600;
 
 impl Core {
     /// Makes a change whose rows expire after `kept_for`; `change` gets the seconds.
@@ -42,12 +42,14 @@ impl Core {
 
 /// The time to live as Cassandra accepts it: at most twenty years.
 fn seconds(kept_for: Duration) -> i32 {
-    const LONGEST: u64 = 20 * 365 * 24 * 3600;
-    i32::try_from(kept_for.as_secs().clamp(1, LONGEST)).unwrap_or(i32::MAX)
+    const MAX_TTL_SECS: u64 = 20 * 365 * 24 * 3600;
+    i32::try_from(kept_for.as_secs().clamp(1, MAX_TTL_SECS)).unwrap_or(i32::MAX)
 }
 
 fn seconds_left(now: u64) -> i32 {
-    let left = LAST.saturating_sub(now).saturating_sub(MARGIN);
+    let left = MAX_EXPIRY_TIME
+        .saturating_sub(now)
+        .saturating_sub(MAX_CLOCK_SKEW_SECS);
     i32::try_from(left.max(1)).unwrap_or(i32::MAX)
 }
 
@@ -71,6 +73,6 @@ mod tests {
     fn a_row_that_would_expire_after_2038_expires_earlier() {
         let in_2030 = 1_893_456_000;
         assert_eq!(seconds_left(in_2030), 2_147_483_646 - 1_893_456_000 - 3600);
-        assert_eq!(seconds_left(LAST + 1), 1);
+        assert_eq!(seconds_left(MAX_EXPIRY_TIME + 1), 1);
     }
 }

@@ -30,15 +30,15 @@ pub(super) const BEAT: Verb = "write the heartbeat";
 /// senders ask for (2), and schema 12 (3).
 pub(crate) const VERSION: i32 = 3;
 
-/// What follows the name of a data center in the keys of its partitions.
-const COPIES: [&str; 3] = ["", "#2", "#3"];
+/// The key of each of the three partitions is the name of the data center and one of these.
+const PARTITION_SUFFIXES: [&str; 3] = ["", "#2", "#3"];
 
-/// How long a beat is kept, in seconds.
+/// Time to live of a heartbeat, in seconds.
 const BEAT_TTL: i32 = 30 * 24 * 60 * 60;
 
-/// How long the last beat of a node is kept that has left nothing to do, in seconds: administrators
-/// look for a node that ended, and for the reason.
-const LAST_BEAT_TTL: i32 = 24 * 60 * 60;
+/// Time to live of the last heartbeat of a node that has left nothing to do, in seconds:
+/// administrators look for a node that ended, and for the reason.
+const FINISHED_BEAT_TTL: i32 = 24 * 60 * 60;
 
 /// What a node has written about itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -164,7 +164,8 @@ impl Core {
         verb: Verb,
         center: &str,
     ) -> StoreResult<Vec<Heartbeat>> {
-        let [first, second, third] = COPIES.map(|copy| self.read_copy(level, verb, center, copy));
+        let [first, second, third] =
+            PARTITION_SUFFIXES.map(|copy| self.read_copy(level, verb, center, copy));
         let (mut beats, more) = match join(first, second).await {
             (Ok(first), Ok(second)) => (first, second),
             (Ok(first), Err(_)) => (first, third.await?),
@@ -240,9 +241,9 @@ impl Core {
             let written = self
                 .session
                 .change(BEAT, deadline, vec![(Cql::PutBeat, row)]);
-            async move { (copy == COPIES[0], written.await) }
+            async move { (copy == PARTITION_SUFFIXES[0], written.await) }
         };
-        let mut writes: FuturesUnordered<_> = COPIES.into_iter().map(write).collect();
+        let mut writes: FuturesUnordered<_> = PARTITION_SUFFIXES.into_iter().map(write).collect();
         let (mut copies, mut needs_first) = (0, !self.is_upgrade_finished());
         let mut outcome = Ok(());
         while let Some((is_first, written)) = writes.next().await {
@@ -282,7 +283,7 @@ fn decode(center: &str, cells: &BeatCells) -> Option<Heartbeat> {
 fn rest_of_day(last: &Heartbeat, now: i64) -> i32 {
     const MIN_TTL: i32 = 60 * 60;
     let age = i32::try_from(now.saturating_sub(last.beat) / 1000).unwrap_or(i32::MAX);
-    LAST_BEAT_TTL
+    FINISHED_BEAT_TTL
         .saturating_sub(age)
-        .clamp(MIN_TTL, LAST_BEAT_TTL)
+        .clamp(MIN_TTL, FINISHED_BEAT_TTL)
 }

@@ -27,15 +27,15 @@ const OBSERVE: Verb = "read the heartbeats";
 /// The time between two beats, two looks at the others, and two rounds of the work for them.
 pub(crate) const BEAT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A node whose last written beat is older than this is fenced.
-const FENCE: Duration = Duration::from_secs(45);
+/// A node is fenced when the write of its last successful heartbeat began longer ago than this.
+const FENCE_TIMEOUT: Duration = Duration::from_secs(45);
 
-/// At shutdown, the process waits at most this long for its last beat.
-const LAST_BEAT_TIMEOUT: Timeout = Timeout(Duration::from_secs(5));
+/// At shutdown, the process waits at most this long for the write of its last heartbeat.
+const FINAL_BEAT_TIMEOUT: Timeout = Timeout(Duration::from_secs(5));
 
 /// The wall clock has jumped if it differs from the monotonic one by more than this many
 /// milliseconds between two beats.
-const JUMP: u64 = 10_000;
+const MAX_CLOCK_DRIFT_MILLIS: u64 = 10_000;
 
 /// This process as a node among others; a new one at each start, and when the wall clock has
 /// jumped: then this may be the copy of a process that goes on elsewhere (a snapshot of a machine
@@ -195,13 +195,13 @@ impl State {
             let passed = elapsed.since(elapsed_before).as_millis();
             let passed = i64::try_from(passed).unwrap_or(i64::MAX);
             let expected = wall_before.saturating_add(passed);
-            wall.abs_diff(expected) > JUMP
+            wall.abs_diff(expected) > MAX_CLOCK_DRIFT_MILLIS
         })
     }
 
     fn is_fenced(&self, now: Moment) -> bool {
         self.last_beat
-            .is_none_or(|last| now.since(last.began) > FENCE)
+            .is_none_or(|last| now.since(last.began) > FENCE_TIMEOUT)
     }
 }
 
@@ -329,7 +329,7 @@ impl Core {
             NodeEnd::Stopped
         };
         // If it is lost, the node counts as dead, and its successor finds what there is to do.
-        let deadline = self.session.deadline(LAST_BEAT_TIMEOUT);
+        let deadline = self.session.deadline(FINAL_BEAT_TIMEOUT);
         let _ = self.end_beat(&last, end, deadline).await;
     }
 }

@@ -20,7 +20,7 @@ use crate::Options;
 use crate::error::are_roles_unreadable;
 
 /// How long a node may take to answer.
-const TIMEOUT: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why there is no answer to a question.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -74,7 +74,7 @@ where
     let only = NodeIdentifier::Node(Arc::clone(node));
     let profile = ExecutionProfile::builder()
         .consistency(Consistency::One)
-        .request_timeout(Some(TIMEOUT))
+        .request_timeout(Some(QUERY_TIMEOUT))
         .load_balancing_policy(SingleTargetLoadBalancingPolicy::new(only, None))
         .build();
     let mut statement = Statement::new(text);

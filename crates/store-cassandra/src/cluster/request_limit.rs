@@ -13,7 +13,7 @@ use futures_util::future::{Either, select};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// For each request that may run, this many may wait before new work is refused.
-const WAITING: usize = 4;
+const MAX_WAITING_PER_PERMIT: usize = 4;
 
 pub(crate) struct RequestLimit {
     permits: Arc<Semaphore>,
@@ -29,7 +29,7 @@ impl RequestLimit {
         Self {
             permits: Arc::new(Semaphore::new(width)),
             waiting: AtomicUsize::new(0),
-            most_waiting: width.saturating_mul(WAITING),
+            most_waiting: width.saturating_mul(MAX_WAITING_PER_PERMIT),
         }
     }
 

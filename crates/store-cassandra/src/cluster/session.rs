@@ -36,15 +36,15 @@ use crate::rows::{BoundRow, row};
 use crate::statements::Cql;
 
 /// Rows in a page.
-const PAGE: i32 = 1000;
+const PAGE_SIZE: i32 = 1000;
 
-/// Pause before a failed request is tried again: the first one, then doubled up to the longest.
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+/// Delay before the first retry of a failed request. It doubles up to [`MAX_RETRY_DELAY`].
+const MIN_RETRY_DELAY: Duration = Duration::from_millis(50);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(2);
 
-/// A further attempt gets at least this much time: one that is abandoned at once would only turn a
-/// certain failure into an uncertain one.
-const LEAST: Duration = Duration::from_secs(1);
+/// A retry gets at least this much time: one that is abandoned at once would only turn a certain
+/// failure into an uncertain one.
+const MIN_ATTEMPT_TIME: Duration = Duration::from_secs(1);
 
 /// Time limit of a read, all its attempts together. A range gets what a node may take for it, and a
 /// little more.
@@ -170,7 +170,7 @@ impl CqlSession {
     where
         R: for<'f, 'm> DeserializeRow<'f, 'm>,
     {
-        self.read_in_pages(PAGE, profile, verb, cql, row).await
+        self.read_in_pages(PAGE_SIZE, profile, verb, cql, row).await
     }
 
     /// As [`CqlSession::read_at`], with the number of rows in a page: fewer for large rows.
@@ -208,7 +208,7 @@ impl CqlSession {
         row: &Arc<BoundRow>,
         from: PagingState,
     ) -> StoreResult<Page> {
-        const ATTEMPTS: u32 = 3;
+        const MAX_ATTEMPTS: u32 = 3;
         let mut permit = self.permit(self.deadline(PERMIT_TIMEOUT)).await;
         if permit.is_none() {
             return Err(failed_read(verb, AttemptError::Crowded));
@@ -239,7 +239,8 @@ impl CqlSession {
             };
             // A range that is too much for a node is too much the next time, too.
             let is_too_much = cql.is_range() && failure.verdict() == Verdict::Late;
-            let is_last = attempt == ATTEMPTS || is_too_much || !failure.verdict().is_temporary();
+            let is_last =
+                attempt == MAX_ATTEMPTS || is_too_much || !failure.verdict().is_temporary();
             if is_last || !self.pause(&mut backoff, deadline).await {
                 return Err(failed_read(verb, failure));
             }
@@ -373,7 +374,7 @@ impl CqlSession {
     /// there.
     async fn before<T>(&self, deadline: Deadline, work: impl Future<Output = T>) -> Option<T> {
         let mut work = pin!(work);
-        for wait in [self.left(deadline), LEAST] {
+        for wait in [self.left(deadline), MIN_ATTEMPT_TIME] {
             match select(work.as_mut(), self.clock.sleep(wait)).await {
                 Either::Left((done, _)) => return Some(done),
                 Either::Right(_) => {}
@@ -390,7 +391,7 @@ impl CqlSession {
     /// Waits before the next attempt; false if there is no time for one.
     pub(crate) async fn pause(&self, backoff: &mut Backoff, deadline: Deadline) -> bool {
         let pause = self.with_jitter(backoff.next());
-        if self.left(deadline) <= pause.saturating_add(LEAST) {
+        if self.left(deadline) <= pause.saturating_add(MIN_ATTEMPT_TIME) {
             return false;
         }
         self.clock.sleep(pause).await;
@@ -412,10 +413,10 @@ impl CqlSession {
     /// Reads a partition at a quorum in every data center, in small pages, and ignores the rows:
     /// read repair does the work.
     pub(crate) async fn read_back(&self, cql: Cql, row: &BoundRow) -> Result<(), ExecutionError> {
-        const SMALL_PAGE: i32 = 32;
+        const READ_BACK_PAGE_SIZE: i32 = 32;
         let mut next = Some(PagingState::start());
         while let Some(from) = next {
-            let read = self.read_once(Profile::Heal, (cql, SMALL_PAGE), row, from);
+            let read = self.read_once(Profile::Heal, (cql, READ_BACK_PAGE_SIZE), row, from);
             next = read.await?.next;
         }
         Ok(())
@@ -428,5 +429,5 @@ impl CqlSession {
 
 /// The pauses between the attempts of one request.
 pub(crate) fn backoff() -> Backoff {
-    Backoff::new(FIRST_PAUSE, LONGEST_PAUSE)
+    Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY)
 }

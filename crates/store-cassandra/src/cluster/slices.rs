@@ -13,7 +13,7 @@ use crate::statements::Cql;
 
 /// No partition has this token.
 pub(crate) const BEFORE_ALL: i64 = i64::MIN;
-pub(crate) const LAST: i64 = i64::MAX;
+pub(crate) const MAX_TOKEN: i64 = i64::MAX;
 
 /// How much of the ring is asked for at once: all of it, or less when that is too much for a node,
 /// which also has to read everything that was deleted, up to a limit. Each step halves it.
@@ -28,20 +28,20 @@ pub(crate) struct Span {
 
 impl Span {
     /// A failure narrows the span by this many steps; a success widens it by one.
-    const NARROWER: u32 = 4;
-    const NARROWEST: u32 = 16;
+    const STEPS_PER_FAILURE: u32 = 4;
+    const MAX_STEPS: u32 = 16;
     /// After this many pieces a span that has failed is tried again: one place may have caused it.
-    const AGAIN: u32 = 64;
+    const PIECES_BEFORE_RETRY: u32 = 64;
 
     pub(crate) fn end(&self, from: i64) -> i64 {
         let width = (1_i128 << 64) >> self.steps;
-        i64::try_from(i128::from(from) + width).unwrap_or(LAST)
+        i64::try_from(i128::from(from) + width).unwrap_or(MAX_TOKEN)
     }
 
     /// A piece was read.
     pub(crate) fn widen(&mut self) {
         self.pieces += 1;
-        if self.pieces == Self::AGAIN {
+        if self.pieces == Self::PIECES_BEFORE_RETRY {
             self.pieces = 0;
             self.widest = self.widest.saturating_sub(1);
         }
@@ -51,11 +51,11 @@ impl Span {
     /// A piece could not be read. Breaks when the span cannot get narrower.
     pub(crate) fn narrow(&mut self) -> ControlFlow<()> {
         self.pieces = 0;
-        if self.steps >= Self::NARROWEST {
+        if self.steps >= Self::MAX_STEPS {
             return ControlFlow::Break(());
         }
         self.widest = self.steps + 1;
-        self.steps = (self.steps + Self::NARROWER).min(Self::NARROWEST);
+        self.steps = (self.steps + Self::STEPS_PER_FAILURE).min(Self::MAX_STEPS);
         ControlFlow::Continue(())
     }
 }
@@ -133,16 +133,16 @@ mod tests {
     #[test]
     fn a_span_covers_the_ring_until_it_is_narrowed() {
         let mut span = Span::default();
-        assert_eq!(span.end(BEFORE_ALL), LAST);
+        assert_eq!(span.end(BEFORE_ALL), MAX_TOKEN);
         assert!(span.narrow().is_continue());
         assert_eq!(span.end(BEFORE_ALL), i64::MIN + (1 << 60));
-        assert_eq!(span.end(i64::MAX - 5), LAST);
+        assert_eq!(span.end(i64::MAX - 5), MAX_TOKEN);
         while span.narrow().is_continue() {}
         assert_eq!(span.end(0), 1 << 48);
         for _ in 0..1000 {
             span.widen();
         }
-        assert_eq!(span.end(BEFORE_ALL), LAST);
+        assert_eq!(span.end(BEFORE_ALL), MAX_TOKEN);
     }
 
     /// Walks over a ring of which a node can read `readable` tokens at once; returns how many
@@ -150,7 +150,7 @@ mod tests {
     fn walk(readable: i128) -> (u32, u32) {
         let (mut span, mut from) = (Span::default(), BEFORE_ALL);
         let (mut pieces, mut failures) = (0, 0);
-        while from != LAST {
+        while from != MAX_TOKEN {
             let to = span.end(from);
             if i128::from(to) - i128::from(from) > readable {
                 assert!(span.narrow().is_continue(), "nothing is given up");

@@ -11,7 +11,7 @@ use cassmail_store::{ErrorKind, StoreError, StoreResult};
 use crate::cluster::profiles::Profile;
 use crate::cluster::session::{CqlChange, CqlSession, Deadline, backoff};
 use crate::error::{AttemptError, Verb, Verdict};
-use crate::heal::breaker::{FAILURES, Fallback, Reach};
+use crate::heal::breaker::{Fallback, MIN_FAILURES, Reach};
 
 /// A change to send, and how.
 #[derive(Clone)]
@@ -115,7 +115,7 @@ impl CqlSession {
         request: &WriteRequest,
         attempts: &mut Attempts,
     ) -> StoreResult<Result<Reach, FailedAttempt>> {
-        let is_away = self.breaker.is_open() || attempts.late >= FAILURES;
+        let is_away = self.breaker.is_open() || attempts.late >= MIN_FAILURES;
         if request.can_fall_back && is_away {
             return self.fall_back(request).await;
         }

@@ -51,7 +51,7 @@ pub(crate) enum Lifecycle {
 const SHARDS: u8 = 4;
 
 /// At most this many address rows are read at once for a list.
-const AT_ONCE: usize = 32;
+const MAX_CONCURRENT_READS: usize = 32;
 
 /// The kind of a name in the list of its domain: an account, or an alias.
 const ACCOUNT: i8 = 1;
@@ -59,7 +59,7 @@ const ALIAS: i8 = 0;
 
 /// This many names are read of each shard at once to find aliases among them: an account then costs
 /// 30 bytes, and no read of its address row.
-const NAMES_FOR_ALIASES: usize = 5000;
+const ALIAS_SEARCH_PAGE_SIZE: usize = 5000;
 
 /// The kind of an address in use, for the list of its domain.
 pub(crate) fn kind_of(entry: &AddressEntry) -> i8 {
@@ -581,7 +581,7 @@ impl Core {
                 .read::<(String, Option<i8>)>(verb, Cql::ReadNames, key);
             reads.push(read);
         }
-        let shards = at_once(AT_ONCE, reads).await?;
+        let shards = at_once(MAX_CONCURRENT_READS, reads).await?;
         // After the end of a full page its shard may have more.
         let ends = shards.iter().filter(|names| names.len() >= page);
         let up_to = ends.filter_map(|names| names.last()).min().cloned();
@@ -602,7 +602,7 @@ impl Core {
     ) -> StoreResult<Vec<(Address, AddressEntry)>> {
         let page = match filter {
             AddressFilter::InUse | AddressFilter::Accounts => limit,
-            AddressFilter::Aliases => limit.max(NAMES_FOR_ALIASES),
+            AddressFilter::Aliases => limit.max(ALIAS_SEARCH_PAGE_SIZE),
         };
         let mut after = after.map_or_else(String::new, |after| after.as_str().to_owned());
         let mut found = Vec::new();
@@ -620,7 +620,7 @@ impl Core {
                 if reads.is_empty() {
                     break;
                 }
-                let entries = at_once(AT_ONCE, reads).await?;
+                let entries = at_once(MAX_CONCURRENT_READS, reads).await?;
                 found.extend(entries.into_iter().flatten());
             }
             match read.up_to {

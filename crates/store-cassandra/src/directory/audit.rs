@@ -22,7 +22,7 @@ use crate::statements::Cql;
 const DAY: Duration = Duration::from_hours(24);
 
 /// At most this many days are read at once: one without records costs next to nothing.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT_READS: usize = 16;
 
 impl Core {
     async fn put_audit(
@@ -48,10 +48,13 @@ impl Core {
         let mut days: VecDeque<i32> = (first..=last).rev().collect();
         let mut found = Vec::new();
         while found.len() < span.limit && !days.is_empty() {
-            let some = days.drain(..AT_ONCE.min(days.len()));
+            let some = days.drain(..MAX_CONCURRENT_READS.min(days.len()));
             let reads = some.map(|day| self.audit_of_day(verb, day, end, span.limit));
             let reads = reads.collect();
-            let records = at_once(AT_ONCE, reads).await?.into_iter().flatten();
+            let records = at_once(MAX_CONCURRENT_READS, reads)
+                .await?
+                .into_iter()
+                .flatten();
             found.extend(records.filter(|record| span.has(record.id)));
         }
         found.truncate(span.limit);

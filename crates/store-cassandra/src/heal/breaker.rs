@@ -19,17 +19,18 @@ use crate::cluster::session::CqlChange;
 use crate::heal::heal_queue::{DuePartition, HealQueue};
 use crate::statements::Cql;
 
-/// This many timeouts in a row, without any success ...
-pub(crate) const FAILURES: u32 = 3;
-/// ... over at least this time, open the breaker.
-const OVER: Duration = Duration::from_secs(2);
+/// The breaker opens after this many timeouts in a row, without any success, if they span
+/// [`MIN_FAILURE_DURATION`].
+pub(crate) const MIN_FAILURES: u32 = 3;
+/// Timeouts have to continue for this long before the breaker opens.
+const MIN_FAILURE_DURATION: Duration = Duration::from_secs(2);
 
-/// Pauses between probes: the first one, then doubled up to the last.
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const LAST_PAUSE: Duration = Duration::from_secs(20);
+/// First delay between two probes. It doubles up to [`MAX_PROBE_DELAY`].
+const MIN_PROBE_DELAY: Duration = Duration::from_millis(50);
+const MAX_PROBE_DELAY: Duration = Duration::from_secs(20);
 
 /// At most this many partitions are read back in one step.
-const IN_A_STEP: usize = 64;
+const MAX_PARTITIONS_PER_STEP: usize = 64;
 
 /// How far an acknowledged change has got.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,7 +94,7 @@ impl Default for State {
 }
 
 fn probe_backoff() -> Backoff {
-    Backoff::new(FIRST_PAUSE, LAST_PAUSE)
+    Backoff::new(MIN_PROBE_DELAY, MAX_PROBE_DELAY)
 }
 
 impl Breaker {
@@ -119,8 +120,8 @@ impl Breaker {
         let opens = self.with(|state| {
             state.failures = state.failures.saturating_add(1);
             let since = *state.since.get_or_insert(now);
-            let is_long = now.since(since) >= OVER;
-            let opens = state.failures >= FAILURES && is_long && !state.is_open;
+            let is_long = now.since(since) >= MIN_FAILURE_DURATION;
+            let opens = state.failures >= MIN_FAILURES && is_long && !state.is_open;
             if opens {
                 state.is_open = true;
                 state.backoff = probe_backoff();
@@ -186,7 +187,7 @@ impl Breaker {
             if state.is_open {
                 return HealingStep::Probe;
             }
-            let due = state.queue.next(IN_A_STEP);
+            let due = state.queue.next(MAX_PARTITIONS_PER_STEP);
             if !due.is_empty() {
                 return HealingStep::Heal(due);
             }

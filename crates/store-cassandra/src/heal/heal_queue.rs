@@ -13,12 +13,12 @@ use crate::cluster::session::CqlChange;
 use crate::rows::{BoundRow, row};
 use crate::statements::Cql;
 
-/// At most this many partitions are remembered, some 200 bytes each. Further ones are forgotten,
+/// Maximum number of partitions in the queue, some 200 bytes each. Additional ones are forgotten,
 /// and a log line says so: they are left to hints, and to a scrub that heals.
-const MOST: usize = 100_000;
+const MAX_PARTITIONS: usize = 100_000;
 
 /// The clock of a node that scrubs may be ahead of the local one by this many microseconds.
-const APART: u64 = 60_000_000;
+const MAX_CLOCK_SKEW_MICROS: u64 = 60_000_000;
 
 /// A hash of read and key; no two partitions are expected to share one.
 type PartitionName = u128;
@@ -69,7 +69,7 @@ impl HealQueue {
     /// A scrub that began at `since` has healed everything. True if forgotten partitions needed
     /// that.
     pub(crate) fn all_was_healed(&mut self, since: u64) -> bool {
-        let is_later = |at: &mut u64| at.saturating_add(APART) < since;
+        let is_later = |at: &mut u64| at.saturating_add(MAX_CLOCK_SKEW_MICROS) < since;
         self.forgotten_at.take_if(is_later).is_some()
     }
 
@@ -102,7 +102,7 @@ impl HealQueue {
             known.rows = rows.map(|((first, last), row)| (first.min(row), last.max(row)));
             return false;
         }
-        if self.partitions.len() >= MOST {
+        if self.partitions.len() >= MAX_PARTITIONS {
             return self.forgotten_at.replace(now).is_none();
         }
         let change = self.changes;
@@ -273,14 +273,14 @@ mod tests {
         const MINUTE: u64 = 60_000_000;
         let mut queue = HealQueue::default();
         let mut said = 0;
-        for n in 0..MOST + 5 {
-            let now = if n < MOST { 0 } else { MINUTE };
+        for n in 0..MAX_PARTITIONS + 5 {
+            let now = if n < MAX_PARTITIONS { 0 } else { MINUTE };
             said += usize::from(queue.add(now, &change(&n.to_string())));
         }
-        assert_eq!((said, queue.len()), (1, MOST));
+        assert_eq!((said, queue.len()), (1, MAX_PARTITIONS));
         let due = queue.next(usize::MAX);
         let ends: Vec<_> = due.iter().filter_map(|due| queue.remove(due)).collect();
-        assert_eq!(ends, [u64::try_from(MOST).unwrap()]);
+        assert_eq!(ends, [u64::try_from(MAX_PARTITIONS).unwrap()]);
         assert!(queue.has_forgotten());
         assert!(!queue.all_was_healed(MINUTE), "it may have begun before");
         assert!(queue.has_forgotten());

@@ -20,7 +20,7 @@ const PROBE: Verb = "probe the data centers";
 const HEAL: Verb = "heal a partition";
 
 /// At most this many partitions are read back at once.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_READS: usize = 8;
 
 impl CqlSession {
     /// Starts to probe and heal, if there is something to do and no task does it yet.
@@ -62,12 +62,12 @@ impl CqlSession {
     /// Ends early when nothing can be healed yet, or when the store closes.
     async fn heal(self: &Arc<Self>, mut due: Vec<DuePartition>) {
         while !due.is_empty() && self.in_flight.is_open() {
-            let rest = due.split_off(due.len().min(AT_ONCE));
+            let rest = due.split_off(due.len().min(MAX_CONCURRENT_READS));
             let mut healings = Vec::with_capacity(due.len());
             for due in std::mem::replace(&mut due, rest) {
                 healings.push(self.heal_one(due));
             }
-            let healed = all_at_once(AT_ONCE, healings).await;
+            let healed = all_at_once(MAX_CONCURRENT_READS, healings).await;
             if !healed.contains(&true) {
                 return;
             }

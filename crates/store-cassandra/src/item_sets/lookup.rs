@@ -18,7 +18,7 @@ use crate::statements::Cql;
 const ROWS_PER_KEY: usize = 32;
 
 /// At most this many keys are looked up at once.
-const LOOKUPS_AT_ONCE: usize = 16;
+const MAX_CONCURRENT_LOOKUPS: usize = 16;
 
 type ItemCells = (String, Option<Vec<u8>>);
 
@@ -45,7 +45,7 @@ impl Core {
             }
         }
         rows.extend(
-            at_once(LOOKUPS_AT_ONCE, lookups)
+            at_once(MAX_CONCURRENT_LOOKUPS, lookups)
                 .await?
                 .into_iter()
                 .flatten(),

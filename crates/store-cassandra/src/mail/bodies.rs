@@ -25,7 +25,7 @@ const OPEN: Verb = "open the message";
 const READ: Verb = "read the message";
 
 /// At most this many chunks of a body are deleted at once.
-const CHUNKS_AT_ONCE: usize = 16;
+const MAX_CONCURRENT_CHUNK_DELETIONS: usize = 16;
 
 /// Where missing bodies are looked for: on one replica, then on a quorum, then on all.
 pub(crate) const LEVELS: [Profile; 3] = [Profile::Nearest, Profile::Read, Profile::Proof];
@@ -271,7 +271,7 @@ impl Core {
             let change = vec![(Cql::DropChunk, row![at, blob, n])];
             drops.push(self.session.change(verb, deadline, change));
         }
-        at_once(CHUNKS_AT_ONCE, drops).await?;
+        at_once(MAX_CONCURRENT_CHUNK_DELETIONS, drops).await?;
         Ok(())
     }
 

@@ -5,13 +5,13 @@
 //! finds it empty. The next steps are taken in the background, and by the logins of its account. A
 //! newer bucket must be listed in every data center: the process that opened it knows, else a read
 //! of the directory at ALL shows it and repairs it. From then on no reader of the directory can
-//! take the old one for the newest, and a writer that read before puts no row later than [`LATE`]
-//! without listing the bucket again. After [`NEWER_SINCE`] two reads at ALL, a minute apart, must
-//! find no row. If a row still appears, it is hidden, not lost: a scrub lists the bucket again. A
-//! bucket that was listed again stays until a scrub takes it out: its row is later than this
-//! deletion.
+//! take the old one for the newest, and a writer that read before puts no row later than
+//! [`MAX_WRITE_DELAY`] without listing the bucket again. After [`MIN_SUPERSEDED_TIME`] two reads at
+//! ALL, a minute apart, must find no row. If a row still appears, it is hidden, not lost: a scrub
+//! lists the bucket again. A bucket that was listed again stays until a scrub takes it out: its row
+//! is later than this deletion.
 //!
-//! [`LATE`]: crate::mail::buckets::LATE
+//! [`MAX_WRITE_DELAY`]: crate::mail::buckets::MAX_WRITE_DELAY
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, RangeInclusive};
@@ -27,28 +27,28 @@ use crate::cluster::profiles::Profile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::error::Verb;
 use crate::heal::breaker::Fallback;
-use crate::mail::buckets::{BucketDirectory, LATE};
+use crate::mail::buckets::{BucketDirectory, MAX_WRITE_DELAY};
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
 
 const RETIRE: Verb = "retire a bucket";
 
-/// A newer bucket must have been listed for this long: [`LATE`], and a margin for clocks and
-/// requests.
-const NEWER_SINCE: Duration = LATE.saturating_add(Duration::from_mins(10));
+/// A newer bucket must have been listed for this long: [`MAX_WRITE_DELAY`], and a margin for clocks
+/// and requests.
+const MIN_SUPERSEDED_TIME: Duration = MAX_WRITE_DELAY.saturating_add(Duration::from_mins(10));
 
-/// Time between the two reads.
-const BETWEEN: Duration = Duration::from_mins(1);
+/// Time between the two reads that prove a bucket empty.
+const SECOND_READ_DELAY: Duration = Duration::from_mins(1);
 
 /// A bucket with mail is read again after twice the time, but not after this age: then its owner
 /// leaves mail on the server, and the login that finds it empty makes it a new candidate.
-const GIVEN_UP: Duration = Duration::from_hours(24);
+const MAX_CANDIDATE_AGE: Duration = Duration::from_hours(24);
 
 /// At most this many candidates are kept; others can become one with the next login.
-const MOST: usize = 10_000;
+const MAX_CANDIDATES: usize = 10_000;
 
 /// At most this many steps are begun at once.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_STEPS: usize = 8;
 
 type BucketKey = (AccountId, MessageId);
 
@@ -104,7 +104,7 @@ impl RetirementStage {
     fn superseded(since: Moment) -> Self {
         Self::Superseded {
             since,
-            look_at: since.after(NEWER_SINCE),
+            look_at: since.after(MIN_SUPERSEDED_TIME),
         }
     }
 
@@ -112,7 +112,7 @@ impl RetirementStage {
     fn occupied(since: Moment, now: Moment) -> Option<Self> {
         let age = now.since(since);
         let look_at = now.after(age);
-        (age < GIVEN_UP).then_some(Self::Superseded { since, look_at })
+        (age < MAX_CANDIDATE_AGE).then_some(Self::Superseded { since, look_at })
     }
 
     fn step(self, now: Moment) -> Option<RetirementStep> {
@@ -121,7 +121,7 @@ impl RetirementStage {
             Self::Superseded { since, look_at } if now >= look_at => {
                 Some(RetirementStep::FindRows { since })
             }
-            Self::Empty { since, seen_at } if now.since(seen_at) >= BETWEEN => {
+            Self::Empty { since, seen_at } if now.since(seen_at) >= SECOND_READ_DELAY => {
                 Some(RetirementStep::Retire { since })
             }
             _ => None,
@@ -153,7 +153,7 @@ impl BucketRetirement {
     /// Adds a bucket that was found empty.
     fn propose(&self, key: BucketKey) {
         self.with(|candidates| {
-            let is_full = candidates.stages.len() >= MOST;
+            let is_full = candidates.stages.len() >= MAX_CANDIDATES;
             match candidates.stages.get_mut(&key) {
                 Some(stage) => {
                     if let RetirementStage::Superseded { since, .. } = *stage {
@@ -169,7 +169,7 @@ impl BucketRetirement {
     /// Notes that a newer bucket is listed in every data center.
     fn supersede(&self, key: BucketKey, now: Moment) {
         self.with(|candidates| {
-            if candidates.stages.len() < MOST {
+            if candidates.stages.len() < MAX_CANDIDATES {
                 let stage = candidates.stages.entry(key);
                 stage.or_insert(RetirementStage::superseded(now));
             }
@@ -279,8 +279,8 @@ impl Core {
     pub(crate) fn retire(self: &Arc<Self>, account: Option<AccountId>) {
         let now = self.clock().now();
         let due = match account {
-            Some(account) => self.retirement.begin(account, now, AT_ONCE),
-            None => self.retirement.begin_next(now, AT_ONCE),
+            Some(account) => self.retirement.begin(account, now, MAX_CONCURRENT_STEPS),
+            None => self.retirement.begin_next(now, MAX_CONCURRENT_STEPS),
         };
         for due in due {
             self.in_background(move |core| async move {
@@ -361,7 +361,7 @@ mod tests {
     }
 
     fn begin(retirement: &BucketRetirement, minutes: u64) -> Option<RetirementStep> {
-        let due = retirement.begin(key().0, at(minutes), AT_ONCE);
+        let due = retirement.begin(key().0, at(minutes), MAX_CONCURRENT_STEPS);
         due.first().map(|due| due.step)
     }
 
@@ -410,7 +410,10 @@ mod tests {
             begin(&retirement, 90),
             Some(RetirementStep::FindRows { since })
         );
-        assert_eq!(RetirementStage::occupied(since, Moment(GIVEN_UP)), None);
+        assert_eq!(
+            RetirementStage::occupied(since, Moment(MAX_CANDIDATE_AGE)),
+            None
+        );
     }
 
     #[test]

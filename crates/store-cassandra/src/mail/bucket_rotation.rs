@@ -16,15 +16,16 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::cluster::backoff::Jitter;
 use crate::rows::octets;
 
-/// A bucket gets this many octets of inline bodies on average, each row counted as [`ROW`] more.
-const FULL: u64 = 8 * 1024 * 1024;
+/// A bucket gets this many octets of inline bodies on average, each row counted as [`ROW_SIZE`]
+/// more.
+const MEAN_BUCKET_SIZE: u64 = 8 * 1024 * 1024;
 
 /// 512 rows without inline bodies fill a bucket.
-const ROW: u64 = FULL / 512;
+const ROW_SIZE: u64 = MEAN_BUCKET_SIZE / 512;
 
 /// A bucket is left after this many removed rows, on average, and always when a session removes as
 /// many: each is a tombstone that all listings read until the bucket has left the directory.
-const REMOVED: u64 = 64;
+const MEAN_REMOVALS_PER_BUCKET: u64 = 64;
 
 /// What a writer does before it puts a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,8 +54,8 @@ impl BucketRotation {
 
     /// The step before a row with this many bytes of inline body, if `writers` processes write.
     pub(crate) fn before_row(&self, inline: usize, writers: u64) -> RotationStep {
-        let size = octets(inline).saturating_add(ROW);
-        let rolled = self.0.random_below(FULL);
+        let size = octets(inline).saturating_add(ROW_SIZE);
+        let rolled = self.0.random_below(MEAN_BUCKET_SIZE);
         if rolled < size {
             RotationStep::Leave
         } else if rolled < size.saturating_mul(writers) {
@@ -66,7 +67,7 @@ impl BucketRotation {
 
     /// Whether a session that has removed this many rows of a bucket leaves it.
     pub(crate) fn leaves_behind(&self, removed: usize) -> bool {
-        self.0.random_below(REMOVED) < octets(removed)
+        self.0.random_below(MEAN_REMOVALS_PER_BUCKET) < octets(removed)
     }
 }
 

@@ -27,14 +27,14 @@ use crate::rows::{Micros, id_of, row};
 use crate::statements::Cql;
 
 /// A bucket that is older than this is left, however few rows it has.
-const MOST_AGE: Duration = Duration::from_hours(30 * 24);
+const MAX_BUCKET_AGE: Duration = Duration::from_hours(30 * 24);
 
 /// How long a writer trusts what it read of a directory.
-const BELIEVED: Duration = Duration::from_mins(10);
+const DIRECTORY_CACHE_TTL: Duration = Duration::from_mins(10);
 
 /// A writer that puts a row later than this after reading the directory lists the bucket again: it
 /// may have been retired meanwhile.
-pub(crate) const LATE: Duration = Duration::from_mins(30);
+pub(crate) const MAX_WRITE_DELAY: Duration = Duration::from_mins(30);
 
 /// The directory of a mailbox at one moment.
 #[derive(Debug)]
@@ -184,7 +184,7 @@ impl Core {
             .rotation
             .before_row(octets, self.membership.writers());
         let now = self.clock().now();
-        let is_believed = |chosen: &ChosenBucket| now.since(chosen.read_at) < BELIEVED;
+        let is_believed = |chosen: &ChosenBucket| now.since(chosen.read_at) < DIRECTORY_CACHE_TTL;
         if step == RotationStep::Stay && current.as_ref().is_some_and(is_believed) {
             return Ok(*current);
         }
@@ -233,7 +233,7 @@ impl Core {
     fn is_old(&self, bucket: MessageId) -> bool {
         let age = self.clock().wall().as_micros();
         let age = age.saturating_sub(bucket.minted_at().as_micros());
-        Duration::from_micros(age) > MOST_AGE
+        Duration::from_micros(age) > MAX_BUCKET_AGE
     }
 
     pub(crate) async fn open_first_bucket(
@@ -309,7 +309,7 @@ impl Core {
         chosen: ChosenBucket,
     ) -> StoreResult<()> {
         let age = self.clock().now().since(chosen.read_at);
-        if age <= LATE {
+        if age <= MAX_WRITE_DELAY {
             return Ok(());
         }
         self.list_again(verb, deadline, account, chosen.bucket)
@@ -323,9 +323,9 @@ impl Core {
         account: AccountId,
         bucket: MessageId,
     ) -> StoreResult<()> {
-        const AGAIN: i64 = 2;
-        const FOR_GOOD: i64 = 4;
-        for step in [AGAIN, FOR_GOOD] {
+        const RELISTED_OFFSET_MICROS: i64 = 2;
+        const PERMANENT_OFFSET_MICROS: i64 = 4;
+        for step in [RELISTED_OFFSET_MICROS, PERMANENT_OFFSET_MICROS] {
             let how = (deadline, Fallback::Allowed);
             let listing = (bucket, Micros::of(bucket).plus(step));
             self.list_bucket(verb, how, account, listing).await?;

@@ -28,7 +28,7 @@ use crate::rows::row;
 use crate::statements::Cql;
 
 /// Time between two checks.
-const EVERY: Duration = Duration::from_secs(30);
+const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 const DEFER: Verb = "defer new mail";
 
@@ -119,7 +119,7 @@ impl Core {
         let clock = Arc::clone(&self.session.clock);
         tokio::spawn(async move {
             loop {
-                clock.sleep(EVERY).await;
+                clock.sleep(CHECK_INTERVAL).await;
                 let Some(core) = core.upgrade() else { return };
                 let Some(_guard) = core.session.in_flight.enter() else {
                     return;

@@ -32,7 +32,7 @@ use crate::error::{Verb, unexpected_answer};
 use crate::mail::buckets::ChosenBucket;
 use crate::mail::envelope::{Share, SpoolRecord};
 use crate::mail::first_use::IdUse;
-use crate::mail::frames::{self, CHUNK, FORMAT, FRAME};
+use crate::mail::frames::{self, FORMAT, MAX_CHUNK_SIZE, MAX_FRAME_SIZE};
 use crate::mail::listing::{Body, ListedMessage, MessageLocation};
 use crate::queue::changes::queue_owner;
 use crate::queue::log::AcceptedMessage;
@@ -42,14 +42,14 @@ use crate::statements::Cql;
 const WRITE: Verb = "write a part of the message";
 pub(crate) const COMMIT: Verb = "commit the message";
 
-/// The largest body, in bytes as it is stored, that lies beside its row.
-const MOST_INLINE: usize = 32 * 1024;
+/// Maximum stored size of a body that is kept next to its row, in bytes.
+const MAX_INLINE_SIZE: usize = 32 * 1024;
 
 /// At most this many chunks of one message are written at once.
-const CHUNKS_AT_ONCE: usize = 4;
+const MAX_CONCURRENT_CHUNK_WRITES: usize = 4;
 
 /// At most this many owners are looked up at once.
-pub(crate) const OWNERS_AT_ONCE: usize = 16;
+pub(crate) const MAX_CONCURRENT_OWNERS: usize = 16;
 
 pub(crate) struct IncomingMessage {
     body: IncomingBody,
@@ -117,11 +117,11 @@ impl IncomingMessage {
 impl IncomingBody {
     async fn feed(&mut self, mut piece: &[u8]) -> StoreResult<()> {
         while !piece.is_empty() {
-            let room = FRAME - self.plain.len();
+            let room = MAX_FRAME_SIZE - self.plain.len();
             let (now, later) = piece.split_at(room.min(piece.len()));
             self.plain.extend_from_slice(now);
             piece = later;
-            if self.plain.len() == FRAME {
+            if self.plain.len() == MAX_FRAME_SIZE {
                 self.end_frame().await?;
             }
         }
@@ -138,7 +138,7 @@ impl IncomingBody {
         frames::put(&mut frame, &self.plain);
         self.plain.clear();
         self.kept_size += octets(frame.len());
-        if self.frames.len() + frame.len() > CHUNK {
+        if self.frames.len() + frame.len() > MAX_CHUNK_SIZE {
             self.end_chunk().await?;
         }
         self.frames.append(&mut frame);
@@ -151,7 +151,7 @@ impl IncomingBody {
             self.first = Some(chunk);
             return Ok(());
         }
-        while self.under_way.len() >= CHUNKS_AT_ONCE {
+        while self.under_way.len() >= MAX_CONCURRENT_CHUNK_WRITES {
             self.settle_one().await?;
         }
         let n = self.next;
@@ -295,7 +295,7 @@ impl IncomingBody {
     }
 
     fn is_small(&self) -> bool {
-        self.first.is_none() && self.frames.len() <= MOST_INLINE
+        self.first.is_none() && self.frames.len() <= MAX_INLINE_SIZE
     }
 
     /// Whether this message is there already for one of the owners; a different body is a conflict.
@@ -304,7 +304,7 @@ impl IncomingBody {
         for owner in owners {
             looks.push(self.core.stored_hash(owner.account, self.id));
         }
-        let found = at_once(OWNERS_AT_ONCE, looks).await?;
+        let found = at_once(MAX_CONCURRENT_OWNERS, looks).await?;
         match found.into_iter().flatten().next() {
             None => Ok(false),
             Some(hash) if hash == self.hash() => Ok(true),
@@ -330,7 +330,9 @@ impl IncomingBody {
         }
         // Nothing is listed yet: with an uncertain bucket the message has failed, and is not
         // uncertain.
-        let chosen = at_once(OWNERS_AT_ONCE, choices).await.map_err(unlisted)?;
+        let chosen = at_once(MAX_CONCURRENT_OWNERS, choices)
+            .await
+            .map_err(unlisted)?;
         let both = owners.into_iter().zip(chosen);
         let existing = both.filter_map(|(owner, chosen)| Some((owner, chosen?)));
         Ok(existing.collect())

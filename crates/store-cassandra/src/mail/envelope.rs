@@ -29,24 +29,25 @@ pub(crate) struct SpoolRecord {
 }
 
 /// The version of the encoding, the first byte of a record.
-const FORM: u8 = 1;
+const FORMAT: u8 = 1;
 
-/// The same, and each share ends with the size of its surrogate, if it has one. Only messages with
-/// a surrogate are written so: older versions can still sweep the others.
-const WITH_SURROGATES: u8 = 2;
+/// The version in which each share ends with the size of its surrogate, if it has one. Only
+/// messages with a surrogate are written in it: older versions can still sweep the others.
+const FORMAT_WITH_SURROGATES: u8 = 2;
 
-/// The same, and what the queue keeps comes before the shares, after its length of four bytes.
-/// Nodes that cannot read it are gone before the first one is written.
-const WITH_QUEUE: u8 = 3;
+/// The version that extends [`FORMAT_WITH_SURROGATES`]: what the queue keeps comes before the
+/// shares, after its length of four bytes. Nodes that cannot read this version are gone before the
+/// first such record is written.
+const FORMAT_WITH_QUEUE: u8 = 3;
 
 pub(crate) fn encode(message: &SpoolRecord) -> Vec<u8> {
     let has_surrogate = |share: &Share| share.listed.surrogate_size.is_some();
     let form = if message.queued.is_some() {
-        WITH_QUEUE
+        FORMAT_WITH_QUEUE
     } else if message.shares.iter().any(has_surrogate) {
-        WITH_SURROGATES
+        FORMAT_WITH_SURROGATES
     } else {
-        FORM
+        FORMAT
     };
     let mut record = vec![form];
     record.extend_from_slice(&message.blob.to_key());
@@ -65,7 +66,7 @@ pub(crate) fn encode(message: &SpoolRecord) -> Vec<u8> {
         let recipient = share.listed.recipient.as_ref().map(Address::to_string);
         put_text(&mut record, recipient.as_deref());
         put_text(&mut record, share.listed.uidl.as_ref().map(Uidl::as_str));
-        if form != FORM {
+        if form != FORMAT {
             put_size(&mut record, share.listed.surrogate_size);
         }
     }
@@ -76,13 +77,13 @@ pub(crate) fn encode(message: &SpoolRecord) -> Vec<u8> {
 pub(crate) fn decode(id: MessageId, record: &[u8]) -> Option<SpoolRecord> {
     let mut rest = record;
     let [form] = array::<1>(&mut rest)?;
-    if !matches!(form, FORM | WITH_SURROGATES | WITH_QUEUE) {
+    if !matches!(form, FORMAT | FORMAT_WITH_SURROGATES | FORMAT_WITH_QUEUE) {
         return None;
     }
     let blob = MessageId::from_key(array(&mut rest)?);
     let count = i16::from_be_bytes(array(&mut rest)?);
     let queued = match form {
-        WITH_QUEUE => Some(take_queued(&mut rest)?),
+        FORMAT_WITH_QUEUE => Some(take_queued(&mut rest)?),
         _ => None,
     };
     let body = Body::Chunks {
@@ -98,7 +99,7 @@ pub(crate) fn decode(id: MessageId, record: &[u8]) -> Option<SpoolRecord> {
         let recipient = parse_if_any(take_text(&mut rest)?)?;
         let uidl = parse_if_any(take_text(&mut rest)?)?;
         let surrogate_size = match form {
-            FORM => None,
+            FORMAT => None,
             _ => take_size(&mut rest)?,
         };
         let listed = ListedMessage {

@@ -10,7 +10,7 @@ use cassmail_mail::{IdMinter, MessageId, NodeId, UnixTime};
 use parking_lot::Mutex;
 
 /// At most this many IDs are remembered; older ones may have been used.
-const MOST: usize = 16 * 1024;
+const MAX_IDS: usize = 16 * 1024;
 
 pub(crate) struct FirstUse(Mutex<UsedIds>);
 
@@ -54,7 +54,7 @@ impl FirstUse {
         if may_be_known || !known.ids.insert(id) {
             return IdUse::Perhaps;
         }
-        if known.ids.len() > MOST {
+        if known.ids.len() > MAX_IDS {
             known.floor = known.ids.pop_first();
         }
         IdUse::First
@@ -112,7 +112,7 @@ mod tests {
         let minter = IdMinter::new(node);
         let first = minter.mint(UnixTime::from_micros(7));
         assert_eq!(first_use.record(first), IdUse::First);
-        for _ in 0..=MOST {
+        for _ in 0..=MAX_IDS {
             assert_eq!(
                 first_use.record(minter.mint(UnixTime::from_micros(7))),
                 IdUse::First

@@ -13,17 +13,18 @@ use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// At most this many bytes of a body are in one frame.
-pub(crate) const FRAME: usize = 64 * 1024 - 64;
+pub(crate) const MAX_FRAME_SIZE: usize = 64 * 1024 - 64;
 
 /// The largest chunk, in bytes: a size that Cassandra handles well in one cell.
-pub(crate) const CHUNK: usize = 128 * 1024;
+pub(crate) const MAX_CHUNK_SIZE: usize = 128 * 1024;
 
 /// The number of this format, as it stands in the listing row.
 pub(crate) const FORMAT: i8 = 1;
 
 const PLAIN: u8 = 0;
 const LZ4: u8 = 1;
-const PREAMBLE: usize = 17;
+/// Bytes before the data of a frame.
+const PREAMBLE_SIZE: usize = 17;
 
 /// Appends a frame.
 pub(crate) fn put(out: &mut Vec<u8>, plain: &[u8]) {
@@ -34,7 +35,7 @@ pub(crate) fn put(out: &mut Vec<u8>, plain: &[u8]) {
         (PLAIN, plain)
     };
     let length = u32::try_from(plain.len()).unwrap_or(u32::MAX);
-    out.reserve(PREAMBLE + data.len());
+    out.reserve(PREAMBLE_SIZE + data.len());
     out.push(codec);
     out.extend_from_slice(&length.to_be_bytes());
     out.extend_from_slice(&xxh3_64(plain).to_be_bytes());
@@ -57,7 +58,7 @@ pub(crate) fn take(chunk: &mut Bytes) -> Result<Option<Bytes>, Damaged> {
     let length = size(u32::from_be_bytes(array(&mut front)?))?;
     let sum = u64::from_be_bytes(array(&mut front)?);
     let packed = size(u32::from_be_bytes(array(&mut front)?))?;
-    if length > FRAME || packed > front.len() {
+    if length > MAX_FRAME_SIZE || packed > front.len() {
         return Err(Damaged);
     }
     let start = chunk.len() - front.len();
@@ -142,12 +143,12 @@ mod tests {
 
     #[test]
     fn two_frames_that_do_not_compress_fit_into_a_chunk() {
-        let noise: Vec<u8> = (0..FRAME as u64)
+        let noise: Vec<u8> = (0..MAX_FRAME_SIZE as u64)
             .map(|n| xxh3_64(&n.to_be_bytes()).to_be_bytes()[0])
             .collect();
         let mut chunk = Vec::new();
         put(&mut chunk, &noise);
         put(&mut chunk, &noise);
-        assert!(chunk.len() <= CHUNK);
+        assert!(chunk.len() <= MAX_CHUNK_SIZE);
     }
 }

@@ -19,7 +19,7 @@ use crate::rows::{id_of, row};
 use crate::statements::Cql;
 
 /// At most this many buckets are read at once.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_READS: usize = 8;
 
 /// The columns of a listing row, as they are read everywhere.
 pub(crate) type ListingCells = (
@@ -99,7 +99,7 @@ impl Core {
         for bucket in &directory.buckets {
             reads.push(self.list_bucket_rows(verb, account, bucket.id));
         }
-        let rows = at_once(AT_ONCE, reads).await?;
+        let rows = at_once(MAX_CONCURRENT_READS, reads).await?;
         let mut listed: Vec<_> = rows.into_iter().flatten().collect();
         listed.sort_unstable_by_key(|listed| listed.location);
         Ok(listed)
@@ -155,12 +155,12 @@ impl Core {
         if !self.exists(verb, account, directory.lifecycle).await? {
             return Ok(None);
         }
-        for some in likely_first(&directory.buckets, id).chunks(AT_ONCE) {
+        for some in likely_first(&directory.buckets, id).chunks(MAX_CONCURRENT_READS) {
             let mut reads = Vec::with_capacity(some.len());
             for &bucket in some {
                 reads.push(self.listed_at(Profile::Read, verb, account, bucket, id));
             }
-            let found = at_once(AT_ONCE, reads).await?;
+            let found = at_once(MAX_CONCURRENT_READS, reads).await?;
             if let Some(found) = found.into_iter().flatten().next() {
                 return Ok(Some(found));
             }

@@ -28,10 +28,10 @@ const REMOVE: Verb = "remove messages";
 const BODIES: Verb = "delete bodies";
 
 /// At most this many messages are removed by one request.
-pub(crate) const IN_A_BATCH: usize = 100;
+pub(crate) const MAX_REMOVALS_PER_BATCH: usize = 100;
 
-/// At most this many of those requests run at once, and as many deletions of bodies.
-const AT_ONCE: usize = 4;
+/// At most this many batches of removals run at once, and as many deletions of bodies.
+const MAX_CONCURRENT_REMOVALS: usize = 4;
 
 impl Maildrops for Cassandra {
     fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
@@ -157,7 +157,7 @@ impl Core {
     ) -> StoreResult<()> {
         let mut batches = Vec::new();
         for locations in buckets.values() {
-            for some in locations.chunks(IN_A_BATCH) {
+            for some in locations.chunks(MAX_REMOVALS_PER_BATCH) {
                 let change = drops(account, some);
                 batches.push(self.session.change(REMOVE, deadline, change));
             }
@@ -165,7 +165,7 @@ impl Core {
         let mut failed = None;
         let mut has_removed = false;
         // All batches run, whatever fails: each one that succeeds need not be repeated.
-        for dropped in each_at_once(AT_ONCE, batches).await {
+        for dropped in each_at_once(MAX_CONCURRENT_REMOVALS, batches).await {
             match dropped {
                 Ok(()) => has_removed = true,
                 Err(error) => failed = Some(error),
@@ -194,7 +194,7 @@ impl Core {
             for location in chunked {
                 drops.push(core.drop_body(account, location));
             }
-            for dropped in each_at_once(AT_ONCE, drops).await {
+            for dropped in each_at_once(MAX_CONCURRENT_REMOVALS, drops).await {
                 dropped?;
             }
             Ok(())

@@ -15,7 +15,7 @@ use crate::cassandra::Core;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange, Deadline};
 use crate::concurrency::try_each;
 use crate::error::Verb;
-use crate::mail::delivery::{COMMIT, OWNERS_AT_ONCE, unlisted};
+use crate::mail::delivery::{COMMIT, MAX_CONCURRENT_OWNERS, unlisted};
 use crate::mail::envelope::{self, Share, SpoolRecord};
 use crate::mail::spool_mark::SpoolKey;
 use crate::queue::changes::queue_owner;
@@ -24,7 +24,7 @@ use crate::statements::Cql;
 
 /// How long a record is kept, in seconds: everything that can repeat an insert, hints included,
 /// must expire before the tombstones of the rows do (ten days).
-const KEPT: i32 = 7 * 24 * 60 * 60;
+const RECORD_TTL: i32 = 7 * 24 * 60 * 60;
 
 pub(super) const SWEEP: Verb = "sweep the spool";
 
@@ -53,7 +53,14 @@ impl Core {
         };
         let record = self.take_slot(id, deadline).await.map_err(unlisted)?;
         let envelope = envelope::encode(&message);
-        let put = row![record.place.node, record.place.slot, id, envelope, at, KEPT];
+        let put = row![
+            record.place.node,
+            record.place.slot,
+            id,
+            envelope,
+            at,
+            RECORD_TTL
+        ];
         let put = vec![(Cql::PutSpool, put)];
         if let Err(error) = self.session.change(COMMIT, deadline, put).await {
             // It may be there: then a sweep has to find it.
@@ -91,7 +98,7 @@ impl Core {
         for share in shares {
             puts.push(self.put_row(COMMIT, deadline, share));
         }
-        try_each(OWNERS_AT_ONCE * 2, puts).await
+        try_each(MAX_CONCURRENT_OWNERS * 2, puts).await
     }
 
     /// If the mark is lost, a sweep repeats what is already done.
@@ -109,7 +116,7 @@ impl Core {
     pub(super) async fn put_done(&self, record: SpoolKey) -> StoreResult<()> {
         let SpoolKey { place, id } = record;
         let at = Micros::of(id).plus(1);
-        let done = row![place.node, place.slot, id, true, at, KEPT];
+        let done = row![place.node, place.slot, id, true, at, RECORD_TTL];
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
         let change = vec![(Cql::MarkDone, done)];
         self.session.change(SWEEP, deadline, change).await

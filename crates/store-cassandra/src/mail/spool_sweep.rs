@@ -22,7 +22,7 @@ use crate::cluster::membership::{BEAT_INTERVAL, NodeSlot, slot_of};
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::concurrency::try_each;
 use crate::error::corrupt;
-use crate::mail::delivery::OWNERS_AT_ONCE;
+use crate::mail::delivery::MAX_CONCURRENT_OWNERS;
 use crate::mail::envelope::{self, Share};
 use crate::mail::spool::SWEEP;
 use crate::mail::spool_mark::SpoolKey;
@@ -31,13 +31,13 @@ use crate::rows::{id_of, row};
 use crate::statements::Cql;
 
 /// At most this many nodes are swept at once, as many slots of each, and as many records of each.
-const SWEEPS_AT_ONCE: usize = 8;
+const MAX_CONCURRENT_SWEEPS: usize = 8;
 
 /// Time limit for the rows of one owner. It is short, since the next sweep tries again.
 const SHARE_TIMEOUT: Timeout = Timeout(Duration::from_secs(10));
 
 /// All nodes of another data center are silent for this long before others sweep for them.
-const FAR_SILENCE: Duration = Duration::from_mins(10);
+const FAR_SILENCE_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Records may arrive late (hints), so a dead node is swept again after this long.
 const SECOND_SWEEP_DELAY: Duration = Duration::from_hours(1);
@@ -98,7 +98,7 @@ impl Core {
         for (place, ids) in self.open_records.failed() {
             sweeps.push(self.sweep_own_slot(place, ids));
         }
-        try_each(SWEEPS_AT_ONCE, sweeps).await
+        try_each(MAX_CONCURRENT_SWEEPS, sweeps).await
     }
 
     async fn sweep_own_slot(&self, place: NodeSlot, ids: BTreeSet<MessageId>) -> StoreResult<()> {
@@ -115,7 +115,7 @@ impl Core {
                 Ok(())
             });
         }
-        try_each(SWEEPS_AT_ONCE, sweeps).await
+        try_each(MAX_CONCURRENT_SWEEPS, sweeps).await
     }
 
     async fn sweep_others(&self) -> StoreResult<()> {
@@ -124,12 +124,13 @@ impl Core {
             return Ok(());
         }
         let membership = &self.membership;
-        let left = membership.among_others(|own, others| others.left_spools(own, FAR_SILENCE));
+        let left =
+            membership.among_others(|own, others| others.left_spools(own, FAR_SILENCE_TIMEOUT));
         let mut sweeps = Vec::new();
         for dead in self.swept_nodes.select_due(left, now) {
             sweeps.push(self.sweep_dead(dead));
         }
-        try_each(SWEEPS_AT_ONCE, sweeps).await
+        try_each(MAX_CONCURRENT_SWEEPS, sweeps).await
     }
 
     async fn sweep_dead(&self, dead: Heartbeat) -> StoreResult<()> {
@@ -176,7 +177,9 @@ impl Core {
             sweeps.push(self.sweep_record(SpoolKey { place, id }, record, RecordOwner::DeadNode));
         }
         let found = sweeps.len();
-        try_each(SWEEPS_AT_ONCE, sweeps).await.map(|()| found)
+        try_each(MAX_CONCURRENT_SWEEPS, sweeps)
+            .await
+            .map(|()| found)
     }
 
     async fn undone_records(&self, place: NodeSlot) -> StoreResult<BTreeMap<MessageId, Vec<u8>>> {
@@ -201,7 +204,7 @@ impl Core {
         for share in &message.shares {
             puts.push(self.sweep_share(share));
         }
-        let listed = try_each(OWNERS_AT_ONCE, puts);
+        let listed = try_each(MAX_CONCURRENT_OWNERS, puts);
         let (listed, queued) = join(listed, self.sweep_queued(key, message.queued, owner)).await;
         listed?;
         if queued? {

@@ -39,9 +39,9 @@ const CLAIM: Verb = "take over a message for other servers";
 
 /// At most this many messages are resolved at once: half of the requests that a node has by
 /// default, so that mail goes on during a takeover.
-const CLAIMS_AT_ONCE: usize = 128;
+const MAX_CONCURRENT_CLAIMS: usize = 128;
 
-/// The sender learns of new entries after this many messages.
+/// Number of messages that are resolved before `QueueDuty::on_change` announces the new entries.
 const BATCH_SIZE: usize = 2048;
 
 /// A message that was taken from a living node is not sent before this time has passed. By then an
@@ -75,7 +75,7 @@ impl Core {
                 self.resolve(id).await
             });
         }
-        try_each(CLAIMS_AT_ONCE, steps).await
+        try_each(MAX_CONCURRENT_CLAIMS, steps).await
     }
 
     /// Makes sure that a message has a sender whose spool record is swept: `accepted_by` may have

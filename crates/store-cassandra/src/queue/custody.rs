@@ -17,13 +17,13 @@ use crate::queue::encoding::decode;
 use crate::queue::log::MessageLog;
 use crate::rows::id_of;
 
-/// A takeover has had its time when its node has been silent for this long, and so has a node that
-/// has not tried a message this long after it was due.
-const GRACE: Duration = Duration::from_mins(10);
+/// A takeover should be finished when the dead node has been silent for this long. A living node
+/// should have tried a message this long after it was due.
+const GRACE_PERIOD: Duration = Duration::from_mins(10);
 
-/// The rows of a log do not expire at the same moment. One whose first row has fewer seconds left
-/// than this may have lost the row that completed it.
-const EXPIRING: i32 = 2 * 60 * 60;
+/// The rows of a log do not expire at the same moment. A log whose first row has fewer seconds left
+/// than this may have lost the row that completed it, so it does not count as waiting.
+const MIN_REMAINING_TTL: i32 = 2 * 60 * 60;
 
 /// A row of `Cql::WalkQueue`: token, message, number, node, content, write time and time to live.
 pub(crate) type LogCells = (
@@ -73,7 +73,7 @@ pub(crate) fn open_logs(rows: &[LogCells]) -> FoundLogs {
 fn if_open(log: MessageLog, rows: &[LogCells]) -> Option<StoredLog> {
     let first = rows.iter().find(|row| row.2 == log.first)?;
     let ttl = first.6.unwrap_or(i32::MAX);
-    (!log.is_completed() && ttl >= EXPIRING).then_some(StoredLog { log, ttl })
+    (!log.is_completed() && ttl >= MIN_REMAINING_TTL).then_some(StoredLog { log, ttl })
 }
 
 /// Whether a message that waits has a node that will send it.
@@ -119,7 +119,8 @@ impl<'a> CustodyCheck<'a> {
                 let mut living = others.living().chain([own]);
                 living.any(|last| last.queue_role() != QueueRole::Off)
             });
-            let is_taken_over = has_heir && silence < GRACE && self.has_left_queue(&owner).await?;
+            let is_taken_over =
+                has_heir && silence < GRACE_PERIOD && self.has_left_queue(&owner).await?;
             return Ok(if is_taken_over {
                 Custody::Kept
             } else {
@@ -127,10 +128,12 @@ impl<'a> CustodyCheck<'a> {
             });
         }
         let now = core.clock().wall();
-        let is_overdue = log.first_due().is_some_and(|due| now.since(due) > GRACE);
+        let is_overdue = log
+            .first_due()
+            .is_some_and(|due| now.since(due) > GRACE_PERIOD);
         Ok(match owner.queue_role() {
             QueueRole::Off if is_overdue => Custody::Stranded,
-            QueueRole::Send if is_overdue && silence < GRACE => Custody::Overdue(owner),
+            QueueRole::Send if is_overdue && silence < GRACE_PERIOD => Custody::Overdue(owner),
             _ => Custody::Kept,
         })
     }

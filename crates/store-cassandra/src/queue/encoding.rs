@@ -15,7 +15,7 @@ use crate::queue::log::{AcceptedMessage, LogStep};
 use crate::rows::octets;
 
 /// The version of the encoding, the first byte of a row.
-const FORM: u8 = 1;
+const FORMAT: u8 = 1;
 
 const ACCEPTED: u8 = 0;
 const TAKEN_OVER: u8 = 1;
@@ -24,7 +24,7 @@ const POSTPONED: u8 = 3;
 const CONTROLLED: u8 = 4;
 
 pub(crate) fn encode(step: &LogStep) -> Vec<u8> {
-    let mut row = vec![FORM];
+    let mut row = vec![FORMAT];
     match step {
         LogStep::Accepted(message) => {
             row.push(ACCEPTED);
@@ -55,7 +55,7 @@ pub(crate) fn encode(step: &LogStep) -> Vec<u8> {
 /// Decodes a row; none if it is not valid.
 pub(crate) fn decode(row: &[u8]) -> Option<LogStep> {
     let mut decoder = Decoder(row);
-    if decoder.u8()? != FORM {
+    if decoder.u8()? != FORMAT {
         return None;
     }
     let step = match decoder.u8()? {

@@ -54,7 +54,7 @@ use crate::Cassandra;
 use crate::concurrency::try_each;
 
 /// At most this many entries are postponed at once.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT_POSTPONEMENTS: usize = 16;
 
 /// It works while the store is full, and is never refused because many requests wait: what cannot
 /// be recorded is sent again.
@@ -99,7 +99,7 @@ impl Queue for Cassandra {
                 for due in entries {
                     changes.push(core.postpone_entry(due));
                 }
-                try_each(AT_ONCE, changes).await
+                try_each(MAX_CONCURRENT_POSTPONEMENTS, changes).await
             })
     }
 

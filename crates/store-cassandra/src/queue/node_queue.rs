@@ -18,8 +18,8 @@ use crate::queue::stranded::{QueueFindings, QueueWalk};
 use crate::queue::takeover::Takeovers;
 use crate::queue::waiting::{MAX_ENTRIES, SlotHold, Term, WaitingEntries};
 
-/// A command has no setting for [`QueueDuty::far_silence`]; this is its default.
-const FAR_SILENCE: Duration = Duration::from_hours(1);
+/// The default of [`QueueDuty::far_silence`], for commands, which have no setting for it.
+const DEFAULT_FAR_SILENCE: Duration = Duration::from_hours(1);
 
 #[derive(Default)]
 pub(crate) struct NodeQueue {
@@ -114,7 +114,9 @@ impl NodeQueue {
 
     /// How long all nodes of another data center have to be silent before their queues are left.
     pub(super) fn far_silence(&self) -> Duration {
-        self.duty.get().map_or(FAR_SILENCE, |duty| duty.far_silence)
+        self.duty
+            .get()
+            .map_or(DEFAULT_FAR_SILENCE, |duty| duty.far_silence)
     }
 
     pub(super) fn note_inherited(&self) {

@@ -19,11 +19,11 @@ use crate::statements::Cql;
 const PUT: Verb = "write the note of this node";
 const READ: Verb = "read the notes of other nodes";
 
-/// The partition of the notes.
-const NAME: &str = "queue";
+/// The key of the partition with all statuses.
+const PARTITION: &str = "queue";
 
-/// How long a note is kept, in seconds: until a successor has taken the queue of a dead node over.
-const KEPT: i32 = 180;
+/// Time to live of a status, in seconds: until a successor has taken over a dead node's queue.
+const STATUS_TTL: i32 = 180;
 
 /// It is refused if many requests wait: mail goes first.
 impl NodeStatuses for Cassandra {
@@ -32,7 +32,7 @@ impl NodeStatuses for Cassandra {
             let core = &self.core;
             let _guard = core.session.enter_limited(PUT)?;
             let node = core.membership.node().to_string();
-            let row = row![NAME, node, note, core.later_than(None), KEPT];
+            let row = row![PARTITION, node, note, core.later_than(None), STATUS_TTL];
             let deadline = core.session.deadline(CHANGE_TIMEOUT);
             let change = vec![(Cql::PutNote, row)];
             core.session.change(PUT, deadline, change).await
@@ -45,7 +45,7 @@ impl NodeStatuses for Cassandra {
             let read = self
                 .core
                 .session
-                .read::<NoteCells>(READ, Cql::ReadNotes, row![NAME]);
+                .read::<NoteCells>(READ, Cql::ReadNotes, row![PARTITION]);
             Ok(self.core.current_notes(read.await?))
         })
     }

@@ -19,13 +19,13 @@ use crate::error::Verb;
 
 const NOTIFY: Verb = "tell another node of a message";
 
-/// A notice is for this many minutes after the last beat of its receiver, which may be reading
-/// those of the next minute already.
+/// A notice is stored this many minutes after the last known heartbeat of its receiver, which may
+/// already be reading the notices of the next minute.
 const NOTICE_DELAY: i64 = 2;
 
-/// Notices of at most this many minutes are read at once. After a longer pause, the node reads all
-/// its logs again.
-const MAX_UNREAD: i64 = 5;
+/// Maximum number of minutes whose notices are read in one round. After a longer pause, the node
+/// reads all its logs again anyway.
+const MAX_UNREAD_MINUTES: i64 = 5;
 
 /// The last minute whose notices this node has read.
 #[derive(Default)]
@@ -36,7 +36,7 @@ impl ReadNotices {
     /// has just started.
     fn unread(&self, minute: i64) -> RangeInclusive<i64> {
         let last = *self.0.lock().get_or_insert(minute);
-        last.max(minute.saturating_sub(MAX_UNREAD))
+        last.max(minute.saturating_sub(MAX_UNREAD_MINUTES))
             .saturating_add(1)..=minute
     }
 

@@ -13,11 +13,11 @@ use parking_lot::Mutex;
 
 use crate::queue::log::MessageLog;
 
-/// For this long nothing has to be read of a new message.
-const FRESH: Duration = Duration::from_mins(1);
+/// For this long after its acceptance, the cached log of a message is used without a read.
+const FRESH_LOG_TTL: Duration = Duration::from_mins(1);
 
-/// At most this many messages are remembered.
-const MOST: usize = 4096;
+/// Maximum number of cached logs.
+const CACHE_CAPACITY: usize = 4096;
 
 #[derive(Default)]
 pub(crate) struct RecentMessages(Mutex<State>);
@@ -40,7 +40,7 @@ impl RecentMessage {
     /// Whether no other node can have changed it.
     pub(crate) fn is_fresh(&self, now: Moment) -> bool {
         self.accepted_at
-            .is_some_and(|accepted_at| now.since(accepted_at) < FRESH)
+            .is_some_and(|accepted_at| now.since(accepted_at) < FRESH_LOG_TTL)
     }
 }
 
@@ -96,7 +96,7 @@ impl State {
         let id = message.log.id;
         self.messages.insert(id, message);
         self.order.push_back(id);
-        if self.order.len() > MOST
+        if self.order.len() > CACHE_CAPACITY
             && let Some(oldest) = self.order.pop_front()
         {
             self.messages.remove(&oldest);
@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn the_latest_messages_are_remembered() {
         let recent = RecentMessages::default();
-        let most = u128::try_from(MOST).unwrap();
+        let most = u128::try_from(CACHE_CAPACITY).unwrap();
         for n in 0..=most {
             recent.accept(log(n), Moment::default());
         }
@@ -147,6 +147,8 @@ mod tests {
             recent.update(log(n));
             recent.remove(log(n).id);
         }
-        recent.with(|state| assert!(state.order.len() <= MOST && state.messages.is_empty()));
+        recent.with(|state| {
+            assert!(state.order.len() <= CACHE_CAPACITY && state.messages.is_empty())
+        });
     }
 }

@@ -28,13 +28,13 @@ const DAY: i32 = 24 * 60 * 60;
 
 /// A message is renewed when it would expire within this many seconds. So all nodes may be down
 /// for six days.
-const RENEW_BELOW: i32 = 7 * DAY;
+const RENEWAL_THRESHOLD_TTL: i32 = 7 * DAY;
 
 /// The time to live of renewed rows, in seconds.
 const RENEWED_TTL: i32 = 10 * DAY;
 
-/// The owner reads whether a message has to be renewed from this age on.
-const MIN_AGE: Duration = Duration::from_hours(7 * 24);
+/// From this age of a message on, its owner reads whether it has to be renewed.
+const MIN_RENEWAL_AGE: Duration = Duration::from_hours(7 * 24);
 
 /// A message gets a new due row when its last one is this many slots old.
 const MAX_SLOT_AGE: i64 = 24 * 60;
@@ -46,16 +46,16 @@ const ROUND_INTERVAL: Duration = Duration::from_hours(6);
 const RETRY_INTERVAL: Duration = Duration::from_mins(20);
 
 /// At most this many messages are renewed at once.
-pub(super) const RENEWALS_AT_ONCE: usize = 8;
+pub(super) const MAX_CONCURRENT_RENEWALS: usize = 8;
 
 impl StoredLog {
     pub(super) fn needs_renewal(&self) -> bool {
-        self.ttl < RENEW_BELOW
+        self.ttl < RENEWAL_THRESHOLD_TTL
     }
 }
 
 fn is_old(id: MessageId, now: UnixTime) -> bool {
-    now.since(id.minted_at()) > MIN_AGE
+    now.since(id.minted_at()) > MIN_RENEWAL_AGE
 }
 
 impl Core {
@@ -82,7 +82,7 @@ impl Core {
                     self.renew_listed(id).await
                 });
             }
-            outcome = outcome.and(try_each(RENEWALS_AT_ONCE, renewals).await);
+            outcome = outcome.and(try_each(MAX_CONCURRENT_RENEWALS, renewals).await);
         }
         outcome
     }

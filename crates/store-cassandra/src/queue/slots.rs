@@ -17,25 +17,25 @@ use crate::cluster::membership::{NodeSlot, slot_of};
 use crate::cluster::profiles::Profile;
 use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
 use crate::error::Verb;
-use crate::queue::waiting::{AHEAD, SlotHold};
+use crate::queue::waiting::{MAX_SLOTS_AHEAD, SlotHold};
 use crate::rows::{Micros, id_of, row};
 use crate::statements::Cql;
 
 const MARK: Verb = "move the mark of the queue";
 const READ: Verb = "read the queue of a node";
 
-/// A change begins with a beat that stays valid for at least this long.
-const LONGEST_CHANGE: Duration = Duration::from_secs(20);
+/// A change begins only if the last heartbeat keeps this node unfenced for at least this long.
+const MAX_CHANGE_DURATION: Duration = Duration::from_secs(20);
 
 /// Due rows expire after fourteen days, so a successor reads no more slots than that. Older
 /// messages are left to `stranded.rs`.
-const MAX_SLOTS: i64 = 14 * 24 * 60 + AHEAD;
+const MAX_SLOTS: i64 = 14 * 24 * 60 + MAX_SLOTS_AHEAD;
 
 impl Core {
     /// Returns the minute of the last beat. Before the first message, and after a pause, beat and
     /// mark are written, so that others find what this node has to send.
     pub(super) async fn join_queue(&self, deadline: Deadline) -> StoreResult<NodeSlot> {
-        let end = self.clock().now().after(LONGEST_CHANGE);
+        let end = self.clock().now().after(MAX_CHANGE_DURATION);
         if self.membership.is_fenced(end) {
             self.beat(deadline).await?;
         }
@@ -151,7 +151,7 @@ impl Core {
 
 /// No message of a node with this last beat lies after this slot.
 fn last_slot(last: &Heartbeat) -> i64 {
-    slot_of(last.beat).saturating_add(AHEAD)
+    slot_of(last.beat).saturating_add(MAX_SLOTS_AHEAD)
 }
 
 /// The cells of a mark only grow, so each is its own write time.

@@ -17,11 +17,11 @@ use uuid::Uuid;
 use crate::cassandra::Core;
 use crate::cluster::heartbeats::VERSION;
 use crate::cluster::membership::BEAT_INTERVAL;
-use crate::cluster::slices::{BEFORE_ALL, LAST, Slice, SliceSize, Span};
+use crate::cluster::slices::{BEFORE_ALL, MAX_TOKEN, Slice, SliceSize, Span};
 use crate::concurrency::try_each;
 use crate::error::Verb;
 use crate::queue::custody::{Custody, CustodyCheck, FoundLogs, LogCells, StoredLog, open_logs};
-use crate::queue::renewal::RENEWALS_AT_ONCE;
+use crate::queue::renewal::MAX_CONCURRENT_RENEWALS;
 use crate::rows::octets;
 use crate::statements::Cql;
 
@@ -34,14 +34,14 @@ const STEP_SIZE: SliceSize = SliceSize {
 };
 const STEP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A pass begins this long after a node has started or ended: by then the dead are known as such.
-const SETTLING_TIME: Duration = Duration::from_mins(2);
+/// A pass begins this long after a node has started or ended: by then dead nodes are known as dead.
+const MEMBERSHIP_CHANGE_DELAY: Duration = Duration::from_mins(2);
 
-/// A node rests four times as long as its last pass took, at most for [`MAX_REST`]. If no node
-/// starts or ends, the next pass is due after [`PASS_INTERVAL`].
-const REST_FACTOR: u32 = 4;
+/// After a pass, the walk sleeps four times as long as the pass took, at most for [`MAX_SLEEP`].
+const SLEEP_FACTOR: u32 = 4;
+/// Time from the end of a pass to the next one, if no node starts or ends.
 const PASS_INTERVAL: Duration = Duration::from_mins(15);
-const MAX_REST: Duration = Duration::from_hours(24);
+const MAX_SLEEP: Duration = Duration::from_hours(24);
 
 /// How far this node is with its walk.
 #[derive(Default)]
@@ -99,10 +99,12 @@ impl QueueFindings {
 impl QueueWalk {
     /// Takes note of the nodes that live, and returns whether a pass begins now.
     fn is_due(&mut self, living: Vec<Uuid>, now: Moment) -> bool {
-        let due_at = *self.due_at.get_or_insert(now.after(SETTLING_TIME));
+        let due_at = *self
+            .due_at
+            .get_or_insert(now.after(MEMBERSHIP_CHANGE_DELAY));
         if living != self.living {
             self.living = living;
-            self.settled_at = Some(now.after(SETTLING_TIME));
+            self.settled_at = Some(now.after(MEMBERSHIP_CHANGE_DELAY));
         }
         self.pass.is_none()
             && now >= self.rests_until
@@ -133,9 +135,9 @@ impl Core {
         self.walk_piece(pass).await?;
         if pass.ranges.is_empty() {
             *self.queue.findings.last_pass() = pass.found;
-            let rest = now.since(pass.began) * REST_FACTOR;
+            let rest = now.since(pass.began) * SLEEP_FACTOR;
             walk.pass = None;
-            walk.rests_until = now.after(rest.min(MAX_REST));
+            walk.rests_until = now.after(rest.min(MAX_SLEEP));
             walk.due_at = Some(now.after(PASS_INTERVAL));
         }
         Ok(STEP_INTERVAL)
@@ -209,7 +211,7 @@ impl Core {
         for stored in open.iter().filter(|stored| stored.needs_renewal()) {
             renewals.push(self.renew(stored.log.id));
         }
-        let renewed = try_each(RENEWALS_AT_ONCE, renewals).await;
+        let renewed = try_each(MAX_CONCURRENT_RENEWALS, renewals).await;
         let suspects = self.find_suspects(&open, found).await?;
         for &id in &suspects {
             self.queue.pending.note(id, |one| one.is_suspect = true);
@@ -250,7 +252,9 @@ impl Core {
 fn part_of_ring(place: usize, parts: usize) -> (i64, i64) {
     let bound = |place: usize| {
         let offset = (1_u128 << 64) * place as u128 / parts as u128;
-        u64::try_from(offset).map_or(LAST, |offset| BEFORE_ALL.saturating_add_unsigned(offset))
+        u64::try_from(offset).map_or(MAX_TOKEN, |offset| {
+            BEFORE_ALL.saturating_add_unsigned(offset)
+        })
     };
     (bound(place), bound(place + 1))
 }
@@ -268,7 +272,7 @@ mod tests {
                 assert!(from == end && from < to, "{place} of {parts}");
                 end = to;
             }
-            assert_eq!(end, LAST);
+            assert_eq!(end, MAX_TOKEN);
         }
     }
 }

@@ -20,9 +20,9 @@ use crate::concurrency::each_at_once;
 use crate::queue::duty::{Access, QueueRole};
 
 /// At most this many slots are read at once.
-const SLOTS_AT_ONCE: usize = 16;
+const MAX_CONCURRENT_SLOT_READS: usize = 16;
 
-/// Rows of a data center that is away may arrive late (hints), so its queues are read again after
+/// Rows of an unreachable data center may arrive late (hints), so its queues are read again after
 /// this long, and when it is back.
 const REPEAT_INTERVAL: Duration = Duration::from_hours(1);
 
@@ -95,7 +95,7 @@ impl Core {
                 // Other work has its turn, and this node may not be the successor any more.
                 return outcome.map(|()| true);
             }
-            let count = unread.min(SLOTS_AT_ONCE);
+            let count = unread.min(MAX_CONCURRENT_SLOT_READS);
             outcome = outcome.and(self.take_slots(dead.node, takeover, count).await);
             unread -= count;
         }

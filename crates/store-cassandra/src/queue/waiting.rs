@@ -19,9 +19,9 @@ use crate::queue::log::MessageLog;
 /// 150 bytes.
 pub(super) const MAX_ENTRIES: usize = 1_000_000;
 
-/// No row lies further ahead than this many slots: a successor reads up to here. No entry is due
-/// later than in four hours.
-pub(crate) const AHEAD: i64 = 250;
+/// Maximum number of slots (minutes) between a node's last heartbeat and its due rows: a successor
+/// reads no further. No entry is due later than in four hours.
+pub(crate) const MAX_SLOTS_AHEAD: i64 = 250;
 
 #[derive(Default, Clone)]
 pub(crate) struct WaitingEntries(Arc<Mutex<State>>);
@@ -83,7 +83,7 @@ impl WaitingEntries {
         let wanted = i64::try_from(due.as_secs() / 60).unwrap_or(i64::MAX);
         self.with(|state| {
             let first = state.not_before_mark(current).slot;
-            let slot = wanted.clamp(first, first.saturating_add(AHEAD));
+            let slot = wanted.clamp(first, first.saturating_add(MAX_SLOTS_AHEAD));
             self.hold_in(state, NodeSlot { slot, ..current })
         })
     }

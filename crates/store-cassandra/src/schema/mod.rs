@@ -93,10 +93,9 @@ pub(crate) const FILES: [SchemaFile; 12] = [
     },
 ];
 
-/// How often a query or a change is tried while another change of the schema disturbs it, and the
-/// pause in between.
-const ATTEMPTS: u32 = 10;
-const PAUSE: Duration = Duration::from_millis(500);
+/// How often a query or a change is tried while another change of the schema disturbs it.
+const MAX_ATTEMPTS: u32 = 10;
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// How many replicas each data center has.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -193,10 +192,10 @@ async fn read_fact(
             Ok(read) => break read,
             // The keyspace or the table does not exist.
             Err(error) if Verdict::of(&error) == Verdict::Refused => return Ok(None),
-            Err(error) if attempt < ATTEMPTS && is_temporary(&error) => attempt += 1,
+            Err(error) if attempt < MAX_ATTEMPTS && is_temporary(&error) => attempt += 1,
             Err(error) => return Err(OpenError::other(READ)(error)),
         }
-        options.clock.sleep(PAUSE).await;
+        options.clock.sleep(RETRY_DELAY).await;
     };
     let rows = read.into_rows_result().map_err(OpenError::other(READ))?;
     let row = rows.maybe_first_row::<(Option<String>,)>();
@@ -243,10 +242,10 @@ impl<'a> SchemaEditor<'a> {
             once.set_execution_profile_handle(Some(self.one_node.clone()));
             match self.session.query_unpaged(once, ()).await {
                 Ok(_) => return Ok(()),
-                Err(error) if attempt < ATTEMPTS && is_temporary(&error) => attempt += 1,
+                Err(error) if attempt < MAX_ATTEMPTS && is_temporary(&error) => attempt += 1,
                 Err(error) => return Err(OpenError::other("change the schema")(error)),
             }
-            self.clock.sleep(PAUSE).await;
+            self.clock.sleep(RETRY_DELAY).await;
         }
     }
 
@@ -256,10 +255,10 @@ impl<'a> SchemaEditor<'a> {
         loop {
             match self.session.use_keyspace(keyspace, true).await {
                 Ok(()) => return Ok(()),
-                Err(_) if attempt < ATTEMPTS => attempt += 1,
+                Err(_) if attempt < MAX_ATTEMPTS => attempt += 1,
                 Err(error) => return Err(OpenError::other("use the keyspace")(error)),
             }
-            self.clock.sleep(PAUSE).await;
+            self.clock.sleep(RETRY_DELAY).await;
         }
     }
 

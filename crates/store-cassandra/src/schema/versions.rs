@@ -84,7 +84,7 @@ impl Versions {
 mod tests {
     use super::*;
 
-    const OWN: usize = FILES.len();
+    const OWN_VERSION: usize = FILES.len();
 
     fn stored(rows: &[(&str, usize)]) -> Option<Versions> {
         let fact = |&(key, value): &(&str, usize)| (key.to_owned(), Some(value.to_string()));
@@ -97,22 +97,22 @@ mod tests {
         assert_eq!((versions.tables, versions.oldest), (9, 9));
         let refusal = versions.check();
         assert!(matches!(refusal, Err(OpenError::OtherSchema { .. })));
-        assert_eq!(stored(&[(TABLES, OWN)]), None);
+        assert_eq!(stored(&[(TABLES, OWN_VERSION)]), None);
     }
 
     #[test]
     fn an_upgrade_is_finished_only_by_its_last_row() {
-        let mut rows = vec![(OLDEST, OWN), (TABLES, OWN)];
+        let mut rows = vec![(OLDEST, OWN_VERSION), (TABLES, OWN_VERSION)];
         assert!(!stored(&rows).unwrap().is_finished());
-        rows.push((FINISHED, OWN));
+        rows.push((FINISHED, OWN_VERSION));
         assert!(stored(&rows).unwrap().is_finished());
     }
 
     #[test]
     fn this_program_starts_until_the_next_upgrade_is_finished() {
-        let migrated = stored(&[(OLDEST, OWN), (TABLES, OWN + 1)]).unwrap();
+        let migrated = stored(&[(OLDEST, OWN_VERSION), (TABLES, OWN_VERSION + 1)]).unwrap();
         migrated.check().unwrap();
-        let refusal = stored(&[(OLDEST, OWN + 1)]).unwrap().check();
+        let refusal = stored(&[(OLDEST, OWN_VERSION + 1)]).unwrap().check();
         assert!(matches!(refusal, Err(OpenError::NewerSchema { .. })));
     }
 }

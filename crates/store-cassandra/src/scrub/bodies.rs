@@ -12,7 +12,7 @@ use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
 use super::suspects::{Checker, Suspicion, SuspicionState};
-use super::{AT_ONCE, Count, Finding, Run, SCRUB, ScrubError};
+use super::{Count, Finding, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::Profile;
 use crate::concurrency::each_at_once;
 use crate::mail::bodies::ChunkCells;
@@ -22,10 +22,10 @@ use crate::rows::{Micros, id_of, row};
 use crate::statements::Cql;
 
 /// Younger bodies are left alone.
-const OLD: Duration = Duration::from_hours(9 * 24);
+const MIN_BODY_AGE: Duration = Duration::from_hours(9 * 24);
 
 /// The length of an owner in the first chunk, in bytes: its account and bucket.
-pub(super) const OWNER: usize = 32;
+pub(super) const OWNER_SIZE: usize = 32;
 
 type WalkCells = (i64, CqlTimeuuid, i16, Option<i64>);
 
@@ -74,13 +74,13 @@ impl Run<'_> {
                 n,
                 written_at,
             });
-            old.extend(chunk.filter(|chunk| checker.is_older(chunk.blob, OLD)));
+            old.extend(chunk.filter(|chunk| checker.is_older(chunk.blob, MIN_BODY_AGE)));
         }
         let mut checks = Vec::with_capacity(old.len());
         for &chunk in &old {
             checks.push(checker.check_chunk(chunk));
         }
-        let chunk_state = each_at_once(AT_ONCE, checks).await;
+        let chunk_state = each_at_once(MAX_CONCURRENT_CHECKS, checks).await;
         let mut orphans = Vec::new();
         for (chunk, chunk_state) in self.succeeded(chunk_state) {
             self.note(chunk, &chunk_state, &mut orphans);
@@ -296,9 +296,11 @@ impl Checker<'_> {
 /// after the time as signed ones.
 fn ids_of(micros: i64) -> Option<(CqlTimeuuid, CqlTimeuuid)> {
     const GREGORIAN_TO_UNIX: u64 = 0x01b2_1dd2_1381_4000;
-    const TICKS: u64 = 10;
+    const TICKS_PER_MICROSECOND: u64 = 10;
     let micros = u64::try_from(micros).ok()?;
-    let ticks = micros.checked_mul(TICKS)?.checked_add(GREGORIAN_TO_UNIX)?;
+    let ticks = micros
+        .checked_mul(TICKS_PER_MICROSECOND)?
+        .checked_add(GREGORIAN_TO_UNIX)?;
     let id = |ticks: u64, rest: u8| {
         let low = u32::try_from(ticks & 0xffff_ffff).ok()?;
         let middle = u16::try_from((ticks >> 32) & 0xffff).ok()?;
@@ -307,7 +309,10 @@ fn ids_of(micros: i64) -> Option<(CqlTimeuuid, CqlTimeuuid)> {
         let id = Uuid::from_fields(low, middle, high | 0x1000, &[rest; 8]);
         is_time.then(|| CqlTimeuuid::from(id))
     };
-    Some((id(ticks, 0x80)?, id(ticks + TICKS - 1, 0x7f)?))
+    Some((
+        id(ticks, 0x80)?,
+        id(ticks + TICKS_PER_MICROSECOND - 1, 0x7f)?,
+    ))
 }
 
 /// Whether a row is of the message with this body. One that cannot be read may be.
@@ -323,11 +328,11 @@ fn speaks_of(bucket: MessageId, cells: listing::ListingCells, blob: MessageId) -
 
 /// None if there are no owners, or one is incomplete.
 fn decode(owners: &[u8]) -> Option<Vec<(AccountId, MessageId)>> {
-    let (pairs, rest) = owners.as_chunks::<OWNER>();
+    let (pairs, rest) = owners.as_chunks::<OWNER_SIZE>();
     if pairs.is_empty() || !rest.is_empty() {
         return None;
     }
-    let half = |pair: &[u8; OWNER], at: usize| -> [u8; 16] {
+    let half = |pair: &[u8; OWNER_SIZE], at: usize| -> [u8; 16] {
         let mut half = [0; 16];
         half.copy_from_slice(&pair[at..at + 16]);
         half
@@ -363,7 +368,7 @@ mod tests {
 
     #[test]
     fn owners_are_read_whole_or_not_at_all() {
-        let pair = [7; OWNER];
+        let pair = [7; OWNER_SIZE];
         let owners = decode(&[pair, pair].concat()).unwrap();
         assert_eq!(owners.len(), 2);
         assert_eq!(owners[0].0, AccountId::from_key([7; 16]));

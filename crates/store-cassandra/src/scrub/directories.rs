@@ -6,7 +6,7 @@ use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
 use super::suspects::{Checker, Suspicion, SuspicionState};
-use super::{AT_ONCE, Count, Finding, Run, SCRUB, ScrubError};
+use super::{Count, Finding, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::Profile;
 use crate::concurrency::each_at_once;
 use crate::directory::accounts::Lifecycle;
@@ -16,11 +16,11 @@ use crate::rows::{Micros, id_of, octets, row};
 use crate::statements::Cql;
 
 /// Only older buckets are retired: thirty days of writing, the life of the spool, and a margin.
-const OLD: std::time::Duration = std::time::Duration::from_hours(40 * 24);
+const MIN_BUCKET_AGE: std::time::Duration = std::time::Duration::from_hours(40 * 24);
 
 /// How many microseconds after the time of a bucket it is listed again, and retired by a scrub.
-const AGAIN: i64 = 2;
-const RETIRED: i64 = 3;
+const RELISTED_OFFSET_MICROS: i64 = 2;
+const RETIRED_OFFSET_MICROS: i64 = 3;
 
 type DirectoryCells = (
     i64,
@@ -70,7 +70,7 @@ impl Run<'_> {
         for directory in &directories {
             checks.push(checker.check_directory(directory));
         }
-        let result = each_at_once(AT_ONCE, checks).await;
+        let result = each_at_once(MAX_CONCURRENT_CHECKS, checks).await;
         let mut deletions = Vec::new();
         for result in self.succeeded(result) {
             for (count, number) in result.counts {
@@ -214,7 +214,7 @@ impl Checker<'_> {
                 result.findings.push(finding);
                 let key = key_of(account, bucket);
                 if self.suspect(Suspicion::Bucket, &key).await? == SuspicionState::Confirmed {
-                    let at = Micros::of(bucket).plus(RETIRED);
+                    let at = Micros::of(bucket).plus(RETIRED_OFFSET_MICROS);
                     result
                         .fixes
                         .push(DirectoryFix::Drop(account, bucket, at, Count::Retired));
@@ -226,8 +226,8 @@ impl Checker<'_> {
 
     /// Whether a bucket was listed again, and long ago.
     fn is_to_be_looked_at(&self, listing: ListedBucket) -> bool {
-        let again = Micros::of(listing.bucket).plus(AGAIN);
-        listing.written_at == Some(again.0) && self.is_older(listing.bucket, OLD)
+        let again = Micros::of(listing.bucket).plus(RELISTED_OFFSET_MICROS);
+        listing.written_at == Some(again.0) && self.is_older(listing.bucket, MIN_BUCKET_AGE)
     }
 
     pub(super) fn is_older(&self, id: MessageId, than: std::time::Duration) -> bool {
@@ -324,12 +324,12 @@ impl Checker<'_> {
 /// into the profile.
 fn has_left(entry: &AddressEntry, account: AccountId, address: &Address) -> bool {
     /// Generations that an old copy of the row may not know yet.
-    const LATER: u64 = 64;
+    const MAX_UNKNOWN_GENERATIONS: u64 = 64;
     let generation = entry.generation();
     if matches!(entry, AddressEntry::Account { id, .. } if *id == account) {
         return false;
     }
-    let mut generations = 1..=generation.saturating_add(LATER);
+    let mut generations = 1..=generation.saturating_add(MAX_UNKNOWN_GENERATIONS);
     match generations.find(|&n| AccountId::of(address, n) == account) {
         Some(own) => own <= generation,
         None => matches!(entry, AddressEntry::Removed { .. }),

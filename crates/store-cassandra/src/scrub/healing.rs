@@ -7,8 +7,8 @@
 use cassmail_mail::MessageId;
 use scylla::value::{CqlTimeuuid, Row};
 
-use super::bodies::OWNER;
-use super::{AT_ONCE, Count, Run, SCRUB, ScrubError};
+use super::bodies::OWNER_SIZE;
+use super::{Count, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::Profile;
 use crate::concurrency::each_at_once;
 use crate::rows::{id_of, row};
@@ -147,9 +147,9 @@ impl Run<'_> {
         from: i64,
         to: i64,
     ) -> Result<i64, ScrubError> {
-        const PAGES: i32 = 4;
+        const PAGES_PER_PIECE: i32 = 4;
         let (page, range) = (table.page(), (from, to));
-        let how = (page * PAGES, page);
+        let how = (page * PAGES_PER_PIECE, page);
         if table == HealedTable::Chunks {
             let token = |row: &ChunkCells| row.0;
             let slice = self.slice_of(how, table.cql(), range, token).await?;
@@ -175,7 +175,7 @@ impl Run<'_> {
             let (level, key) = (Profile::Heal, row![id]);
             reads.push(session.read_at::<OwnerCells>(level, SCRUB, Cql::ReadRefs, key));
         }
-        let read = each_at_once(AT_ONCE, reads).await;
+        let read = each_at_once(MAX_CONCURRENT_CHECKS, reads).await;
         for owners in self.succeeded(read) {
             let count = crate::rows::octets(owners.len());
             self.report.add(Count::Healed, count);
@@ -186,7 +186,7 @@ impl Run<'_> {
 /// The body whose first chunk this is, if it has several owners.
 fn shared_body(chunk: &ChunkCells) -> Option<MessageId> {
     let (_, id, n, .., owners) = chunk;
-    let is_shared = *n == 0 && owners.as_ref()?.len() > OWNER;
+    let is_shared = *n == 0 && owners.as_ref()?.len() > OWNER_SIZE;
     is_shared.then(|| id_of(*id)).flatten()
 }
 
@@ -204,7 +204,7 @@ mod tests {
     use crate::schema::{FILES, statements};
 
     /// Tables that are not walked, each with the reason.
-    const LEFT_OUT: [(&str, &str); 8] = [
+    const SKIPPED_TABLES: [(&str, &str); 8] = [
         ("blob_ref", "read with the first chunk of its body"),
         (
             "meta",
@@ -227,7 +227,7 @@ mod tests {
             let (name, _) = rest.split_once(' ').unwrap();
             let from = format!(" FROM {name} ");
             let mut walks = HealedTable::ALL.iter().map(|table| table.cql().text());
-            let is_left_out = LEFT_OUT.iter().any(|(table, _)| *table == name);
+            let is_left_out = SKIPPED_TABLES.iter().any(|(table, _)| *table == name);
             assert_ne!(
                 walks.any(|walk| walk.contains(&from)),
                 is_left_out,

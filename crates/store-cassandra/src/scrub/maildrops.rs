@@ -13,14 +13,14 @@ use uuid::Uuid;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::suspects::{Checker, Suspicion, SuspicionState, key_of};
-use super::{AT_ONCE, Bodies, Count, Finding, Run, SCRUB, ScrubError};
+use super::{Bodies, Count, Finding, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::Profile;
 use crate::concurrency::each_at_once;
 use crate::directory::accounts::Lifecycle;
 use crate::mail::bodies::ChunkCells;
 use crate::mail::frames;
 use crate::mail::listing::{self, Body, ListedMessage, MessageLocation};
-use crate::mail::maildrops::{IN_A_BATCH, drops};
+use crate::mail::maildrops::{MAX_REMOVALS_PER_BATCH, drops};
 use crate::rows::{Micros, id_of, row};
 use crate::statements::Cql;
 
@@ -98,7 +98,7 @@ impl Run<'_> {
         for bucket in &buckets {
             checks.push(checker.check_bucket(bucket));
         }
-        let result = each_at_once(AT_ONCE, checks).await;
+        let result = each_at_once(MAX_CONCURRENT_CHECKS, checks).await;
         let result = self.succeeded(result);
         self.apply_fixes(result).await?;
         Ok(inlines.end)
@@ -191,7 +191,7 @@ impl Run<'_> {
         locations: &[MessageLocation],
     ) -> Vec<MessageLocation> {
         let mut gone = Vec::with_capacity(locations.len());
-        for some in locations.chunks(IN_A_BATCH) {
+        for some in locations.chunks(MAX_REMOVALS_PER_BATCH) {
             if self.change(drops(account, some)).await {
                 gone.extend_from_slice(some);
             }

@@ -52,7 +52,7 @@ use crate::cassandra::Core;
 use crate::cluster::connection::Connection;
 use crate::cluster::driver::Driver;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange, Deadline};
-use crate::cluster::slices::{LAST, Slice, SliceSize, Span};
+use crate::cluster::slices::{MAX_TOKEN, Slice, SliceSize, Span};
 use crate::error::{OpenError, Verb};
 use crate::job_lease::{ExclusiveJob, JobLease, Taken};
 use crate::statements::Cql;
@@ -66,10 +66,10 @@ use scylla::deserialize::row::DeserializeRow;
 const SCRUB: Verb = "scrub";
 
 /// At most this many checks run at once.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_CHECKS: usize = 8;
 
 /// A run gives up after more than this many failed reads.
-const MOST_FAILURES: u32 = 50;
+const MAX_FAILURES: u32 = 50;
 
 /// What a scrub does with what it finds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -130,13 +130,13 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        const RATE: u32 = 2000;
+        const DEFAULT_RATE: u32 = 2000;
         Self {
             effect: Effect::default(),
             bodies: Bodies::default(),
             heal: Heal::default(),
             begin: Begin::default(),
-            rate: NonZeroU32::MIN.saturating_add(RATE - 1),
+            rate: NonZeroU32::MIN.saturating_add(DEFAULT_RATE - 1),
         }
     }
 }
@@ -334,7 +334,7 @@ impl<'a> Run<'a> {
     ) -> WalkResult {
         let mut span = Span::default();
         let mut from = self.position.token;
-        while from != LAST {
+        while from != MAX_TOKEN {
             if let Some(lease) = &mut self.lease {
                 lease.hold().await??;
             }
@@ -360,7 +360,7 @@ impl<'a> Run<'a> {
             }
             // Before it gives up; otherwise the next run would end at the same place.
             self.save().await?;
-            if self.failures > MOST_FAILURES {
+            if self.failures > MAX_FAILURES {
                 self.report.end = ScrubEnd::GaveUp;
                 return Ok(ControlFlow::Break(()));
             }
@@ -396,9 +396,14 @@ impl<'a> Run<'a> {
 
     /// How many rows come in one piece: a few seconds' worth.
     fn piece(&self) -> i32 {
-        const SECONDS: u32 = 5;
-        const MOST: u32 = 2000;
-        let rows = self.options.rate.get().saturating_mul(SECONDS).min(MOST);
+        const SECONDS_PER_PIECE: u32 = 5;
+        const MAX_ROWS_PER_PIECE: u32 = 2000;
+        let rows = self
+            .options
+            .rate
+            .get()
+            .saturating_mul(SECONDS_PER_PIECE)
+            .min(MAX_ROWS_PER_PIECE);
         i32::try_from(rows).unwrap_or(i32::MAX)
     }
 

@@ -12,7 +12,7 @@ use crate::statements::Cql;
 pub(crate) const KEY: &str = "last";
 
 /// The version of the encoding.
-const FORM: &str = "1";
+const FORMAT: &str = "1";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ScrubPosition {
@@ -89,7 +89,7 @@ fn encode(options: Options, position: ScrubPosition, report: &ScrubReport) -> St
     let plan = plan(options);
     let since = position.heals_since.map(|since| format!(" {since}"));
     let since = since.unwrap_or_default();
-    format!("{FORM} {plan} {walk} {token}{since}\n{}", report.encode())
+    format!("{FORMAT} {plan} {walk} {token}{since}\n{}", report.encode())
 }
 
 /// The stored state of a scrub.
@@ -105,7 +105,7 @@ struct StoredState<'a> {
 fn decode(state: &str) -> Option<StoredState<'_>> {
     let (first, rest) = state.split_once('\n')?;
     let mut words = first.split(' ');
-    if words.next()? != FORM {
+    if words.next()? != FORMAT {
         return None;
     }
     Some(StoredState {
@@ -219,7 +219,7 @@ impl Run<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::slices::LAST;
+    use crate::cluster::slices::MAX_TOKEN;
     use crate::scrub::Count;
 
     fn verified() -> Options {
@@ -315,7 +315,7 @@ mod tests {
         assert!(position.part_of(4) < 1e-9);
         position.token = 0;
         assert!((position.part_of(4) - 0.125).abs() < 1e-9);
-        position.token = LAST;
+        position.token = MAX_TOKEN;
         position.walk = 3;
         assert!(position.part_of(4) > 0.999);
     }

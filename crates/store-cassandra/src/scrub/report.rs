@@ -7,7 +7,7 @@ use std::str::FromStr;
 use cassmail_mail::{AccountId, MessageId};
 
 /// At most this many findings are kept in full, the latest ones; all are counted.
-const MOST_FINDINGS: usize = 1000;
+const MAX_FINDINGS: usize = 1000;
 
 /// What a number means for its reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -292,7 +292,7 @@ impl ScrubReport {
                 tracing::info!(%finding, "scrub found an error that it can fix");
             }
         }
-        if self.findings.len() >= MOST_FINDINGS {
+        if self.findings.len() >= MAX_FINDINGS {
             self.findings.pop_front();
         }
         self.findings.push_back(finding);

@@ -4,7 +4,7 @@ use cassmail_mail::Clock as _;
 use cassmail_store::{ErrorKind, Health, Maildrops, Reason, Store};
 use cassmail_store_cassandra::Cassandra;
 
-use crate::support::{TIMEOUT, TestServer, noise};
+use crate::support::{STORE_TIMEOUT, TestServer, noise};
 
 async fn refusal(server: &TestServer) -> Option<ErrorKind> {
     let id = server.minter.mint(server.clock.wall());
@@ -35,7 +35,7 @@ async fn mail_is_deferred_on_all_nodes_until_an_operator_ends_it_and_removal_goe
     }
     operator.defer_mail(true).await.expect("a change");
     server.store.sweep().await.expect("a sweep");
-    let removed = server.store.remove(alice, vec![id], TIMEOUT).await;
+    let removed = server.store.remove(alice, vec![id], STORE_TIMEOUT).await;
     assert_eq!(removed.expect("a receipt").count(), 1);
     operator.defer_mail(false).await.expect("a change");
 }

@@ -20,7 +20,7 @@ use crate::support::{OffsetClock, new_account, options_for, session_builder, wit
 const VARIABLE: &str = "CASSMAIL_CASSANDRA_FAULTS";
 
 /// One disturbance at a time.
-static ALONE: Mutex<()> = Mutex::const_new(());
+static DISTURBANCE_LOCK: Mutex<()> = Mutex::const_new(());
 
 static KEYSPACE: OnceCell<String> = OnceCell::const_new();
 
@@ -53,7 +53,7 @@ impl DisturbedCluster {
         Self {
             net: named_net(),
             disturbances: BTreeSet::new(),
-            _alone: ALONE.lock().await,
+            _alone: DISTURBANCE_LOCK.lock().await,
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cassmail_store::{ErrorKind, Maildrops};
 use cassmail_store_cassandra::Cassandra;
 
-use crate::support::{TIMEOUT, TestServer, noise};
+use crate::support::{STORE_TIMEOUT, TestServer, noise};
 
 /// Another server on the same keyspace.
 async fn other(server: &TestServer) -> Cassandra {
@@ -21,7 +21,7 @@ async fn a_message_removed_by_another_process_while_it_is_read_is_missing_and_no
     let mut body = server.store.open(alice, id).await.expect("a reader");
     body.next().await.expect("a piece").expect("the first one");
     let other = other(&server).await;
-    let removed = other.remove(alice, vec![id], TIMEOUT).await;
+    let removed = other.remove(alice, vec![id], STORE_TIMEOUT).await;
     assert_eq!(removed.expect("a receipt").count(), 1);
     other.settled().await;
     let error = loop {
@@ -41,7 +41,7 @@ async fn a_message_removed_by_another_process_cannot_be_opened() {
     for octets in [1_000, 300_000] {
         let id = server.deliver(&[alice], noise(octets)).await;
         assert_eq!(server.store.list(alice).await.expect("listed").len(), 1);
-        let removed = other.remove(alice, vec![id], TIMEOUT).await;
+        let removed = other.remove(alice, vec![id], STORE_TIMEOUT).await;
         let _ = removed.expect("a receipt");
         other.settled().await;
         let opened = server.store.open(alice, id).await;

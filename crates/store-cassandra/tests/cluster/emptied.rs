@@ -31,20 +31,20 @@ use crate::clock::OffsetClock;
 
 /// An hour passes in this many steps of the clock, so that mails come at a pace. A prime number, or
 /// what the nodes trust for ten minutes would always end with the hour.
-const STEPS: usize = 13;
-const STEP: Duration = Duration::from_secs(277);
+const STEPS_PER_HOUR: usize = 13;
+const STEP_DURATION: Duration = Duration::from_secs(277);
 
 /// At most this many messages are fetched at once.
-const FETCHED_AT_ONCE: usize = 32;
+const MAX_CONCURRENT_FETCHES: usize = 32;
 
 /// At most this many rows are deleted by one request.
-const IN_A_BATCH: usize = 100;
+const MAX_DELETIONS_PER_BATCH: usize = 100;
 
 /// A request of the other layout is tried at most this often.
-const TRIES: usize = 5;
+const MAX_REQUEST_ATTEMPTS: usize = 5;
 
-const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
-const OCTETS: usize = 200;
+const STORE_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+const BODY_SIZE: usize = 200;
 
 const DIRECTORY: &str = "SELECT bucket, everywhere, life FROM mbox_dir WHERE uid = ?";
 const BUCKET: &str = "SELECT id, size, nchunks, codec, blob, shared, rcpt, uidl, surrogate \
@@ -115,14 +115,14 @@ impl EmptiedMailbox {
 
     /// An hour in which mails come at an even pace, to both nodes in turn.
     pub(crate) async fn pass_an_hour(&self, mails: usize) {
-        for step in 0..STEPS {
-            let arrived = |step| mails * step / STEPS;
+        for step in 0..STEPS_PER_HOUR {
+            let arrived = |step| mails * step / STEPS_PER_HOUR;
             let arrivals = (arrived(step)..arrived(step + 1)).map(async |number| {
                 let id = self.deliver(self.account, number).await;
                 self.one.put(self.account, id).await;
             });
             join_all(arrivals).await;
-            self.clock.advance(STEP);
+            self.clock.advance(STEP_DURATION);
             // Background work ends before the next step, however slow the cluster is today.
             for writer in &self.writers {
                 writer.store.sweep().await.expect("a sweep");
@@ -149,11 +149,11 @@ impl EmptiedMailbox {
             .iter()
             .map(async |id| fetch(store, self.account, *id).await);
         let fetched: Vec<usize> = stream::iter(fetches)
-            .buffer_unordered(FETCHED_AT_ONCE)
+            .buffer_unordered(MAX_CONCURRENT_FETCHES)
             .collect()
             .await;
-        assert!(fetched.iter().all(|octets| *octets >= OCTETS));
-        let removed = store.remove(self.account, ids.clone(), TIMEOUT).await;
+        assert!(fetched.iter().all(|octets| *octets >= BODY_SIZE));
+        let removed = store.remove(self.account, ids.clone(), STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), ids.len());
         self.one.drop(self.account, &ids).await;
         store.settled().await;
@@ -205,7 +205,7 @@ impl WriterNode {
 
     async fn deliver(&self, account: AccountId, id: MessageId) -> MessageId {
         let mut writer = self.store.begin(id).await.expect("a writer");
-        let body = Bytes::from_static(&[b'x'; OCTETS]);
+        let body = Bytes::from_static(&[b'x'; BODY_SIZE]);
         writer.write(body).await.expect("free disk space");
         let delivery = Delivery {
             reverse_path: ReversePath::Null,
@@ -218,7 +218,10 @@ impl WriterNode {
                 uidl: None,
             }],
         };
-        let stored = writer.commit(delivery, TIMEOUT).await.expect("a receipt");
+        let stored = writer
+            .commit(delivery, STORE_TIMEOUT)
+            .await
+            .expect("a receipt");
         stored.id()
     }
 }
@@ -263,7 +266,7 @@ impl OnePartition {
 
     async fn drop(&self, account: AccountId, ids: &[MessageId]) {
         let uid = Uuid::from_bytes(account.to_key());
-        for some in ids.chunks(IN_A_BATCH) {
+        for some in ids.chunks(MAX_DELETIONS_PER_BATCH) {
             let mut batch = Batch::new(BatchType::Unlogged);
             let mut rows = Vec::new();
             for id in some {
@@ -298,7 +301,7 @@ impl OnePartition {
 /// and the store tries again as well.
 async fn tried<T, E>(attempt: impl AsyncFn() -> Result<T, E>) -> Result<T, E> {
     let mut outcome = attempt().await;
-    for _ in 1..TRIES {
+    for _ in 1..MAX_REQUEST_ATTEMPTS {
         if outcome.is_ok() {
             break;
         }
@@ -345,14 +348,14 @@ async fn traced(
     text: &str,
     values: &impl SerializeRow,
 ) -> Option<(QueryResult, ReadCost)> {
-    const ATTEMPTS: u32 = 20;
+    const MAX_ATTEMPTS: u32 = 20;
     let mut words = text.split(' ').skip_while(|word| *word != "FROM");
     let table = words.nth(1).expect("a table");
     let mut statement = Statement::new(text);
     statement.set_consistency(Consistency::LocalQuorum);
     statement.set_tracing(true);
     // A busy node drops events of traces.
-    for _ in 0..ATTEMPTS {
+    for _ in 0..MAX_ATTEMPTS {
         let result = session.query_unpaged(statement.clone(), values);
         let result = result.await.ok()?;
         let trace = result.tracing_id().expect("a trace");
@@ -367,9 +370,9 @@ async fn traced(
 ///
 /// When the cached rights of the role have expired, a read of those comes before that of the table.
 async fn read_in(session: &Session, trace: Uuid, table: &str) -> Option<ReadCost> {
-    const ATTEMPTS: u32 = 20;
+    const MAX_ATTEMPTS: u32 = 20;
     let begins = format!("Executing single-partition query on {table}");
-    for _ in 0..ATTEMPTS {
+    for _ in 0..MAX_ATTEMPTS {
         let info = session.get_tracing_info(&trace).await.ok()?;
         let activities = info.events.iter().filter_map(|it| it.activity.as_deref());
         let mut of_table = activities.skip_while(|activity| *activity != begins);

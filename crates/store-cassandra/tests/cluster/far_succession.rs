@@ -11,7 +11,7 @@ use crate::succession::{attempt, due, entry_of, submit};
 use crate::support::{FAR_SILENCE, noise, send_mail};
 
 /// After a cut, all stores are healthy again within this time.
-const HEALED: Duration = Duration::from_mins(1);
+const HEALING_TIMEOUT: Duration = Duration::from_mins(1);
 
 async fn queue(side: &Side) -> MessageId {
     let id = side.mint();
@@ -33,10 +33,10 @@ async fn entry(side: &Side, message: MessageId) -> Option<QueueEntry> {
 
 /// Lets time pass on both sides, with what they do every few seconds.
 async fn pass(sides: [&Side; 2], time: Duration) {
-    const STEP: Duration = Duration::from_secs(20);
-    for _ in 0..time.as_secs().div_ceil(STEP.as_secs()) {
+    const STEP_DURATION: Duration = Duration::from_secs(20);
+    for _ in 0..time.as_secs().div_ceil(STEP_DURATION.as_secs()) {
         for side in sides {
-            side.clock.advance(STEP);
+            side.clock.advance(STEP_DURATION);
             side.store.sweep().await.expect("a sweep");
             side.store.settled().await;
         }
@@ -73,7 +73,7 @@ async fn after_an_hour_a_data_center_continues_the_queue_of_one_that_is_cut_off(
     cluster.heal().await;
     for side in sides {
         let is_well = |health: &Health| *health == Health::Healthy;
-        side.until("well", HEALED, is_well).await;
+        side.until("well", HEALING_TIMEOUT, is_well).await;
     }
     pass(sides, Duration::from_secs(10)).await;
     for side in sides {

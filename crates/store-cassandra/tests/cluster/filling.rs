@@ -9,7 +9,7 @@ use cassmail_store::Maildrops;
 use cassmail_store_cassandra::Cassandra;
 use scylla::value::CqlTimeuuid;
 
-use crate::support::{Keyspace, TIMEOUT, TestServer, deliver, noise, with_ids_of};
+use crate::support::{Keyspace, STORE_TIMEOUT, TestServer, deliver, noise, with_ids_of};
 
 /// How many rows each bucket has.
 async fn rows(keyspace: &Keyspace) -> BTreeMap<CqlTimeuuid, usize> {
@@ -43,11 +43,11 @@ async fn a_bucket_gets_some_hundred_rows_however_slowly_they_come() {
 #[tokio::test]
 async fn large_bodies_fill_a_bucket_sooner() {
     const MAILS: usize = 600;
-    const OCTETS: usize = 30_000;
+    const BODY_SIZE: usize = 30_000;
     let server = TestServer::fresh().await;
     let alice = server.account("alice").await;
     for _ in 0..MAILS {
-        server.deliver(&[alice], noise(OCTETS)).await;
+        server.deliver(&[alice], noise(BODY_SIZE)).await;
         server.clock.advance(Duration::from_mins(1));
     }
     let rows: Vec<_> = rows(&server.keyspace).await.into_values().collect();
@@ -85,7 +85,7 @@ async fn a_bucket_that_is_emptied_by_many_processes_is_left_soon() {
         let listed = store.list(alice).await.expect("a listing");
         assert_eq!(listed.len(), QUARTERS * MAILS);
         let ids = listed.into_iter().map(|entry| entry.id).collect();
-        let removed = store.remove(alice, ids, TIMEOUT).await;
+        let removed = store.remove(alice, ids, STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), QUARTERS * MAILS);
         store.settled().await;
     }

@@ -11,7 +11,7 @@ use crate::disturbed::Side;
 use crate::support::noise;
 
 /// How long a peer of these tests waits.
-const TIMEOUT: Timeout = Timeout(Duration::from_secs(40));
+const PEER_TIMEOUT: Timeout = Timeout(Duration::from_secs(40));
 
 /// What is known of a message in one mailbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +55,7 @@ impl Ledger {
     }
 
     pub(crate) async fn remove(&mut self, side: &Side, account: AccountId, id: MessageId) {
-        let removed = side.store.remove(account, vec![id], TIMEOUT).await;
+        let removed = side.store.remove(account, vec![id], PEER_TIMEOUT).await;
         let done = removed.map(drop);
         let before = self.messages.get(&(account, id)).copied();
         let octets = match before {
@@ -191,7 +191,7 @@ async fn deliver(
         remote: None,
         owners: accounts.iter().map(owner).collect(),
     };
-    writer.commit(delivery, TIMEOUT).await.map(drop)
+    writer.commit(delivery, PEER_TIMEOUT).await.map(drop)
 }
 
 async fn read(side: &Side, account: AccountId, id: MessageId) -> usize {

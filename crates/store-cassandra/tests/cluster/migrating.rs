@@ -9,7 +9,7 @@ use cassmail_store_cassandra::{Cassandra, OpenError, Options, Replication, init,
 use crate::support::{OffsetClock, contact_points, options_for, session_builder};
 
 /// The schema as version 3 had it, whatever the current one is.
-const THREE: [&str; 3] = [
+const SCHEMA_3: [&str; 3] = [
     include_str!("../../src/schema/0001_accounts.cql"),
     include_str!("../../src/schema/0002_maildrops.cql"),
     include_str!("../../src/schema/0003_nodes.cql"),
@@ -31,7 +31,7 @@ async fn make_older(options: &Options) {
         let mut tables = ["spool", "node"].iter();
         tables.any(|table| statement.contains(&format!("EXISTS {table}")))
     };
-    let mut all = statements(&THREE.concat());
+    let mut all = statements(&SCHEMA_3.concat());
     all.retain(|statement| !is_later(statement));
     make(options, all, 2).await;
 }

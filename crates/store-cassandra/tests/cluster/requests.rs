@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cassmail_store::{Accounts, Maildrops};
 
-use crate::support::{TIMEOUT, TestServer, noise};
+use crate::support::{STORE_TIMEOUT, TestServer, noise};
 
 #[tokio::test]
 async fn a_small_mail_costs_one_request_when_its_maildrop_is_known_and_two_when_not() {
@@ -79,7 +79,7 @@ async fn a_listed_small_mail_is_read_by_one_request_and_a_hundred_are_removed_by
     let read = async { assert!(server.read(alice, ids[7]).await > 1000) };
     assert_eq!(server.cost(read).await, 1);
     let remove = async {
-        let removed = server.store.remove(alice, ids.clone(), TIMEOUT).await;
+        let removed = server.store.remove(alice, ids.clone(), STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), 100);
     };
     // All rows at once; then the directory, and another bucket, since this one is full of
@@ -96,7 +96,7 @@ async fn a_body_in_chunks_leaves_nothing_behind_when_its_last_owner_removes_it()
     let shared = server.deliver(&[alice, bob], noise(300_000)).await;
     assert_eq!(server.keyspace.count("blob").await, 6);
     let remove = async |account, id| {
-        let removed = server.store.remove(account, vec![id], TIMEOUT).await;
+        let removed = server.store.remove(account, vec![id], STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), 1);
         server.store.settled().await;
     };
@@ -120,7 +120,7 @@ async fn a_maildrop_that_was_emptied_is_cheap_again_after_an_hour() {
             ids.push(server.deliver(&[alice], noise(100)).await);
         }
         assert_eq!(server.store.list(alice).await.expect("listed").len(), 300);
-        let removed = server.store.remove(alice, ids, TIMEOUT).await;
+        let removed = server.store.remove(alice, ids, STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), 300, "{round}");
         server.store.settled().await;
     }

@@ -15,7 +15,7 @@ use futures_util::{StreamExt, stream};
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
-use crate::support::{TABLES, TIMEOUT, TestServer, noise};
+use crate::support::{STORE_TIMEOUT, TABLES, TestServer, noise};
 
 /// As fast as possible.
 pub(crate) fn options() -> Options {
@@ -666,7 +666,7 @@ async fn scrubs_amid_deliveries_and_removals_never_remove_live_mail() {
             // Every second copy goes again, the older ones first.
             while live.len() > 1 && removed < live.len() {
                 let (account, id) = live.remove(removed * 7 % live.len());
-                let gone = server.store.remove(account, vec![id], TIMEOUT).await;
+                let gone = server.store.remove(account, vec![id], STORE_TIMEOUT).await;
                 assert_eq!(gone.expect("a receipt").count(), 1);
                 removed += 1;
             }

@@ -15,9 +15,9 @@ use cassmail_store::{
 use cassmail_store_cassandra::{Cassandra, QueueDuty, QueueRole};
 use uuid::Uuid;
 
-use crate::support::{FAR_SILENCE, TIMEOUT, TestServer, noise, send_mail, watch};
+use crate::support::{FAR_SILENCE, STORE_TIMEOUT, TestServer, noise, send_mail, watch};
 
-const EVER: UnixTime = UnixTime::from_micros(u64::MAX);
+const END_OF_TIME: UnixTime = UnixTime::from_micros(u64::MAX);
 
 const ANN: &str = "ann@far.example";
 
@@ -48,7 +48,7 @@ pub(crate) async fn submit(
     };
     let mut writer = store.begin(id).await?;
     writer.write(body).await?;
-    writer.commit(delivery, TIMEOUT).await.map(drop)
+    writer.commit(delivery, STORE_TIMEOUT).await.map(drop)
 }
 
 /// The only entry of a message.
@@ -74,7 +74,7 @@ pub(crate) fn attempt(number: u32, is_final: bool) -> Arc<Attempt> {
 }
 
 pub(crate) async fn due(store: &Cassandra) -> Vec<MessageId> {
-    let listed = store.due(None, EVER, 1000).await.expect("a page");
+    let listed = store.due(None, END_OF_TIME, 1000).await.expect("a page");
     let message = |due: DueEntry| due.position.id.message;
     listed.into_iter().map(message).collect()
 }
@@ -251,13 +251,17 @@ async fn another_node_can_hold_an_entry_of_this_one() {
     let both = [&server.store, &other];
     let queued = queue(&server, noise(1000)).await;
     pass(&server, &[0, 61], &both).await;
-    let held = other.control(entry_of(queued), EntryState::Held, EVER);
+    let held = other.control(entry_of(queued), EntryState::Held, END_OF_TIME);
     held.await.expect("it is held");
     assert_eq!(due(&other).await, [], "it belongs to the first node");
     pass(&server, &[60, 60, 60], &both).await;
-    let listed = server.store.due(None, EVER, 9).await.expect("a page");
+    let listed = server
+        .store
+        .due(None, END_OF_TIME, 9)
+        .await
+        .expect("a page");
     assert_eq!(listed.len(), 1);
-    assert_eq!(listed[0].position.at, EVER);
+    assert_eq!(listed[0].position.at, END_OF_TIME);
 }
 
 #[tokio::test]
@@ -267,12 +271,16 @@ async fn a_node_that_has_never_seen_the_owner_of_an_entry_can_hold_it() {
     // Its first beat comes with its first message.
     let queued = queue(&server, noise(1000)).await;
     pass(&server, &[0], &[&server.store]).await;
-    let held = other.control(entry_of(queued), EntryState::Held, EVER);
+    let held = other.control(entry_of(queued), EntryState::Held, END_OF_TIME);
     held.await.expect("it is held");
     pass(&server, &[60, 60, 60], &[&server.store]).await;
-    let listed = server.store.due(None, EVER, 9).await.expect("a page");
+    let listed = server
+        .store
+        .due(None, END_OF_TIME, 9)
+        .await
+        .expect("a page");
     assert_eq!(listed.len(), 1);
-    assert_eq!(listed[0].position.at, EVER);
+    assert_eq!(listed[0].position.at, END_OF_TIME);
 }
 
 #[tokio::test]

@@ -63,7 +63,7 @@ pub(crate) fn session_builder(points: &[String]) -> SessionBuilder {
 
 /// Three replicas in each data center of the cluster, or as many as it has nodes.
 pub(crate) async fn replication() -> Replication {
-    const MOST: u32 = 3;
+    const MAX_REPLICAS: u32 = 3;
     let builder = session_builder(&contact_points());
     let session = builder.build().await.expect("a session");
     let mut centers = BTreeMap::<String, u32>::new();
@@ -71,7 +71,7 @@ pub(crate) async fn replication() -> Replication {
         let center = node.datacenter.clone().expect("a data center");
         *centers.entry(center).or_default() += 1;
     }
-    let replicas = |(center, nodes): (String, u32)| (center, nodes.min(MOST));
+    let replicas = |(center, nodes): (String, u32)| (center, nodes.min(MAX_REPLICAS));
     Replication(centers.into_iter().map(replicas).collect())
 }
 
@@ -81,8 +81,8 @@ pub(crate) struct Keyspace {
 }
 
 /// Keyspaces that exist and are not in use.
-static IDLE: Mutex<Vec<String>> = Mutex::new(Vec::new());
-static MADE: AtomicU32 = AtomicU32::new(0);
+static IDLE_KEYSPACES: Mutex<Vec<String>> = Mutex::new(Vec::new());
+static KEYSPACE_COUNT: AtomicU32 = AtomicU32::new(0);
 
 pub(crate) const TABLES: [&str; 26] = [
     "address",
@@ -125,7 +125,7 @@ fn version_row(key: &str, version: usize) -> String {
 
 impl Keyspace {
     pub(crate) async fn empty() -> Self {
-        let idle = IDLE.lock().pop();
+        let idle = IDLE_KEYSPACES.lock().pop();
         if let Some(name) = idle {
             let keyspace = Self { name };
             // Requests of the last test that are still under way arrive first.
@@ -137,7 +137,7 @@ impl Keyspace {
             name: format!(
                 "contract_{}_{}",
                 std::process::id(),
-                MADE.fetch_add(1, Ordering::SeqCst)
+                KEYSPACE_COUNT.fetch_add(1, Ordering::SeqCst)
             ),
         };
         let options = keyspace.options(Arc::new(OffsetClock::default()));
@@ -255,7 +255,7 @@ fn inverted(octets: Vec<u8>) -> Vec<u8> {
 impl Drop for Keyspace {
     fn drop(&mut self) {
         let name = std::mem::take(&mut self.name);
-        let mut idle = IDLE.lock();
+        let mut idle = IDLE_KEYSPACES.lock();
         idle.push(name);
     }
 }
@@ -284,7 +284,7 @@ pub(crate) async fn watch(clock: &OffsetClock, mut seconds: u64, nodes: &[&Cassa
     }
 }
 
-pub(crate) const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+pub(crate) const STORE_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
 pub(crate) fn new_account(name: &str) -> NewAccount {
     NewAccount::new(
@@ -364,7 +364,10 @@ pub(crate) async fn deliver(
         remote: None,
         owners: accounts.iter().map(owner).collect(),
     };
-    let stored = writer.commit(delivery, TIMEOUT).await.expect("a receipt");
+    let stored = writer
+        .commit(delivery, STORE_TIMEOUT)
+        .await
+        .expect("a receipt");
     stored.id()
 }
 

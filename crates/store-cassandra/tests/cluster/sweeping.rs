@@ -8,7 +8,7 @@ use cassmail_mail::MessageId;
 use cassmail_store::{Maildrops, Store};
 use cassmail_store_cassandra::Cassandra;
 
-use crate::support::{TIMEOUT, TestServer, noise, watch};
+use crate::support::{STORE_TIMEOUT, TestServer, noise, watch};
 
 /// The key of a record.
 type SpoolKey = (uuid::Uuid, i64, scylla::value::CqlTimeuuid);
@@ -76,7 +76,10 @@ async fn a_sweep_does_not_bring_back_what_was_removed() {
     server.store.list(accounts[0]).await.expect("a listing");
     server.store.settled().await;
     forget_rows(&server).await;
-    let removed = server.store.remove(accounts[0], vec![id], TIMEOUT).await;
+    let removed = server
+        .store
+        .remove(accounts[0], vec![id], STORE_TIMEOUT)
+        .await;
     assert_eq!(removed.expect("a receipt").count(), 1);
     server.store.settled().await;
     let store = successor(&server).await;

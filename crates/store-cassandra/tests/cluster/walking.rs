@@ -37,19 +37,19 @@ async fn a_scrub_does_not_read_the_content_of_bodies() {
 
 /// Deletes `rows` rows in each of `buckets` buckets; none of them ever existed.
 async fn delete_nothing(server: &TestServer, buckets: u64, rows: u64) {
-    const IN_A_BATCH: u64 = 500;
+    const MAX_DELETIONS_PER_BATCH: u64 = 500;
     let session = &server.keyspace.session().await;
     let delete = "DELETE FROM mbox WHERE uid = ? AND bucket = ? AND id = ?";
     let delete = &session.prepare(delete).await.expect("a statement");
     let id = |number: u64| CqlTimeuuid::from(Uuid::from_u64_pair(number << 32 | 0x1000, 1 << 63));
     let parts = (0..buckets).flat_map(|bucket| {
-        let firsts = (0..rows).step_by(usize::try_from(IN_A_BATCH).expect("fits"));
+        let firsts = (0..rows).step_by(usize::try_from(MAX_DELETIONS_PER_BATCH).expect("fits"));
         firsts.map(move |first| (bucket, first))
     });
     let deletions = parts.map(|(bucket, first)| async move {
         let mut batch = Batch::new(BatchType::Unlogged);
         let mut values = Vec::new();
-        for row in first..rows.min(first + IN_A_BATCH) {
+        for row in first..rows.min(first + MAX_DELETIONS_PER_BATCH) {
             batch.append_statement(delete.clone());
             values.push((Uuid::from_u64_pair(bucket, 7), id(bucket), id(row)));
         }
@@ -111,7 +111,7 @@ fn page_of(request: &[u8]) -> Option<usize> {
 }
 
 /// `page_size_fail_threshold`, as cassmail recommends it.
-const LARGEST_PAGE: usize = 5000;
+const MAX_PAGE_SIZE: usize = 5000;
 
 #[tokio::test]
 async fn no_read_of_a_healing_scrub_is_refused_by_the_guardrail_on_pages() {
@@ -143,7 +143,7 @@ async fn no_read_of_a_healing_scrub_is_refused_by_the_guardrail_on_pages() {
         pages.extend(page_of(&request.body));
     }
     assert!(pages.len() > 20, "{pages:?}");
-    assert!(pages.iter().all(|page| *page <= LARGEST_PAGE), "{pages:?}");
+    assert!(pages.iter().all(|page| *page <= MAX_PAGE_SIZE), "{pages:?}");
 }
 
 #[tokio::test]

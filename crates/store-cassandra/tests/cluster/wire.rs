@@ -52,16 +52,15 @@ const FAULTS: [RequestFault; 8] = [
     RequestFault::ServerError,
 ];
 
-/// By the clock of the store.
-const TIMEOUT: Timeout = Timeout(Duration::from_secs(10));
+/// Time limit of an operation, by the clock of the store.
+const STORE_TIMEOUT: Timeout = Timeout(Duration::from_secs(10));
 
 /// Longer than any time limit, in real time.
-const LATE: Duration = Duration::from_secs(4);
+const REQUEST_DELAY: Duration = Duration::from_secs(4);
 
-/// How long a broken connection may take to come back, in real time, and the pause between two
-/// attempts.
+/// How long a broken connection may take to come back, in real time.
 const RECONNECT_TIMEOUT: Duration = Duration::from_mins(1);
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 impl RequestFault {
     /// What a delivery returns if all of its writes fail like this.
@@ -85,7 +84,7 @@ impl RequestFault {
     fn reaction(self) -> RequestReaction {
         match self {
             Self::Drop => RequestReaction::drop_frame(),
-            Self::Delay => RequestReaction::delay(LATE),
+            Self::Delay => RequestReaction::delay(REQUEST_DELAY),
             Self::LoseAnswer => RequestReaction::noop(),
             Self::Break => RequestReaction::drop_connection(),
             Self::Unavailable => {
@@ -157,12 +156,12 @@ struct Faster(JoinHandle<()>);
 
 impl Faster {
     fn run(clock: &Arc<OffsetClock>, times: u32) -> Self {
-        const STEP: Duration = Duration::from_millis(10);
+        const TICK_INTERVAL: Duration = Duration::from_millis(10);
         let clock = Arc::clone(clock);
         Self(tokio::spawn(async move {
             loop {
                 let before = clock.real();
-                tokio::time::sleep(STEP).await;
+                tokio::time::sleep(TICK_INTERVAL).await;
                 let passed = clock.real().saturating_sub(before);
                 clock.advance(passed * (times - 1));
             }
@@ -191,7 +190,7 @@ async fn deliver(store: &Cassandra, id: MessageId, account: AccountId) -> StoreR
         remote: None,
         owners: vec![owner],
     };
-    writer.commit(delivery, TIMEOUT).await.map(drop)
+    writer.commit(delivery, STORE_TIMEOUT).await.map(drop)
 }
 
 /// A delivery and a listing meet the fault; afterwards the delivery is repeated.
@@ -223,7 +222,7 @@ async fn meet(fault: RequestFault, keyspace: &Keyspace, node: SocketAddr) {
     let until = clock.real() + RECONNECT_TIMEOUT;
     while let Err(error) = deliver(&store, ids[1], account).await {
         assert!(clock.real() < until, "{fault:?}: {error:?}");
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
     let listed = store.list(account).await.expect("a listing");
     let listed: Vec<_> = listed.into_iter().map(|entry| entry.id).collect();

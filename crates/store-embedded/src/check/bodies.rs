@@ -15,12 +15,12 @@ use crate::disk::Disk;
 use crate::index::{Space, go_on_while};
 use crate::rows::{MessageRow, message_key};
 use crate::segment::{
-    CHUNK, Chunk, Damage, Extent, Head, ReadError, StoreId, decode_piece, read_record,
+    CHUNK_SIZE, Chunk, Damage, Extent, Head, ReadError, StoreId, decode_piece, read_record,
 };
 use crate::shared::Shared;
 
 /// Rows that are read from the index at once.
-const ROWS: usize = 1000;
+const ROWS_PER_READ: usize = 1000;
 
 /// Verifies the messages up to `last`; messages that are delivered meanwhile have larger ids.
 pub(super) fn verify_all(
@@ -31,11 +31,11 @@ pub(super) fn verify_all(
 ) -> Result<(), OpenError> {
     let mut after = None;
     loop {
-        let mut rows = Vec::with_capacity(ROWS);
+        let mut rows = Vec::with_capacity(ROWS_PER_READ);
         let scanned =
             latest(shared)?.scan(Space::Message, &[], after.as_deref(), &mut |key, value| {
                 rows.push((key.to_vec(), value.to_vec()));
-                go_on_while(rows.len() < ROWS)
+                go_on_while(rows.len() < ROWS_PER_READ)
             });
         scanned.map_err(OpenError::other(CHECKING))?;
         let Some((key, _)) = rows.last() else {
@@ -125,6 +125,6 @@ fn read_piece(
         (false, _) => Chunk::parse(&payload).map(|_| Chunk::BODY_START),
     };
     start
-        .and_then(|start| decode_piece(&payload.slice(start..), CHUNK))
+        .and_then(|start| decode_piece(&payload.slice(start..), CHUNK_SIZE))
         .ok_or_else(|| Damage::new(extent.start(), "the record cannot be decoded").into())
 }

@@ -22,18 +22,18 @@ use crate::shared::Shared;
 
 /// Number of parts that the ids are divided into by their hashes. Of 1,000 million messages, a part
 /// has 250,000.
-const PARTS: usize = 1 << 12;
+const PART_COUNT: usize = 1 << 12;
 
 /// About this many messages have their owners counted in one walk, with some 50 bytes of memory
 /// each.
-const COUNTED: usize = 100_000;
+const MESSAGES_PER_WALK: usize = 100_000;
 
 /// Compares both counts and returns the newest message of the snapshot.
 pub(super) fn compare(
     shared: &Shared,
     checked: &mut CheckReport,
 ) -> Result<Option<MessageId>, OpenError> {
-    let mut sums = OwnerSums(vec![0; PARTS]);
+    let mut sums = OwnerSums(vec![0; PART_COUNT]);
     let mut live = LiveBytes::default();
     let mut messages = 0;
     let mut last = None;
@@ -60,7 +60,7 @@ pub(super) fn compare(
         _ => {}
     })?;
     live.report_rest(checked);
-    let at_once = COUNTED * PARTS / (messages + 1);
+    let at_once = MESSAGES_PER_WALK * PART_COUNT / (messages + 1);
     for parts in sums.uneven().chunks(at_once.max(1)) {
         if checked.has_room() {
             count_owners(shared, parts, checked)?;
@@ -97,7 +97,7 @@ impl OwnerSums {
 /// The part of an id, and its hash.
 fn part(id: MessageId) -> (usize, u64) {
     let hash = xxh3_64(&id.to_key());
-    let part = usize::try_from(hash % PARTS as u64);
+    let part = usize::try_from(hash % PART_COUNT as u64);
     (part.unwrap_or_default(), hash)
 }
 

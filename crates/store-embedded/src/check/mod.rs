@@ -29,7 +29,7 @@ pub struct CheckReport {
     pub octets: u64,
     /// The number of listings in maildrops.
     pub listed: u64,
-    /// The faults that were found, at most [`CheckReport::MOST_FAULTS`]; empty if the store is OK.
+    /// The faults that were found, at most [`CheckReport::MAX_FAULTS`]; empty if the store is OK.
     pub faults: Vec<CheckFault>,
     /// The number of faults beyond those, at least.
     pub further_faults: usize,
@@ -37,7 +37,7 @@ pub struct CheckReport {
 
 impl CheckReport {
     /// More faults are only counted, since a lost disk can damage millions of messages.
-    pub const MOST_FAULTS: usize = 1000;
+    pub const MAX_FAULTS: usize = 1000;
 
     fn report(&mut self, fault: CheckFault) {
         if self.has_room() {
@@ -48,7 +48,7 @@ impl CheckReport {
     }
 
     fn has_room(&self) -> bool {
-        self.faults.len() < Self::MOST_FAULTS
+        self.faults.len() < Self::MAX_FAULTS
     }
 }
 
@@ -302,7 +302,7 @@ mod tests {
         test.deliver(b"Subject: hello\r\n\r\n").await;
         let alice = test.account;
         let spoiling = test.store.shared.change("spoil", 0, move |group| {
-            for number in 0..CheckReport::MOST_FAULTS + 50 {
+            for number in 0..CheckReport::MAX_FAULTS + 50 {
                 let mut id = [0; 16];
                 id[..8].copy_from_slice(&number.to_be_bytes());
                 let key = maildrop_key(alice, MessageId::from_key(id));
@@ -312,7 +312,7 @@ mod tests {
         });
         spoiling.await.unwrap();
         let checked = test.store.check().await.unwrap();
-        assert_eq!(checked.faults.len(), CheckReport::MOST_FAULTS);
+        assert_eq!(checked.faults.len(), CheckReport::MAX_FAULTS);
         assert_eq!(checked.further_faults, 50);
     }
 }

@@ -20,7 +20,7 @@ use crate::rows::listed_id;
 use crate::shared::Shared;
 
 /// Rows that are read from the index at once.
-const ROWS: usize = 1000;
+const ROWS_PER_READ: usize = 1000;
 
 /// Compares all rows of the queue.
 pub(super) fn compare(shared: &Shared, checked: &mut CheckReport) -> Result<(), OpenError> {
@@ -28,10 +28,10 @@ pub(super) fn compare(shared: &Shared, checked: &mut CheckReport) -> Result<(), 
         let mut after: Option<Vec<u8>> = None;
         loop {
             let snapshot = latest(shared)?;
-            let mut rows = Vec::with_capacity(ROWS);
+            let mut rows = Vec::with_capacity(ROWS_PER_READ);
             let scanned = snapshot.scan(space, &[], after.as_deref(), &mut |key, value| {
                 rows.push((key.to_vec(), value.to_vec()));
-                go_on_while(rows.len() < ROWS)
+                go_on_while(rows.len() < ROWS_PER_READ)
             });
             scanned.map_err(OpenError::other(CHECKING))?;
             let Some((last, _)) = rows.last() else { break };

@@ -13,7 +13,7 @@ use super::{Disk, SegmentFile, SegmentNumber};
 use crate::index::SimulatedJournal;
 
 /// The page size in bytes. Small, so that histories of small mail have torn pages too.
-const PAGE: usize = 128;
+const PAGE_SIZE: usize = 128;
 
 /// The state that the disk and the index of one simulated machine share.
 #[derive(Debug, Clone)]
@@ -188,8 +188,8 @@ impl SimulatedContents {
         for (offset, bytes) in self.unsynced.drain(..) {
             let tear = random.between(0, bytes.len());
             let odds = random.between(1, 4);
-            for (number, page) in bytes.chunks(PAGE).enumerate() {
-                let at = number.wrapping_mul(PAGE);
+            for (number, page) in bytes.chunks(PAGE_SIZE).enumerate() {
+                let at = number.wrapping_mul(PAGE_SIZE);
                 if !random.once_in(odds) {
                     continue;
                 }

@@ -12,7 +12,7 @@ use cassmail_store::{
 
 use super::ledger::{Certainty, Ledger, Place};
 use super::machine::{
-    SEGMENT, SimulatedMachine, TIMEOUT, Verb, address, attempt, delivery, drive, submit,
+    SEGMENT_SIZE, STORE_TIMEOUT, SimulatedMachine, Verb, address, attempt, delivery, drive, submit,
 };
 use crate::disk::DiskFault;
 
@@ -20,7 +20,7 @@ use crate::disk::DiskFault;
 const RESIDENTS: [&str; 3] = ["alice", "bob", "carol"];
 
 /// Number of starts in a history.
-const LIVES: usize = 5;
+const STARTS_PER_HISTORY: usize = 5;
 
 /// Totals over all histories.
 #[derive(Debug, Default)]
@@ -94,7 +94,7 @@ impl History {
     /// Runs the history with this seed.
     pub(super) fn run(seed: u64) -> HistoryTotals {
         let mut history = Self::new(seed);
-        for _ in 0..LIVES {
+        for _ in 0..STARTS_PER_HISTORY {
             history.live();
         }
         history.machine.maintain();
@@ -166,7 +166,7 @@ impl History {
         };
         self.machine.world.set_fault(fault);
         let is_tight = self.random.once_in(6);
-        self.machine.world.state().capacity = is_tight.then_some(8 * SEGMENT);
+        self.machine.world.state().capacity = is_tight.then_some(8 * SEGMENT_SIZE);
         for _ in 0..self.random.between(3, 14) {
             self.step();
         }
@@ -236,7 +236,7 @@ impl History {
         // Other programs may have filled the disk, except for the reserved space.
         let is_full = self.random.once_in(3);
         let mut state = self.machine.world.state();
-        state.capacity = is_full.then_some(state.used() + SEGMENT);
+        state.capacity = is_full.then_some(state.used() + SEGMENT_SIZE);
     }
 
     /// Opens the store, though power may be lost repeatedly meanwhile, and the disk may be full.
@@ -406,7 +406,7 @@ impl History {
         }
         for (account, ids) in removals {
             verbs.push(Box::pin(async move {
-                let removed = store.remove(account, ids.clone(), TIMEOUT).await;
+                let removed = store.remove(account, ids.clone(), STORE_TIMEOUT).await;
                 CompletedOperation::Removed(account, ids, removed.map(drop))
             }));
         }
@@ -465,7 +465,7 @@ impl History {
             }
             let places = self.places();
             let store = self.machine.store();
-            let commit = writer.commit(delivery(id, places.clone()), TIMEOUT);
+            let commit = writer.commit(delivery(id, places.clone()), STORE_TIMEOUT);
             let done = drive(store, commit).map(|stored| stored.id());
             self.note(CompletedOperation::Delivered(id, places, body, done));
         }

@@ -26,10 +26,10 @@ use crate::testing::{REMOTE, remote_delivery};
 use crate::writer::{MoreWork, SimulatedSync};
 use crate::{Codec, Embedded, OpenError, Options};
 
-pub(super) const SEGMENT: u64 = 6 * 1024;
-const CHUNK: usize = 1024;
+pub(super) const SEGMENT_SIZE: u64 = 6 * 1024;
+const CHUNK_SIZE: usize = 1024;
 const STORE: StoreId = StoreId([5; 16]);
-pub(super) const TIMEOUT: Timeout = Timeout(Duration::from_secs(1));
+pub(super) const STORE_TIMEOUT: Timeout = Timeout(Duration::from_secs(1));
 
 pub(super) struct SimulatedMachine {
     pub(super) world: World,
@@ -67,11 +67,11 @@ impl SimulatedMachine {
             parallel_sync: Box::new(SimulatedSync::default()),
             ballast: None,
             lock: None,
-            chunk: CHUNK,
+            chunk: CHUNK_SIZE,
         };
         let options = Options {
-            segment_size: SEGMENT,
-            low_water: 2 * SEGMENT,
+            segment_size: SEGMENT_SIZE,
+            low_water: 2 * SEGMENT_SIZE,
             cleaning_step: 2000,
             codec: Codec::Lz4,
             ..Options::small("")
@@ -134,7 +134,7 @@ impl SimulatedMachine {
 
     pub(super) fn remove(&self, account: AccountId, ids: &[MessageId]) -> StoreResult<()> {
         let store = self.store();
-        let removed = drive(store, store.remove(account, ids.to_vec(), TIMEOUT));
+        let removed = drive(store, store.remove(account, ids.to_vec(), STORE_TIMEOUT));
         removed.map(drop)
     }
 
@@ -235,7 +235,7 @@ pub(super) async fn submit(
     for piece in body.chunks(700) {
         writer.write(Bytes::copy_from_slice(piece)).await?;
     }
-    let stored = writer.commit(delivery(id, places), TIMEOUT).await?;
+    let stored = writer.commit(delivery(id, places), STORE_TIMEOUT).await?;
     Ok(stored.id())
 }
 

@@ -19,7 +19,7 @@ use cassmail_mail::Random;
 
 use crate::check;
 use crate::disk::DiskFault;
-use crate::segment::PREAMBLE;
+use crate::segment::PREAMBLE_SIZE;
 use crate::testing::ObservedDisk;
 use crate::writer::MoreWork;
 use history::{History, HistoryTotals};
@@ -169,7 +169,7 @@ fn a_bit_that_flips_anywhere_in_a_body_is_reported() {
     let segments = machine.lengths();
     let mut flipped = 0;
     for (segment, length) in segments {
-        for at in (PREAMBLE as u64..length).step_by(3) {
+        for at in (PREAMBLE_SIZE as u64..length).step_by(3) {
             let bit = u32::try_from(at % 8).unwrap_or_default();
             machine.world.flip(segment, at, bit);
             machine.open().expect("the index is whole");
@@ -197,7 +197,7 @@ fn after_an_idle_step_damage_to_the_last_message_is_reported() {
     machine.maintain();
     machine.store().abandon();
     let (segment, _) = machine.lengths()[0];
-    machine.world.flip(segment, PREAMBLE as u64 + 200, 3);
+    machine.world.flip(segment, PREAMBLE_SIZE as u64 + 200, 3);
     machine.open().expect("it opens");
     assert_eq!(machine.ids(alice), [id]);
     assert!(!machine.check().faults.is_empty());
@@ -208,7 +208,7 @@ fn a_full_disk_refuses_messages_until_space_is_free() {
     let mut machine = SimulatedMachine::new(6);
     machine.open().expect("a new store opens");
     let alice = machine.create_account("alice");
-    machine.world.state().capacity = Some(10 * machine::SEGMENT);
+    machine.world.state().capacity = Some(10 * machine::SEGMENT_SIZE);
     let mut refused = 0;
     for n in 0..200_u8 {
         match machine.deliver(&[alice], &noise(700, n)) {
@@ -243,7 +243,7 @@ fn a_message_that_was_removed_and_delivered_again_at_once_survives() {
     let store = machine.store();
     let submit = || machine::submit(store, id, vec![alice], noise(300, 1));
     let before = machine::submit(store, other, vec![alice], noise(600, 2));
-    let remove = cassmail_store::Maildrops::remove(store, alice, vec![id], machine::TIMEOUT);
+    let remove = cassmail_store::Maildrops::remove(store, alice, vec![id], machine::STORE_TIMEOUT);
     let (before, first, removed, second) = machine::drive(store, async {
         tokio::join!(before, submit(), remove, submit())
     });
@@ -326,7 +326,7 @@ fn a_segment_is_not_sealed_while_a_slow_message_is_received() {
         machine::drive(store, writer.write(piece)).expect("free disk space");
         machine.maintain();
     }
-    let commit = writer.commit(machine::delivery(id, vec![alice]), machine::TIMEOUT);
+    let commit = writer.commit(machine::delivery(id, vec![alice]), machine::STORE_TIMEOUT);
     let stored = machine::drive(store, commit).expect("a receipt");
     assert_eq!(stored.id(), id);
     assert_eq!(machine.segments(), 1);

@@ -28,17 +28,17 @@ const MIB: u64 = 1024 * 1024;
 
 /// Bytes of written rows that are not in tables yet. A larger limit needs more memory and makes
 /// opening after a crash slower; a smaller one creates more tables.
-const MEMTABLE: u64 = 4 * MIB;
+const MAX_MEMTABLE_SIZE: u64 = 4 * MIB;
 
 /// Number of sealed memtables that may wait for fjall's worker. At four, fjall blocks the writer
 /// until the worker has finished its merge.
-const MOST_SEALED: usize = 2;
+const MAX_SEALED_MEMTABLES: usize = 2;
 
 /// Limits the size of the journals; the smallest value that fjall accepts. fjall begins a new
 /// journal after 64 MB, whatever the memtable: opening after a crash reads up to that size, with
 /// some 0.2 s of processor time for each 10 MiB. After an orderly end there is nothing to read, see
 /// [`FjallIndex::flush`].
-const JOURNALS: u64 = 64 * MIB;
+const MAX_JOURNALS_SIZE: u64 = 64 * MIB;
 
 pub(crate) struct FjallIndex {
     rows: Rows,
@@ -74,7 +74,7 @@ impl FjallIndex {
         journal::recover(folder).map_err(|error| IndexError::new("open", error))?;
         let database = builder
             .max_cached_files(Some(64))
-            .max_journaling_size(JOURNALS)
+            .max_journaling_size(MAX_JOURNALS_SIZE)
             .manual_journal_persist(true)
             .worker_threads(1)
             .open()
@@ -103,10 +103,10 @@ impl FjallIndex {
     /// waits for them.
     fn tend_memtables(&self) -> fjall::Result<()> {
         let keyspace = &self.rows.keyspace;
-        if keyspace.tree.active_memtable().size() > MEMTABLE {
+        if keyspace.tree.active_memtable().size() > MAX_MEMTABLE_SIZE {
             keyspace.rotate_memtable()?;
         }
-        if keyspace.sealed_memtable_count() > MOST_SEALED {
+        if keyspace.sealed_memtable_count() > MAX_SEALED_MEMTABLES {
             self.write_tables()?;
         }
         Ok(())
@@ -148,7 +148,7 @@ impl FjallIndex {
 fn options() -> KeyspaceCreateOptions {
     const IN_PARTS: [bool; 2] = [false, true];
     KeyspaceCreateOptions::default()
-        .max_memtable_size(MEMTABLE)
+        .max_memtable_size(MAX_MEMTABLE_SIZE)
         .filter_block_partitioning_policy(PartitioningPolicy::new(IN_PARTS))
         .index_block_partitioning_policy(PartitioningPolicy::new(IN_PARTS))
 }
@@ -307,7 +307,7 @@ mod tests {
 
     use super::*;
 
-    const CACHE: u64 = MIB;
+    const CACHE_SIZE: u64 = MIB;
 
     fn row(number: u32) -> RowChange {
         let key = (Space::Message, number.to_be_bytes().to_vec());
@@ -337,7 +337,7 @@ mod tests {
     fn after_a_flush_the_next_opening_reads_no_journal() {
         let folder = tempfile::tempdir().unwrap();
         for life in 1..=3_u32 {
-            let index = FjallIndex::open(folder.path(), CACHE).unwrap();
+            let index = FjallIndex::open(folder.path(), CACHE_SIZE).unwrap();
             assert_eq!(count(&index), 50 * (life as usize - 1));
             for number in 0..50 {
                 index.apply(vec![row(1000 * life + number)]).unwrap();
@@ -352,14 +352,14 @@ mod tests {
     #[test]
     fn batches_applied_after_a_flush_stay_in_the_journal() {
         let folder = tempfile::tempdir().unwrap();
-        let index = FjallIndex::open(folder.path(), CACHE).unwrap();
+        let index = FjallIndex::open(folder.path(), CACHE_SIZE).unwrap();
         index.apply(vec![row(1)]).unwrap();
         index.flush();
         index.apply(vec![row(2)]).unwrap();
         index.sync().unwrap();
         Box::new(index).close();
         assert!(journal_length(folder.path()) > 0);
-        let index = FjallIndex::open(folder.path(), CACHE).unwrap();
+        let index = FjallIndex::open(folder.path(), CACHE_SIZE).unwrap();
         assert_eq!(count(&index), 2);
     }
 
@@ -368,7 +368,7 @@ mod tests {
     fn a_walk_shows_its_snapshot_and_keeps_no_later_writes_in_memory() {
         const BATCHES: u32 = 100;
         let folder = tempfile::tempdir().unwrap();
-        let index = FjallIndex::open(folder.path(), CACHE).unwrap();
+        let index = FjallIndex::open(folder.path(), CACHE_SIZE).unwrap();
         let write = |batch: u32| {
             let rows = (0..2000).map(|number| row(2000 * batch + number));
             index.apply(rows.collect()).unwrap();
@@ -382,7 +382,7 @@ mod tests {
             index.flush();
         }
         let kept = index.rows.keyspace.tree.version_memtable_size_sum();
-        assert!(kept < 2 * MEMTABLE, "{kept} octets are in memory");
+        assert!(kept < 2 * MAX_MEMTABLE_SIZE, "{kept} octets are in memory");
         let rows: Vec<_> = walk.map(|row| row.unwrap().0).collect();
         assert_eq!(rows, (1..2000).map(|n| row(n).0).collect::<Vec<_>>());
     }
@@ -397,12 +397,12 @@ mod tests {
     #[test]
     fn a_lookup_reads_a_few_blocks_for_any_number_of_rows() {
         const ROWS: u32 = 300_000;
-        const LOOKS: u32 = 1000;
+        const LOOKUPS: u32 = 1000;
         /// Bytes read from all tables that may have the row: part of the filter, part of the index,
         /// the rows.
-        const MOST: u64 = 32 * 1024;
+        const MAX_READ_SIZE: u64 = 32 * 1024;
         let folder = tempfile::tempdir().unwrap();
-        let index = FjallIndex::open(folder.path(), CACHE).unwrap();
+        let index = FjallIndex::open(folder.path(), CACHE_SIZE).unwrap();
         // Out of order, so that tables have to be merged.
         let rows: Vec<u32> = (0..ROWS).map(|row| row * 7919 % ROWS).collect();
         for rows in rows.chunks(1000) {
@@ -412,14 +412,14 @@ mod tests {
         }
         index.flush();
         let before = read_so_far();
-        for look in 0..LOOKS {
+        for look in 0..LOOKUPS {
             let number = look.wrapping_mul(2_654_435_761) % ROWS;
             let (key, value) = row(number);
             let found = index.snapshot().get(key.0, &key.1).unwrap();
             assert_eq!(found, value, "{number}");
         }
-        let each = (read_so_far() - before) / u64::from(LOOKS);
-        assert!(each <= MOST, "a look reads {each} octets");
+        let each = (read_so_far() - before) / u64::from(LOOKUPS);
+        assert!(each <= MAX_READ_SIZE, "a look reads {each} octets");
     }
 
     /// Merges that start and then wait while the test holds the write lock.
@@ -452,7 +452,7 @@ mod tests {
     /// the worker reads and writes, and the worker waited for itself.
     #[test]
     fn small_batches_during_a_long_merge_neither_pile_up_nor_block_the_worker() {
-        const LONG_ENOUGH: Duration = Duration::from_mins(2);
+        const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
         let folder = tempfile::tempdir().unwrap();
         let (begun, merge_began) = sync_channel(1);
         let held = Arc::new(RwLock::new(()));
@@ -472,11 +472,14 @@ mod tests {
             index.apply(vec![large_row(table), large_row(999)]).unwrap();
             index.flush();
         }
-        merge_began.recv_timeout(LONG_ENOUGH).unwrap();
+        merge_began.recv_timeout(WAIT_TIMEOUT).unwrap();
         for number in 0..10_000 {
             index.apply(vec![large_row(number)]).unwrap();
             let waiting = index.rows.keyspace.tree.version_memtable_size_sum();
-            assert!(waiting < 8 * MEMTABLE, "{waiting} after {number} batches");
+            assert!(
+                waiting < 8 * MAX_MEMTABLE_SIZE,
+                "{waiting} after {number} batches"
+            );
         }
         drop(hold);
         for number in 0..10_000 {
@@ -489,7 +492,7 @@ mod tests {
             done.send(()).unwrap();
         });
         is_done
-            .recv_timeout(LONG_ENOUGH)
+            .recv_timeout(WAIT_TIMEOUT)
             .expect("the worker is blocked");
         assert_eq!(journal_length(folder.path()), 0);
     }

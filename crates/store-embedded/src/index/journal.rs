@@ -249,13 +249,13 @@ impl<R: Read> CountingReader<'_, R> {
 
 /// Counts the batches that end in the rest of a journal, and returns whether the rest has any data.
 fn look_behind(reader: &mut impl Read) -> io::Result<(usize, bool)> {
-    const STEP: u64 = 1024 * 1024;
-    const LENGTH: usize = 1 + 8 + TITLE.len();
+    const READ_SIZE: u64 = 1024 * 1024;
+    const END_MARKER_SIZE: usize = 1 + 8 + TITLE.len();
     let mut octets = Vec::new();
     let (mut ends, mut has_rest) = (0, false);
     loop {
         let before = octets.len();
-        reader.by_ref().take(STEP).read_to_end(&mut octets)?;
+        reader.by_ref().take(READ_SIZE).read_to_end(&mut octets)?;
         if octets.len() == before {
             return Ok((ends, has_rest));
         }
@@ -265,15 +265,17 @@ fn look_behind(reader: &mut impl Read) -> io::Result<(usize, bool)> {
             .filter(is_end)
             .count();
         // An end that crosses the border of two steps is found once: its title must be complete.
-        let kept = octets.len().min(LENGTH - 1);
+        let kept = octets.len().min(END_MARKER_SIZE - 1);
         octets.drain(..octets.len() - kept);
     }
 }
 
 /// Compares whole pages: after a crash, a journal ends with up to 64 MiB of zeros.
 fn is_all_zeros(octets: &[u8]) -> bool {
-    const PAGE: &[u8] = &[0; 4096];
-    octets.chunks(PAGE.len()).all(|part| PAGE.starts_with(part))
+    const ZERO_PAGE: &[u8] = &[0; 4096];
+    octets
+        .chunks(ZERO_PAGE.len())
+        .all(|part| ZERO_PAGE.starts_with(part))
 }
 
 #[cfg(test)]

@@ -33,7 +33,7 @@ const READ: Verb = "read the queue entry";
 const RECORD: Verb = "record the attempt";
 
 /// Bytes that a change of an entry counts for in the write queue.
-const OCTETS: usize = 1024;
+const QUEUED_CHANGE_SIZE: usize = 1024;
 
 impl Queue for Embedded {
     fn due(
@@ -70,11 +70,14 @@ impl Queue for Embedded {
             Ok(())
         };
         // The connections to other servers end their attempts one by one; they can share a sync.
-        Box::pin(self.shared.change_with(Urgency::Soon, RECORD, OCTETS, step))
+        Box::pin(
+            self.shared
+                .change_with(Urgency::Soon, RECORD, QUEUED_CHANGE_SIZE, step),
+        )
     }
 
     fn postpone(&self, entries: Vec<DueEntry>) -> StoreFuture<'_, ()> {
-        let size = entries.len().saturating_mul(OCTETS);
+        let size = entries.len().saturating_mul(QUEUED_CHANGE_SIZE);
         let step = move |group: &mut Group<'_>| {
             for DueEntry { position, hint } in entries {
                 change_entry(group, position.id, |entry| {
@@ -91,7 +94,10 @@ impl Queue for Embedded {
             let change = |entry: &mut QueueEntry| (entry.state, entry.due) = (state, due);
             change_entry(group, id, change)?.ok_or(StepError::MISSING)
         };
-        Box::pin(self.shared.change("change the queue entry", OCTETS, step))
+        Box::pin(
+            self.shared
+                .change("change the queue entry", QUEUED_CHANGE_SIZE, step),
+        )
     }
 }
 

@@ -7,7 +7,7 @@ const PLAIN: u8 = 0;
 const LZ4: u8 = 1;
 
 /// Bytes before a piece: its codec and its length.
-pub(crate) const PIECE_HEADER: usize = 5;
+pub(crate) const PIECE_HEADER_SIZE: usize = 5;
 
 /// An encoded piece.
 #[derive(Debug, Clone, Copy)]
@@ -21,7 +21,7 @@ struct Piece<'a> {
 pub(crate) fn encode_piece(out: &mut Vec<u8>, plain: &[u8], codec: Codec) {
     let start = out.len();
     let length = u32::try_from(plain.len()).unwrap_or(u32::MAX);
-    out.reserve(PIECE_HEADER.saturating_add(plain.len()));
+    out.reserve(PIECE_HEADER_SIZE.saturating_add(plain.len()));
     out.push(LZ4);
     out.extend_from_slice(&length.to_be_bytes());
     if codec == Codec::Lz4 && compress(out, plain) {
@@ -71,7 +71,7 @@ pub(crate) fn decode_piece(bytes: &bytes::Bytes, most: usize) -> Option<bytes::B
         return None;
     }
     match piece.codec {
-        PLAIN if piece.bytes.len() == piece.length => Some(bytes.slice(PIECE_HEADER..)),
+        PLAIN if piece.bytes.len() == piece.length => Some(bytes.slice(PIECE_HEADER_SIZE..)),
         LZ4 => {
             let plain = lz4_flex::block::decompress(piece.bytes, piece.length).ok()?;
             (plain.len() == piece.length).then(|| plain.into())

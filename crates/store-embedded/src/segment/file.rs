@@ -5,7 +5,7 @@ use std::io;
 use bytes::Bytes;
 
 use super::record::MAGIC;
-use super::{Damage, Extent, HEADER, Header, PREAMBLE, Position, StoreId, preamble};
+use super::{Damage, Extent, HEADER_SIZE, Header, PREAMBLE_SIZE, Position, StoreId, preamble};
 use crate::decode::octets;
 use crate::disk::SegmentFile;
 
@@ -61,9 +61,9 @@ pub(crate) fn read_cached_record(
 /// No record is longer than a chunk, or a head with very many owners. The length comes from the
 /// index, which may be damaged, so memory is allocated only up to this limit.
 fn room_for(at: Extent) -> Result<Vec<u8>, ReadError> {
-    const MOST: usize = 256 * 1024 * 1024;
+    const MAX_RECORD_SIZE: usize = 256 * 1024 * 1024;
     let length = usize::try_from(at.length).ok();
-    match length.filter(|length| (HEADER..=MOST).contains(length)) {
+    match length.filter(|length| (HEADER_SIZE..=MAX_RECORD_SIZE).contains(length)) {
         Some(length) => Ok(vec![0; length]),
         None => Err(Damage::new(at.start(), "invalid length of a record").into()),
     }
@@ -72,13 +72,13 @@ fn room_for(at: Extent) -> Result<Vec<u8>, ReadError> {
 fn verify(bytes: Vec<u8>, store: StoreId, at: Extent) -> Result<(Header, Bytes), ReadError> {
     let start = at.start();
     let damage = |what| Damage::new(start, what);
-    let header = bytes.first_chunk::<HEADER>();
+    let header = bytes.first_chunk::<HEADER_SIZE>();
     let header = header.ok_or_else(|| damage("the record is shorter than its header"))?;
     let header = Header::parse(header, store, start)?;
     if header.length() != at.length {
         return Err(damage("the record has a different length").into());
     }
-    let payload = Bytes::from(bytes).slice(HEADER..);
+    let payload = Bytes::from(bytes).slice(HEADER_SIZE..);
     header.verify(&payload, start)?;
     Ok((header, payload))
 }
@@ -89,7 +89,7 @@ pub(crate) fn read_header(
     store: StoreId,
     at: Position,
 ) -> Result<Header, ReadError> {
-    let mut bytes = [0; HEADER];
+    let mut bytes = [0; HEADER_SIZE];
     file.read_at(&mut bytes, at.offset)
         .map_err(|error| ReadError::of(at, error))?;
     Ok(Header::parse(&bytes, store, at)?)
@@ -103,11 +103,11 @@ pub(crate) fn next_header(
     from: Position,
     end: u64,
 ) -> io::Result<Option<(Position, Header)>> {
-    const STEP: u64 = 1024 * 1024;
-    let header = octets(HEADER);
+    const READ_SIZE: u64 = 1024 * 1024;
+    let header = octets(HEADER_SIZE);
     let mut at = from;
     while at.offset.saturating_add(header) <= end {
-        let length = STEP.saturating_add(header).min(end - at.offset);
+        let length = READ_SIZE.saturating_add(header).min(end - at.offset);
         let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
         file.read_at(&mut bytes, at.offset)?;
         for found in memchr::memmem::find_iter(&bytes, &MAGIC) {
@@ -121,14 +121,14 @@ pub(crate) fn next_header(
                 return Ok(Some((place, header)));
             }
         }
-        at.offset = at.offset.saturating_add(STEP);
+        at.offset = at.offset.saturating_add(READ_SIZE);
     }
     Ok(None)
 }
 
 /// The id of the store that a segment belongs to; damage if the file is not this segment.
 pub(crate) fn read_preamble(file: &dyn SegmentFile, at: Position) -> Result<StoreId, ReadError> {
-    let mut bytes = [0; PREAMBLE];
+    let mut bytes = [0; PREAMBLE_SIZE];
     file.read_at(&mut bytes, 0)
         .map_err(|error| ReadError::of(at, error))?;
     let id = bytes.get(32..48).and_then(|id| id.try_into().ok());

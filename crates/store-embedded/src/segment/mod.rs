@@ -9,18 +9,19 @@ mod record;
 
 use std::fmt;
 
-pub(crate) use body::{PIECE_HEADER, decode_piece, encode_piece};
+pub(crate) use body::{PIECE_HEADER_SIZE, decode_piece, encode_piece};
 pub(crate) use file::{
     ReadError, next_header, read_cached_record, read_header, read_preamble, read_record,
 };
 pub(crate) use record::{
-    Chunk, HEADER, Head, Header, Kind, PREAMBLE, Record, optional, parse_optional, preamble,
+    Chunk, HEADER_SIZE, Head, Header, Kind, PREAMBLE_SIZE, Record, optional, parse_optional,
+    preamble,
 };
 
 use crate::disk::SegmentNumber;
 
 /// Bytes in a chunk of a large message, before it is encoded; a small message is one record.
-pub(crate) const CHUNK: usize = 128 * 1024;
+pub(crate) const CHUNK_SIZE: usize = 128 * 1024;
 
 /// The id of a store: random, created with the store, part of every checksum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

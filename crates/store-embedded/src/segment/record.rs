@@ -23,10 +23,10 @@ use super::{Damage, Position, StoreId};
 use crate::decode::{Decoder, octets, put_text, put_varint};
 
 /// Bytes in a record's header.
-pub(crate) const HEADER: usize = 44;
+pub(crate) const HEADER_SIZE: usize = 44;
 
 /// Bytes in a segment's preamble.
-pub(crate) const PREAMBLE: usize = 64;
+pub(crate) const PREAMBLE_SIZE: usize = 64;
 
 pub(super) const MAGIC: [u8; 4] = *b"CmR1";
 const PREAMBLE_TITLE: [u8; 32] = *b"cassmail segment, format 1......";
@@ -68,7 +68,7 @@ impl Record {
 
     /// The length on disk.
     pub(crate) fn length(&self) -> u64 {
-        octets(HEADER.saturating_add(self.payload.len()))
+        octets(HEADER_SIZE.saturating_add(self.payload.len()))
     }
 
     /// Writes the record as it is stored at this place.
@@ -86,7 +86,7 @@ impl Record {
 
 impl Header {
     fn encode(&self, store: StoreId, at: Position) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(HEADER);
+        let mut bytes = Vec::with_capacity(HEADER_SIZE);
         bytes.extend_from_slice(&MAGIC);
         let kind = match self.kind {
             Kind::Head => 1,
@@ -102,7 +102,7 @@ impl Header {
     }
 
     pub(crate) fn parse(
-        bytes: &[u8; HEADER],
+        bytes: &[u8; HEADER_SIZE],
         store: StoreId,
         at: Position,
     ) -> Result<Self, Damage> {
@@ -115,7 +115,7 @@ impl Header {
         }
     }
 
-    fn fields(bytes: &[u8; HEADER]) -> Option<Self> {
+    fn fields(bytes: &[u8; HEADER_SIZE]) -> Option<Self> {
         let mut decoder = Decoder(bytes);
         if decoder.array()? != MAGIC {
             return None;
@@ -135,7 +135,7 @@ impl Header {
 
     /// The length on disk.
     pub(crate) fn length(&self) -> u64 {
-        u64::from(self.payload).saturating_add(octets(HEADER))
+        u64::from(self.payload).saturating_add(octets(HEADER_SIZE))
     }
 
     pub(crate) fn verify(&self, payload: &[u8], at: Position) -> Result<(), Damage> {
@@ -149,7 +149,7 @@ impl Header {
 
 /// A checksum of these bytes together with their place, so that they do not verify anywhere else.
 fn seal(bytes: &[u8], store: StoreId, at: Position) -> u64 {
-    let mut bound = Vec::with_capacity(HEADER.saturating_add(32));
+    let mut bound = Vec::with_capacity(HEADER_SIZE.saturating_add(32));
     bound.extend_from_slice(bytes);
     bound.extend_from_slice(&store.0);
     bound.extend_from_slice(&at.segment.0.to_be_bytes());
@@ -185,9 +185,9 @@ pub(crate) struct Head {
 impl Head {
     /// The beginning of a head's payload, with room for `rest` more bytes.
     pub(crate) fn encode(&self, rest: usize) -> Vec<u8> {
-        /// The fields of a message with one owner need less.
-        const FIELDS: usize = 256;
-        let mut bytes = Vec::with_capacity(rest.saturating_add(FIELDS));
+        /// Initial buffer size in bytes: the fields of a message with one owner need less.
+        const FIELDS_CAPACITY: usize = 256;
+        let mut bytes = Vec::with_capacity(rest.saturating_add(FIELDS_CAPACITY));
         bytes.extend_from_slice(&[0; 4]);
         for number in [
             self.attempt,
@@ -270,11 +270,11 @@ impl Head {
 /// The text of a value, empty for none.
 pub(crate) fn optional(value: Option<&impl fmt::Display>) -> String {
     /// Most addresses are shorter, so that their text is not moved while it grows.
-    const USUAL: usize = 64;
+    const ADDRESS_CAPACITY: usize = 64;
     let Some(value) = value else {
         return String::new();
     };
-    let mut text = String::with_capacity(USUAL);
+    let mut text = String::with_capacity(ADDRESS_CAPACITY);
     // Writing to a string cannot fail.
     let _ = write!(text, "{value}");
     text

@@ -24,17 +24,18 @@ use crate::decode::{Decoder, octets};
 const BLOCK: [u8; 4] = *b"ctb1";
 const END: [u8; 8] = *b"ctraces1";
 
-const PREAMBLE: usize = 16;
-const IN_TABLE: usize = 44;
-const PAIR: usize = 8;
-const AT_END: usize = 56;
+/// Sizes of the fixed parts of a file, in bytes.
+const PREAMBLE_SIZE: usize = 16;
+const TABLE_ROW_SIZE: usize = 44;
+const PAIR_SIZE: usize = 8;
+const TRAILER_SIZE: usize = 56;
 
 /// Bytes in a block, at most. A block has one page, of which a few events may be large: a thousand
 /// recipients take 100 KiB.
-const LARGEST_BLOCK: usize = 4 * 1024 * 1024;
+const MAX_BLOCK_SIZE: usize = 4 * 1024 * 1024;
 
 /// Pairs that are read at once when the search is close: one page of the disk.
-const NEAR: u32 = 512;
+const PAIRS_PER_READ: u32 = 512;
 
 /// The place of a block, and the events between which it lies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,10 +85,10 @@ pub(super) fn open(path: &Path) -> io::Result<TraceFile> {
 
 fn read_end(file: &File) -> io::Result<Option<SealedFile>> {
     let length = file.metadata()?.len();
-    let Some(at) = length.checked_sub(octets(AT_END)) else {
+    let Some(at) = length.checked_sub(octets(TRAILER_SIZE)) else {
         return Ok(None);
     };
-    let mut end = [0; AT_END];
+    let mut end = [0; TRAILER_SIZE];
     file.read_exact_at(&mut end, at)?;
     let parse = || {
         let mut decoder = Decoder(&end);
@@ -100,7 +101,7 @@ fn read_end(file: &File) -> io::Result<Option<SealedFile>> {
             oldest: take_id(&mut decoder)?,
             newest: take_id(&mut decoder)?,
         };
-        let parts = many(sealed.blocks, IN_TABLE) + many(sealed.pairs, PAIR);
+        let parts = many(sealed.blocks, TABLE_ROW_SIZE) + many(sealed.pairs, PAIR_SIZE);
         let is_whole = mark == END && sealed.table.checked_add(parts) == Some(at);
         is_whole.then_some(sealed)
     };
@@ -219,7 +220,7 @@ impl HeadFile {
         }
         let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
         let sealed = SealedFile {
-            length: self.length + octets(written.len() + AT_END),
+            length: self.length + octets(written.len() + TRAILER_SIZE),
             oldest,
             newest,
             table: self.length,
@@ -268,8 +269,8 @@ impl SealedFile {
         };
         let mut blocks = Vec::with_capacity(numbers.len());
         for number in numbers {
-            let mut row = [0; IN_TABLE];
-            file.read_exact_at(&mut row, self.table + many(number, IN_TABLE))?;
+            let mut row = [0; TABLE_ROW_SIZE];
+            file.read_exact_at(&mut row, self.table + many(number, TABLE_ROW_SIZE))?;
             blocks.extend(Block::decode(&row));
         }
         Ok(blocks)
@@ -278,7 +279,7 @@ impl SealedFile {
     /// The numbers of blocks that have a digest: a binary search until it is close, then one read.
     fn with_digest(&self, file: &File, digest: u32) -> io::Result<Vec<u32>> {
         let (mut low, mut high) = (0, self.pairs);
-        while high - low > NEAR {
+        while high - low > PAIRS_PER_READ {
             let middle = low + (high - low) / 2;
             match self.pairs_at(file, middle, 1)?.first() {
                 Some((found, _)) if *found < digest => low = middle,
@@ -288,22 +289,22 @@ impl SealedFile {
         let mut numbers = Vec::new();
         let mut at = low;
         while at < self.pairs {
-            let some = self.pairs_at(file, at, NEAR.min(self.pairs - at))?;
+            let some = self.pairs_at(file, at, PAIRS_PER_READ.min(self.pairs - at))?;
             let with_digest = some.iter().filter(|(found, _)| *found == digest);
             numbers.extend(with_digest.map(|(_, number)| *number));
             if some.last().is_none_or(|(last, _)| *last > digest) {
                 break;
             }
-            at += NEAR;
+            at += PAIRS_PER_READ;
         }
         numbers.retain(|number| *number < self.blocks);
         Ok(numbers)
     }
 
     fn pairs_at(&self, file: &File, first: u32, count: u32) -> io::Result<Vec<(u32, u32)>> {
-        let mut read = vec![0; PAIR.saturating_mul(count as usize)];
-        let pairs = self.table + many(self.blocks, IN_TABLE);
-        file.read_exact_at(&mut read, pairs + many(first, PAIR))?;
+        let mut read = vec![0; PAIR_SIZE.saturating_mul(count as usize)];
+        let pairs = self.table + many(self.blocks, TABLE_ROW_SIZE);
+        file.read_exact_at(&mut read, pairs + many(first, PAIR_SIZE))?;
         let mut decoder = Decoder(&read);
         let next = || Some((decoder.u32()?, decoder.u32()?));
         Ok(std::iter::from_fn(next).collect())
@@ -354,10 +355,13 @@ fn put_block(out: &mut Vec<u8>, page: &Page) -> Block {
 
 /// The block at an offset; none if there is no complete one that ends at `end` or before.
 fn read_next(file: &File, offset: u64, end: u64) -> io::Result<Option<(Block, Vec<TraceEvent>)>> {
-    let Some(room) = end.saturating_sub(offset).checked_sub(octets(PREAMBLE)) else {
+    let Some(room) = end
+        .saturating_sub(offset)
+        .checked_sub(octets(PREAMBLE_SIZE))
+    else {
         return Ok(None);
     };
-    let mut preamble = [0; PREAMBLE];
+    let mut preamble = [0; PREAMBLE_SIZE];
     file.read_exact_at(&mut preamble, offset)?;
     let mut decoder = Decoder(&preamble);
     let (Some(mark), Some(length), Some(checksum)) =
@@ -366,18 +370,18 @@ fn read_next(file: &File, offset: u64, end: u64) -> io::Result<Option<(Block, Ve
         return Ok(None);
     };
     let length = length as usize;
-    if mark != BLOCK || length > LARGEST_BLOCK || octets(length) > room {
+    if mark != BLOCK || length > MAX_BLOCK_SIZE || octets(length) > room {
         return Ok(None);
     }
     let mut rest = vec![0; length];
-    file.read_exact_at(&mut rest, offset + octets(PREAMBLE))?;
+    file.read_exact_at(&mut rest, offset + octets(PREAMBLE_SIZE))?;
     if xxh3_64(&rest) != checksum {
         return Ok(None);
     }
     Ok(parse_rest(&rest).map(|(oldest, newest, events)| {
         let block = Block {
             offset,
-            length: octets(PREAMBLE + length),
+            length: octets(PREAMBLE_SIZE + length),
             oldest,
             newest,
         };

@@ -15,8 +15,8 @@ use crate::disk::create_private_folder;
 
 /// A file is sealed after this many events, or when its events span this time. Limits how much is
 /// read after a crash, and how much expires at once.
-const EVENTS: usize = 16 * 1024;
-const SPAN: Duration = Duration::from_hours(24);
+const MAX_EVENTS_PER_FILE: usize = 16 * 1024;
+const MAX_FILE_SPAN: Duration = Duration::from_hours(24);
 
 /// The trace files. They are opened at first use, so that opening a store does not wait for them.
 #[derive(Debug)]
@@ -146,7 +146,7 @@ impl Files {
         }
         let is_enough = |head: &HeadFile| {
             let spans = head.span().map(|(from, to)| to.at().since(from.at()));
-            head.events >= EVENTS || spans.is_some_and(|spans| spans > SPAN)
+            head.events >= MAX_EVENTS_PER_FILE || spans.is_some_and(|spans| spans > MAX_FILE_SPAN)
         };
         if self.head.as_ref().is_some_and(|(_, head)| is_enough(head))
             && let Some((number, mut head)) = self.head.take()
@@ -286,7 +286,7 @@ mod tests {
 
     use super::*;
 
-    const ROOM: u64 = 1 << 30;
+    const MAX_LOG_SIZE: u64 = 1 << 30;
     const HOUR: u64 = 3600 * 1_000_000;
     const START: u64 = 1_700_000_000_000_000;
 
@@ -304,7 +304,7 @@ mod tests {
         }
 
         fn trace_log(&self) -> TraceLog {
-            TraceLog::new(self.folder.path().join("trace"), ROOM)
+            TraceLog::new(self.folder.path().join("trace"), MAX_LOG_SIZE)
         }
 
         fn files(&self) -> Vec<PathBuf> {

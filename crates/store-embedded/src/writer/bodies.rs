@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::fatal_error::{FatalError, StepError, is_lack_of_room};
 use crate::decode::octets;
 use crate::disk::{Disk, SegmentFile, SegmentNumber};
-use crate::segment::{Extent, PREAMBLE, Position, Record, StoreId, preamble};
+use crate::segment::{Extent, PREAMBLE_SIZE, Position, Record, StoreId, preamble};
 
 /// All segments of a store. Only the writer uses it.
 pub(crate) struct Bodies {
@@ -119,7 +119,7 @@ impl Bodies {
         let number = self.next;
         let size = self
             .segment_size
-            .max(least.saturating_add(octets(PREAMBLE)));
+            .max(least.saturating_add(octets(PREAMBLE_SIZE)));
         let file = match self.disk.create(number, size) {
             Ok(file) => file,
             Err(error) if is_lack_of_room(&error) => return Err(StepError::FULL),

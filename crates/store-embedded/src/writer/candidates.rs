@@ -13,10 +13,10 @@ use crate::rows::{decode_number, segment_key};
 
 /// Segments that one step looks up in the index, at some microseconds each. After an opening all
 /// segments are new.
-const LOOKS: usize = 1000;
+const MAX_LOOKUPS_PER_STEP: usize = 1000;
 
 /// Small segments, which restarts leave, are joined when there are at least this many.
-const SMALL_SEGMENTS: usize = 8;
+const MIN_SEGMENTS_TO_JOIN: usize = 8;
 
 /// Sealed segments, sorted by what can be done with them.
 pub(super) struct Candidates {
@@ -62,7 +62,7 @@ impl Candidates {
             self.changed.insert(number);
             self.next = number.next();
         }
-        for _ in 0..LOOKS {
+        for _ in 0..MAX_LOOKUPS_PER_STEP {
             let Some(number) = self.changed.pop_first() else {
                 break;
             };
@@ -91,7 +91,7 @@ impl Candidates {
     }
 
     fn joins_small(&self) -> bool {
-        self.small.len() >= SMALL_SEGMENTS
+        self.small.len() >= MIN_SEGMENTS_TO_JOIN
     }
 
     /// Segments without a row at their last check; they may have one by now.
@@ -136,7 +136,7 @@ mod tests {
     use crate::index::{Index as _, RowIterator, RowVisitor, SimulatedIndex};
     use crate::segment::{Position, StoreId};
 
-    const LENGTH: u64 = 1000;
+    const SEGMENT_SIZE: u64 = 1000;
 
     /// Counts the lookups in the index.
     struct CountingSnapshot {
@@ -179,12 +179,20 @@ mod tests {
         const SEGMENTS: u64 = 20_000;
         let world = World::new(1);
         let index = SimulatedIndex::open(&world).unwrap();
-        let rows = (1..=SEGMENTS).map(|number| live(number, LENGTH));
+        let rows = (1..=SEGMENTS).map(|number| live(number, SEGMENT_SIZE));
         index.apply(rows.collect()).unwrap();
-        let sealed: BTreeMap<_, _> = (1..=SEGMENTS).map(|n| (SegmentNumber(n), LENGTH)).collect();
+        let sealed: BTreeMap<_, _> = (1..=SEGMENTS)
+            .map(|n| (SegmentNumber(n), SEGMENT_SIZE))
+            .collect();
         let disk = Arc::new(SimulatedDisk::new(&world));
-        let bodies = Bodies::new(disk, StoreId([1; 16]), LENGTH, sealed, Position::default());
-        let mut candidates = Candidates::new(LENGTH);
+        let bodies = Bodies::new(
+            disk,
+            StoreId([1; 16]),
+            SEGMENT_SIZE,
+            sealed,
+            Position::default(),
+        );
+        let mut candidates = Candidates::new(SEGMENT_SIZE);
         let mut step = |batch: Vec<RowChange>| {
             candidates.note(&batch);
             index.apply(batch).unwrap();
@@ -200,14 +208,18 @@ mod tests {
             let to_clean = found(&mut candidates.to_clean());
             (counting.asked.into_inner(), dead, to_clean)
         };
-        for _ in 0..SEGMENTS / LOOKS as u64 {
-            assert_eq!(step(Vec::new()), (LOOKS, vec![], vec![]));
+        for _ in 0..SEGMENTS / MAX_LOOKUPS_PER_STEP as u64 {
+            assert_eq!(step(Vec::new()), (MAX_LOOKUPS_PER_STEP, vec![], vec![]));
         }
         assert_eq!(step(Vec::new()), (0, vec![], vec![]));
-        let removed = vec![live(7, 0), live(8, LENGTH - 1), live(9, LENGTH / 3)];
+        let removed = vec![
+            live(7, 0),
+            live(8, SEGMENT_SIZE - 1),
+            live(9, SEGMENT_SIZE / 3),
+        ];
         assert_eq!(step(removed), (3, vec![7], vec![9]));
         assert_eq!(step(Vec::new()), (0, vec![7], vec![9]));
         // A message that was being received is committed: one of its chunks is in this segment.
-        assert_eq!(step(vec![live(7, LENGTH)]), (1, vec![], vec![9]));
+        assert_eq!(step(vec![live(7, SEGMENT_SIZE)]), (1, vec![], vec![9]));
     }
 }

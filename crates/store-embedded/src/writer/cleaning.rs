@@ -20,13 +20,15 @@ use super::group::Group;
 use crate::disk::{SegmentFile, SegmentNumber};
 use crate::index::{IndexError, RowChange, Snapshot, Space, go_on_while};
 use crate::rows::{account_of, listed_id, message_key, segment_key};
-use crate::segment::{Extent, PREAMBLE, Position, ReadError, Record, read_header, read_record};
+use crate::segment::{
+    Extent, PREAMBLE_SIZE, Position, ReadError, Record, read_header, read_record,
+};
 
 /// Messages of a removed account that one step removes.
-const LEAVING_STEP: usize = 1000;
+const MAX_REMOVALS_PER_STEP: usize = 1000;
 
 /// Records that one step reads, live or not.
-const RECORDS_STEP: u32 = 4096;
+const MAX_RECORDS_PER_STEP: u32 = 4096;
 
 /// The state of the cleaner.
 pub(crate) struct Cleaning {
@@ -160,7 +162,7 @@ impl Cleaning {
                 return Ok(Some(SegmentWalk {
                     segment,
                     file,
-                    at: PREAMBLE as u64,
+                    at: PREAMBLE_SIZE as u64,
                     length,
                     has_copied: false,
                 }));
@@ -174,7 +176,7 @@ impl Cleaning {
             return Ok(());
         };
         let mut copied = 0;
-        for _ in 0..RECORDS_STEP {
+        for _ in 0..MAX_RECORDS_PER_STEP {
             if copied >= self.step || walk.at >= walk.length {
                 break;
             }
@@ -263,7 +265,7 @@ fn tolerate<T>(done: Result<T, StepError>, otherwise: T) -> Result<T, FatalError
     }
 }
 
-/// Removes up to `LEAVING_STEP` messages of an account that was removed.
+/// Removes up to `MAX_REMOVALS_PER_STEP` messages of an account that was removed.
 fn empty_a_leaving_maildrop(group: &mut Group<'_>) -> Result<MoreWork, StepError> {
     let base = Arc::clone(group.batch.base());
     let mut leaving = None;
@@ -278,9 +280,9 @@ fn empty_a_leaving_maildrop(group: &mut Group<'_>) -> Result<MoreWork, StepError
     let mut ids = Vec::new();
     base.scan(Space::Maildrop, &key, None, &mut |key, _| {
         ids.extend(listed_id(key));
-        go_on_while(ids.len() < LEAVING_STEP)
+        go_on_while(ids.len() < MAX_REMOVALS_PER_STEP)
     })?;
-    if ids.len() < LEAVING_STEP {
+    if ids.len() < MAX_REMOVALS_PER_STEP {
         group.batch.remove((Space::Leaving, key));
     }
     for id in ids {

@@ -10,7 +10,7 @@ use cassmail_store_embedded::Embedded;
 
 use crate::child::{ChildProcess, say};
 use crate::options;
-use crate::test_store::{TIMEOUT, TestStore, address, new_account, noise, owner, submit};
+use crate::test_store::{STORE_TIMEOUT, TestStore, address, new_account, noise, owner, submit};
 
 const ROUNDS: u32 = 10;
 
@@ -58,7 +58,7 @@ async fn deliver(store: &Embedded, account: AccountId, node: u64, mut there: Vec
             && let Some(old) = there.pop()
         {
             say(&format!("removing {old}"));
-            let removed = store.remove(account, vec![old], TIMEOUT).await;
+            let removed = store.remove(account, vec![old], STORE_TIMEOUT).await;
             assert_eq!(removed.expect("a receipt").count(), 1);
             say(&format!("removed {old}"));
         }

@@ -94,12 +94,12 @@ impl Subject for FolderStore {
 
     /// Inverts all bytes after the preambles.
     async fn damage(&mut self) {
-        const PREAMBLE: usize = 64;
+        const PREAMBLE_SIZE: usize = 64;
         let bodies = self.folder.path().join("bodies");
         for entry in fs::read_dir(bodies).expect("the folder of bodies") {
             let path = entry.expect("a segment").path();
             let mut octets = fs::read(&path).expect("a segment");
-            for octet in &mut octets[PREAMBLE..] {
+            for octet in &mut octets[PREAMBLE_SIZE..] {
                 *octet = !*octet;
             }
             fs::write(&path, octets).expect("a segment");

@@ -16,7 +16,7 @@ use cassmail_store::{
 };
 use cassmail_store_embedded::{Diagnosis, diagnose, restore_format, salvage};
 
-use crate::test_store::{TIMEOUT, TestStore, drain, noise, owner};
+use crate::test_store::{STORE_TIMEOUT, TestStore, drain, noise, owner};
 
 const ANN: &str = "ann@far.example";
 const BEN: &str = "ben@far.example";
@@ -52,7 +52,7 @@ pub(crate) async fn queue(test: &TestStore, owners: Vec<Owner>, octets: usize) -
     };
     let mut writer = test.store.begin(id).await.unwrap();
     writer.write(noise(octets, 1)).await.unwrap();
-    let stored = writer.commit(delivery, TIMEOUT).await.unwrap();
+    let stored = writer.commit(delivery, STORE_TIMEOUT).await.unwrap();
     stored.id()
 }
 

@@ -8,7 +8,9 @@ use cassmail_mail::{AccountId, MessageId, Owner};
 use cassmail_store::{Accounts as _, Credentials, Maildrops as _, Store as _};
 use cassmail_store_embedded::salvage;
 
-use crate::test_store::{TIMEOUT, TestStore, address, new_account, noise, owner, segments, submit};
+use crate::test_store::{
+    STORE_TIMEOUT, TestStore, address, new_account, noise, owner, segments, submit,
+};
 
 fn lose_the_index(folder: &Path) {
     fs::rename(folder.join("index"), folder.join("taken-away")).unwrap();
@@ -247,7 +249,7 @@ async fn a_message_named_twice_for_one_account_is_counted_once() {
     let test = TestStore::open(folder.path());
     assert!(everything(&test, &[alice]).await == before);
     test.assert_sound().await;
-    let removed = test.store.remove(alice, vec![id], TIMEOUT).await;
+    let removed = test.store.remove(alice, vec![id], STORE_TIMEOUT).await;
     assert_eq!(removed.unwrap().count(), 1);
     assert_eq!(test.check().await.messages, 0);
     test.store.close().await.unwrap();

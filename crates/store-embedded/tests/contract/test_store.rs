@@ -18,7 +18,7 @@ use cassmail_store_embedded::{CheckReport, Embedded, OpenError, Options};
 
 use crate::options;
 
-pub(crate) const TIMEOUT: Timeout = Timeout(Duration::from_mins(2));
+pub(crate) const STORE_TIMEOUT: Timeout = Timeout(Duration::from_mins(2));
 
 /// A mail that was acknowledged.
 #[derive(Debug, Clone)]
@@ -110,7 +110,9 @@ impl TestStore {
 
     pub(crate) async fn remove(&self, mails: &[Mail]) {
         for mail in mails {
-            let removed = self.store.remove(mail.account, vec![mail.id], TIMEOUT);
+            let removed = self
+                .store
+                .remove(mail.account, vec![mail.id], STORE_TIMEOUT);
             assert_eq!(removed.await.expect("a receipt").count(), 1);
         }
     }
@@ -187,7 +189,7 @@ pub(crate) async fn submit(
         remote: None,
         owners,
     };
-    writer.commit(delivery, TIMEOUT).await.map(drop)
+    writer.commit(delivery, STORE_TIMEOUT).await.map(drop)
 }
 
 pub(crate) async fn drain(mut body: Box<dyn BodyReader>) -> StoreResult<Vec<u8>> {

@@ -41,7 +41,7 @@ use crate::{
 };
 
 /// Address records that are read at once.
-const PAGE: usize = 500;
+const PAGE_SIZE: usize = 500;
 
 /// The options of a copy.
 #[derive(Debug, Clone, Copy)]
@@ -311,7 +311,7 @@ impl Copier<'_> {
         &self,
         after: Option<Address>,
     ) -> Result<Vec<(Address, AddressEntry)>, CopyError> {
-        let page = self.source.records(after, PAGE).await;
+        let page = self.source.records(after, PAGE_SIZE).await;
         page.map_err(CopyError::Source)
     }
 
@@ -382,7 +382,7 @@ impl Copier<'_> {
         };
         let mut after = None;
         loop {
-            let page = queue.due(after, UnixTime::from_micros(u64::MAX), PAGE);
+            let page = queue.due(after, UnixTime::from_micros(u64::MAX), PAGE_SIZE);
             let page = page.await?;
             let Some(last) = page.last() else {
                 return Ok(());
@@ -465,7 +465,7 @@ mod tests {
             prepended: Box::default(),
             needs: Needs::default(),
             options: SenderOptions::default(),
-            parts: vec![part; 2 * PAGE + 1],
+            parts: vec![part; 2 * PAGE_SIZE + 1],
         };
         let delivery = Delivery {
             reverse_path: ReversePath::Null,
@@ -486,7 +486,7 @@ mod tests {
             timeout,
         };
         let copied = copy(&source, &target, options, &Progress::default()).await;
-        assert_eq!(copied.unwrap().queued, 2 * PAGE as u64 + 1);
+        assert_eq!(copied.unwrap().queued, 2 * PAGE_SIZE as u64 + 1);
         for (store, left) in [(source, 1), (target, 0)] {
             let queue = store.queue().unwrap();
             let ever = UnixTime::from_micros(u64::MAX);

@@ -33,8 +33,8 @@ pub fn take_path(decoder: &mut Decoder<'_>) -> Option<ReversePath> {
 /// Writes an address as a text.
 pub fn put_address(value: &mut Vec<u8>, address: &Address) {
     /// Most addresses are shorter, so that their text is not moved while it grows.
-    const USUAL: usize = 64;
-    let mut text = String::with_capacity(USUAL);
+    const ADDRESS_CAPACITY: usize = 64;
+    let mut text = String::with_capacity(ADDRESS_CAPACITY);
     // Writing to a string cannot fail.
     let _ = write!(text, "{address}");
     put_text(value, &text);

@@ -5,8 +5,8 @@ use cassmail_mail::RemoteDelivery;
 
 use crate::{BodyReader, StoreFuture, StoreResult};
 
-/// Bytes in a piece of the lines in front, at most.
-const PIECE: usize = 256 * 1024;
+/// Maximum size of a piece of the prepended lines, in bytes.
+const MAX_PIECE_SIZE: usize = 256 * 1024;
 
 /// Reads the lines in front, then a stored body without its beginning.
 pub struct QueuedBody {
@@ -37,7 +37,7 @@ impl QueuedBody {
 
     async fn next_piece(&mut self) -> StoreResult<Option<Bytes>> {
         if !self.prepended.is_empty() {
-            let length = self.prepended.len().min(PIECE);
+            let length = self.prepended.len().min(MAX_PIECE_SIZE);
             return Ok(Some(self.prepended.split_to(length)));
         }
         while let Some(piece) = self.body.next().await? {
@@ -96,9 +96,9 @@ mod tests {
 
     #[tokio::test]
     async fn long_lines_in_front_are_read_in_pieces() {
-        let lines: &'static str = "x".repeat(PIECE + 1).leak();
+        let lines: &'static str = "x".repeat(MAX_PIECE_SIZE + 1).leak();
         let read = read(&["abc"], 3, lines).await;
         let lengths: Vec<_> = read.iter().map(String::len).collect();
-        assert_eq!(lengths, [PIECE, 1]);
+        assert_eq!(lengths, [MAX_PIECE_SIZE, 1]);
     }
 }

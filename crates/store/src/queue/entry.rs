@@ -34,13 +34,13 @@ pub struct QueueEntry {
     pub hint: QueueHint,
     /// The number of the last recorded attempt; zero if there was none.
     pub attempts: u32,
-    /// The first attempt and the last [`QueueEntry::LAST`].
+    /// The first attempt and the last [`QueueEntry::MAX_RECENT_ATTEMPTS`].
     pub history: Vec<AttemptRecord>,
 }
 
 impl QueueEntry {
-    /// The last attempts that are kept, beside the first one.
-    pub const LAST: usize = 8;
+    /// Number of most recent attempts that are kept, besides the first attempt.
+    pub const MAX_RECENT_ATTEMPTS: usize = 8;
 
     /// The entries of a new message of which `stored` octets are stored; none if it has no
     /// recipients at other servers.
@@ -120,7 +120,7 @@ impl QueueEntry {
         }
         self.attempts = attempt.number;
         self.history.extend(AttemptRecord::of(attempt));
-        if self.history.len() > Self::LAST + 1 {
+        if self.history.len() > Self::MAX_RECENT_ATTEMPTS + 1 {
             self.history.remove(1);
         }
         if self.state == EntryState::Active {

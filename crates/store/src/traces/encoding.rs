@@ -35,8 +35,8 @@ const NOTIFIED: u8 = 8;
 const IMPORTED: u8 = 9;
 
 /// A page is full at this number of events or bytes, so that reading one is cheap.
-const EVENTS: usize = 64;
-const OCTETS: usize = 32 * 1024;
+const MAX_EVENTS_PER_PAGE: usize = 64;
+const MAX_PAGE_SIZE: usize = 32 * 1024;
 
 /// Encoded events, with the digests that find them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,9 +55,11 @@ pub struct Page {
 
 /// Encodes events into pages, in their order.
 pub fn pack(events: &[TraceEvent]) -> Vec<Page> {
-    let mut pages: Vec<Page> = Vec::with_capacity(events.len().div_ceil(EVENTS));
+    let mut pages: Vec<Page> = Vec::with_capacity(events.len().div_ceil(MAX_EVENTS_PER_PAGE));
     for event in events {
-        let has_room = |page: &&mut Page| page.events < EVENTS && page.octets.len() < OCTETS;
+        let has_room = |page: &&mut Page| {
+            page.events < MAX_EVENTS_PER_PAGE && page.octets.len() < MAX_PAGE_SIZE
+        };
         match pages.last_mut().filter(has_room) {
             Some(page) => page.put(event),
             None => pages.push(Page::of(event)),
@@ -500,7 +502,7 @@ mod tests {
     fn pages_are_small_and_have_every_event() {
         let events: Vec<_> = std::iter::repeat_with(events).take(100).flatten().collect();
         let pages = pack(&events);
-        assert!(pages.iter().all(|page| page.events <= EVENTS));
+        assert!(pages.iter().all(|page| page.events <= MAX_EVENTS_PER_PAGE));
         let unpacked = pages.iter().filter_map(|page| unpack(&page.octets));
         assert_eq!(unpacked.flatten().collect::<Vec<_>>(), events);
     }
