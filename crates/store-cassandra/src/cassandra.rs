@@ -80,7 +80,7 @@ pub(crate) struct Core {
     pub(crate) membership: Membership,
     pub(crate) open_records: OpenRecords,
     pub(crate) swept_nodes: SweptNodes,
-    pub(crate) last_note: LastRecordTime,
+    pub(crate) last_record_time: LastRecordTime,
     /// For IDs of bodies, apart from those of messages.
     minter: Mutex<IdMinter>,
     pub(crate) deferral: Deferral,
@@ -233,7 +233,7 @@ impl Core {
             membership: Membership::new(&options.data_center, [random()?, random()?]),
             open_records: OpenRecords::default(),
             swept_nodes: SweptNodes::default(),
-            last_note: LastRecordTime::default(),
+            last_record_time: LastRecordTime::default(),
             minter: Mutex::new(IdMinter::new(NodeId::from_random(random()?))),
             deferral: Deferral::default(),
             queue: NodeQueue::default(),

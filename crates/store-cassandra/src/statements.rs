@@ -194,11 +194,11 @@ statements! {
         "INSERT INTO outbound_mark (node, done_slot) VALUES (?, ?) USING TIMESTAMP ?";
     /// Where a takeover begins, and whether it is done. Only earlier versions write `taken_by`.
     ReadQueueMark: Read = "SELECT low_slot, taken_by, done_slot FROM outbound_mark WHERE node = ?";
-    /// What a node tells the others; it may be lost, and expires by itself.
-    PutNote: WriteLocal = "INSERT INTO outbound_cache (name, key, value) VALUES (?, ?, ?) \
+    /// The status of a node's queue; it may be lost, and expires by itself.
+    PutStatus: WriteLocal = "INSERT INTO outbound_cache (name, key, value) VALUES (?, ?, ?) \
         USING TIMESTAMP ? AND TTL ?";
-    /// The notes of all nodes.
-    ReadNotes: Read = "SELECT key, value FROM outbound_cache WHERE name = ?";
+    /// The statuses of all nodes.
+    ReadStatuses: Read = "SELECT key, value FROM outbound_cache WHERE name = ?";
 
     /// Facts about the keyspace.
     ReadMeta: Read = "SELECT v FROM meta WHERE k = ?";
@@ -308,7 +308,7 @@ statements! {
     ReadTraceIndex: Read = "SELECT id, oldest, newest, pairs FROM trace_index \
         WHERE hour = ? AND part = ?";
 
-    /// All notes about the usage of a mailbox: a few rows.
+    /// All usage records of a mailbox: a few rows.
     ReadUsage: Read = "SELECT writer, brought, counted, WRITETIME(counted) FROM usage \
         WHERE uid = ?";
     /// The row of one process, whole.

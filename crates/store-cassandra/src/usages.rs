@@ -5,8 +5,8 @@
 //! wrote that.
 //!
 //! All rows are read before mail is accepted, so those of processes that ended have to expire soon.
-//! A note must outlive every count that does not include it: so a count is trusted for no longer
-//! than a note is kept. Then the mailbox is counted again.
+//! A usage record must outlive every count that does not include it: so a count is trusted for no
+//! longer than a usage record is kept. Then the mailbox is counted again.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -33,12 +33,12 @@ const USAGE_TTL: i32 = 10 * 24 * 60 * 60;
 /// A row: a process and what it added; then the count and when it was written, in every row.
 type UsageCells = (Option<i64>, Option<Vec<u8>>, Option<Vec<u8>>, Option<i64>);
 
-/// The time of this process's last note.
+/// The time of this process's last usage record.
 #[derive(Default)]
 pub(crate) struct LastRecordTime(AtomicI64);
 
 impl LastRecordTime {
-    /// A time for the next note: now, but later than that of the last one.
+    /// A time for the next usage record: now, but later than that of the last one.
     fn next(&self, now: Micros) -> Micros {
         let later = |last: i64| Some(now.0.max(last.saturating_add(1)));
         let order = Ordering::SeqCst;
@@ -48,7 +48,7 @@ impl LastRecordTime {
 }
 
 impl Core {
-    /// What is noted, and when the count was written.
+    /// The count and the usage records of an account, and when the count was written.
     async fn usage(
         &self,
         verb: Verb,
@@ -57,27 +57,27 @@ impl Core {
         let read = self
             .session
             .read::<UsageCells>(verb, Cql::ReadUsage, row![account]);
-        let mut notes = UsageRecords::default();
+        let mut records = UsageRecords::default();
         let mut written_at = None;
         for (node, brought, counted, counted_at) in read.await? {
             if let Some(counted) = counted {
-                notes.counted = MailboxCount::decode(&counted);
+                records.counted = MailboxCount::decode(&counted);
                 written_at = counted_at;
             }
             let brought = brought.and_then(|brought| Usage::decode(&brought));
             if let (Some(node), Some(brought)) = (node, brought) {
                 let node = CountingNode(u64::from_be_bytes(node.to_be_bytes()));
-                notes.delivered.insert(node, brought);
+                records.delivered.insert(node, brought);
             }
         }
         if written_at.is_some_and(|at| is_too_old(at, self.later_than(None))) {
-            notes.counted = None;
+            records.counted = None;
         }
-        Ok((notes, written_at))
+        Ok((records, written_at))
     }
 }
 
-/// Whether notes that are not in a count may have expired.
+/// Whether usage records that are not in a count may have expired.
 fn is_too_old(written_at: i64, now: Micros) -> bool {
     now.0.saturating_sub(written_at) / 1_000_000 >= i64::from(USAGE_TTL)
 }
@@ -103,7 +103,7 @@ impl Usages for Cassandra {
     ) -> StoreFuture<'_, ()> {
         self.core.carry_out(PUT_BROUGHT, move |core| async move {
             let node = i64::from_be_bytes(node.0.to_be_bytes());
-            let at = core.last_note.next(core.later_than(None));
+            let at = core.last_record_time.next(core.later_than(None));
             let change = vec![(
                 Cql::PutBrought,
                 row![account, node, brought.encode(), at, USAGE_TTL],
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn each_note_is_later_than_the_last_whatever_the_clock_says() {
+    fn each_record_is_later_than_the_last_whatever_the_clock_says() {
         let last = LastRecordTime::default();
         let times = [100, 100, 50, 200].map(|now| last.next(Micros(now)).0);
         assert_eq!(times, [100, 101, 102, 200]);

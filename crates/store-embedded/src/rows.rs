@@ -37,7 +37,7 @@ pub(crate) mod meta {
     pub(crate) const STORE: &[u8] = b"store";
     /// The number of openings so far.
     pub(crate) const OPENED: &[u8] = b"opened";
-    /// The prefix of the usage notes of maildrops, followed by the account.
+    /// The prefix of the usage records of maildrops, followed by the account.
     pub(crate) const USED: &[u8] = b"used.";
 }
 

@@ -1,4 +1,4 @@
-//! Stores the usage of maildrops: one row for each, with all notes about it.
+//! Stores the usage of maildrops: one row for each, with its count and all its usage records.
 
 use cassmail_mail::AccountId;
 use cassmail_store::{CountingNode, MailboxCount, StoreFuture, Usage, UsageRecords, Usages};
@@ -33,21 +33,21 @@ impl Usages for Embedded {
         node: CountingNode,
         delivered: Usage,
     ) -> StoreFuture<'_, ()> {
-        self.change_notes("save the quota usage", account, move |notes| {
-            notes.delivered.insert(node, delivered);
+        self.change_records("save the quota usage", account, move |records| {
+            records.delivered.insert(node, delivered);
         })
     }
 
     fn put_counted(&self, account: AccountId, counted: MailboxCount) -> StoreFuture<'_, ()> {
-        self.change_notes("save the counted quota usage", account, move |notes| {
-            notes.counted = Some(counted);
+        self.change_records("save the counted quota usage", account, move |records| {
+            records.counted = Some(counted);
         })
     }
 }
 
 impl Embedded {
-    /// Changes the notes of an existing account.
-    fn change_notes(
+    /// Changes the usage records of an existing account.
+    fn change_records(
         &self,
         verb: Verb,
         account: AccountId,
@@ -60,10 +60,10 @@ impl Embedded {
             }
             let key = usage_key(account);
             let found = group.batch.get(&key)?;
-            let mut notes =
+            let mut records =
                 found.map_or_else(UsageRecords::default, |row| UsageRecords::decode(&row));
-            change(&mut notes);
-            group.batch.put(key, notes.encode());
+            change(&mut records);
+            group.batch.put(key, records.encode());
             Ok(())
         };
         Box::pin(self.shared.change(verb, QUEUED_CHANGE_SIZE, step))

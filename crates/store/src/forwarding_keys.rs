@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_note_of_keys_for_forwarded_mail_keeps_its_format() {
+    fn the_record_of_keys_for_forwarded_mail_keeps_its_format() {
         let record = format!("{{\"keys\":[[{}]]}}", ["7"; 32].join(","));
         let items = unpack(record.as_bytes()).unwrap();
         assert_eq!(keys_in(&items).unwrap(), [[7; 32]]);

@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn notes_of_imported_messages_keep_their_format() {
+    fn records_of_imported_messages_keep_their_format() {
         let items = items(&[ImportDigest::of(&"one".parse().unwrap())].into());
         let digest = xxh3_64(b"one");
         assert_eq!(items, [(format!("{digest:016x}"), vec![1])].into());

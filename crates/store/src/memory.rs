@@ -4,8 +4,8 @@
 //! It is the model in property tests, and the store of tests and of demonstrations. Never optimise
 //! it: it shows the exact meaning of each operation.
 
-mod notes;
 mod queue;
+mod statuses;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -59,7 +59,7 @@ pub struct MemoryStore {
     /// Whether it answers as a store that several nodes share.
     is_shared: bool,
     /// None if it is the only node.
-    notes: Option<notes::NotePlace>,
+    statuses: Option<statuses::StatusPlace>,
 }
 
 /// One opening of the data; writers have a clone, so that closing reaches them.
@@ -113,11 +113,11 @@ impl MemoryStore {
         }
     }
 
-    /// Empty stores that read each other's notes, as the nodes of a cluster do. Everything else is
-    /// separate.
+    /// Empty stores that read each other's statuses, as the nodes of a cluster do. Everything else
+    /// is separate.
     pub fn nodes<const N: usize>() -> [Self; N] {
-        notes::NotePlace::all().map(|place| Self {
-            notes: Some(place),
+        statuses::StatusPlace::all().map(|place| Self {
+            statuses: Some(place),
             ..Self::default()
         })
     }
@@ -146,7 +146,7 @@ impl MemoryStore {
         Self {
             handle,
             is_shared: self.is_shared,
-            notes: self.notes.clone(),
+            statuses: self.statuses.clone(),
         }
     }
 
@@ -610,8 +610,8 @@ impl Usages for MemoryStore {
         delivered: Usage,
     ) -> StoreFuture<'_, ()> {
         self.verb("save the quota usage", move |data| {
-            data.note_usage(account, |notes| {
-                notes.delivered.insert(node, delivered);
+            data.change_usage_records(account, |records| {
+                records.delivered.insert(node, delivered);
             });
             Ok(())
         })
@@ -619,15 +619,15 @@ impl Usages for MemoryStore {
 
     fn put_counted(&self, account: AccountId, counted: MailboxCount) -> StoreFuture<'_, ()> {
         self.verb("save the counted quota usage", move |data| {
-            data.note_usage(account, |notes| notes.counted = Some(counted));
+            data.change_usage_records(account, |records| records.counted = Some(counted));
             Ok(())
         })
     }
 }
 
 impl StoredData {
-    /// Changes the notes of an account; an account that does not exist has none.
-    fn note_usage(&mut self, account: AccountId, step: impl FnOnce(&mut UsageRecords)) {
+    /// Changes the usage records of an account; an account that does not exist has none.
+    fn change_usage_records(&mut self, account: AccountId, step: impl FnOnce(&mut UsageRecords)) {
         if self.accounts.contains_key(&account) {
             step(self.usage.entry(account).or_default());
         }

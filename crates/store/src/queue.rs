@@ -7,14 +7,14 @@
 
 mod body;
 mod entry;
-mod notes;
+mod statuses;
 
 pub use body::QueuedBody;
 pub use entry::{
     Attempt, AttemptRecord, EntryState, Notify, QueueEntry, QueuedRecipient, RecipientState,
     StoredAttempt,
 };
-pub use notes::{NodeStatuses, OtherStatuses};
+pub use statuses::{NodeStatuses, OtherStatuses};
 
 use std::sync::Arc;
 
@@ -115,7 +115,7 @@ pub trait Queue: Send + Sync {
     }
 
     /// What the nodes that share the queue tell each other; none if a single process uses it.
-    fn node_notes(&self) -> Option<&dyn NodeStatuses> {
+    fn node_statuses(&self) -> Option<&dyn NodeStatuses> {
         None
     }
 }

@@ -174,8 +174,8 @@ impl SendingStops {
         })
     }
 
-    fn decode(note: &[u8]) -> Result<Self, RecordError> {
-        let json: StopsJson = decode(RECORD, note)?;
+    fn decode(packed: &[u8]) -> Result<Self, RecordError> {
+        let json: StopsJson = decode(RECORD, packed)?;
         let held = json.held_senders.into_iter().map(|held| {
             Ok(HeldSender {
                 account: AccountId::from_key(held.account),
@@ -206,7 +206,7 @@ mod tests {
     use crate::MemoryStore;
 
     #[tokio::test]
-    async fn the_note_of_what_is_not_sent_keeps_its_format() {
+    async fn the_packed_form_of_what_is_not_sent_keeps_its_format() {
         let store = MemoryStore::new();
         assert_eq!(
             sending_stops(&store).await.unwrap(),
@@ -228,8 +228,8 @@ mod tests {
         };
         put_sending_stops(&store, &stops).await.unwrap();
         assert_eq!(sending_stops(&store).await.unwrap(), stops);
-        let note = pack(&stops.items()).unwrap();
-        assert_eq!(unpack(&note), Some(stops.items()));
+        let packed = pack(&stops.items()).unwrap();
+        assert_eq!(unpack(&packed), Some(stops.items()));
         let account = ["7"; 16].join(",");
         let expected = format!(
             "{{\"held_senders\":[{{\"account\":[{account}],\"address\":\"bob@here.example\",\
@@ -237,7 +237,7 @@ mod tests {
              \"suppressed_recipients\":[{{\"address\":\"ghost@far.example\",\"until\":9,\
              \"reply\":\"550 no\"}}]}}"
         );
-        assert_eq!(String::from_utf8(note).unwrap(), expected);
+        assert_eq!(String::from_utf8(packed).unwrap(), expected);
         assert_eq!(
             SendingStops::decode(b"{}").unwrap(),
             SendingStops::default()

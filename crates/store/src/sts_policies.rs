@@ -119,7 +119,7 @@ mod tests {
     use crate::MemoryStore;
 
     #[tokio::test]
-    async fn the_note_of_policies_keeps_its_format() {
+    async fn the_packed_form_of_policies_keeps_its_format() {
         let store = MemoryStore::new();
         assert_eq!(sts_policies(&store).await.unwrap(), []);
         let policy = StoredStsPolicy {
@@ -132,10 +132,10 @@ mod tests {
         let policies = [policy];
         put_sts_policies(&store, &policies).await.unwrap();
         assert_eq!(sts_policies(&store).await.unwrap(), policies);
-        let note = pack(&items(&policies)).unwrap();
-        assert_eq!(unpack(&note), Some(items(&policies)));
+        let packed = pack(&items(&policies)).unwrap();
+        assert_eq!(unpack(&packed), Some(items(&policies)));
         let expected = "{\"policies\":[{\"domain\":\"far.example\",\"id\":\"7\",\
              \"text\":\"version: STSv1\\n\",\"fetched_at\":5,\"used_at\":6}]}";
-        assert_eq!(String::from_utf8(note).unwrap(), expected);
+        assert_eq!(String::from_utf8(packed).unwrap(), expected);
     }
 }

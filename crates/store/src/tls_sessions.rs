@@ -134,7 +134,7 @@ pub async fn tls_sessions(store: &(impl ItemSets + ?Sized)) -> StoreResult<Vec<T
     set.read(store, ReadScope::Local, sum_of).await
 }
 
-/// Adds counts, or notes that days are reported. `writer` is a number that no other process uses;
+/// Adds counts, or records that days are reported. `writer` is a number that no other process uses;
 /// its calls must not overlap. Durable with the answer.
 pub async fn add_tls_sessions(
     store: &(impl ItemSets + ?Sized),
@@ -249,7 +249,7 @@ mod tests {
     use crate::MemoryStore;
 
     #[tokio::test]
-    async fn the_note_of_tls_sessions_keeps_its_format() {
+    async fn the_packed_form_of_tls_sessions_keeps_its_format() {
         let store = MemoryStore::new();
         assert_eq!(tls_sessions(&store).await.unwrap(), []);
         let day = TlsDay {
@@ -274,13 +274,13 @@ mod tests {
         add_tls_sessions(&store, 1, days.to_vec()).await.unwrap();
         assert_eq!(tls_sessions(&store).await.unwrap(), days);
         let items = store.items(ItemSet::TlsSessions, ReadScope::Local).await;
-        let note = pack(&items.unwrap()).unwrap();
-        assert_eq!(sum_of(&unpack(&note).unwrap()).unwrap(), days);
+        let packed = pack(&items.unwrap()).unwrap();
+        assert_eq!(sum_of(&unpack(&packed).unwrap()).unwrap(), days);
         let expected = "{\"days\":[{\"day\":20811,\"domain\":\"far.example\",\
              \"is_reported\":false,\"policies\":[{\"policy\":\"sts\",\"successful\":5,\"failed\":2,\
              \"failures\":[{\"result\":\"certificate-expired\",\"reason\":\"\",\
              \"from\":\"192.0.2.1\",\"host\":\"mx.far.example\",\"to\":null,\"count\":2}]}]}]}";
-        assert_eq!(String::from_utf8(note).unwrap(), expected);
+        assert_eq!(String::from_utf8(packed).unwrap(), expected);
     }
 
     fn day(day: u64, domain: &str) -> TlsDay {

@@ -1,12 +1,12 @@
 //! How full maildrops are. A store that only one process uses knows it exactly. For others it is
 //! estimated: from an occasional count, and from what each node has delivered since.
 //!
-//! The estimate needs no shared counter: a process that has listed a maildrop notes its usage,
-//! together with how much each node had delivered by then; each node notes in a row of its own
-//! how much it has delivered in total. Every value is absolute, so each write can be repeated. A
-//! reader adds to the count what was delivered since.
+//! The estimate needs no shared counter: a process that has listed a maildrop stores its usage as a
+//! *count*, together with how much each node had delivered by then; each node stores in a *usage
+//! record* of its own how much it has delivered in total. Every value is absolute, so each write
+//! can be repeated. A reader adds to the count what was delivered since.
 //!
-//! It serves policy, never safety: what cannot be read, or was lost, is counted again.
+//! The usage serves policy, never safety: what cannot be read, or was lost, is counted again.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +43,7 @@ pub struct MailboxCount {
     pub seen: BTreeMap<CountingNode, Usage>,
 }
 
-/// The notes about one maildrop.
+/// The last count of one maildrop, and the usage record of each node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsageRecords {
     /// The last count; none if there was none recently.
@@ -58,7 +58,7 @@ pub struct UsageRecords {
     pub delivered: BTreeMap<CountingNode, Usage>,
 }
 
-/// The usage of maildrops: exact if the store knows it, else notes to estimate it.
+/// The usage of maildrops: exact if the store knows it, else usage records to estimate it.
 pub trait Usages: Send + Sync {
     /// The exact usage of a maildrop; none if this store does not know it, whichever the account.
     ///
@@ -66,17 +66,18 @@ pub trait Usages: Send + Sync {
     /// The first question after an opening may take as long as a listing. *Cancel*: harmless.
     fn exact_usage(&self, account: AccountId) -> Option<StoreFuture<'_, Usage>>;
 
-    /// Reads the notes about a maildrop.
+    /// Reads the count and the usage records of a maildrop.
     ///
-    /// *Promise*: the last count and the last note of each node that were acknowledged before the
-    /// call, or later ones; notes that were not renewed for weeks may be removed, and those that
-    /// cannot be read may be left out. A new account has none. *Cancel*: harmless.
+    /// *Promise*: the last count and the last usage record of each node that were acknowledged
+    /// before the call, or later ones; usage records that were not renewed for weeks may be
+    /// removed, and those that cannot be read may be left out. A new account has none. *Cancel*:
+    /// harmless.
     fn usage(&self, account: AccountId) -> StoreFuture<'_, UsageRecords>;
 
-    /// Notes what a node has delivered in total, and replaces its last note.
+    /// Stores what a node has delivered in total, and replaces its last usage record.
     ///
-    /// *Promise*: durable with the answer, if the account exists; no note of another node and no
-    /// count is changed. *Retry*: harmless. *Cancel*: it may have happened.
+    /// *Promise*: durable with the answer, if the account exists; no usage record of another node
+    /// and no count is changed. *Retry*: harmless. *Cancel*: it may have happened.
     fn put_delivered(
         &self,
         account: AccountId,
@@ -84,11 +85,11 @@ pub trait Usages: Send + Sync {
         delivered: Usage,
     ) -> StoreFuture<'_, ()>;
 
-    /// Notes a count, and replaces the last one.
+    /// Stores a count, and replaces the last one.
     ///
-    /// *Promise*: durable with the answer, if the account exists; of two that are noted at once one
-    /// stays, unmixed; no note of a node is changed. *Retry*: harmless. *Cancel*: it may have
-    /// happened.
+    /// *Promise*: durable with the answer, if the account exists; of two that are stored at once
+    /// one stays, unmixed; no usage record of a node is changed. *Retry*: harmless. *Cancel*: it
+    /// may have happened.
     fn put_counted(&self, account: AccountId, counted: MailboxCount) -> StoreFuture<'_, ()>;
 }
 
@@ -154,12 +155,13 @@ impl MailboxCount {
 }
 
 impl UsageRecords {
-    /// Encodes all notes as one record, for stores that have one for each maildrop.
+    /// Encodes the count and all usage records as one value, for stores that have one for each
+    /// maildrop.
     pub fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()
     }
 
-    /// Decodes a record; without notes if it is invalid.
+    /// Decodes what [`UsageRecords::encode`] returned; the result is empty if that is invalid.
     pub fn decode(record: &[u8]) -> Self {
         serde_json::from_slice(record).unwrap_or_default()
     }
@@ -190,7 +192,7 @@ mod tests {
             seen: [(CountingNode(1), usage(4, 400))].into(),
             ..MailboxCount::default()
         };
-        let mut notes = UsageRecords {
+        let mut records = UsageRecords {
             counted: Some(counted),
             delivered: [
                 (CountingNode(1), usage(5, 450)),
@@ -198,12 +200,12 @@ mod tests {
             ]
             .into(),
         };
-        assert_eq!(notes.estimate(), Some(usage(13, 1070)));
-        // A note from before the count, which arrived late.
-        notes.delivered.insert(CountingNode(1), usage(3, 300));
-        assert_eq!(notes.estimate(), Some(usage(12, 1020)));
-        notes.counted = None;
-        assert_eq!(notes.estimate(), None);
+        assert_eq!(records.estimate(), Some(usage(13, 1070)));
+        // A usage record from before the count, which arrived late.
+        records.delivered.insert(CountingNode(1), usage(3, 300));
+        assert_eq!(records.estimate(), Some(usage(12, 1020)));
+        records.counted = None;
+        assert_eq!(records.estimate(), None);
     }
 
     #[test]
@@ -218,11 +220,11 @@ mod tests {
             MailboxCount::decode(&counted.encode()),
             Some(counted.clone())
         );
-        let notes = UsageRecords {
+        let records = UsageRecords {
             counted: Some(counted),
             delivered: [(CountingNode(7), usage(8, 9))].into(),
         };
-        assert_eq!(UsageRecords::decode(&notes.encode()), notes);
+        assert_eq!(UsageRecords::decode(&records.encode()), records);
         assert_eq!(MailboxCount::decode(b"{"), None);
         assert_eq!(UsageRecords::decode(b"\xff"), UsageRecords::default());
     }

@@ -74,14 +74,14 @@ macro_rules! for_all_tests {
         $crate::$each!(run, usages: [
             the_exact_usage_is_that_of_the_listing,
             the_exact_usage_has_all_changes_made_at_once,
-            a_new_account_has_no_notes,
-            the_last_note_of_each_node_is_read,
-            a_node_may_note_less_than_before,
-            the_last_count_is_read_together_with_the_notes,
-            notes_and_counts_can_be_put_again,
-            notes_and_counts_survive_a_crash,
-            notes_at_the_same_time_do_not_mix,
-            a_re_created_account_has_no_notes,
+            a_new_account_has_no_records,
+            the_last_record_of_each_node_is_read,
+            a_node_may_store_less_than_before,
+            the_last_count_is_read_together_with_the_records,
+            records_and_counts_can_be_put_again,
+            records_and_counts_survive_a_crash,
+            records_at_the_same_time_do_not_mix,
+            a_re_created_account_has_no_records,
         ]);
         $crate::$each!(run, traces: [
             a_new_store_has_no_traces,

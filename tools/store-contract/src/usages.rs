@@ -109,7 +109,7 @@ pub async fn the_exact_usage_has_all_changes_made_at_once(fixture: Fixture) {
 }
 
 /// Usages::usage, Promise: a new account has none.
-pub async fn a_new_account_has_no_notes(fixture: Fixture) {
+pub async fn a_new_account_has_no_records(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     assert_eq!(
         usage_records(&fixture, alice).await,
@@ -124,7 +124,7 @@ pub async fn a_new_account_has_no_notes(fixture: Fixture) {
 
 /// Usages::usage, Promise: the last record of each node, also of those with the largest ids;
 /// put_delivered: replaces its last record; no record of another node is changed.
-pub async fn the_last_note_of_each_node_is_read(fixture: Fixture) {
+pub async fn the_last_record_of_each_node_is_read(fixture: Fixture) {
     let [alice, bob] = [fixture.account("alice").await, fixture.account("bob").await];
     for round in 1..4 {
         deliver(&fixture, alice, 7, round).await;
@@ -143,7 +143,7 @@ pub async fn the_last_note_of_each_node_is_read(fixture: Fixture) {
 }
 
 /// Usages::put_delivered, Promise: replaces the last record, also when that was larger.
-pub async fn a_node_may_note_less_than_before(fixture: Fixture) {
+pub async fn a_node_may_store_less_than_before(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     for messages in [5, 3, 4] {
         deliver(&fixture, alice, 7, messages).await;
@@ -154,7 +154,7 @@ pub async fn a_node_may_note_less_than_before(fixture: Fixture) {
 
 /// Usages::put_counted, Promise: replaces the last one; no record of a node is changed.
 /// put_delivered: no count is changed.
-pub async fn the_last_count_is_read_together_with_the_notes(fixture: Fixture) {
+pub async fn the_last_count_is_read_together_with_the_records(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     count(&fixture, alice, 3).await;
     assert_eq!(
@@ -173,7 +173,7 @@ pub async fn the_last_count_is_read_together_with_the_notes(fixture: Fixture) {
 }
 
 /// Usages::put_delivered and put_counted, Retry: harmless.
-pub async fn notes_and_counts_can_be_put_again(fixture: Fixture) {
+pub async fn records_and_counts_can_be_put_again(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     for _ in 0..3 {
         count(&fixture, alice, 2).await;
@@ -185,7 +185,7 @@ pub async fn notes_and_counts_can_be_put_again(fixture: Fixture) {
 }
 
 /// Usages::put_delivered and put_counted, Promise: durable with the answer.
-pub async fn notes_and_counts_survive_a_crash(mut fixture: Fixture) {
+pub async fn records_and_counts_survive_a_crash(mut fixture: Fixture) {
     let alice = fixture.account("alice").await;
     count(&fixture, alice, 1).await;
     count(&fixture, alice, 2).await;
@@ -198,7 +198,7 @@ pub async fn notes_and_counts_survive_a_crash(mut fixture: Fixture) {
 
 /// Usages::put_counted, Promise: of two that are recorded at once one stays, unmixed.
 /// put_delivered: no record of another node is changed, whatever is recorded at the same time.
-pub async fn notes_at_the_same_time_do_not_mix(fixture: Fixture) {
+pub async fn records_at_the_same_time_do_not_mix(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     let mut tasks = tokio::task::JoinSet::new();
     for n in 1..=20 {
@@ -222,7 +222,7 @@ pub async fn notes_at_the_same_time_do_not_mix(fixture: Fixture) {
 }
 
 /// Usages::usage, Promise: a new account has none, whatever was recorded of the previous one.
-pub async fn a_re_created_account_has_no_notes(fixture: Fixture) {
+pub async fn a_re_created_account_has_no_records(fixture: Fixture) {
     let first = fixture.account("alice").await;
     count(&fixture, first, 3).await;
     deliver(&fixture, first, 7, 5).await;

@@ -36,12 +36,12 @@ pub(crate) struct OtherNodes {
 impl OtherNodes {
     fn read(others: &OtherStatuses) -> Self {
         let notes = others
-            .notes
+            .statuses
             .iter()
             .filter_map(|note| NodeStatus::decode(note));
         let notes: Vec<_> = notes.collect();
         Self {
-            missing: others.missing + others.notes.len() - notes.len(),
+            missing: others.missing + others.statuses.len() - notes.len(),
             notes,
         }
     }
@@ -67,7 +67,7 @@ impl Outbound {
     }
 
     fn node_notes(&self) -> Option<&dyn NodeStatuses> {
-        self.store.queue().and_then(Queue::node_notes)
+        self.store.queue().and_then(Queue::node_statuses)
     }
 
     /// `told_idle` is when this node has last said that nothing waits here.
@@ -80,7 +80,7 @@ impl Outbound {
         let pauses = self.pauses();
         let note = NodeStatus { view, pauses }.encode();
         if let Some(notes) = self.node_notes() {
-            notes.put_note(note).await?;
+            notes.put_status(note).await?;
         }
         *told_idle = is_idle.then_some(now);
         Ok(())
@@ -103,7 +103,7 @@ impl Outbound {
         let Some(notes) = self.node_notes() else {
             return;
         };
-        match notes.other_notes().await {
+        match notes.other_statuses().await {
             Ok(others) => self.follow(OtherNodes::read(&others)),
             Err(error) => queue_failed(&error),
         }

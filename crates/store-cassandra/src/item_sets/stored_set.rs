@@ -99,7 +99,8 @@ fn live_items(rows: &BTreeMap<String, ItemRow>) -> Items {
 }
 
 /// Whether an item stays although it is missing in the cell of an older program, which may not have
-/// seen it: an additional key or note does no harm, a lost one does. Only an empty cell removes.
+/// seen it: an additional key or import record does no harm, a lost one does. Only an empty cell
+/// removes.
 fn is_irreplaceable(set: &ItemSet) -> bool {
     !matches!(
         set,

@@ -12,7 +12,7 @@
 //! | when does a node become the owner of a message? | `claims.rs`, `pending.rs` |
 //! | who checks that each message has a sender? | `stranded.rs`, `custody.rs` |
 //! | why does a message that waits not expire? | `renewal.rs` |
-//! | what do nodes tell each other? | `notes.rs`, `notices.rs` |
+//! | what do nodes tell each other? | `statuses.rs`, `notices.rs` |
 //!
 //! A node sends what it has accepted. So nothing is locked or leased, and a message that is sent at
 //! once costs three requests: its due row and its log, then the attempt. Fencing does the rest: a
@@ -31,13 +31,13 @@ pub(crate) mod duty;
 pub(crate) mod encoding;
 pub(crate) mod log;
 pub(crate) mod node_queue;
-mod notes;
 mod notices;
 mod pending;
 mod reading;
 mod recent;
 mod renewal;
 mod slots;
+mod statuses;
 mod stranded;
 mod takeover;
 pub(crate) mod waiting;
@@ -123,7 +123,7 @@ impl Queue for Cassandra {
         self.core.membership.is_fenced(now)
     }
 
-    fn node_notes(&self) -> Option<&dyn NodeStatuses> {
+    fn node_statuses(&self) -> Option<&dyn NodeStatuses> {
         Some(self)
     }
 }

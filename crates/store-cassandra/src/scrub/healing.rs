@@ -48,7 +48,7 @@ pub(super) enum HealedTable {
     DueMessages,
     Admins,
     Audit,
-    /// Signing keys, sending stops, notes of imports.
+    /// Signing keys, sending stops, records of imports.
     Items,
     /// The states of workers, and the sets of older versions.
     Workers,

@@ -60,21 +60,21 @@ async fn the_beat_of_a_dead_node_is_kept_for_a_day_once_nothing_is_left_to_do() 
 }
 
 #[tokio::test]
-async fn notes_and_counts_of_usage_are_kept_for_ten_days() {
+async fn records_and_counts_of_usage_are_kept_for_ten_days() {
     let server = TestServer::fresh().await;
     let alice = server.account("alice").await;
     let brought = server
         .store
         .put_delivered(alice, CountingNode(7), Usage::of_one(9));
-    brought.await.expect("a note");
+    brought.await.expect("a usage record");
     let counted = server.store.put_counted(alice, MailboxCount::default());
     counted.await.expect("a count");
     for column in ["brought", "counted"] {
         let lifetimes = lifetimes(&server, column, "usage").await;
         assert!(lifetimes[0] <= 10 * DAY, "{column}: {lifetimes:?}");
     }
-    // A count that an older version wrote lives longer than the notes that it needs.
+    // A count that an older version wrote lives longer than the usage records that it needs.
     server.clock.advance(Duration::from_hours(10 * 24 + 1));
-    let notes = server.store.usage(alice).await.expect("notes");
-    assert_eq!(notes.counted, None);
+    let records = server.store.usage(alice).await.expect("usage records");
+    assert_eq!(records.counted, None);
 }

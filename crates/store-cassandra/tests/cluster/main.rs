@@ -8,7 +8,7 @@
 //! (`requests`), how many rows a bucket gets (`filling`), how long rows are kept that no process
 //! deletes (`lifetimes`), what another process does meanwhile (`elsewhere`), which node finishes
 //! the work of a dead one (`sweeping`) and sends its mail (`succession`), what nodes tell each
-//! other about that (`notes`), how an older schema is upgraded (`migrating`,
+//! other about that (`statuses`), how an older schema is upgraded (`migrating`,
 //! `packed_sets`, `upgrading`), what the checks of a
 //! cluster find (`checking`), mail that an administrator defers (`deferring`), copies that keep
 //! scrubs away (`copying`), what a scrub fixes and deletes (`scrubbing`) and what it reads for that
@@ -29,12 +29,12 @@ mod filling;
 mod ledger;
 mod lifetimes;
 mod migrating;
-mod notes;
 mod opening;
 mod packed_sets;
 mod requests;
 mod role;
 mod scrubbing;
+mod statuses;
 mod succession;
 mod support;
 mod sweeping;

@@ -77,14 +77,14 @@ async fn during_an_upgrade_both_versions_see_the_changes_of_the_other() {
     write_cell(&store, ItemSet::SigningKeys(here()), OLD_KEY).await;
     assert_eq!(selectors(&store).await, ["published", "old"]);
 
-    // The packed form of these notes would be over 1 MiB.
+    // The packed form of these records would be over 1 MiB.
     let account = AccountId::from_key([7; 16]);
     let digest = |number: u32| ImportDigest::of(&number.to_string().parse().expect("an ID"));
     let many = (0..132_000).map(digest).collect();
     let put = put_imported_messages(&*store, account, &many).await;
-    put.expect("notes");
-    let noted = imported_messages(&*store, account).await.expect("notes");
-    assert!(noted == many, "{} notes", noted.len());
+    put.expect("records");
+    let stored = imported_messages(&*store, account).await.expect("records");
+    assert!(stored == many, "{} records", stored.len());
     let mirror = read_cell(&store, ItemSet::ImportedMessages(account)).await;
     assert_eq!(mirror, "");
 }

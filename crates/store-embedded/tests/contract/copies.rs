@@ -104,7 +104,7 @@ async fn a_backup_and_its_original_do_not_change_each_other() {
     test.store.close().await.unwrap();
 }
 
-/// The segment is sealed by a message that is still being received, so the index has no note of it:
+/// The segment is sealed by a message that is still being received, so the index has no row for it:
 /// when the original opens after a crash, it rewrites what is in doubt and truncates the old head.
 #[tokio::test]
 async fn a_crash_of_the_original_does_not_truncate_the_backup() {

@@ -7,7 +7,7 @@
 //! again.
 //!
 //! These are copied: domains, addresses in use and removed ones, generations, states, credentials,
-//! further senders, relays, signing keys, what imports have noted; of each message the bytes that
+//! further senders, relays, signing keys, the records of imports; of each message the bytes that
 //! its owner gets, their number, the unique id, the order.
 //!
 //! The id stays too, except for a message of several owners in a store that has one body for an id:

@@ -25,15 +25,16 @@ impl FaultyStore {
         self.run(verb, self.inner.queue().map_or_else(none, ask))
     }
 
-    /// The same for the notes of nodes.
-    fn on_notes<'a, T: Default + Send + 'a>(
+    /// Runs an operation on the node statuses of the inner store, with the faults planned for
+    /// `verb`.
+    fn on_statuses<'a, T: Default + Send + 'a>(
         &'a self,
         verb: Verb,
         ask: impl FnOnce(&'a dyn NodeStatuses) -> StoreFuture<'a, T>,
     ) -> StoreFuture<'a, T> {
         let none = || -> StoreFuture<'a, T> { Box::pin(std::future::ready(Ok(T::default()))) };
-        let notes = self.inner.queue().and_then(Queue::node_notes);
-        self.run(verb, notes.map_or_else(none, ask))
+        let statuses = self.inner.queue().and_then(Queue::node_statuses);
+        self.run(verb, statuses.map_or_else(none, ask))
     }
 }
 
@@ -81,18 +82,18 @@ impl Queue for FaultyStore {
         self.script.state().is_fenced || self.inner.queue().is_some_and(Queue::is_fenced)
     }
 
-    fn node_notes(&self) -> Option<&dyn NodeStatuses> {
-        let notes = self.inner.queue()?.node_notes();
-        notes.map(|_| self as &dyn NodeStatuses)
+    fn node_statuses(&self) -> Option<&dyn NodeStatuses> {
+        let statuses = self.inner.queue()?.node_statuses();
+        statuses.map(|_| self as &dyn NodeStatuses)
     }
 }
 
 impl NodeStatuses for FaultyStore {
-    fn put_note(&self, note: Vec<u8>) -> StoreFuture<'_, ()> {
-        self.on_notes(Verb::PutNote, |notes| notes.put_note(note))
+    fn put_status(&self, status: Vec<u8>) -> StoreFuture<'_, ()> {
+        self.on_statuses(Verb::PutStatus, |statuses| statuses.put_status(status))
     }
 
-    fn other_notes(&self) -> StoreFuture<'_, OtherStatuses> {
-        self.on_notes(Verb::OtherStatuses, |notes| notes.other_notes())
+    fn other_statuses(&self) -> StoreFuture<'_, OtherStatuses> {
+        self.on_statuses(Verb::OtherStatuses, |statuses| statuses.other_statuses())
     }
 }

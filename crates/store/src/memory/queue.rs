@@ -69,8 +69,8 @@ impl Queue for MemoryStore {
         })
     }
 
-    fn node_notes(&self) -> Option<&dyn NodeStatuses> {
-        self.notes.as_ref().map(|_| self as &dyn NodeStatuses)
+    fn node_statuses(&self) -> Option<&dyn NodeStatuses> {
+        self.statuses.as_ref().map(|_| self as &dyn NodeStatuses)
     }
 }
 

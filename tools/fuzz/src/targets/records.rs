@@ -90,9 +90,9 @@ fn run(data: &[u8]) {
     if let Some(counted) = MailboxCount::decode(data) {
         assert_eq!(MailboxCount::decode(&counted.encode()), Some(counted));
     }
-    let notes = UsageRecords::decode(data);
-    let _ = notes.estimate();
-    assert_eq!(UsageRecords::decode(&notes.encode()), notes);
+    let usage_records = UsageRecords::decode(data);
+    let _ = usage_records.estimate();
+    assert_eq!(UsageRecords::decode(&usage_records.encode()), usage_records);
     if let Ok(credentials) = Credentials::decode(data) {
         assert_eq!(
             Credentials::decode(&credentials.encode()).ok(),

@@ -88,15 +88,19 @@ async fn a_queue_that_is_not_taken_over_yet_counts_as_missing() {
     let cluster = cluster(4);
     let stopped = Node::start(&cluster, Send).await;
     let heir = Node::start(&cluster, Send).await;
-    stopped.store.put_note("idle".into()).await.expect("a note");
+    stopped
+        .store
+        .put_status("idle".into())
+        .await
+        .expect("a status");
     stopped.queue(1).await;
     let fault = Fault::new(Failure::TimedOut).writes().table("outbound");
     heir.client.inject(fault);
     stopped.stop().await;
     for missing in [1, 0] {
         cluster.pass(seconds(90)).await;
-        let notes = heir.store.other_notes().await.expect("the notes");
-        assert_eq!((notes.notes.len(), notes.missing), (0, missing));
+        let statuses = heir.store.other_statuses().await.expect("the statuses");
+        assert_eq!((statuses.statuses.len(), statuses.missing), (0, missing));
         heir.client.calm();
     }
 }
