@@ -224,10 +224,10 @@ impl Core {
             message_locks: MessageLocks::default(),
             current_buckets: CurrentBuckets::new(
                 NodeId::from_random(random()?),
-                options.remembered,
+                options.location_cache_capacity,
                 rotation,
             ),
-            locations: LocationCache::new(options.remembered),
+            locations: LocationCache::new(options.location_cache_capacity),
             retirement: BucketRetirement::default(),
             pins: BodyPins::default(),
             membership: Membership::new(&options.data_center, [random()?, random()?]),

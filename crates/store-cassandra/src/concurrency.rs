@@ -5,39 +5,48 @@ use std::future::Future;
 use cassmail_store::StoreResult;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-/// Runs works, at most `most` at once; returns results in their order, or the first failure.
+/// Runs futures, at most `max_concurrent` at once. Returns their results in order, or the first
+/// failure, which drops the remaining futures.
 ///
-/// They are made before the first is run: closures that borrow do not live well across an await.
-pub(crate) async fn at_once<T, F>(most: usize, works: Vec<F>) -> StoreResult<Vec<T>>
+/// The caller creates all futures before the first one runs: closures that borrow do not live well
+/// across an await.
+pub(crate) async fn try_run_all<T, F>(max_concurrent: usize, futures: Vec<F>) -> StoreResult<Vec<T>>
 where
     F: Future<Output = StoreResult<T>>,
 {
-    stream::iter(works).buffered(most).try_collect().await
+    stream::iter(futures)
+        .buffered(max_concurrent)
+        .try_collect()
+        .await
 }
 
-/// The same, but runs all works to the end, whatever fails.
-pub(crate) async fn each_at_once<T, F>(most: usize, works: Vec<F>) -> Vec<StoreResult<T>>
+/// Runs all futures to their end, at most `max_concurrent` at once, even if some fail. Returns the
+/// result of each, in order.
+pub(crate) async fn run_each<T, F>(max_concurrent: usize, futures: Vec<F>) -> Vec<StoreResult<T>>
 where
     F: Future<Output = StoreResult<T>>,
 {
-    all_at_once(most, works).await
+    run_all(max_concurrent, futures).await
 }
 
-/// The same for works that cannot fail.
-pub(crate) async fn all_at_once<T, F>(most: usize, works: Vec<F>) -> Vec<T>
+/// Runs all futures, at most `max_concurrent` at once, and returns their outputs in order.
+pub(crate) async fn run_all<T, F>(max_concurrent: usize, futures: Vec<F>) -> Vec<T>
 where
     F: Future<Output = T>,
 {
-    stream::iter(works).buffered(most).collect().await
+    stream::iter(futures)
+        .buffered(max_concurrent)
+        .collect()
+        .await
 }
 
-/// Runs all changes to their end, at most `most` at once, and returns the first failure. A change
-/// that is slow holds up no other, and none is dropped half way.
-pub(crate) async fn try_each<F>(most: usize, changes: Vec<F>) -> StoreResult<()>
+/// Runs all changes to their end, at most `max_concurrent` at once, and returns the first failure.
+/// A change that is slow holds up no other, and none is dropped half way.
+pub(crate) async fn try_each<F>(max_concurrent: usize, changes: Vec<F>) -> StoreResult<()>
 where
     F: Future<Output = StoreResult<()>>,
 {
-    let results = stream::iter(changes).buffer_unordered(most);
+    let results = stream::iter(changes).buffer_unordered(max_concurrent);
     let first_failure = |outcome: StoreResult<()>, result| std::future::ready(outcome.and(result));
     results.fold(Ok(()), first_failure).await
 }

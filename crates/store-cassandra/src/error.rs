@@ -27,7 +27,7 @@ pub(crate) enum Verdict {
     Overloaded,
     /// Nothing happened: the disks are full.
     Full,
-    /// It may have happened, or may happen yet.
+    /// The request may have happened, or may happen yet.
     Uncertain,
     /// Nothing happened, and a repetition will not help: the request is wrong or forbidden.
     Refused,
@@ -126,13 +126,13 @@ pub(crate) enum AttemptError {
     /// The driver has returned an error.
     #[error(transparent)]
     Driver(Box<ExecutionError>),
-    /// It was not sent: other requests had their turn until the peer's time was over.
+    /// The request was not sent: other requests had their turn until the peer's time was over.
     #[error("too many requests at once")]
     Crowded,
-    /// It is still under way, but the peer's time is over.
+    /// The request is still under way, but the peer's time is over.
     #[error("no answer in time")]
     Abandoned,
-    /// Its task has ended without a result.
+    /// The task of the request has ended without a result.
     #[error("the request was lost")]
     Lost(#[source] tokio::task::JoinError),
 }
@@ -242,7 +242,7 @@ pub enum OpenError {
     CommitLog {
         /// Which node.
         node: String,
-        /// Its mode.
+        /// The mode of the node's commit log.
         mode: String,
     },
     /// A node refuses to say whether it does, and this store has not served before.

@@ -23,8 +23,8 @@ pub struct Options {
     pub commit_log: CommitLog,
     /// At most this many requests run at once; more wait.
     pub in_flight: usize,
-    /// The locations of at most this many listed messages are remembered.
-    pub remembered: usize,
+    /// Maximum number of listed messages whose locations are cached.
+    pub location_cache_capacity: usize,
     /// Mints the IDs of this process. Such an ID, seen for the first time, needs no check whether
     /// it was used before. It is renewed when the wall clock has jumped.
     pub minted_by: Option<Arc<IdMinter>>,
@@ -35,9 +35,9 @@ pub struct Options {
 /// A user of Cassandra.
 #[derive(Clone)]
 pub struct Login {
-    /// Its name.
+    /// The user's name.
     pub user: String,
-    /// Its password.
+    /// The user's password.
     pub password: String,
 }
 
@@ -67,7 +67,7 @@ impl Options {
             encryption: None,
             commit_log: CommitLog::default(),
             in_flight: 256,
-            remembered: 100_000,
+            location_cache_capacity: 100_000,
             minted_by: None,
             clock,
         }

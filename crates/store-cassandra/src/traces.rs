@@ -23,7 +23,7 @@ use scylla::value::CqlTimeuuid;
 use crate::Cassandra;
 use crate::cassandra::Core;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
-use crate::concurrency::at_once;
+use crate::concurrency::try_run_all;
 use crate::error::Verb;
 use crate::rows::{Micros, bigint, id_of, row};
 use crate::statements::Cql;
@@ -162,7 +162,7 @@ impl Core {
         let puts = changes
             .into_iter()
             .map(|change| self.change_for(RECORD, deadline, keep, change));
-        at_once(MAX_CONCURRENT_REQUESTS, puts.collect())
+        try_run_all(MAX_CONCURRENT_REQUESTS, puts.collect())
             .await
             .map(drop)
     }
@@ -193,7 +193,7 @@ impl Core {
     async fn find_in(self: &Arc<Self>, hours: Vec<u64>, search: &mut Search) -> StoreResult<()> {
         let digest = search.query().key.as_ref().map(TraceKey::digest);
         let reads = hours.into_iter().map(|hour| self.hits(hour, digest));
-        let hits = at_once(MAX_CONCURRENT_REQUESTS, reads.collect()).await?;
+        let hits = try_run_all(MAX_CONCURRENT_REQUESTS, reads.collect()).await?;
         let mut hits: Vec<_> = hits.into_iter().flatten().collect();
         hits.retain(|hit| search.query().may_find_between(hit.oldest, hit.newest));
         hits.sort_unstable_by_key(|hit| std::cmp::Reverse(hit.newest));
@@ -208,7 +208,7 @@ impl Core {
                 let numbers = hit.pages.iter();
                 numbers.map(|n| self.page(hit.batch, *n))
             });
-            for events in at_once(MAX_CONCURRENT_REQUESTS, pages.collect()).await? {
+            for events in try_run_all(MAX_CONCURRENT_REQUESTS, pages.collect()).await? {
                 search.offer(events);
             }
         }

@@ -14,10 +14,10 @@ use crate::shared::{Verb, damaged_row, unreadable};
 use crate::writer::{Group, StepError};
 
 impl Audit for Embedded {
-    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> StoreFuture<'_, ()> {
+    fn put_audit(&self, record: AuditRecord, retention: Duration) -> StoreFuture<'_, ()> {
         self.change_row("write to the audit log", move |group| {
             put_audit(group, &record)?;
-            forget_before(group, earlier(record.id.minted_at(), kept_for))
+            forget_before(group, earlier(record.id.minted_at(), retention))
         })
     }
 

@@ -22,7 +22,7 @@ use crate::writer::ListingChange;
 #[derive(Debug)]
 pub(crate) struct UsageTable {
     /// Number of mailboxes in the table; at the limit, all are forgotten at once.
-    most: usize,
+    capacity: usize,
     state: Mutex<TableState>,
 }
 
@@ -52,9 +52,9 @@ pub(crate) struct RunningCount<'t> {
 
 impl UsageTable {
     /// An empty table for at most this many mailboxes, some 40 bytes each.
-    pub(crate) fn at_most(most: usize) -> Self {
+    pub(crate) fn with_capacity(capacity: usize) -> Self {
         Self {
-            most,
+            capacity,
             state: Mutex::default(),
         }
     }
@@ -134,7 +134,7 @@ impl RunningCount<'_> {
             return listed;
         }
         let usage = listed.plus(moved.added).minus(moved.removed);
-        if state.known.len() >= self.table.most {
+        if state.known.len() >= self.table.capacity {
             state.known.clear();
         }
         state.known.insert(self.account, usage);
@@ -171,8 +171,8 @@ impl Embedded {
     }
 }
 
-/// Lists a mailbox and keeps its usage; none if it has at least `most` messages.
-fn count(shared: &Shared, account: AccountId, most: usize) -> StoreResult<Option<Usage>> {
+/// Lists a mailbox and keeps its usage; none if it has at least `max_entries` messages.
+fn count(shared: &Shared, account: AccountId, max_entries: usize) -> StoreResult<Option<Usage>> {
     let begun = shared
         .usage_table
         .begin_count(account, || shared.snapshot(LIST));
@@ -182,7 +182,7 @@ fn count(shared: &Shared, account: AccountId, most: usize) -> StoreResult<Option
     let Some(mut listing) = Listing::begin(snapshot, account, None)? else {
         return Ok(Some(Usage::default()));
     };
-    let is_whole = listing.read(most)? == Coverage::Complete;
+    let is_whole = listing.read(max_entries)? == Coverage::Complete;
     Ok(is_whole.then(|| count.finish(Usage::of(&listing.entries))))
 }
 
@@ -214,7 +214,7 @@ mod tests {
 
     #[test]
     fn a_known_usage_follows_the_published_changes() {
-        let (table, alice) = (UsageTable::at_most(100), account(1));
+        let (table, alice) = (UsageTable::with_capacity(100), account(1));
         assert_eq!(count_during(&table, alice, &[]), usage(10, 1000));
         let removed = ListingChange::Removed(usage(3, 500));
         table.publish(&[(alice, added(7)), (alice, removed)], || {});
@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn changes_during_a_listing_are_counted_once() {
-        let (table, alice) = (UsageTable::at_most(100), account(1));
+        let (table, alice) = (UsageTable::with_capacity(100), account(1));
         table.publish(&[(alice, added(5))], || {});
         let changes = [added(7), ListingChange::Removed(usage(1, 100)), added(1)];
         assert_eq!(count_during(&table, alice, &changes), usage(11, 908));
@@ -236,7 +236,7 @@ mod tests {
 
     #[test]
     fn a_usage_is_not_kept_if_messages_of_unknown_size_were_removed_meanwhile() {
-        let (table, alice) = (UsageTable::at_most(100), account(1));
+        let (table, alice) = (UsageTable::with_capacity(100), account(1));
         let changes = [added(7), ListingChange::Unknown];
         assert_eq!(count_during(&table, alice, &changes), usage(10, 1000));
         assert_eq!(table.get(alice), None);
@@ -247,7 +247,7 @@ mod tests {
     /// The later one has another snapshot, so it must not take the changes of the first.
     #[test]
     fn of_two_listings_at_once_the_first_is_kept() {
-        let (table, alice) = (UsageTable::at_most(100), account(1));
+        let (table, alice) = (UsageTable::with_capacity(100), account(1));
         let ((), first) = table.begin_count(alice, || Ok(())).unwrap();
         table.publish(&[(alice, added(7))], || {});
         let ((), second) = table.begin_count(alice, || Ok(())).unwrap();
@@ -259,7 +259,7 @@ mod tests {
 
     #[test]
     fn a_listing_that_fails_leaves_nothing() {
-        let (table, alice) = (UsageTable::at_most(100), account(1));
+        let (table, alice) = (UsageTable::with_capacity(100), account(1));
         drop(table.begin_count(alice, || Ok(())).unwrap());
         assert!(table.lock().since.is_empty());
         assert_eq!(count_during(&table, alice, &[added(1)]), usage(11, 1001));
@@ -267,7 +267,7 @@ mod tests {
 
     #[test]
     fn the_number_of_known_mailboxes_is_limited() {
-        let table = UsageTable::at_most(3);
+        let table = UsageTable::with_capacity(3);
         let known = (1..=7).map(|generation| {
             count_during(&table, account(generation), &[]);
             table.lock().known.len()

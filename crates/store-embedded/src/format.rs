@@ -30,7 +30,7 @@ impl Format {
     /// The last one that this version supports.
     pub(crate) const NEWEST: Self = Self::Queue;
 
-    /// Its number in the file `FORMAT`.
+    /// The format's number in the file `FORMAT`.
     pub(crate) fn number(self) -> u32 {
         match self {
             Self::Mailboxes => 1,

@@ -78,7 +78,7 @@ impl Maildrops for Embedded {
     ) -> StoreFuture<'_, Removed> {
         Box::pin(async move {
             for (n, portion) in ids.chunks(MAX_REMOVALS_PER_STEP).enumerate() {
-                let removed = self.remove_at_once(account, portion.to_vec()).await;
+                let removed = self.remove_in_one_step(account, portion.to_vec()).await;
                 removed.map_err(|error| match n {
                     0 => error,
                     _ => StoreError::caused(ErrorKind::Indeterminate, REMOVE, error),
@@ -90,7 +90,7 @@ impl Maildrops for Embedded {
 }
 
 impl Embedded {
-    async fn remove_at_once(&self, account: AccountId, ids: Vec<MessageId>) -> StoreResult<()> {
+    async fn remove_in_one_step(&self, account: AccountId, ids: Vec<MessageId>) -> StoreResult<()> {
         let octets = size_of_val(ids.as_slice());
         let step = move |group: &mut Group<'_>| {
             for id in ids {
@@ -137,12 +137,12 @@ impl Listing {
         }))
     }
 
-    /// Reads at most `most` more entries.
-    pub(crate) fn read(&mut self, most: usize) -> StoreResult<Coverage> {
+    /// Reads at most `max_entries` more entries.
+    pub(crate) fn read(&mut self, max_entries: usize) -> StoreResult<Coverage> {
         let prefix = self.account.to_key();
         let last = self.entries.last().map(|last| last.id);
         let after = last.or(self.below).map(|id| [prefix, id.to_key()].concat());
-        let most = self.entries.len().saturating_add(most);
+        let max_entries = self.entries.len().saturating_add(max_entries);
         let entries = &mut self.entries;
         let mut is_damaged = false;
         let scanned = self.snapshot.scan(
@@ -155,14 +155,14 @@ impl Listing {
                     Some(entry) => entries.push(entry),
                     None => is_damaged = true,
                 }
-                go_on_while(entries.len() < most && !is_damaged)
+                go_on_while(entries.len() < max_entries && !is_damaged)
             },
         );
         scanned.map_err(|error| unreadable(LIST, error))?;
         if is_damaged {
             return Err(damaged_row(LIST));
         }
-        let is_whole = entries.len() < most;
+        let is_whole = entries.len() < max_entries;
         Ok(if is_whole {
             Coverage::Complete
         } else {

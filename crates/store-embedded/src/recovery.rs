@@ -173,9 +173,11 @@ fn free_unused_space(
     let segments: Vec<SegmentNumber> = segments.map(|(&number, _)| number).collect();
     for segment in segments {
         let is_proven = segment == proven.segment;
-        let least = if is_proven { proven.offset } else { 0 };
+        let min_offset = if is_proven { proven.offset } else { 0 };
         let here = last.iter().filter(|extent| extent.segment == segment);
-        let offset = here.map(|extent| extent.end().offset).fold(least, u64::max);
+        let offset = here
+            .map(|extent| extent.end().offset)
+            .fold(min_offset, u64::max);
         cut_off(disk, bodies, Position { segment, offset })?;
     }
     Ok(())
@@ -188,7 +190,7 @@ fn rescue(
     proven: Position,
     message: &AddedMessage,
 ) -> Result<(), StepError> {
-    // It may have been removed since, or moved to a proven place.
+    // The message may have been removed since, or moved to a proven place.
     let Some(mut row) = group.message(message.id)? else {
         return Ok(());
     };

@@ -259,7 +259,8 @@ impl MessageRow {
 pub(crate) struct MaildropRow {
     /// The size as the session sends it: with the line that names the recipient.
     pub(crate) size: u64,
-    /// The same for the surrogate. Rows from before there were surrogates end before this field.
+    /// The size of the surrogate as the session sends it. Rows from before there were surrogates
+    /// end before this field.
     pub(crate) surrogate_size: Option<SurrogateSize>,
     pub(crate) recipient: Option<Address>,
     pub(crate) imported_uidl: Option<Uidl>,

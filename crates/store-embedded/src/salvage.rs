@@ -399,7 +399,7 @@ impl<'a> Salvage<'a> {
                         Some(other) if !of_address.contains_key(&other) => {
                             self.create_account(id, other, 1);
                         }
-                        // It was removed.
+                        // The account was removed.
                         _ => self.put(account_key(Space::Leaving, id), Vec::new()),
                     },
                 }

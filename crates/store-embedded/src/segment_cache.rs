@@ -16,17 +16,17 @@ pub(crate) struct SegmentCache {
     pub(crate) store: StoreId,
     /// The most recently used file is the last.
     open: Mutex<Vec<Open>>,
-    most: usize,
+    capacity: usize,
 }
 
 impl SegmentCache {
-    /// Keeps at most `most` files open.
-    pub(crate) fn new(disk: Arc<dyn Disk>, store: StoreId, most: usize) -> Self {
+    /// Keeps at most `capacity` files open.
+    pub(crate) fn new(disk: Arc<dyn Disk>, store: StoreId, capacity: usize) -> Self {
         Self {
             disk,
             store,
             open: Mutex::default(),
-            most: most.max(1),
+            capacity: capacity.max(1),
         }
     }
 
@@ -37,7 +37,7 @@ impl SegmentCache {
         }
         let file = self.disk.open(number)?;
         let mut open = self.open.lock();
-        if open.len() >= self.most {
+        if open.len() >= self.capacity {
             open.remove(0);
         }
         open.push((number, Arc::clone(&file)));

@@ -74,7 +74,7 @@ impl Shared {
             write_queue: WriteQueue::new(),
             segment_cache,
             listing_cache: ListingCache::default(),
-            usage_table: UsageTable::at_most(USAGE_TABLE_CAPACITY),
+            usage_table: UsageTable::with_capacity(USAGE_TABLE_CAPACITY),
             format_file,
             codec: how.codec,
             chunk,
@@ -263,7 +263,8 @@ impl Shared {
         self.change_with(Urgency::Now, verb, octets, step).await
     }
 
-    /// The same for a step that may not be urgent.
+    /// Lets the writer do a step with the given urgency, and returns when its result is safe on
+    /// disk.
     pub(crate) async fn change_with<T, F>(
         &self,
         urgency: Urgency,

@@ -111,7 +111,9 @@ impl WriteQueue {
         waiting.requests.push(request);
         waiting.room.push(room);
         waiting.has_urgent |= urgency == Urgency::Now;
-        let is_asleep = waiting.wakes_for.take_if(|least| urgency >= *least);
+        let is_asleep = waiting
+            .wakes_for
+            .take_if(|min_urgency| urgency >= *min_urgency);
         drop(waiting);
         if is_asleep.is_some() {
             self.changed.notify_all();
@@ -172,11 +174,12 @@ impl WriteQueue {
     fn gather<'q>(
         &self,
         mut waiting: MutexGuard<'q, QueuedRequests>,
-        longest: Duration,
+        max_delay: Duration,
     ) -> MutexGuard<'q, QueuedRequests> {
         waiting.wakes_for = Some(Urgency::Now);
         let can_wait = |queued: &mut QueuedRequests| !queued.is_urgent();
-        self.changed.wait_while_for(&mut waiting, can_wait, longest);
+        self.changed
+            .wait_while_for(&mut waiting, can_wait, max_delay);
         waiting
     }
 

@@ -13,7 +13,7 @@ use crate::record::{
 /// An account to be created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewAccount {
-    /// Its address, in the directory's canonical form.
+    /// The account's address, in the directory's canonical form.
     pub address: Address,
     /// The credentials to log in with.
     pub credentials: Credentials,

@@ -41,7 +41,7 @@ macro_rules! scopes {
             /// All scopes.
             pub const ALL: &[Self] = &[$(Self::$scope),+];
 
-            /// Its name.
+            /// The scope's name.
             pub fn name(self) -> &'static str {
                 match self { $(Self::$scope => $name,)+ }
             }
@@ -138,7 +138,7 @@ pub struct Administrator {
 /// An API token, with which a program logs in. `Debug` does not show its digest.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Token {
-    /// Its public id.
+    /// The token's public id.
     pub id: TokenId,
     /// A note on its purpose, written by its creator.
     pub label: String,

@@ -13,13 +13,13 @@ use crate::{AddressEntry, AliasSenders, Credentials, ErrorKind, Profile};
 pub enum Adoption {
     /// An account.
     Account {
-        /// Its ID.
+        /// The account's ID.
         id: AccountId,
         /// The generation of the account at this address.
         generation: u64,
-        /// Its state.
+        /// The profile of the account.
         profile: Profile,
-        /// Its credentials.
+        /// The account's credentials.
         credentials: Credentials,
     },
     /// An alias for other addresses.

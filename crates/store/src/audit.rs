@@ -12,7 +12,7 @@ use crate::record::{RecordError, decode, encode, parse};
 /// without an outcome, the process ended in between, or the change is still running.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuditRecord {
-    /// Its id, of the same kind as message ids, so it contains the time.
+    /// The record's id, of the same kind as message ids, so it contains the time.
     pub id: MessageId,
     /// The login that requested the change.
     pub who: String,
@@ -60,10 +60,10 @@ pub trait Audit: Send + Sync {
     /// Adds a record, or adds the outcome to an existing one.
     ///
     /// *Promise*: durable with the answer. A record with an outcome is never replaced by one
-    /// without. It may be removed when others are added that are more than `kept_for` younger, and
+    /// without. It may be removed when others are added that are more than `retention` younger, and
     /// is removed in the end. *Retry*: harmless. *Crash*: before the answer, it is there or not.
     /// *Cancel*: it may have happened.
-    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> StoreFuture<'_, ()>;
+    fn put_audit(&self, record: AuditRecord, retention: Duration) -> StoreFuture<'_, ()>;
 
     /// Lists the records of a time span, the latest first.
     ///

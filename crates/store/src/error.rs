@@ -26,13 +26,14 @@ pub struct StoreError {
 pub enum ErrorKind {
     /// Nothing happened. Trying again later may help.
     Unavailable(Reason),
-    /// It may have happened, now or later. Never roll back; report that the outcome is unknown.
+    /// The operation may have happened, now or later. Never roll back; report that the outcome is
+    /// unknown.
     Indeterminate,
     /// Another change came first; nothing happened.
     Conflict,
     /// The account, message or record does not exist.
     Missing,
-    /// It exists, but is damaged. An administrator must act.
+    /// The data exists, but is damaged. An administrator must act.
     Corrupt,
 }
 

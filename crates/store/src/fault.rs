@@ -91,7 +91,7 @@ pub enum InjectedFault {
 pub enum Side {
     /// Nothing has happened yet.
     Before,
-    /// It has happened, but has not been answered.
+    /// The operation has happened, but has not been answered.
     After,
 }
 
@@ -448,8 +448,8 @@ impl ItemSets for FaultyStore {
 }
 
 impl Audit for FaultyStore {
-    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> StoreFuture<'_, ()> {
-        self.run(Verb::PutAudit, self.inner.put_audit(record, kept_for))
+    fn put_audit(&self, record: AuditRecord, retention: Duration) -> StoreFuture<'_, ()> {
+        self.run(Verb::PutAudit, self.inner.put_audit(record, retention))
     }
 
     fn audit(&self, span: AuditSpan) -> StoreFuture<'_, Vec<AuditRecord>> {

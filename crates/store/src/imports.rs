@@ -74,7 +74,7 @@ pub async fn removed_imports(
     set.read(store, ReadScope::Local, digests).await
 }
 
-/// Those of these messages that are [`removed_imports`], without reading all others.
+/// Returns which of the given messages are [`removed_imports`], without reading all others.
 pub async fn removed_imports_among(
     store: &(impl ItemSets + ?Sized),
     account: AccountId,

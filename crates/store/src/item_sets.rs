@@ -44,9 +44,9 @@ pub enum ItemSet {
 /// Which copies of a set are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadScope {
-    /// Those of this data center.
+    /// The copies in this data center.
     Local,
-    /// Those of all data centers: only these show that an item does not exist.
+    /// The copies in all data centers: only these show that an item does not exist.
     Everywhere,
 }
 

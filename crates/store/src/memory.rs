@@ -135,7 +135,7 @@ impl MemoryStore {
         self.handle.with(|data| data.room = octets);
     }
 
-    /// The same store, opened again after it was closed or has crashed; the old one is closed.
+    /// Opens this store again after it was closed or has crashed; the old handle is closed.
     #[must_use]
     pub fn reopened(&self) -> Self {
         self.handle.close();
@@ -566,11 +566,11 @@ impl ItemSets for MemoryStore {
 }
 
 impl Audit for MemoryStore {
-    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> StoreFuture<'_, ()> {
+    fn put_audit(&self, record: AuditRecord, retention: Duration) -> StoreFuture<'_, ()> {
         self.verb("write to the audit log", move |data| {
             let now = record.id.minted_at();
             data.audit
-                .retain(|id, _| now.since(id.minted_at()) <= kept_for);
+                .retain(|id, _| now.since(id.minted_at()) <= retention);
             let there = data.audit.get(&record.id);
             let has_ended = there.is_some_and(|there| there.outcome.is_some());
             if !has_ended || record.outcome.is_some() {

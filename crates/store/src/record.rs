@@ -15,7 +15,7 @@ use crate::small_records::{ListedKind, Record};
 /// A hosted domain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DomainEntry {
-    /// Its name.
+    /// The domain's name.
     pub name: Domain,
     /// The recipient of mail for postmaster and abuse, if these addresses do not exist.
     pub postmaster: Option<Address>,
@@ -99,7 +99,7 @@ pub enum AccountState {
 /// The data of an account, except for its credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Profile {
-    /// Its address.
+    /// The account's address.
     pub address: Address,
     /// Whether it is enabled.
     pub state: AccountState,
@@ -109,21 +109,22 @@ pub struct Profile {
     pub retention: Retention,
     /// The quota, where it differs from its domain's.
     pub quota: Quota,
-    /// Its mail is still imported from another server. New mail is accepted, but its owner cannot
-    /// fetch any: mail programs that see an incomplete list download everything again later.
+    /// The account's mail is still imported from another server. New mail is accepted, but its
+    /// owner cannot fetch any: mail programs that see an incomplete list download everything again
+    /// later.
     pub awaits_import: bool,
-    /// Those who get a copy of its new mail.
+    /// The deputies that get a copy of the account's new mail.
     pub deputies: Vec<Deputy>,
     /// The old server of its domain has accepted its password, so each login looks for new mail
     /// there.
     pub has_old_mailbox: bool,
-    /// Its name on the old server, if it was renamed during its move.
+    /// The account's name on the old server, if it was renamed during its move.
     pub old_login: Option<Address>,
     /// Whether logins are refused, although it receives mail.
     pub logins_disabled: bool,
     /// Where its new mail is forwarded.
     pub forwarding: Option<Forwarding>,
-    /// Its sending limits, where they differ from its domain's.
+    /// The account's sending limits, where they differ from its domain's.
     pub sending_limits: SendingLimits,
 }
 
@@ -177,7 +178,7 @@ const NO_PASSWORD: &str = "*";
 /// A former password, which allows no login. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerPassword {
-    /// Its keys for SCRAM-SHA-256.
+    /// The keys of the former password for SCRAM-SHA-256.
     pub scram_sha_256: String,
     /// When it was changed or removed, in microseconds since 1970.
     pub ended_at: u64,
@@ -193,7 +194,8 @@ pub struct AppPassword {
     /// SHA-256 of the password, in hexadecimal. The password is random and has more than a hundred
     /// bits, so it cannot be found by trying, however fast the hash is.
     pub sha_256: String,
-    /// Its keys for SCRAM-SHA-256, with the same salt and iterations as the account's.
+    /// The keys of the app password for SCRAM-SHA-256, with the same salt and iterations as the
+    /// account's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scram_sha_256: Option<String>,
     /// When it was created, in microseconds since 1970.

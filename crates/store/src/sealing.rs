@@ -17,7 +17,7 @@ pub struct StoreSecret([u8; 32]);
 /// Why a private key cannot be stored or read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SealingError {
-    /// It needs a secret.
+    /// The key needs a secret.
     #[error("it is encrypted, and store.secret_file is not set; set it as on the other nodes")]
     NoSecret,
     /// The secret does not fit.
@@ -25,7 +25,7 @@ pub enum SealingError {
         "it was encrypted with another secret than that of store.secret_file; use the former file"
     )]
     WrongSecret,
-    /// It is no text of this module.
+    /// The stored text is not in the format of this module.
     #[error("it is damaged in the store")]
     Damaged,
     /// The source of random numbers has failed.

@@ -24,7 +24,7 @@ pub struct SendingStops {
 /// An address at another server that does not exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SuppressedRecipient {
-    /// Its canonical form.
+    /// The address in its canonical form.
     pub address: Address,
     /// Until when it is suppressed.
     pub until: UnixTime,
@@ -37,7 +37,7 @@ pub struct SuppressedRecipient {
 pub struct HeldSender {
     /// The account.
     pub account: AccountId,
-    /// Its address.
+    /// The account's address.
     pub address: Address,
     /// Since when.
     pub since: UnixTime,

@@ -60,13 +60,13 @@ pub trait RecordRows: Send + Sync {
 
 /// A record of a kind that can be listed.
 pub trait Record: Sized + Send + 'static {
-    /// Its kind.
+    /// The record's kind.
     const KIND: ListedKind;
 
     /// The type of its name.
     type Name: Display;
 
-    /// Its name, which no other record of this kind has.
+    /// The record's name, which no other record of this kind has.
     fn name(&self) -> &Self::Name;
 
     /// Encodes the record.

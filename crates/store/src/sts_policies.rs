@@ -14,7 +14,7 @@ use crate::{ItemSet, ItemSets, Items, ReadScope, StoreResult, item_changes};
 pub struct StoredStsPolicy {
     /// The domain whose mail servers it is about.
     pub domain: Domain,
-    /// Its number in the DNS.
+    /// The ID of the policy in the DNS.
     pub id: String,
     /// The policy itself, as the domain publishes it.
     pub text: String,

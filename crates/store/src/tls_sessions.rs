@@ -63,7 +63,7 @@ pub struct TlsFailures {
     pub from: Option<IpAddr>,
     /// The name of the mail server.
     pub host: String,
-    /// Its address, if there was a connection.
+    /// The address of the server, if there was a connection.
     #[serde(default)]
     pub to: Option<IpAddr>,
     /// The number of connections.
@@ -116,7 +116,7 @@ impl TlsFailures {
 }
 
 impl TlsDay {
-    /// Its bytes in the store, roughly.
+    /// The approximate size of the day's counts in the store, in bytes.
     fn size(&self) -> usize {
         const FIXED_FIELDS_SIZE: usize = 120;
         let failures = self.policies.iter().flat_map(|one| &one.failures);

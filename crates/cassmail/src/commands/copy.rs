@@ -136,7 +136,7 @@ async fn copy_until_told(
     target: &wiring::CopyStore,
 ) -> Outcome<CopyReport> {
     let options = CopyOptions {
-        at_once: AT_ONCE,
+        max_concurrent: AT_ONCE,
         timeout: Timeout(Duration::from_mins(1)),
     };
     let progress = Progress::default();

@@ -30,7 +30,7 @@ pub(crate) async fn copied_to(
     target: &Arc<dyn Store>,
 ) -> Result<CopyReport, CopyError> {
     let options = CopyOptions {
-        at_once: 4,
+        max_concurrent: 4,
         timeout: TIMEOUT,
     };
     copy(source, target, options, &Progress::default()).await

@@ -209,7 +209,7 @@ async fn a_copy_of_the_store_knows_which_imported_messages_were_removed() {
     assert!(remove_first(&node).await.starts_with("+OK"));
     let target: Arc<dyn Store> = Arc::new(MemoryStore::new());
     let options = CopyOptions {
-        at_once: 1,
+        max_concurrent: 1,
         timeout: Timeout(Duration::from_secs(1)),
     };
     let copied = copy(&node.store, &target, options, &Progress::default()).await;

@@ -68,7 +68,7 @@ const ADVICE: [AdvisedSetting; 11] = [
     },
     AdvisedSetting {
         setting: "minimum_replication_factor_fail_threshold",
-        is_ok: |value| value.parse::<i64>().is_ok_and(|least| least >= 3),
+        is_ok: |value| value.parse::<i64>().is_ok_and(|minimum| minimum >= 3),
         remedy: "3; also set default_keyspace_rf: 3, or the node does not start",
     },
     AdvisedSetting {

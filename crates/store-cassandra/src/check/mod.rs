@@ -35,7 +35,7 @@ pub struct ClusterCheck {
 /// Findings about one question.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topic {
-    /// Its name.
+    /// The topic's name.
     pub name: &'static str,
     /// At least one.
     pub findings: Vec<Finding>,
@@ -59,7 +59,7 @@ pub struct Finding {
 pub enum State {
     /// As it should be.
     Ok,
-    /// It holds for now, or it is not known.
+    /// The requirement is met only for now, or the state is not known.
     Warning,
     /// A promise does not hold.
     Failed,

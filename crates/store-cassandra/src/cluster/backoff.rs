@@ -12,7 +12,7 @@ pub(crate) struct Jitter(AtomicU64);
 /// A series of pauses, each twice the one before, up to the longest.
 pub(crate) struct Backoff {
     next: Duration,
-    longest: Duration,
+    max_pause: Duration,
 }
 
 impl Jitter {
@@ -33,16 +33,16 @@ impl Jitter {
 }
 
 impl Backoff {
-    pub(crate) fn new(first: Duration, longest: Duration) -> Self {
+    pub(crate) fn new(first: Duration, max_pause: Duration) -> Self {
         Self {
             next: first,
-            longest,
+            max_pause,
         }
     }
 
     pub(crate) fn next(&mut self) -> Duration {
         let pause = self.next;
-        self.next = (pause * 2).min(self.longest);
+        self.next = (pause * 2).min(self.max_pause);
         pause
     }
 }

@@ -32,9 +32,9 @@ const RETRY_INTERVAL: Duration = Duration::from_mins(1);
 /// What a node does with a write, as far as it is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum SyncMode {
-    /// It is on the disk when it is acknowledged.
+    /// The write is on the disk when it is acknowledged.
     BeforeAnswer,
-    /// It is on the disk up to ten seconds later.
+    /// The write is on the disk up to ten seconds later.
     Periodic,
     /// The node refuses the question.
     Hidden,

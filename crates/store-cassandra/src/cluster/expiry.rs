@@ -21,15 +21,15 @@ const MAX_EXPIRY_TIME: u64 = 0x7fff_fffe;
 const MAX_CLOCK_SKEW_SECS: u64 = 3600;
 
 impl Core {
-    /// Makes a change whose rows expire after `kept_for`; `change` gets the seconds.
+    /// Makes a change whose rows expire after `ttl`; `change` gets the seconds.
     pub(crate) async fn change_for(
         self: &Arc<Self>,
         verb: Verb,
         deadline: Deadline,
-        kept_for: Duration,
+        ttl: Duration,
         change: impl Fn(i32) -> CqlChange,
     ) -> StoreResult<()> {
-        let whole = change(seconds(kept_for));
+        let whole = change(seconds(ttl));
         match self.session.change(verb, deadline, whole).await {
             Err(error) if ends_too_late(&error) => {
                 let shorter = change(seconds_left(self.clock().wall().as_secs()));
@@ -41,9 +41,9 @@ impl Core {
 }
 
 /// The time to live as Cassandra accepts it: at most twenty years.
-fn seconds(kept_for: Duration) -> i32 {
+fn seconds(ttl: Duration) -> i32 {
     const MAX_TTL_SECS: u64 = 20 * 365 * 24 * 3600;
-    i32::try_from(kept_for.as_secs().clamp(1, MAX_TTL_SECS)).unwrap_or(i32::MAX)
+    i32::try_from(ttl.as_secs().clamp(1, MAX_TTL_SECS)).unwrap_or(i32::MAX)
 }
 
 fn seconds_left(now: u64) -> i32 {

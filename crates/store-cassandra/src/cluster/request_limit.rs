@@ -18,7 +18,7 @@ const MAX_WAITING_PER_PERMIT: usize = 4;
 pub(crate) struct RequestLimit {
     permits: Arc<Semaphore>,
     waiting: AtomicUsize,
-    most_waiting: usize,
+    max_waiting: usize,
 }
 
 /// One waiting request; it counts until this is dropped.
@@ -29,13 +29,13 @@ impl RequestLimit {
         Self {
             permits: Arc::new(Semaphore::new(width)),
             waiting: AtomicUsize::new(0),
-            most_waiting: width.saturating_mul(MAX_WAITING_PER_PERMIT),
+            max_waiting: width.saturating_mul(MAX_WAITING_PER_PERMIT),
         }
     }
 
     /// Whether new work has to be refused.
     pub(crate) fn is_crowded(&self) -> bool {
-        self.waiting.load(Ordering::Relaxed) >= self.most_waiting
+        self.waiting.load(Ordering::Relaxed) >= self.max_waiting
     }
 
     /// Waits for a permit; none when `end` comes first.

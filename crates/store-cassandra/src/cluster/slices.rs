@@ -167,10 +167,13 @@ mod tests {
     #[test]
     fn a_span_that_was_too_wide_is_seldom_tried_again() {
         for steps in 0..=16 {
-            let least = 1 << steps;
+            let min_pieces = 1 << steps;
             let (pieces, failures) = walk((1 << 64) >> steps);
-            assert!(pieces <= least + least / 4 + 20, "{steps}: {pieces}");
-            assert!(failures <= 4 + least / 32, "{steps}: {failures}");
+            assert!(
+                pieces <= min_pieces + min_pieces / 4 + 20,
+                "{steps}: {pieces}"
+            );
+            assert!(failures <= 4 + min_pieces / 32, "{steps}: {failures}");
         }
     }
 

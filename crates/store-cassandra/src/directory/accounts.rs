@@ -27,7 +27,7 @@ use futures_util::future::try_join;
 use crate::Cassandra;
 use crate::cassandra::Core;
 use crate::cluster::session::CHANGE_TIMEOUT;
-use crate::concurrency::at_once;
+use crate::concurrency::try_run_all;
 use crate::directory::unknown_fields::UnknownFields;
 use crate::error::{Verb, corrupt};
 use crate::heal::breaker::Fallback;
@@ -469,14 +469,14 @@ impl Core {
         limit: usize,
     ) -> StoreResult<Vec<(Address, AddressEntry)>> {
         type RecordCells = (String, String, Option<Vec<u8>>);
-        let most = i32::try_from(limit).unwrap_or(i32::MAX);
+        let max_rows = i32::try_from(limit).unwrap_or(i32::MAX);
         let read = match &after {
             None => self
                 .session
-                .read::<RecordCells>(verb, Cql::FirstRecords, row![most]),
+                .read::<RecordCells>(verb, Cql::FirstRecords, row![max_rows]),
             Some(after) => {
                 let (domain, local) = (after.domain().as_str(), after.local().as_str());
-                let key = row![domain, local, most.saturating_add(1)];
+                let key = row![domain, local, max_rows.saturating_add(1)];
                 self.session
                     .read::<RecordCells>(verb, Cql::NextRecords, key)
             }
@@ -572,16 +572,16 @@ impl Core {
         after: &str,
         page: usize,
     ) -> StoreResult<NamePage> {
-        let most = i32::try_from(page).unwrap_or(i32::MAX);
+        let max_rows = i32::try_from(page).unwrap_or(i32::MAX);
         let mut reads = Vec::new();
         for shard in 0..SHARDS {
-            let key = row![domain.as_str(), i16::from(shard), after, most];
+            let key = row![domain.as_str(), i16::from(shard), after, max_rows];
             let read = self
                 .session
                 .read::<(String, Option<i8>)>(verb, Cql::ReadNames, key);
             reads.push(read);
         }
-        let shards = at_once(MAX_CONCURRENT_READS, reads).await?;
+        let shards = try_run_all(MAX_CONCURRENT_READS, reads).await?;
         // After the end of a full page its shard may have more.
         let ends = shards.iter().filter(|names| names.len() >= page);
         let up_to = ends.filter_map(|names| names.last()).min().cloned();
@@ -620,7 +620,7 @@ impl Core {
                 if reads.is_empty() {
                     break;
                 }
-                let entries = at_once(MAX_CONCURRENT_READS, reads).await?;
+                let entries = try_run_all(MAX_CONCURRENT_READS, reads).await?;
                 found.extend(entries.into_iter().flatten());
             }
             match read.up_to {

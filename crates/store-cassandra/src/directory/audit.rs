@@ -14,7 +14,7 @@ use scylla::value::CqlTimeuuid;
 use crate::Cassandra;
 use crate::cassandra::Core;
 use crate::cluster::session::CHANGE_TIMEOUT;
-use crate::concurrency::at_once;
+use crate::concurrency::try_run_all;
 use crate::error::{Verb, corrupt};
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
@@ -29,14 +29,14 @@ impl Core {
         self: &Arc<Self>,
         verb: Verb,
         record: AuditRecord,
-        kept_for: Duration,
+        retention: Duration,
     ) -> StoreResult<()> {
         let id = record.id;
         let at = Micros::of(id).plus(i64::from(record.outcome.is_some()));
         let (day, entry) = (day_of(id.minted_at()), record.encode());
         let change = |ttl| vec![(Cql::PutAudit, row![day, id, entry.clone(), at, ttl])];
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
-        self.change_for(verb, deadline, kept_for, change).await
+        self.change_for(verb, deadline, retention, change).await
     }
 
     /// Reads day by day, the last one first, until there are enough records.
@@ -51,7 +51,7 @@ impl Core {
             let some = days.drain(..MAX_CONCURRENT_READS.min(days.len()));
             let reads = some.map(|day| self.audit_of_day(verb, day, end, span.limit));
             let reads = reads.collect();
-            let records = at_once(MAX_CONCURRENT_READS, reads)
+            let records = try_run_all(MAX_CONCURRENT_READS, reads)
                 .await?
                 .into_iter()
                 .flatten();
@@ -68,8 +68,8 @@ impl Core {
         end: MessageId,
         limit: usize,
     ) -> StoreResult<Vec<AuditRecord>> {
-        let most = i32::try_from(limit).unwrap_or(i32::MAX);
-        let key = row![day, bound(end), most];
+        let max_rows = i32::try_from(limit).unwrap_or(i32::MAX);
+        let key = row![day, bound(end), max_rows];
         let read = self
             .session
             .read::<(CqlTimeuuid, Option<Vec<u8>>)>(verb, Cql::ReadAudit, key);
@@ -96,10 +96,10 @@ fn day_of(time: UnixTime) -> i32 {
 }
 
 impl Audit for Cassandra {
-    fn put_audit(&self, record: AuditRecord, kept_for: Duration) -> StoreFuture<'_, ()> {
+    fn put_audit(&self, record: AuditRecord, retention: Duration) -> StoreFuture<'_, ()> {
         const VERB: Verb = "write to the audit log";
         self.core.carry_out(VERB, move |core| async move {
-            core.put_audit(VERB, record, kept_for).await
+            core.put_audit(VERB, record, retention).await
         })
     }
 

@@ -118,7 +118,7 @@ impl HealQueue {
     }
 
     /// Returns the next partitions, and puts them behind the others.
-    pub(crate) fn next(&mut self, most: usize) -> Vec<DuePartition> {
+    pub(crate) fn next(&mut self, max_partitions: usize) -> Vec<DuePartition> {
         let mut due = Vec::new();
         for _ in 0..self.order.len() {
             let Some(name) = self.order.pop_front() else {
@@ -134,7 +134,7 @@ impl HealQueue {
                 key: partition.bound(),
                 change: partition.change,
             });
-            if due.len() == most {
+            if due.len() == max_partitions {
                 break;
             }
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::cluster::profiles::Profile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange, CqlSession};
-use crate::concurrency::all_at_once;
+use crate::concurrency::run_all;
 use crate::error::Verb;
 use crate::heal::breaker::HealingStep;
 use crate::heal::heal_queue::DuePartition;
@@ -67,7 +67,7 @@ impl CqlSession {
             for due in std::mem::replace(&mut due, rest) {
                 healings.push(self.heal_one(due));
             }
-            let healed = all_at_once(MAX_CONCURRENT_READS, healings).await;
+            let healed = run_all(MAX_CONCURRENT_READS, healings).await;
             if !healed.contains(&true) {
                 return;
             }

@@ -10,7 +10,7 @@ use cassmail_store::{ItemSet, Items, StoreResult};
 use super::page_size;
 use crate::cassandra::Core;
 use crate::cluster::profiles::Profile;
-use crate::concurrency::at_once;
+use crate::concurrency::try_run_all;
 use crate::rows::row;
 use crate::statements::Cql;
 
@@ -45,7 +45,7 @@ impl Core {
             }
         }
         rows.extend(
-            at_once(MAX_CONCURRENT_LOOKUPS, lookups)
+            try_run_all(MAX_CONCURRENT_LOOKUPS, lookups)
                 .await?
                 .into_iter()
                 .flatten(),

@@ -18,7 +18,7 @@ pub(super) struct ItemRow {
 pub(super) struct PackedCell {
     pub(super) written_at: i64,
     pub(super) state: Vec<u8>,
-    /// Its items if an older program has written it; none for a mirror.
+    /// The items in the cell if an older program has written it; none for a mirror.
     pub(super) older_items: Option<Items>,
 }
 

@@ -14,7 +14,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::cassandra::Core;
 use crate::cluster::profiles::Profile;
-use crate::concurrency::at_once;
+use crate::concurrency::try_run_all;
 use crate::error::{Verb, closing, corrupt};
 use crate::mail::frames;
 use crate::mail::listing::{Body, MessageLocation};
@@ -69,8 +69,8 @@ impl Core {
         account: AccountId,
         id: MessageId,
     ) -> StoreResult<Box<dyn BodyReader>> {
-        let remembered = self.locations.of(account, id).into_iter().next();
-        let location = match remembered {
+        let cached = self.locations.of(account, id).into_iter().next();
+        let location = match cached {
             Some(location) => Some(location),
             None => self
                 .find(OPEN, account, id)
@@ -271,7 +271,7 @@ impl Core {
             let change = vec![(Cql::DropChunk, row![at, blob, n])];
             drops.push(self.session.change(verb, deadline, change));
         }
-        at_once(MAX_CONCURRENT_CHUNK_DELETIONS, drops).await?;
+        try_run_all(MAX_CONCURRENT_CHUNK_DELETIONS, drops).await?;
         Ok(())
     }
 

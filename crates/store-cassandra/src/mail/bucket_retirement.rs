@@ -57,13 +57,13 @@ type BucketKey = (AccountId, MessageId);
 enum RetirementStage {
     /// A task is working on it.
     Busy,
-    /// It is empty, as far as one session knows.
+    /// The bucket is empty, as far as one session knows.
     Found,
     /// There is a newer bucket in every data center.
     Superseded { since: Moment, look_at: Moment },
-    /// The same, and no replica had a row.
+    /// There is a newer bucket in every data center, and no replica had a row of this one.
     Empty { since: Moment, seen_at: Moment },
-    /// It was listed again: nothing more is done.
+    /// The bucket was listed again: nothing more is done.
     Relisted,
 }
 
@@ -75,7 +75,7 @@ enum RetirementStep {
     Retire { since: Moment },
 }
 
-/// A step that the caller has to take and to settle, and the stage before it.
+/// A step that the caller has to take and to finish, and the stage before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct DueStep {
     key: BucketKey,
@@ -135,7 +135,7 @@ impl Candidates {
         &mut self,
         keys: (Bound<BucketKey>, Bound<BucketKey>),
         now: Moment,
-        most: usize,
+        max_steps: usize,
     ) -> impl Iterator<Item = DueStep> {
         let due = self
             .stages
@@ -145,7 +145,7 @@ impl Candidates {
                 let before = std::mem::replace(stage, RetirementStage::Busy);
                 Some(DueStep { key, step, before })
             });
-        due.take(most)
+        due.take(max_steps)
     }
 }
 
@@ -176,22 +176,22 @@ impl BucketRetirement {
         });
     }
 
-    /// Takes the steps of an account that are due; the caller has to settle them.
-    fn begin(&self, account: AccountId, now: Moment, most: usize) -> Vec<DueStep> {
+    /// Takes the steps of an account that are due; the caller has to finish them.
+    fn begin(&self, account: AccountId, now: Moment, max_steps: usize) -> Vec<DueStep> {
         let (first, last) = keys_of(account).into_inner();
         let keys = (Bound::Included(first), Bound::Included(last));
-        self.with(|candidates| candidates.begin(keys, now, most).collect())
+        self.with(|candidates| candidates.begin(keys, now, max_steps).collect())
     }
 
-    /// The same for all accounts, in turns.
-    fn begin_next(&self, now: Moment, most: usize) -> Vec<DueStep> {
+    /// Takes the steps that are due for any account, in turns; the caller has to finish them.
+    fn begin_next(&self, now: Moment, max_steps: usize) -> Vec<DueStep> {
         self.with(|candidates| {
             let last = candidates.last;
             let behind = last.map_or(Bound::Unbounded, Bound::Excluded);
             let behind = (behind, Bound::Unbounded);
-            let mut due: Vec<_> = candidates.begin(behind, now, most).collect();
+            let mut due: Vec<_> = candidates.begin(behind, now, max_steps).collect();
             if let Some(last) = last {
-                let rest = most - due.len();
+                let rest = max_steps - due.len();
                 let before = (Bound::Unbounded, Bound::Included(last));
                 due.extend(candidates.begin(before, now, rest));
             }
@@ -200,7 +200,7 @@ impl BucketRetirement {
         })
     }
 
-    fn settle(&self, key: BucketKey, stage: Option<RetirementStage>) {
+    fn finish_step(&self, key: BucketKey, stage: Option<RetirementStage>) {
         self.with(|candidates| match stage {
             Some(stage) => candidates.stages.insert(key, stage),
             None => candidates.stages.remove(&key),
@@ -289,7 +289,7 @@ impl Core {
                     Ok(after) => *after,
                     Err(_) => Some(due.before),
                 };
-                core.retirement.settle(due.key, after);
+                core.retirement.finish_step(due.key, after);
                 done.map(drop)
             });
         }
@@ -372,20 +372,20 @@ mod tests {
         retirement.propose(key());
         assert_eq!(begin(&retirement, 0), Some(RetirementStep::FindNewer));
         assert_eq!(begin(&retirement, 0), None, "a task is working on it");
-        retirement.settle(key(), Some(RetirementStage::superseded(since)));
+        retirement.finish_step(key(), Some(RetirementStage::superseded(since)));
         assert_eq!(begin(&retirement, 39), None);
         assert_eq!(
             begin(&retirement, 40),
             Some(RetirementStep::FindRows { since })
         );
         let seen_at = at(40);
-        retirement.settle(key(), Some(RetirementStage::Empty { since, seen_at }));
+        retirement.finish_step(key(), Some(RetirementStage::Empty { since, seen_at }));
         assert_eq!(begin(&retirement, 40), None);
         assert_eq!(
             begin(&retirement, 41),
             Some(RetirementStep::Retire { since })
         );
-        retirement.settle(key(), None);
+        retirement.finish_step(key(), None);
         assert_eq!(begin(&retirement, 1000), None);
     }
 
@@ -397,13 +397,13 @@ mod tests {
             begin(&retirement, 40),
             Some(RetirementStep::FindRows { since })
         );
-        retirement.settle(key(), RetirementStage::occupied(since, at(40)));
+        retirement.finish_step(key(), RetirementStage::occupied(since, at(40)));
         assert_eq!(begin(&retirement, 79), None);
         assert_eq!(
             begin(&retirement, 80),
             Some(RetirementStep::FindRows { since })
         );
-        retirement.settle(key(), RetirementStage::occupied(since, at(80)));
+        retirement.finish_step(key(), RetirementStage::occupied(since, at(80)));
         assert_eq!(begin(&retirement, 90), None);
         retirement.propose(key());
         assert_eq!(
@@ -431,7 +431,7 @@ mod tests {
         assert_eq!(stage(3), None, "it is the newest");
         assert_eq!(stage(4), None, "it has left");
         let (retirement, key) = (BucketRetirement::default(), (account(1), bucket(2)));
-        retirement.settle(key, Some(RetirementStage::Relisted));
+        retirement.finish_step(key, Some(RetirementStage::Relisted));
         retirement.propose(key);
         assert_eq!(begin(&retirement, 1000), None);
         retirement.keep_only(key.0, &[bucket(3)]);
@@ -449,7 +449,7 @@ mod tests {
         for _ in 0..5 {
             for due in retirement.begin_next(at(0), 4) {
                 begun.push(due.key);
-                retirement.settle(due.key, Some(due.before));
+                retirement.finish_step(due.key, Some(due.before));
             }
         }
         begun.sort_unstable();

@@ -30,11 +30,11 @@ const MEAN_REMOVALS_PER_BUCKET: u64 = 64;
 /// What a writer does before it puts a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RotationStep {
-    /// It puts the row into the same bucket as the last one.
+    /// The writer puts the row into the same bucket as the last one.
     Stay,
-    /// It reads the directory, and goes on in the newest bucket.
+    /// The writer reads the directory, and continues in the newest bucket.
     Refresh,
-    /// The same, but it opens a bucket if it was in the newest one.
+    /// The writer reads the directory, and opens a new bucket if it was in the newest one.
     Leave,
 }
 
@@ -106,9 +106,9 @@ mod tests {
         for writers in [1, 2, 20, 500] {
             let rows = fill(BUCKETS, writers, 0);
             let mean = rows.iter().sum::<usize>() / BUCKETS;
-            let most = rows.iter().max().copied().unwrap_or_default();
+            let max_rows = rows.iter().max().copied().unwrap_or_default();
             assert!((400..1100).contains(&mean), "{writers}: {mean}");
-            assert!(most < 512 * 10, "{writers}: {most}");
+            assert!(max_rows < 512 * 10, "{writers}: {max_rows}");
         }
     }
 

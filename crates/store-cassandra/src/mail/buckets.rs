@@ -48,7 +48,7 @@ pub(crate) struct BucketDirectory {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Bucket {
     pub(crate) id: MessageId,
-    /// It is known to be listed in every data center.
+    /// The bucket is known to be listed in every data center.
     pub(crate) everywhere: bool,
     /// When its row was written: later if it was listed again.
     pub(crate) listed_at: Micros,
@@ -67,7 +67,7 @@ pub(crate) struct CurrentBuckets {
     pub(crate) rotation: BucketRotation,
     /// Separate, so that message IDs do not follow the fast clock of another node.
     minter: Mutex<IdMinter>,
-    most: usize,
+    capacity: usize,
 }
 
 /// Locked while the directory is read or a bucket is opened, so that this is done once.
@@ -87,18 +87,18 @@ impl BucketDirectory {
 }
 
 impl CurrentBuckets {
-    pub(crate) fn new(node: NodeId, most: usize, rotation: BucketRotation) -> Self {
+    pub(crate) fn new(node: NodeId, capacity: usize, rotation: BucketRotation) -> Self {
         Self {
             slots: Mutex::default(),
             rotation,
             minter: Mutex::new(IdMinter::new(node)),
-            most,
+            capacity,
         }
     }
 
     fn slot(&self, account: AccountId) -> Slot {
         let mut slots = self.slots.lock();
-        if slots.len() >= self.most && !slots.contains_key(&account) {
+        if slots.len() >= self.capacity && !slots.contains_key(&account) {
             // Slots in use stay; the other writers read their directory again.
             slots.retain(|_, slot| Arc::strong_count(slot) > 1);
         }

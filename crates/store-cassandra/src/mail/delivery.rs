@@ -27,7 +27,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::cassandra::Core;
 use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
-use crate::concurrency::at_once;
+use crate::concurrency::try_run_all;
 use crate::error::{Verb, unexpected_answer};
 use crate::mail::buckets::ChosenBucket;
 use crate::mail::envelope::{Share, SpoolRecord};
@@ -77,7 +77,7 @@ struct IncomingBody {
     size: u64,
     /// Of the surrogate of the body; known with the delivery.
     surrogate_size: Option<u64>,
-    kept_size: u64,
+    stored_size: u64,
     /// The chunks have no owner yet.
     is_orphan: bool,
     /// The number of the first row in the queue: not zero if the ID was used before.
@@ -105,7 +105,7 @@ impl IncomingMessage {
                 hash: Box::new(Xxh3::new()),
                 size: 0,
                 surrogate_size: None,
-                kept_size: 0,
+                stored_size: 0,
                 is_orphan: true,
                 queue_row: 0,
             },
@@ -137,7 +137,7 @@ impl IncomingBody {
         let mut frame = Vec::new();
         frames::put(&mut frame, &self.plain);
         self.plain.clear();
-        self.kept_size += octets(frame.len());
+        self.stored_size += octets(frame.len());
         if self.frames.len() + frame.len() > MAX_CHUNK_SIZE {
             self.end_chunk().await?;
         }
@@ -152,7 +152,7 @@ impl IncomingBody {
             return Ok(());
         }
         while self.under_way.len() >= MAX_CONCURRENT_CHUNK_WRITES {
-            self.settle_one().await?;
+            self.wait_for_chunk().await?;
         }
         let n = self.next;
         let too_large = || StoreError::new(ErrorKind::Unavailable(Reason::Full), WRITE);
@@ -168,7 +168,7 @@ impl IncomingBody {
 
     /// Waits for a chunk. If its write is uncertain, the message has failed, and is not uncertain
     /// itself: no row lists it.
-    async fn settle_one(&mut self) -> StoreResult<()> {
+    async fn wait_for_chunk(&mut self) -> StoreResult<()> {
         match self.under_way.join_next().await {
             None | Some(Ok(Ok(()))) => Ok(()),
             Some(Ok(Err(error))) => Err(unlisted(error)),
@@ -304,7 +304,7 @@ impl IncomingBody {
         for owner in owners {
             looks.push(self.core.stored_hash(owner.account, self.id));
         }
-        let found = at_once(MAX_CONCURRENT_OWNERS, looks).await?;
+        let found = try_run_all(MAX_CONCURRENT_OWNERS, looks).await?;
         match found.into_iter().flatten().next() {
             None => Ok(false),
             Some(hash) if hash == self.hash() => Ok(true),
@@ -330,7 +330,7 @@ impl IncomingBody {
         }
         // Nothing is listed yet: with an uncertain bucket the message has failed, and is not
         // uncertain.
-        let chosen = at_once(MAX_CONCURRENT_OWNERS, choices)
+        let chosen = try_run_all(MAX_CONCURRENT_OWNERS, choices)
             .await
             .map_err(unlisted)?;
         let both = owners.into_iter().zip(chosen);
@@ -391,7 +391,7 @@ impl IncomingBody {
             self.end_chunk().await?;
         }
         while !self.under_way.is_empty() {
-            self.settle_one().await?;
+            self.wait_for_chunk().await?;
         }
         Ok(())
     }
@@ -403,7 +403,7 @@ impl IncomingBody {
             0_i16,
             self.first.take().unwrap_or_default(),
             bigint(self.size),
-            bigint(self.kept_size),
+            bigint(self.stored_size),
             self.next,
             FORMAT,
             self.hash(),

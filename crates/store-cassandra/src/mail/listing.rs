@@ -11,7 +11,7 @@ use scylla::value::CqlTimeuuid;
 use crate::cassandra::Core;
 use crate::cluster::profiles::Profile;
 use crate::cluster::session::CHANGE_TIMEOUT;
-use crate::concurrency::at_once;
+use crate::concurrency::try_run_all;
 use crate::error::{Verb, corrupt};
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::{Bucket, BucketDirectory};
@@ -99,7 +99,7 @@ impl Core {
         for bucket in &directory.buckets {
             reads.push(self.list_bucket_rows(verb, account, bucket.id));
         }
-        let rows = at_once(MAX_CONCURRENT_READS, reads).await?;
+        let rows = try_run_all(MAX_CONCURRENT_READS, reads).await?;
         let mut listed: Vec<_> = rows.into_iter().flatten().collect();
         listed.sort_unstable_by_key(|listed| listed.location);
         Ok(listed)
@@ -160,7 +160,7 @@ impl Core {
             for &bucket in some {
                 reads.push(self.listed_at(Profile::Read, verb, account, bucket, id));
             }
-            let found = at_once(MAX_CONCURRENT_READS, reads).await?;
+            let found = try_run_all(MAX_CONCURRENT_READS, reads).await?;
             if let Some(found) = found.into_iter().flatten().next() {
                 return Ok(Some(found));
             }
@@ -275,7 +275,7 @@ impl From<ListedMessage> for MaildropEntry {
 /// forgotten at any time.
 pub(crate) struct LocationCache {
     cached: Mutex<CachedMailboxes>,
-    most: usize,
+    capacity: usize,
 }
 
 #[derive(Default)]
@@ -293,10 +293,10 @@ struct CachedLocations {
 }
 
 impl LocationCache {
-    pub(crate) fn new(most: usize) -> Self {
+    pub(crate) fn new(capacity: usize) -> Self {
         Self {
             cached: Mutex::default(),
-            most,
+            capacity,
         }
     }
 
@@ -314,18 +314,18 @@ impl LocationCache {
 
     fn all_of(&self, account: AccountId) -> Option<Arc<[MessageLocation]>> {
         self.with(|cached| {
-            let remembered = cached.mailboxes.get(&account)?;
-            Some(Arc::clone(&remembered.locations))
+            let mailbox = cached.mailboxes.get(&account)?;
+            Some(Arc::clone(&mailbox.locations))
         })
     }
 
     pub(crate) fn remember(&self, account: AccountId, locations: Arc<[MessageLocation]>) {
         self.with(|cached| {
             cached.forget(account);
-            if locations.is_empty() || locations.len() > self.most {
+            if locations.is_empty() || locations.len() > self.capacity {
                 return;
             }
-            while cached.count + locations.len() > self.most {
+            while cached.count + locations.len() > self.capacity {
                 let Some((_, &oldest)) = cached.order.first_key_value() else {
                     break;
                 };
@@ -403,18 +403,18 @@ mod tests {
 
     #[test]
     fn a_cached_location_is_found_until_its_message_is_removed() {
-        let remembered = LocationCache::new(100);
+        let cache = LocationCache::new(100);
         let three = locations(3);
-        remembered.remember(account(1), Arc::clone(&three));
-        assert_eq!(remembered.of(account(1), three[1].id), [three[1]]);
-        let left = remembered.drop_all(account(1), &three[..2]);
+        cache.remember(account(1), Arc::clone(&three));
+        assert_eq!(cache.of(account(1), three[1].id), [three[1]]);
+        let left = cache.drop_all(account(1), &three[..2]);
         assert_eq!(left, Some([three[2].bucket].into()));
-        assert_eq!(remembered.of(account(1), three[1].id), []);
-        assert_eq!(remembered.of(account(1), three[2].id), [three[2]]);
-        assert_eq!(remembered.of(account(2), three[2].id), []);
-        assert_eq!(remembered.drop_all(account(2), &three[..]), None);
-        assert_eq!(remembered.drop_all(account(1), &three[..]), Some([].into()));
-        assert_eq!(remembered.drop_all(account(1), &three[..]), None);
+        assert_eq!(cache.of(account(1), three[1].id), []);
+        assert_eq!(cache.of(account(1), three[2].id), [three[2]]);
+        assert_eq!(cache.of(account(2), three[2].id), []);
+        assert_eq!(cache.drop_all(account(2), &three[..]), None);
+        assert_eq!(cache.drop_all(account(1), &three[..]), Some([].into()));
+        assert_eq!(cache.drop_all(account(1), &three[..]), None);
     }
 
     #[test]
@@ -437,15 +437,15 @@ mod tests {
 
     #[test]
     fn the_oldest_listing_is_forgotten_first() {
-        let remembered = LocationCache::new(10);
+        let cache = LocationCache::new(10);
         for n in 1..=3 {
-            remembered.remember(account(n), locations(4));
+            cache.remember(account(n), locations(4));
         }
         let id = locations(1)[0].id;
-        assert_eq!(remembered.of(account(1), id).len(), 0);
-        assert_eq!(remembered.of(account(2), id).len(), 1);
-        assert_eq!(remembered.of(account(3), id).len(), 1);
-        remembered.remember(account(4), locations(11));
-        assert_eq!(remembered.of(account(4), id).len(), 0);
+        assert_eq!(cache.of(account(1), id).len(), 0);
+        assert_eq!(cache.of(account(2), id).len(), 1);
+        assert_eq!(cache.of(account(3), id).len(), 1);
+        cache.remember(account(4), locations(11));
+        assert_eq!(cache.of(account(4), id).len(), 0);
     }
 }

@@ -12,7 +12,7 @@ use cassmail_store::{
 use crate::Cassandra;
 use crate::cassandra::Core;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange, Deadline};
-use crate::concurrency::each_at_once;
+use crate::concurrency::run_each;
 use crate::error::Verb;
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::Bucket;
@@ -165,7 +165,7 @@ impl Core {
         let mut failed = None;
         let mut has_removed = false;
         // All batches run, whatever fails: each one that succeeds need not be repeated.
-        for dropped in each_at_once(MAX_CONCURRENT_REMOVALS, batches).await {
+        for dropped in run_each(MAX_CONCURRENT_REMOVALS, batches).await {
             match dropped {
                 Ok(()) => has_removed = true,
                 Err(error) => failed = Some(error),
@@ -194,7 +194,7 @@ impl Core {
             for location in chunked {
                 drops.push(core.drop_body(account, location));
             }
-            for dropped in each_at_once(MAX_CONCURRENT_REMOVALS, drops).await {
+            for dropped in run_each(MAX_CONCURRENT_REMOVALS, drops).await {
                 dropped?;
             }
             Ok(())

@@ -63,7 +63,7 @@ impl Core {
         ];
         let put = vec![(Cql::PutSpool, put)];
         if let Err(error) = self.session.change(COMMIT, deadline, put).await {
-            // It may be there: then a sweep has to find it.
+            // The record may be there: then a sweep has to find it.
             self.open_records.fail(record);
             return Err(error);
         }

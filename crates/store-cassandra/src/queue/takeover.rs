@@ -16,7 +16,7 @@ use crate::cassandra::Core;
 use crate::cluster::heartbeats::{Heartbeat, NodeEnd};
 use crate::cluster::membership::{BEAT_INTERVAL, NodeSlot};
 use crate::cluster::session::CHANGE_TIMEOUT;
-use crate::concurrency::each_at_once;
+use crate::concurrency::run_each;
 use crate::queue::duty::{Access, QueueRole};
 
 /// At most this many slots are read at once.
@@ -136,7 +136,7 @@ impl Core {
             reads.push(self.messages_in(access.level(), NodeSlot { node, slot }));
         }
         let (mut seen, mut ids, mut outcome) = (BTreeSet::new(), Vec::new(), Ok(()));
-        for (slot, read) in slots.into_iter().zip(each_at_once(count, reads).await) {
+        for (slot, read) in slots.into_iter().zip(run_each(count, reads).await) {
             match read {
                 Ok(found) => ids.extend(found.into_iter().filter(|id| seen.insert(*id))),
                 Err(error) => {

@@ -29,7 +29,7 @@ use crate::cluster::heartbeats::{KnownNode, VERSION};
 use crate::cluster::membership::slot_of;
 use crate::cluster::profiles::Profile;
 use crate::cluster::session::CHANGE_TIMEOUT;
-use crate::concurrency::at_once;
+use crate::concurrency::try_run_all;
 use crate::error::Verb;
 use crate::heal::breaker::Fallback;
 use crate::rows::{Micros, bigint, octets, row};
@@ -49,9 +49,9 @@ const PAGE_SIZE: usize = 16;
 /// A node of an older version that may still run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OlderNode {
-    /// Its ID.
+    /// The node's ID.
     pub id: Uuid,
-    /// Its data center.
+    /// The node's data center.
     pub data_center: String,
     /// The age of its last heartbeat, by the clock of this machine.
     pub silence: Duration,
@@ -141,7 +141,7 @@ impl Core {
         let mut nodes = self.known_nodes_everywhere(FINISH).await?;
         let has_ended = |node: &KnownNode| match marks.get(&node.id) {
             Some(&mark) => mark > slot_of(node.beat),
-            // It has ended within ten seconds after its start, before its first mark.
+            // The node has ended within ten seconds after its start, before its first mark.
             None => node.has_stopped,
         };
         nodes.retain(|node| node.version < VERSION && !has_ended(node));
@@ -190,7 +190,7 @@ impl Core {
             let sets = page.iter().filter_map(|(_, name, ..)| ItemSet::named(name));
             let sets: Vec<_> = sets.collect();
             let moves = sets.iter().map(|set| self.move_packed_cell(set));
-            at_once(PAGE_SIZE, moves.collect()).await?;
+            try_run_all(PAGE_SIZE, moves.collect()).await?;
         }
     }
 }

@@ -30,7 +30,7 @@ pub struct Migration {
 pub struct MigrationStep {
     /// The schema file that contains it.
     pub file: &'static str,
-    /// Its first line.
+    /// The statement's first line.
     pub what: String,
     /// What it means for running processes of the previous version.
     pub effect: Effect,
@@ -39,9 +39,9 @@ pub struct MigrationStep {
 /// What a change means for running processes of the previous version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
-    /// They go on working: it only adds what they do not use.
+    /// The processes continue to work: the change only adds what they do not use.
     Unnoticed,
-    /// They may fail: stop them first.
+    /// The processes may fail: stop them first.
     Breaks,
 }
 

@@ -14,7 +14,7 @@ use uuid::Uuid;
 use super::suspects::{Checker, Suspicion, SuspicionState};
 use super::{Count, Finding, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::Profile;
-use crate::concurrency::each_at_once;
+use crate::concurrency::run_each;
 use crate::mail::bodies::ChunkCells;
 use crate::mail::listing::{self, Body};
 use crate::queue::changes::queue_owner;
@@ -80,7 +80,7 @@ impl Run<'_> {
         for &chunk in &old {
             checks.push(checker.check_chunk(chunk));
         }
-        let chunk_state = each_at_once(MAX_CONCURRENT_CHECKS, checks).await;
+        let chunk_state = run_each(MAX_CONCURRENT_CHECKS, checks).await;
         let mut orphans = Vec::new();
         for (chunk, chunk_state) in self.succeeded(chunk_state) {
             self.note(chunk, &chunk_state, &mut orphans);
@@ -125,7 +125,7 @@ impl Run<'_> {
             None => self.time_of(chunk).await?,
         };
         let Some(at) = written_at.map(Micros) else {
-            // It is gone.
+            // The chunk is gone.
             return Ok(());
         };
         let numbers = match what {

@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::suspects::{Checker, Suspicion, SuspicionState};
 use super::{Count, Finding, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::Profile;
-use crate::concurrency::each_at_once;
+use crate::concurrency::run_each;
 use crate::directory::accounts::Lifecycle;
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::Bucket;
@@ -70,7 +70,7 @@ impl Run<'_> {
         for directory in &directories {
             checks.push(checker.check_directory(directory));
         }
-        let result = each_at_once(MAX_CONCURRENT_CHECKS, checks).await;
+        let result = run_each(MAX_CONCURRENT_CHECKS, checks).await;
         let mut deletions = Vec::new();
         for result in self.succeeded(result) {
             for (count, number) in result.counts {

@@ -10,7 +10,7 @@ use scylla::value::{CqlTimeuuid, Row};
 use super::bodies::OWNER_SIZE;
 use super::{Count, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::Profile;
-use crate::concurrency::each_at_once;
+use crate::concurrency::run_each;
 use crate::rows::{id_of, row};
 use crate::statements::Cql;
 
@@ -175,7 +175,7 @@ impl Run<'_> {
             let (level, key) = (Profile::Heal, row![id]);
             reads.push(session.read_at::<OwnerCells>(level, SCRUB, Cql::ReadRefs, key));
         }
-        let read = each_at_once(MAX_CONCURRENT_CHECKS, reads).await;
+        let read = run_each(MAX_CONCURRENT_CHECKS, reads).await;
         for owners in self.succeeded(read) {
             let count = crate::rows::octets(owners.len());
             self.report.add(Count::Healed, count);

@@ -15,7 +15,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::suspects::{Checker, Suspicion, SuspicionState, key_of};
 use super::{Bodies, Count, Finding, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::Profile;
-use crate::concurrency::each_at_once;
+use crate::concurrency::run_each;
 use crate::directory::accounts::Lifecycle;
 use crate::mail::bodies::ChunkCells;
 use crate::mail::frames;
@@ -77,9 +77,9 @@ enum BucketFix {
 /// What is known about the account of a bucket.
 enum BucketOwner {
     Lives,
-    /// It exists, but its directory does not say so.
+    /// The account exists, but its directory does not say so.
     Forgotten,
-    /// It was removed, and that is proved.
+    /// The account was removed, and that is proved.
     Removed,
     Unknown,
 }
@@ -98,7 +98,7 @@ impl Run<'_> {
         for bucket in &buckets {
             checks.push(checker.check_bucket(bucket));
         }
-        let result = each_at_once(MAX_CONCURRENT_CHECKS, checks).await;
+        let result = run_each(MAX_CONCURRENT_CHECKS, checks).await;
         let result = self.succeeded(result);
         self.apply_fixes(result).await?;
         Ok(inlines.end)

@@ -84,10 +84,10 @@ pub enum Effect {
 /// How closely bodies are checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Bodies {
-    /// They have to exist.
+    /// The bodies have to exist.
     #[default]
     Present,
-    /// They are read, and have to be what was written.
+    /// The bodies are read, and have to be what was written.
     Verified,
 }
 

@@ -5,7 +5,7 @@ use cassmail_store::{AddressEntry, StoreResult};
 use super::suspects::{Checker, Suspicion, SuspicionState};
 use super::{Count, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::Profile;
-use crate::concurrency::each_at_once;
+use crate::concurrency::run_each;
 use crate::directory::accounts::{kind_of, shard_of};
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
@@ -52,7 +52,7 @@ impl Run<'_> {
                 }));
             }
         }
-        let missing = each_at_once(MAX_CONCURRENT_CHECKS, checks).await;
+        let missing = run_each(MAX_CONCURRENT_CHECKS, checks).await;
         for missing in self.succeeded(missing).into_iter().flatten() {
             self.report.add(Count::NamesMissing, 1);
             if self.may_fix() {
@@ -84,7 +84,7 @@ impl Run<'_> {
                 checks.push(checker.check_name((domain, shard, local), written_at));
             }
         }
-        let stale = each_at_once(MAX_CONCURRENT_CHECKS, checks).await;
+        let stale = run_each(MAX_CONCURRENT_CHECKS, checks).await;
         let mut confirmed = Vec::new();
         for stale in self.succeeded(stale).into_iter().flatten() {
             self.report.add(Count::NamesStale, 1);

@@ -217,7 +217,7 @@ impl fmt::Display for Finding {
 /// How a scrub ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ScrubEnd {
-    /// It was stopped; the next one goes on.
+    /// The scrub was stopped; the next one continues it.
     #[default]
     Stopped,
     /// All walks are done.

@@ -213,7 +213,7 @@ impl Side {
     pub(crate) async fn until(
         &self,
         what: &str,
-        most: Duration,
+        timeout: Duration,
         is_so: impl Fn(&Health) -> bool,
     ) -> Duration {
         let start = self.elapsed();
@@ -223,7 +223,11 @@ impl Side {
             if is_so(&health) {
                 return so_far;
             }
-            assert!(so_far < most, "{}: not {what}, but {health:?}", self.name);
+            assert!(
+                so_far < timeout,
+                "{}: not {what}, but {health:?}",
+                self.name
+            );
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }

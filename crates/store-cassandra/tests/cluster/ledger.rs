@@ -18,7 +18,7 @@ const PEER_TIMEOUT: Timeout = Timeout(Duration::from_secs(40));
 enum State {
     /// Acknowledged, with a body of this many bytes.
     Kept(usize),
-    /// Its removal was acknowledged.
+    /// The message's removal was acknowledged.
     Gone,
     /// Uncertain; if it exists, it has a body of this many bytes.
     Unknown(usize),

@@ -91,7 +91,7 @@ async fn refusal(options: &Options) -> OpenError {
 async fn an_older_schema_is_not_opened_until_it_is_migrated() {
     let options = options("older");
     make_older(&options).await;
-    // It is not opened, whichever is noticed first: the version, or the missing tables.
+    // The store is not opened, whichever is noticed first: the version, or the missing tables.
     let error = refusal(&options).await;
     assert!(
         matches!(error, OpenError::OtherSchema { .. }),

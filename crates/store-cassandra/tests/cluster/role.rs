@@ -2,7 +2,7 @@
 
 use cassmail_store_cassandra::Login;
 
-/// Its name and its password.
+/// The name of the role, and also its password.
 pub(crate) const ROLE: &str = "cassmail";
 
 /// A cluster without logins ignores it.

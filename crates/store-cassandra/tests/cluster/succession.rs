@@ -268,7 +268,7 @@ async fn another_node_can_hold_an_entry_of_this_one() {
 async fn a_node_that_has_never_seen_the_owner_of_an_entry_can_hold_it() {
     let server = TestServer::fresh().await;
     let other = next_to(&server).await;
-    // Its first beat comes with its first message.
+    // A node's first heartbeat comes with its first message.
     let queued = queue(&server, noise(1000)).await;
     pass(&server, &[0], &[&server.store]).await;
     let held = other.control(entry_of(queued), EntryState::Held, END_OF_TIME);

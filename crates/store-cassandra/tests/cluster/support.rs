@@ -46,7 +46,7 @@ pub(crate) fn options_for(
     }
 }
 
-/// The same for a process that knows which IDs are its own, as a server does.
+/// Changes options to those of a process that knows which IDs are its own, as a server does.
 pub(crate) fn with_ids_of(node: NodeId, options: Options) -> Options {
     Options {
         minted_by: Some(Arc::new(IdMinter::new(node))),

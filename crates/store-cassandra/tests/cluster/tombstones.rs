@@ -30,6 +30,6 @@ async fn a_mailbox_that_is_emptied_every_hour_stays_cheap_to_list() {
     assert_eq!(emptied.one.list(emptied.account).await, Some(0));
     let one = emptied.one.read(emptied.account).await.expect("a read");
     // Other replicas may lag behind a quorum.
-    let most = u64::try_from(HOURS * MAILS_AN_HOUR * 9 / 10).expect("fits");
-    assert!(one.tombstones >= most, "{one:?}");
+    let min_tombstones = u64::try_from(HOURS * MAILS_AN_HOUR * 9 / 10).expect("fits");
+    assert!(one.tombstones >= min_tombstones, "{one:?}");
 }

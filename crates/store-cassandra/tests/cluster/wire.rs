@@ -27,11 +27,11 @@ use crate::support::{
 /// What happens to a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RequestFault {
-    /// It does not arrive.
+    /// The request does not arrive.
     Drop,
-    /// It arrives when the store does not wait for it any more.
+    /// The request arrives when the store does not wait for it any more.
     Delay,
-    /// It arrives, and the answer does not.
+    /// The request arrives, and the answer does not.
     LoseAnswer,
     /// The connection breaks.
     Break,

@@ -60,8 +60,8 @@ pub(super) fn compare(
         _ => {}
     })?;
     live.report_rest(checked);
-    let at_once = MESSAGES_PER_WALK * PART_COUNT / (messages + 1);
-    for parts in sums.uneven().chunks(at_once.max(1)) {
+    let parts_per_walk = MESSAGES_PER_WALK * PART_COUNT / (messages + 1);
+    for parts in sums.uneven().chunks(parts_per_walk.max(1)) {
         if checked.has_room() {
             count_owners(shared, parts, checked)?;
         } else {

@@ -45,8 +45,8 @@ impl Ballast {
         self.release_below(self.size / 64, disk);
     }
 
-    fn release_below(&self, least: u64, disk: &dyn Disk) {
-        if is_below(disk, least) && fs::remove_file(&self.file).is_ok() {
+    fn release_below(&self, min_free: u64, disk: &dyn Disk) {
+        if is_below(disk, min_free) && fs::remove_file(&self.file).is_ok() {
             tracing::warn!(
                 event = crate::MAINTAINED,
                 octets = self.size,

@@ -356,8 +356,8 @@ impl History {
     }
 
     /// Random bytes that compress in part.
-    fn body(&mut self, most: usize) -> Vec<u8> {
-        let length = self.random.between(0, most);
+    fn body(&mut self, max_size: usize) -> Vec<u8> {
+        let length = self.random.between(0, max_size);
         let mut body = vec![b'a'; length / 2];
         body.resize_with(length, || self.random.next_u64().to_be_bytes()[0]);
         body

@@ -52,14 +52,14 @@ impl SimulatedJournal {
     /// Keeps a random prefix that has all batches on disk.
     pub(crate) fn lose_power(&mut self, random: &mut Random) {
         let on_disk = |(_, state): &(_, BatchState)| *state == BatchState::OnDisk;
-        let least = self.0.iter().rposition(on_disk).map_or(0, |last| last + 1);
+        let min_length = self.0.iter().rposition(on_disk).map_or(0, |last| last + 1);
         assert!(
-            self.0.iter().take(least).all(on_disk),
+            self.0.iter().take(min_length).all(on_disk),
             "the journal has a hole, so the index does not open"
         );
         let is_lost = |(_, state): &(_, BatchState)| *state == BatchState::Lost;
-        let most = self.0.iter().position(is_lost).unwrap_or(self.0.len());
-        self.0.truncate(random.between(least, most));
+        let max_length = self.0.iter().position(is_lost).unwrap_or(self.0.len());
+        self.0.truncate(random.between(min_length, max_length));
         self.0
             .iter_mut()
             .for_each(|(_, state)| *state = BatchState::OnDisk);

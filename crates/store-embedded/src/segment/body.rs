@@ -38,8 +38,8 @@ pub(crate) fn encode_piece(out: &mut Vec<u8>, plain: &[u8], codec: Codec) {
 fn compress(out: &mut Vec<u8>, plain: &[u8]) -> bool {
     let start = out.len();
     let worth = plain.len().saturating_sub(plain.len() / 16);
-    let most = lz4_flex::block::get_maximum_output_size(plain.len());
-    out.resize(start.saturating_add(most), 0);
+    let max_size = lz4_flex::block::get_maximum_output_size(plain.len());
+    out.resize(start.saturating_add(max_size), 0);
     let room = out.get_mut(start..).unwrap_or_default();
     let written = lz4_flex::block::compress_into(plain, room);
     match written {
@@ -63,11 +63,11 @@ impl<'a> Piece<'a> {
     }
 }
 
-/// Decodes a piece of at most `most` bytes; none if it is invalid. An uncompressed piece is not
+/// Decodes a piece of at most `max_size` bytes; none if it is invalid. An uncompressed piece is not
 /// copied.
-pub(crate) fn decode_piece(bytes: &bytes::Bytes, most: usize) -> Option<bytes::Bytes> {
+pub(crate) fn decode_piece(bytes: &bytes::Bytes, max_size: usize) -> Option<bytes::Bytes> {
     let piece = Piece::parse(bytes)?;
-    if piece.length > most {
+    if piece.length > max_size {
         return None;
     }
     match piece.codec {

@@ -323,7 +323,7 @@ impl Block {
         })
     }
 
-    /// Its events; none if it is damaged.
+    /// Reads the events of the block; none if it is damaged.
     pub(super) fn read(&self, file: &File) -> io::Result<Option<Vec<TraceEvent>>> {
         let found = read_next(file, self.offset, u64::MAX);
         match found {

@@ -113,13 +113,13 @@ impl Bodies {
         })
     }
 
-    /// Creates a segment with room for `least` bytes, then seals the old one. In this order a full
-    /// disk changes nothing. The name is durable before any row can point there.
-    fn change_segment(&mut self, least: u64) -> Result<(), StepError> {
+    /// Creates a segment with room for `min_size` bytes, then seals the old one. In this order a
+    /// full disk changes nothing. The name is durable before any row can point there.
+    fn change_segment(&mut self, min_size: u64) -> Result<(), StepError> {
         let number = self.next;
         let size = self
             .segment_size
-            .max(least.saturating_add(octets(PREAMBLE_SIZE)));
+            .max(min_size.saturating_add(octets(PREAMBLE_SIZE)));
         let file = match self.disk.create(number, size) {
             Ok(file) => file,
             Err(error) if is_lack_of_room(&error) => return Err(StepError::FULL),

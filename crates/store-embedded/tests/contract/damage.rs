@@ -89,11 +89,16 @@ async fn a_truncated_segment_costs_only_the_mail_after_the_cut() {
     let (folder, mails) = closed_store().await;
     let file = &segments(folder.path())[0];
     let length = fs::metadata(file).unwrap().len();
-    for (length, least, most) in [(length - 1, 1, 1), (length / 2, 20, 40), (0, 50, 75)] {
+    for (length, min_damaged, max_damaged) in
+        [(length - 1, 1, 1), (length / 2, 20, 40), (0, 50, 75)]
+    {
         let cut = OpenOptions::new().write(true).open(file).unwrap();
         cut.set_len(length).unwrap();
         let damaged = assert_reported(folder.path(), &mails, file).await;
-        assert!((least..=most).contains(&damaged), "{damaged} at {length}");
+        assert!(
+            (min_damaged..=max_damaged).contains(&damaged),
+            "{damaged} at {length}"
+        );
     }
 }
 
@@ -168,7 +173,7 @@ async fn a_segment_that_is_removed_while_open_does_not_end_the_store() {
 }
 
 impl TestStore {
-    async fn assert_has_but_for_damage(&self, mails: &[Mail], most: usize) {
+    async fn assert_has_but_for_damage(&self, mails: &[Mail], max_damaged: usize) {
         let mut damaged = 0;
         for mail in mails {
             match self.read(mail.account, mail.id).await {
@@ -179,6 +184,6 @@ impl TestStore {
                 }
             }
         }
-        assert!(damaged <= most, "{damaged}");
+        assert!(damaged <= max_damaged, "{damaged}");
     }
 }

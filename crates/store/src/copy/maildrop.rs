@@ -101,7 +101,7 @@ impl Copier<'_> {
             }
         }
         let (source, target, options) = (self.source, self.target, self.options);
-        let works = missing.into_iter().map(|(at, what)| {
+        let futures = missing.into_iter().map(|(at, what)| {
             let (source, target) = (Arc::clone(source), Arc::clone(target));
             async move {
                 let outcome = transfer(source, target, what, options).await?;
@@ -109,7 +109,7 @@ impl Copier<'_> {
             }
         });
         let progress = self.progress;
-        each_at_once(options.at_once, works, |(at, outcome)| {
+        run_each(options.max_concurrent, futures, |(at, outcome)| {
             states[at] = match outcome {
                 TransferOutcome::Copied(checksum) => {
                     progress.message_is_written(checksum.octets);
@@ -132,7 +132,7 @@ impl Copier<'_> {
     ) -> Result<(), CopyError> {
         let listed = self.listed(account).await?;
         let mut wrong = BTreeMap::new();
-        let mut works = Vec::new();
+        let mut futures = Vec::new();
         for (at, entry) in wanted.iter().enumerate() {
             self.copied.octets = self.copied.octets.saturating_add(entry.size);
             let Some(id) = listed.id_of(account, entry) else {
@@ -148,10 +148,10 @@ impl Copier<'_> {
                 CopyState::Unread | CopyState::Damaged => self.copied.present += 1,
             }
             self.copied.renamed += u64::from(id != entry.id);
-            works.push((at, entry.id, id, states[at]));
+            futures.push((at, entry.id, id, states[at]));
         }
         let (source, target) = (self.source, self.target);
-        let works = works.into_iter().map(|(at, from, id, state)| {
+        let futures = futures.into_iter().map(|(at, from, id, state)| {
             let (source, target) = (Arc::clone(source), Arc::clone(target));
             async move {
                 let expected = match state {
@@ -165,18 +165,22 @@ impl Copier<'_> {
             }
         });
         let progress = self.progress;
-        each_at_once(self.options.at_once, works, |(at, expected, found)| {
-            progress.message_is_verified();
-            match expected {
-                None => {
-                    wrong.insert(at, MessageFault::DamagedAtSource);
+        run_each(
+            self.options.max_concurrent,
+            futures,
+            |(at, expected, found)| {
+                progress.message_is_verified();
+                match expected {
+                    None => {
+                        wrong.insert(at, MessageFault::DamagedAtSource);
+                    }
+                    Some(_) if found == expected => {}
+                    Some(_) => {
+                        wrong.insert(at, MessageFault::DifferentBytes);
+                    }
                 }
-                Some(_) if found == expected => {}
-                Some(_) => {
-                    wrong.insert(at, MessageFault::DifferentBytes);
-                }
-            }
-        })
+            },
+        )
         .await?;
         let faults = wrong.into_iter().map(|(at, what)| CopyFault::Message {
             address: address.clone(),
@@ -188,10 +192,10 @@ impl Copier<'_> {
     }
 }
 
-/// Runs futures, at most `most` at once; the first error ends it and cancels the others.
-async fn each_at_once<T, F>(
-    most: usize,
-    works: impl Iterator<Item = F>,
+/// Runs futures, at most `max_concurrent` at once; the first error ends it and cancels the others.
+async fn run_each<T, F>(
+    max_concurrent: usize,
+    futures: impl Iterator<Item = F>,
     mut done: impl FnMut(T),
 ) -> Result<(), CopyError>
 where
@@ -199,8 +203,8 @@ where
     F: Future<Output = Result<T, CopyError>> + Send + 'static,
 {
     let mut running = JoinSet::new();
-    for work in works {
-        if running.len() >= most.max(1) {
+    for work in futures {
+        if running.len() >= max_concurrent.max(1) {
             settle(&mut running, &mut done).await?;
         }
         running.spawn(work);

@@ -47,7 +47,7 @@ const PAGE_SIZE: usize = 500;
 #[derive(Debug, Clone, Copy)]
 pub struct CopyOptions {
     /// Messages that are copied or verified at the same time.
-    pub at_once: usize,
+    pub max_concurrent: usize,
     /// The time that the target may take to accept one message.
     pub timeout: Timeout,
 }
@@ -92,7 +92,7 @@ pub enum CopyFault {
     Message {
         /// The address of its owner.
         address: Address,
-        /// Its unique id.
+        /// The message's unique id.
         uidl: Uidl,
         /// The error.
         what: MessageFault,
@@ -482,7 +482,7 @@ mod tests {
         let source: Arc<dyn Store> = Arc::new(source);
         let target: Arc<dyn Store> = Arc::new(MemoryStore::new());
         let options = CopyOptions {
-            at_once: 1,
+            max_concurrent: 1,
             timeout,
         };
         let copied = copy(&source, &target, options, &Progress::default()).await;

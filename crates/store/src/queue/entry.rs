@@ -10,7 +10,7 @@ use super::{DueEntry, DuePosition, QueuedBody};
 /// The recipients of a message in one domain, and the state of their delivery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueueEntry {
-    /// Its ID, which names the message.
+    /// The ID of the entry, which names the message.
     pub id: EntryId,
     /// The address for reports: that of the message, or that of the entry's forward.
     pub reverse_path: ReversePath,
@@ -90,7 +90,7 @@ impl QueueEntry {
         self.waiting().next().is_none()
     }
 
-    /// Its place in the queue.
+    /// The entry's place in the queue.
     pub fn due_entry(&self) -> DueEntry {
         DueEntry {
             position: DuePosition {
@@ -108,7 +108,7 @@ impl QueueEntry {
         }
     }
 
-    /// The same for one that a store has kept. Attempts of two processes may have the same number,
+    /// Adds an attempt that a store has kept. Attempts of two processes may have the same number,
     /// if these did not know of each other: then the later one only completes recipients.
     pub fn add(&mut self, attempt: &StoredAttempt) {
         let is_known = attempt.number <= self.attempts;
@@ -164,11 +164,11 @@ impl QueuedRecipient {
 /// The result for a recipient so far.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RecipientState {
-    /// It waits; with the reply of the last attempt that tried it.
+    /// The recipient waits; with the reply of the last attempt that tried it.
     Waiting(Option<RemoteReply>),
     /// Another server has the message.
     Sent(RemoteReply),
-    /// It failed for good, and the sender was told.
+    /// Delivery failed permanently, and the sender was told.
     Failed(RemoteReply),
 }
 
@@ -195,7 +195,7 @@ impl RecipientState {
 /// Whether an entry is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum EntryState {
-    /// It is sent when it is due.
+    /// The entry is sent when it is due.
     #[default]
     Active,
     /// An administrator or a limit holds it back. When it is too old, it still fails.

@@ -60,7 +60,7 @@ pub enum EventKind {
     Retrieved {
         /// The message.
         of: MailboxMessage,
-        /// Its size in bytes.
+        /// The size of the message in bytes.
         octets: u64,
     },
     /// Messages were removed from a maildrop.
@@ -69,7 +69,7 @@ pub enum EventKind {
         messages: Vec<MessageId>,
         /// The account.
         account: AccountId,
-        /// Its address.
+        /// The account's address.
         user: Address,
         /// Why they were removed.
         by: RemovedBy,
@@ -80,7 +80,7 @@ pub enum EventKind {
         messages: u64,
         /// The account.
         account: AccountId,
-        /// Its address.
+        /// The account's address.
         user: Address,
     },
     /// Another server has accepted a message.
@@ -98,13 +98,13 @@ pub enum EventKind {
 pub struct RemoteAttempt {
     /// The message.
     pub message: MessageId,
-    /// Its sender.
+    /// The sender of the message.
     pub reverse_path: ReversePath,
     /// The recipients.
     pub recipients: Vec<Address>,
     /// The server that was asked, with its address; empty if there was none.
     pub server: String,
-    /// Its reply, or why there was none.
+    /// The reply of the server, or why there was none.
     pub reply: String,
     /// When it is tried again.
     pub next_at: Option<UnixTime>,
@@ -148,7 +148,7 @@ pub enum RemovedBy {
 /// An accepted message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AcceptedMessage {
-    /// Its id, which its sender got with the 250.
+    /// The message's id, which its sender got with the 250.
     pub message: MessageId,
     /// Details of the SMTP session.
     pub smtp_details: SmtpDetails,
@@ -156,7 +156,7 @@ pub struct AcceptedMessage {
     pub user: Option<Address>,
     /// The sender, to which bounces go.
     pub reverse_path: ReversePath,
-    /// Its size in bytes, as received.
+    /// The message's size in bytes, as received.
     pub size: u64,
     /// The value of its header `Message-ID`, without the angle brackets.
     pub header_id: Option<String>,
@@ -208,7 +208,7 @@ pub struct RefusedCommand {
     pub recipients: Vec<Address>,
     /// The subject of the refusal, as the log shows it.
     pub about: Option<String>,
-    /// The same as an address, if it is one.
+    /// The subject of the refusal as an address, if it is one.
     pub recipient: Option<Address>,
     /// The reply.
     pub reply: String,

@@ -78,7 +78,8 @@ impl Search {
         self.found.len() >= self.query.limit && oldest.is_none_or(|oldest| newest < oldest)
     }
 
-    /// The same for all events before this time.
+    /// Whether the search has enough results that are all at or after this time, so that earlier
+    /// events need not be read.
     pub fn is_full_since(&self, at: UnixTime) -> bool {
         let oldest = self.found.first_key_value().map(|(id, _)| *id);
         self.found.len() >= self.query.limit && oldest.is_none_or(|oldest| oldest.at() >= at)
