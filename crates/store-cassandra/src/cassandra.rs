@@ -105,9 +105,9 @@ impl Cassandra {
         if let Err(error) = core.observe_others().await {
             tracing::debug!(?error, "could not read which nodes live, will try again");
         }
-        core.keep_beating();
+        core.start_heartbeats();
         core.keep_sweeping();
-        core.keep_tending_queue();
+        core.start_queue_tasks();
         Ok(Self { core })
     }
 
@@ -189,7 +189,7 @@ impl Cassandra {
         core.beat(core.session.deadline(CHANGE_TIMEOUT)).await?;
         core.observe_others().await?;
         core.sweep_spools().await?;
-        while core.tend_queue().await? {}
+        while core.maintain_queue().await? {}
         core.move_queue_mark().await
     }
 

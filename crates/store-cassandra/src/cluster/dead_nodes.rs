@@ -1,11 +1,13 @@
-//! Decides which nodes are dead, and which living node finishes the work of each.
+//! Failure detection: which nodes are dead, and which living node takes over from each dead node.
 //!
-//! A node is dead when this one has watched it for 90 seconds without seeing a new beat. Time in
-//! which this node could not look does not count, and no clock is compared with another.
+//! A node is dead when this one has watched it for 90 seconds without seeing a new heartbeat. Time
+//! in which this node could not read the heartbeats does not count, and no clock is compared with
+//! another.
 //!
-//! The successor of a node is chosen by hashes among the living ones. Nodes that see the same beats
-//! choose the same; while they do not, two do the work. For the spool that changes nothing; for the
-//! queue of mail to other servers, `queue/claims.rs` decides about each message.
+//! The successor of a node is chosen among the living ones by rendezvous hashing. Nodes that see
+//! the same heartbeats choose the same successor; while they see different ones, two nodes may do
+//! the work. For the spool that does no harm; for the takeover of the queue (`queue/takeover.rs`),
+//! `queue/claims.rs` decides about each message.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,20 +26,20 @@ const DEAD_NODE_TIMEOUT: Duration = Duration::from_secs(90);
 /// an outage or a pause of all nodes, the first one that reads must not find the others dead.
 const MAX_SILENCE_PER_READ: Duration = Duration::from_secs(30);
 
-/// What this process knows of the others. What is no longer listed is forgotten.
+/// What this process knows of the other nodes. A node whose heartbeat has expired is forgotten.
 #[derive(Default)]
 pub(crate) struct OtherNodes {
     known: BTreeMap<Uuid, OtherNode>,
-    /// When the last successful look began.
-    looked_at: Option<Moment>,
+    /// When the last successful read of the heartbeats began.
+    observed_at: Option<Moment>,
 }
 
 struct OtherNode {
     last: Heartbeat,
-    /// For how long it was seen to have this beat.
+    /// For how long the node was seen without a newer heartbeat than `last`.
     silence: Duration,
-    /// It has had another beat before, while this process was looking.
-    has_beaten: bool,
+    /// Whether this process has seen the node write a new heartbeat.
+    has_new_beat: bool,
 }
 
 impl OtherNode {
@@ -47,7 +49,7 @@ impl OtherNode {
 
     fn update(&mut self, last: Heartbeat, passed: Duration) {
         if last.beat > self.last.beat {
-            (self.silence, self.has_beaten) = (Duration::ZERO, true);
+            (self.silence, self.has_new_beat) = (Duration::ZERO, true);
         } else {
             self.silence += passed;
         }
@@ -58,15 +60,16 @@ impl OtherNode {
 }
 
 impl OtherNodes {
-    /// Takes note of the beats of all other nodes, from a read that began at `began`.
+    /// Records the heartbeats of all other nodes, from a read that began at `began`. The time since
+    /// the previous read counts as silence only if `counts_silence` is true.
     pub(crate) fn observe(&mut self, beats: Vec<Heartbeat>, began: Moment, counts_silence: bool) {
-        let last_look = self.looked_at.unwrap_or(began);
-        if began < last_look {
-            // A later look has overtaken this one.
+        let last_read = self.observed_at.unwrap_or(began);
+        if began < last_read {
+            // A later read has overtaken this one.
             return;
         }
-        let gap = began.since(last_look);
-        self.looked_at = Some(began);
+        let gap = began.since(last_read);
+        self.observed_at = Some(began);
         let passed = if counts_silence {
             gap.min(MAX_SILENCE_PER_READ)
         } else {
@@ -82,14 +85,15 @@ impl OtherNodes {
                 None => OtherNode {
                     last,
                     silence: Duration::ZERO,
-                    has_beaten: false,
+                    has_new_beat: false,
                 },
             };
             self.known.insert(other.last.node, other);
         }
     }
 
-    /// Takes the age of each beat for the silence of its node; `now` is in milliseconds.
+    /// Sets the silence of each node to the age of its heartbeat; `now` is the wall clock in
+    /// milliseconds.
     pub(super) fn judge_by_wall_clock(&mut self, now: i64) {
         for other in self.known.values_mut() {
             let age = u64::try_from(now.saturating_sub(other.last.beat));
@@ -97,27 +101,28 @@ impl OtherNodes {
         }
     }
 
-    /// When the last successful look began; none before the first one.
-    pub(crate) fn looked_at(&self) -> Option<Moment> {
-        self.looked_at
+    /// When the last successful read of the heartbeats began; none before the first one.
+    pub(crate) fn observed_at(&self) -> Option<Moment> {
+        self.observed_at
     }
 
-    /// The last beat of a node.
+    /// The last heartbeat of a node.
     pub(crate) fn get(&self, node: Uuid) -> Option<&Heartbeat> {
         self.known.get(&node).map(|other| &other.last)
     }
 
-    /// For how long a node was seen without a new beat.
+    /// For how long a node was seen without a new heartbeat.
     pub(crate) fn silence(&self, node: Uuid) -> Option<Duration> {
         self.known.get(&node).map(|other| other.silence)
     }
 
-    /// The last beats of all nodes.
+    /// The last heartbeats of all nodes.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Heartbeat> {
         self.known.values().map(|other| &other.last)
     }
 
-    /// The nodes that may be living: they have beaten recently, or were first seen recently.
+    /// The nodes that may be living: they have written a heartbeat recently, or were first seen
+    /// recently.
     pub(crate) fn living(&self) -> impl Iterator<Item = &Heartbeat> {
         let living = self.known.values().filter(|other| other.is_living());
         living.map(|other| &other.last)
@@ -128,9 +133,9 @@ impl OtherNodes {
         self.known.get(&node).is_some_and(OtherNode::is_living)
     }
 
-    /// How many nodes were seen to beat recently, in all data centers.
+    /// How many nodes were seen to write a heartbeat recently, in all data centers.
     pub(super) fn beating(&self) -> usize {
-        let is_beating = |other: &&OtherNode| other.has_beaten && other.is_living();
+        let is_beating = |other: &&OtherNode| other.has_new_beat && other.is_living();
         self.known.values().filter(is_beating).count()
     }
 
@@ -140,8 +145,10 @@ impl OtherNodes {
         there.all(|one| one.silence >= silence)
     }
 
-    /// Whether `own` may do the work of a node. From another data center a cut looks like death, so
-    /// there it takes the word of a neighbour, or that all of them are silent for `far_silence`.
+    /// Whether `node` has stopped or is dead, so that `own` may take over its work. From another
+    /// data center a network partition looks like death. So a node there has ended only if its
+    /// heartbeat is marked as stopped, by itself or a neighbour, or if all nodes there have been
+    /// silent for `far_silence`.
     pub(crate) fn has_ended(&self, own: &Heartbeat, node: Uuid, far_silence: Duration) -> bool {
         self.known.get(&node).is_none_or(|other| {
             let last = &other.last;
@@ -153,9 +160,9 @@ impl OtherNodes {
         })
     }
 
-    /// The nodes that have ended, and whose spools `own` has to sweep. Those of another data center
-    /// are among them when all nodes there have been silent for `far_silence`.
-    pub(crate) fn left_spools(&self, own: &Heartbeat, far_silence: Duration) -> Vec<Heartbeat> {
+    /// The nodes that have ended, and whose spools `own` has to sweep. Nodes of another data center
+    /// are included when all nodes there have been silent for `far_silence`.
+    pub(crate) fn spools_to_sweep(&self, own: &Heartbeat, far_silence: Duration) -> Vec<Heartbeat> {
         let neighbours = self.living().filter(|last| last.center == own.center);
         let sweepers: Vec<_> = neighbours.chain([own]).collect();
         let is_left = |dead: &&Heartbeat| {
@@ -170,31 +177,37 @@ impl OtherNodes {
         self.all().filter(is_left).cloned().collect()
     }
 
-    /// The nodes that have ended, and whose queues `own` has to continue. A node that sends goes
-    /// before one on hold, and then one of the same data center before the others.
-    pub(crate) fn left_queues(&self, own: &Heartbeat, far_silence: Duration) -> Vec<Heartbeat> {
-        if !self.may_inherit(own) {
+    /// The nodes that have ended, and whose queues `own` has to take over. As successor, a node
+    /// that sends is preferred to one on hold, and then one in the dead node's data center to the
+    /// others.
+    pub(crate) fn queues_to_take_over(
+        &self,
+        own: &Heartbeat,
+        far_silence: Duration,
+    ) -> Vec<Heartbeat> {
+        if !self.may_take_over(own) {
             return Vec::new();
         }
         let peers = self.living().filter(|last| last.role == own.role);
-        let heirs: Vec<_> = peers.chain([own]).collect();
+        let successors: Vec<_> = peers.chain([own]).collect();
         let is_left = |dead: &&Heartbeat| {
             let rank = |one: &&&Heartbeat| (one.center == dead.center, weight(dead, one));
-            let heir = || heirs.iter().max_by_key(rank);
+            let successor = || successors.iter().max_by_key(rank);
             self.has_ended(own, dead.node, far_silence)
-                && heir().is_some_and(|heir| heir.node == own.node)
+                && successor().is_some_and(|successor| successor.node == own.node)
         };
         self.all().filter(is_left).cloned().collect()
     }
 
-    /// Whether `own` may take mail for other servers over: it sends, or it holds and none sends.
-    pub(crate) fn may_inherit(&self, own: &Heartbeat) -> bool {
+    /// Whether `own` may take over mail for other servers: it sends, or it holds and no node sends.
+    pub(crate) fn may_take_over(&self, own: &Heartbeat) -> bool {
         let role = own.queue_role();
         role != QueueRole::Off && self.living().all(|last| last.queue_role() <= role)
     }
 }
 
-/// Of the nodes that may work for a dead one, the one with the highest weight does.
+/// The hash that chooses a successor: of the nodes that may take over from `dead`, the one with the
+/// highest weight does.
 fn weight(dead: &Heartbeat, living: &Heartbeat) -> (u64, Uuid) {
     let both = [*dead.node.as_bytes(), *living.node.as_bytes()];
     (xxh3_64(both.as_flattened()), living.node)
@@ -235,7 +248,8 @@ mod tests {
         }
     }
 
-    /// What a node knows that has looked every ten seconds, while only `beating` wrote new beats.
+    /// What a node knows after reading the heartbeats every ten seconds, while only `beating` wrote
+    /// new ones.
     fn watched(seconds: u32, beating: &[Heartbeat], silent: &[Heartbeat]) -> OtherNodes {
         let mut others = OtherNodes::default();
         for now in (0..=seconds).step_by(10) {
@@ -248,15 +262,19 @@ mod tests {
         others
     }
 
-    /// The nodes among `living` that continue the queue of `dead`.
-    fn heirs(seconds: u32, living: &[Heartbeat], dead: &Heartbeat) -> Vec<Uuid> {
-        let is_heir = |own: &&Heartbeat| {
+    /// The nodes among `living` that take over the queue of `dead`.
+    fn successors(seconds: u32, living: &[Heartbeat], dead: &Heartbeat) -> Vec<Uuid> {
+        let is_successor = |own: &&Heartbeat| {
             let mut beating = living.to_vec();
             beating.retain(|last| last.node != own.node);
             let others = watched(seconds, &beating, std::slice::from_ref(dead));
-            !others.left_queues(own, HOUR).is_empty()
+            !others.queues_to_take_over(own, HOUR).is_empty()
         };
-        living.iter().filter(is_heir).map(|own| own.node).collect()
+        living
+            .iter()
+            .filter(is_successor)
+            .map(|own| own.node)
+            .collect()
     }
 
     #[test]
@@ -269,13 +287,13 @@ mod tests {
         ] {
             let others = watched(seconds, &[], &[last]);
             assert_eq!(others.has_ended(&own, node(2), HOUR), has_ended);
-            assert_eq!(others.left_spools(&own, HOUR).is_empty(), !has_ended);
+            assert_eq!(others.spools_to_sweep(&own, HOUR).is_empty(), !has_ended);
         }
         assert!(watched(500, &[killed], &[]).is_living(node(2)));
     }
 
     #[test]
-    fn time_without_a_look_or_without_an_own_beat_is_no_silence() {
+    fn time_without_a_read_or_without_an_own_beat_is_no_silence() {
         let beats = || vec![sender("dc1", 2)];
         let mut others = watched(10, &[], &beats());
         others.observe(beats(), Moment(HOUR), true);
@@ -292,7 +310,7 @@ mod tests {
         others.observe(vec![first], Moment(Duration::from_secs(10)), true);
         assert!(!others.is_living(node(2)));
         others.observe(Vec::new(), Moment(Duration::from_secs(5)), true);
-        assert!(others.get(node(2)).is_some(), "that look was overtaken");
+        assert!(others.get(node(2)).is_some(), "that read was overtaken");
         others.observe(Vec::new(), Moment(Duration::from_secs(20)), true);
         assert!(others.get(node(2)).is_none());
     }
@@ -302,21 +320,24 @@ mod tests {
         let near = (1..=4).map(|n| sender("dc1", n));
         let living: Vec<_> = near.chain([sender("dc2", 5)]).collect();
         for dead in 10..40 {
-            let heirs = heirs(90, &living, &stopped(sender("dc1", dead)));
-            assert!(heirs.len() == 1 && heirs != [node(5)], "{heirs:?}");
+            let successors = successors(90, &living, &stopped(sender("dc1", dead)));
+            assert!(
+                successors.len() == 1 && successors != [node(5)],
+                "{successors:?}"
+            );
         }
     }
 
     #[test]
-    fn a_node_that_sends_goes_before_one_on_hold_and_one_that_is_off_never_inherits() {
+    fn a_node_that_sends_goes_before_one_on_hold_and_one_that_is_off_never_takes_over() {
         let off = with_role(QueueRole::Off, sender("dc1", 1));
         let hold = with_role(QueueRole::Hold, sender("dc1", 2));
         let all = [off, hold, sender("dc2", 3)];
         for dead in 10..40 {
             let dead = stopped(sender("dc1", dead));
-            assert_eq!(heirs(0, &all, &dead), [node(3)]);
-            assert_eq!(heirs(0, &all[..2], &dead), [node(2)]);
-            assert!(heirs(0, &all[..1], &dead).is_empty());
+            assert_eq!(successors(0, &all, &dead), [node(3)]);
+            assert_eq!(successors(0, &all[..2], &dead), [node(2)]);
+            assert!(successors(0, &all[..1], &dead).is_empty());
         }
     }
 
@@ -328,8 +349,8 @@ mod tests {
             (watched(3600, &[], &far), 2),
             (watched(3600, &far[..1], &far[1..]), 0),
         ] {
-            assert_eq!(others.left_queues(&own, HOUR).len(), left);
-            assert_eq!(others.left_spools(&own, HOUR).len(), left);
+            assert_eq!(others.queues_to_take_over(&own, HOUR).len(), left);
+            assert_eq!(others.spools_to_sweep(&own, HOUR).len(), left);
         }
     }
 

@@ -1,12 +1,12 @@
 //! Stores the heartbeats of nodes, and reads them.
 //!
-//! All mail to other servers depends on the beats, so they must not depend on one partition. Each
-//! beat is written to three partitions of its data center, and a write or a read needs two of them.
-//! Programs before version 3 know only the first one, so it is needed until their upgrade is
-//! finished.
+//! All mail to other servers depends on the heartbeats, so they must not depend on one partition.
+//! Each heartbeat is written to three partitions of its data center, and a write or a read needs
+//! two of them. Programs before version 3 know only the first one, so it is needed until their
+//! upgrade is finished.
 //!
-//! Every node reads all beats every ten seconds. So the last beat of a node that has left nothing
-//! to do is written once more, with a shorter time to live.
+//! Every node reads all heartbeats every ten seconds. So the last heartbeat of a node that has left
+//! nothing to do is written once more, with a shorter time to live.
 
 use std::collections::BTreeMap;
 
@@ -26,8 +26,9 @@ use crate::statements::Cql;
 
 pub(super) const BEAT: Verb = "write the heartbeat";
 
-/// What this program knows, as its beats say it: the queue of mail for other servers (1), what
-/// senders ask for (2), and schema 12 (3).
+/// The version that this program announces in its heartbeats. Each stands for what a program
+/// supports: the queue of mail for other servers (1), the options that senders ask for (2), and
+/// schema 12 (3).
 pub(crate) const VERSION: i32 = 3;
 
 /// The key of each of the three partitions is the name of the data center and one of these.
@@ -45,13 +46,13 @@ const FINISHED_BEAT_TTL: i32 = 24 * 60 * 60;
 pub(crate) struct Heartbeat {
     pub(crate) node: Uuid,
     pub(crate) center: String,
-    /// In milliseconds since 1970 on its own clock.
+    /// The time of the heartbeat, in milliseconds since 1970 on the node's own clock.
     pub(crate) beat: i64,
     /// See [`VERSION`]; 0 for a program without a queue.
     pub(crate) version: i32,
-    /// None for a command, and for an older program that does not send.
+    /// The role in the queue; none for a command, and for an older program that does not send.
     pub(crate) role: Option<QueueRole>,
-    /// Whether it has ended in order, or another node has found it dead.
+    /// Whether the node has stopped in an orderly way, or another node has found it dead.
     pub(crate) has_stopped: bool,
 }
 
@@ -61,39 +62,39 @@ impl Heartbeat {
         self.role.unwrap_or(QueueRole::Off)
     }
 
-    /// Whether this is a later word about the node than `other`: see [`NodeEnd`].
+    /// Whether this is newer information about the node than `other`: see [`NodeEnd`].
     pub(super) fn supersedes(&self, other: &Self) -> bool {
         let order = |of: &Self| (of.beat, of.has_stopped, of.queue_role() == QueueRole::Off);
         order(self) > order(other)
     }
 }
 
-/// What is said about a node after its last beat, in this order. The number is added to the write
-/// time of that beat, so a later beat of the node overrides it, and shows that the node lives.
+/// The stages of a node's end, in their order. The number is added to the write time of the last
+/// heartbeat, so a later heartbeat of the node overrides the stage, and shows that the node lives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NodeEnd {
-    /// It has ended, and may have left mail.
+    /// The node has ended, and may have left mail.
     Stopped = 1,
-    /// Its queue is empty, or was taken over.
+    /// The node's queue is empty, or was taken over.
     QueueClosed = 2,
-    /// It has left nothing to do, so its beat expires.
+    /// The node has left nothing to do, so its heartbeat expires.
     Finished = 3,
 }
 
-/// A node that has written a beat.
+/// A node that has written a heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KnownNode {
-    /// Its id, new at each start.
+    /// The node's ID, new at each start.
     pub id: Uuid,
-    /// Its data center.
+    /// The node's data center.
     pub data_center: String,
-    /// Its last beat, in milliseconds since 1970 on its own clock.
+    /// The node's last heartbeat, in milliseconds since 1970 on its own clock.
     pub beat: i64,
-    /// What its program knows of the store; a later program has a higher number.
+    /// What the node's program knows of the store; a later program has a higher number.
     pub version: i32,
-    /// Whether it has ended in order, or another node has found it dead.
+    /// Whether the node has stopped in an orderly way, or another node has found it dead.
     pub has_stopped: bool,
-    /// Whether it is this process.
+    /// Whether the node is this process.
     pub is_this: bool,
 }
 
@@ -108,14 +109,14 @@ type BeatCells = (
 );
 
 impl Core {
-    /// This process, and the nodes whose beats are stored: the living, those that ended in the last
-    /// day, and those whose work is not finished yet.
+    /// This process, and the nodes whose heartbeats are stored: the living, those that ended in the
+    /// last day, and those whose work is not finished yet.
     pub(crate) async fn known_nodes(&self, verb: Verb) -> StoreResult<Vec<KnownNode>> {
         self.known_nodes_at(Profile::Read, verb).await
     }
 
-    /// As [`Core::known_nodes`], with the beats that only other data centers have. Fails while one
-    /// is away.
+    /// Returns [`Core::known_nodes`], including the heartbeats that only other data centers have.
+    /// Fails while a data center is unreachable.
     pub(crate) async fn known_nodes_everywhere(&self, verb: Verb) -> StoreResult<Vec<KnownNode>> {
         self.known_nodes_at(Profile::Heal, verb).await
     }
@@ -123,7 +124,7 @@ impl Core {
     async fn known_nodes_at(&self, level: Profile, verb: Verb) -> StoreResult<Vec<KnownNode>> {
         let mut beats = self.read_beats(level, verb).await?;
         let own = self.membership.heartbeat(self.wall_millis());
-        // In its first seconds this process has not written a beat yet.
+        // In its first seconds this process has not written a heartbeat yet.
         if beats.iter().all(|last| last.node != own.node) {
             beats.push(own.clone());
         }
@@ -138,7 +139,7 @@ impl Core {
         Ok(known.collect())
     }
 
-    /// The last beat of each node of all data centers.
+    /// The last heartbeat of each node of all data centers.
     pub(super) async fn read_beats(
         &self,
         level: Profile,
@@ -189,13 +190,13 @@ impl Core {
         Ok(rows.filter_map(|cells| decode(center, &cells)).collect())
     }
 
-    /// Writes a beat of this node.
+    /// Writes a heartbeat of this node.
     pub(super) async fn write_beat(&self, own: &Heartbeat, deadline: Deadline) -> StoreResult<()> {
         let at = Micros(own.beat.saturating_mul(1000));
         self.write_copies(own, at, BEAT_TTL, deadline).await
     }
 
-    /// Writes the last beat of a node once more, to say how far its end has come.
+    /// Rewrites the last heartbeat of a node with the stage that its end has reached.
     pub(crate) async fn end_beat(
         &self,
         last: &Heartbeat,
@@ -205,7 +206,10 @@ impl Core {
         let (role, ttl) = match end {
             NodeEnd::Stopped => (last.role, BEAT_TTL),
             NodeEnd::QueueClosed => (Some(QueueRole::Off), BEAT_TTL),
-            NodeEnd::Finished => (Some(QueueRole::Off), rest_of_day(last, self.wall_millis())),
+            NodeEnd::Finished => (
+                Some(QueueRole::Off),
+                finished_beat_ttl(last, self.wall_millis()),
+            ),
         };
         let ended = Heartbeat {
             role,
@@ -216,8 +220,9 @@ impl Core {
         self.write_copies(&ended, at, ttl, deadline).await
     }
 
-    /// Writes every column that the node may have: one with a longer time to live would keep the
-    /// row. Does not wait for a third copy, which may be unavailable for long.
+    /// Writes a heartbeat to its three partitions. Writes every column that the node may have: one
+    /// with a longer time to live would keep the row. Does not wait for a third copy, which may be
+    /// unavailable for long.
     async fn write_copies(
         &self,
         last: &Heartbeat,
@@ -257,13 +262,13 @@ impl Core {
         outcome
     }
 
-    /// The wall clock in the unit of beats.
+    /// The wall clock in milliseconds, the unit of heartbeats.
     pub(crate) fn wall_millis(&self) -> i64 {
         bigint(self.clock().wall().as_micros() / 1000)
     }
 }
 
-/// None for a row whose beat has expired.
+/// Decodes a row; none if its heartbeat has expired.
 fn decode(center: &str, cells: &BeatCells) -> Option<Heartbeat> {
     let &(node, _, beat, version, sends, stopped, role) = cells;
     Some(Heartbeat {
@@ -279,8 +284,8 @@ fn decode(center: &str, cells: &BeatCells) -> Option<Heartbeat> {
     })
 }
 
-/// The seconds until a day after the last beat, and at least an hour.
-fn rest_of_day(last: &Heartbeat, now: i64) -> i32 {
+/// The seconds until a day after the last heartbeat, and at least an hour.
+fn finished_beat_ttl(last: &Heartbeat, now: i64) -> i32 {
     const MIN_TTL: i32 = 60 * 60;
     let age = i32::try_from(now.saturating_sub(last.beat) / 1000).unwrap_or(i32::MAX);
     FINISHED_BEAT_TTL

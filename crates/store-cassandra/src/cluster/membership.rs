@@ -1,9 +1,10 @@
-//! Tells the other nodes that this one lives, and looks which of them do.
+//! Membership and fencing: writes the heartbeats of this node, and watches those of the others.
 //!
-//! A node writes a beat every ten seconds, and reads those of the others as often. Each of the two
-//! has a task that does nothing else: no mail that fails may make a living node look dead. A node
-//! whose last written beat began more than 45 seconds ago is *fenced*: it sends no mail to other
-//! servers and does no work for others, since they begin to do its work after 90 seconds.
+//! A node writes a heartbeat ("beat" in names) every ten seconds, and reads those of the others as
+//! often. Writing and reading each have a task that does nothing else: no mail that fails may make
+//! a living node look dead. A node whose last successful heartbeat began more than 45 seconds ago
+//! is *fenced*: it sends no mail to other servers and does no work for other nodes, since they
+//! begin to take over its work after 90 seconds.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +25,8 @@ use crate::rows::octets;
 
 const OBSERVE: Verb = "read the heartbeats";
 
-/// The time between two beats, two looks at the others, and two rounds of the work for them.
+/// The time between two heartbeats, two reads of the other nodes' heartbeats, and two rounds of the
+/// work for dead nodes.
 pub(crate) const BEAT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A node is fenced when the write of its last successful heartbeat began longer ago than this.
@@ -34,12 +36,12 @@ const FENCE_TIMEOUT: Duration = Duration::from_secs(45);
 const FINAL_BEAT_TIMEOUT: Timeout = Timeout(Duration::from_secs(5));
 
 /// The wall clock has jumped if it differs from the monotonic one by more than this many
-/// milliseconds between two beats.
+/// milliseconds between two heartbeats.
 const MAX_CLOCK_DRIFT_MILLIS: u64 = 10_000;
 
-/// This process as a node among others; a new one at each start, and when the wall clock has
-/// jumped: then this may be the copy of a process that goes on elsewhere (a snapshot of a machine
-/// that was resumed), and two must never write one node's slots.
+/// This process as a node among others. It becomes a new node at each start, and when the wall
+/// clock has jumped: then it may be the copy of a process that continues elsewhere (a snapshot of a
+/// machine that was resumed), and two processes must never write the slots of one node.
 pub(crate) struct Membership {
     data_center: String,
     state: Mutex<State>,
@@ -47,28 +49,29 @@ pub(crate) struct Membership {
 
 struct State {
     node: Uuid,
-    /// None in a command.
+    /// The role in the queue; none in a command.
     role: Option<QueueRole>,
     /// The last readings of both clocks, the wall clock in milliseconds.
     clocks: Option<(i64, Moment)>,
-    /// It never goes back.
+    /// The last heartbeat that was written. Its time never decreases.
     last_beat: Option<WrittenBeat>,
-    /// A beat has failed while this node was fenced, and none was written since.
+    /// Whether a heartbeat has failed while this node was fenced, and none was written since.
     cannot_beat: bool,
     others: OtherNodes,
-    /// Processes that may write to the same buckets, this one included.
+    /// The number of processes that may write to the same buckets, this one included.
     writers: u64,
 }
 
 #[derive(Clone, Copy)]
 struct WrittenBeat {
-    /// In milliseconds of the wall clock.
+    /// The time of the heartbeat, in milliseconds of the wall clock.
     beat: i64,
     /// When the write began, on the monotonic clock.
     began: Moment,
 }
 
-/// A minute of a node: what it has to finish is stored by the minute of its last written beat.
+/// One minute (slot) of one node. What a node has to finish is stored under the minute of its last
+/// written heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct NodeSlot {
     pub(crate) node: Uuid,
@@ -92,17 +95,18 @@ impl Membership {
         &self.data_center
     }
 
-    /// From now on the beats say what this process does with mail for other servers.
+    /// Sets the role that the following heartbeats announce: what this process does with mail for
+    /// other servers.
     pub(crate) fn set_role(&self, role: QueueRole) {
         self.with(|state| state.role = Some(role));
     }
 
-    /// What this node would say about itself at this time of the wall clock.
+    /// The heartbeat that this node would write at the time `beat` of the wall clock.
     pub(crate) fn heartbeat(&self, beat: i64) -> Heartbeat {
         self.with(|state| state.heartbeat(&self.data_center, beat))
     }
 
-    /// This node with the minute of its last written beat; none before the first one.
+    /// This node with the minute of its last written heartbeat; none before the first one.
     pub(crate) fn current_slot(&self) -> Option<NodeSlot> {
         self.with(|state| {
             let (node, slot) = (state.node, slot_of(state.last_beat?.beat));
@@ -110,35 +114,37 @@ impl Membership {
         })
     }
 
-    /// Whether others may do the work of this node soon, or do it already.
+    /// Whether other nodes may soon take over the work of this node, or have done so already.
     pub(crate) fn is_fenced(&self, now: Moment) -> bool {
         self.with(|state| state.is_fenced(now))
     }
 
-    /// Whether this node is fenced because its beats fail.
+    /// Whether this node is fenced because its heartbeats fail.
     pub(crate) fn cannot_beat(&self) -> bool {
         self.with(|state| state.cannot_beat)
     }
 
-    /// Answers a question about the other nodes.
+    /// Calls `ask` with what this node knows of the others.
     pub(crate) fn of_others<T>(&self, ask: impl FnOnce(&OtherNodes) -> T) -> T {
         self.with(|state| ask(&state.others))
     }
 
-    /// Answers a question about the other nodes for which this one matters, too.
+    /// Calls `ask` with a heartbeat that describes this node, and with what it knows of the others.
     pub(crate) fn among_others<T>(&self, ask: impl FnOnce(&Heartbeat, &OtherNodes) -> T) -> T {
         self.with(|state| ask(&state.heartbeat(&self.data_center, 0), &state.others))
     }
 
-    /// For a process that has not watched the others: takes the age of each beat for its silence.
+    /// Sets the silence of each node to the age of its heartbeat, for a process that has not
+    /// watched the others. `now` is the wall clock in milliseconds.
     pub(crate) fn judge_by_wall_clock(&self, now: i64) {
         self.with(|state| state.others.judge_by_wall_clock(now));
     }
 
-    /// The lowest version of the other living nodes and this one; none before the first look.
+    /// The lowest version of this node and the other living ones; none before the first read of the
+    /// heartbeats.
     pub(crate) fn oldest_living_version(&self) -> Option<i32> {
         self.of_others(|others| {
-            others.looked_at()?;
+            others.observed_at()?;
             let versions = others.living().map(|last| last.version);
             Some(versions.fold(VERSION, i32::min))
         })
@@ -149,7 +155,7 @@ impl Membership {
         self.with(|state| state.writers)
     }
 
-    /// The last beat that this node has written.
+    /// The last heartbeat that this node has written.
     fn last_beat(&self) -> Option<Heartbeat> {
         self.with(|state| Some(state.heartbeat(&self.data_center, state.last_beat?.beat)))
     }
@@ -188,11 +194,11 @@ impl State {
         }
     }
 
-    /// Compares both clocks with their last readings.
-    fn has_jumped(&mut self, wall: i64, elapsed: Moment) -> bool {
-        let before = self.clocks.replace((wall, elapsed));
-        before.is_some_and(|(wall_before, elapsed_before)| {
-            let passed = elapsed.since(elapsed_before).as_millis();
+    /// Whether the wall clock has jumped against the monotonic one since the last call.
+    fn has_jumped(&mut self, wall: i64, now: Moment) -> bool {
+        let before = self.clocks.replace((wall, now));
+        before.is_some_and(|(wall_before, monotonic_before)| {
+            let passed = now.since(monotonic_before).as_millis();
             let passed = i64::try_from(passed).unwrap_or(i64::MAX);
             let expected = wall_before.saturating_add(passed);
             wall.abs_diff(expected) > MAX_CLOCK_DRIFT_MILLIS
@@ -205,14 +211,14 @@ impl State {
     }
 }
 
-/// The minute of a beat.
+/// The minute of a heartbeat.
 pub(crate) fn slot_of(beat: i64) -> i64 {
     beat.div_euclid(60_000)
 }
 
 impl Core {
-    /// Starts to write beats and to read those of the others, while the store is open.
-    pub(crate) fn keep_beating(self: &Arc<Self>) {
+    /// Starts the tasks that write and read heartbeats while the store is open.
+    pub(crate) fn start_heartbeats(self: &Arc<Self>) {
         self.repeat(|core| async move {
             let beaten = core.beat(core.session.deadline(CHANGE_TIMEOUT)).await;
             beaten.map(|()| BEAT_INTERVAL)
@@ -234,7 +240,7 @@ impl Core {
         self.set_cannot_beat(is_fenced && written.is_err());
         written?;
         if is_fenced && membership.current_slot().is_some() {
-            // Before the fence opens: another node may have taken messages over meanwhile.
+            // Do this while still fenced: another node may have taken messages over meanwhile.
             self.queue.suspend();
         }
         membership.with(|state| {
@@ -247,8 +253,9 @@ impl Core {
         Ok(())
     }
 
-    /// This node with the minute of its last beat, which the caller has made sure of.
-    pub(crate) fn beaten_slot(&self) -> StoreResult<NodeSlot> {
+    /// This node with the minute of its last heartbeat. The caller has made sure that there is one,
+    /// so this fails only if the process has just become a new node.
+    pub(crate) fn heartbeat_slot(&self) -> StoreResult<NodeSlot> {
         let became_new = "this process has just become a new node, try again";
         let current = self.membership.current_slot();
         current.ok_or_else(|| unexpected_answer(BEAT, became_new))
@@ -269,11 +276,8 @@ impl Core {
     /// If the wall clock has jumped against the monotonic one, this process becomes a new node,
     /// with new IDs.
     fn check_clocks(&self, wall: i64) {
-        let elapsed = self.clock().now();
-        if !self
-            .membership
-            .with(|state| state.has_jumped(wall, elapsed))
-        {
+        let now = self.clock().now();
+        if !self.membership.with(|state| state.has_jumped(wall, now)) {
             return;
         }
         let [Ok(ids), Ok(messages)] = [(); 2].map(|()| getrandom::u64()) else {
@@ -288,8 +292,9 @@ impl Core {
         );
     }
 
-    /// Continues as another node, and returns the last beat of the former one. Its queue is left to
-    /// a twin or a successor; this process still finishes its spool records.
+    /// Continues as a new node, and returns the last heartbeat of the former one. The former queue
+    /// is left to a copy of this process or to a successor; this process still finishes its spool
+    /// records.
     pub(crate) fn become_new_node(&self) -> Option<Heartbeat> {
         let node = node_of([getrandom::u64().ok()?, getrandom::u64().ok()?]);
         let former = self.membership.last_beat();
@@ -301,14 +306,14 @@ impl Core {
         former
     }
 
-    /// Reads the beats of the other nodes.
+    /// Reads the heartbeats of the other nodes.
     pub(crate) async fn observe_others(&self) -> StoreResult<()> {
         let began = self.clock().now();
         let mut beats = self.read_beats(Profile::Read, OBSERVE).await?;
         self.report_older_nodes(&beats);
         self.membership.with(|state| {
             beats.retain(|last| last.node != state.node);
-            // What keeps this node from beating may keep the others from it, too.
+            // Whatever keeps this node from writing heartbeats may keep the others from it, too.
             let counts_silence = !state.is_fenced(began);
             state.others.observe(beats, began, counts_silence);
             state.writers = octets(state.others.beating()).saturating_add(1);
@@ -316,8 +321,8 @@ impl Core {
         Ok(())
     }
 
-    /// At an orderly shutdown: says that this node has ended, so that another one continues its
-    /// queue at once. If nothing is left to do, other nodes need not look at its slots.
+    /// At an orderly shutdown, announces that this node has ended, so that another one takes over
+    /// its queue at once. If nothing is left to do, other nodes need not read its slots.
     pub(crate) async fn leave_cluster(&self) {
         let Some(last) = self.membership.last_beat() else {
             return;
@@ -328,7 +333,8 @@ impl Core {
         } else {
             NodeEnd::Stopped
         };
-        // If it is lost, the node counts as dead, and its successor finds what there is to do.
+        // If this write is lost, the node counts as dead, and its successor finds what there is to
+        // do.
         let deadline = self.session.deadline(FINAL_BEAT_TIMEOUT);
         let _ = self.end_beat(&last, end, deadline).await;
     }
@@ -351,9 +357,8 @@ mod tests {
     #[test]
     fn a_wall_clock_that_leaves_the_monotonic_one_has_jumped() {
         let mut state = State::new(node_of([1, 2]));
-        let mut jumped = |wall: i64, elapsed: u64| {
-            state.has_jumped(wall * 1000, Moment(Duration::from_secs(elapsed)))
-        };
+        let mut jumped =
+            |wall: i64, now: u64| state.has_jumped(wall * 1000, Moment(Duration::from_secs(now)));
         assert!(!jumped(5_000, 100));
         assert!(!jumped(5_010, 110));
         assert!(

@@ -100,7 +100,7 @@ impl Core {
         }
         // Under the lock, so that the mark cannot pass the slot first.
         self.open_records.with(|state| {
-            let place = self.beaten_slot()?;
+            let place = self.heartbeat_slot()?;
             let record = SpoolKey { place, id };
             state.undone.insert(record, RecordState::UnderWay);
             Ok(record)

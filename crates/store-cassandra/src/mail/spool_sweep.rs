@@ -125,7 +125,7 @@ impl Core {
         }
         let membership = &self.membership;
         let left =
-            membership.among_others(|own, others| others.left_spools(own, FAR_SILENCE_TIMEOUT));
+            membership.among_others(|own, others| others.spools_to_sweep(own, FAR_SILENCE_TIMEOUT));
         let mut sweeps = Vec::new();
         for dead in self.swept_nodes.select_due(left, now) {
             sweeps.push(self.sweep_dead(dead));
@@ -143,7 +143,7 @@ impl Core {
         }
         let found = self.sweep_spool_of(&dead).await?;
         let is_second = self.swept_nodes.note(&dead, self.clock().now());
-        if is_second && is_near && found == 0 && !self.has_left_queue(&dead).await? {
+        if is_second && is_near && found == 0 && !self.has_open_queue(&dead).await? {
             self.end_beat(&dead, NodeEnd::Finished, deadline()).await?;
         }
         Ok(())
@@ -236,7 +236,8 @@ impl Core {
         let (id, accepted_by) = (key.id, key.place.node);
         let _lock = self.message_locks.wait_for(id).await;
         self.restore_log(SWEEP, id, accepted_by, queued).await?;
-        if owner == RecordOwner::DeadNode && !(self.may_inherit() && self.has_ended(accepted_by)) {
+        if owner == RecordOwner::DeadNode && !(self.may_take_over() && self.has_ended(accepted_by))
+        {
             return Ok(false);
         }
         self.resolve_spooled(id, accepted_by).await.map(|()| true)

@@ -1,8 +1,9 @@
 //! Accepts messages for other servers.
 //!
-//! The due row of this node comes first, then the log with a small body in the same mutation: **the
-//! point of acceptance**. So each log is in the slots of its owner. One whose write is uncertain is
-//! pending, and is sent if it turns out to be there.
+//! The due row of this node is written first, then the log, with a small body in the same mutation:
+//! **the point of acceptance**. So each log can be found through the slots of its owner. If the
+//! write of the log is uncertain, the message becomes pending, and is sent if the log turns out to
+//! be stored.
 
 use std::sync::Arc;
 
@@ -26,7 +27,8 @@ use crate::statements::Cql;
 const OLDER_NODE: &str = "an older node that has no queue for other servers is still running";
 
 impl Core {
-    /// Refuses messages for other servers that this node could not look after.
+    /// Fails if this node must refuse messages for other servers: an older node could not take them
+    /// over, or the queue is full.
     pub(crate) fn check_queue(&self, verb: Verb) -> StoreResult<()> {
         if !self.accepts_queued() {
             return Err(unexpected_answer(verb, OLDER_NODE));
@@ -38,13 +40,15 @@ impl Core {
         Ok(())
     }
 
-    /// Whether all living nodes know the queue: an older one could not continue that of this node.
+    /// Whether all living nodes know the queue: an older node could not take over this node's
+    /// queue.
     pub(super) fn accepts_queued(&self) -> bool {
         let oldest = self.membership.oldest_living_version();
         oldest.is_some_and(|oldest| oldest >= QUEUE_VERSION)
     }
 
-    /// Call it before the first write by which another node could learn of a message.
+    /// Prepares this node to accept a message, and returns the term for [`Core::enqueue`]. Call
+    /// this before the first write by which another node could learn of the message.
     pub(crate) async fn begin_acceptance(&self, deadline: Deadline) -> StoreResult<Term> {
         let kept_out = self.keep_out_nodes_without_queue(deadline).await;
         kept_out.map_err(unlisted)?;
@@ -52,8 +56,8 @@ impl Core {
         Ok(self.queue.waiting.term())
     }
 
-    /// Puts a message into the queue of this node. `frames` has its body if that is small. `first`
-    /// is the number of its first row. The caller has locked the message.
+    /// Puts a message into the queue of this node. `frames` is its body if that is small. `first`
+    /// is the number of the first row of its log. The caller has locked the message.
     pub(crate) async fn enqueue(
         &self,
         (id, first): (MessageId, i32),
@@ -65,7 +69,8 @@ impl Core {
         let hold = self.put_own_due(COMMIT, deadline, id, message.delivery.received_at);
         let hold = Arc::new(hold.await.map_err(unlisted)?);
         if self.queue.waiting.term() != term {
-            // After a pause, a successor may have written the log from a spool record.
+            // This node was fenced meanwhile: a successor may have written the log from a spool
+            // record.
             let kind = ErrorKind::Unavailable(Reason::Engine);
             return Err(StoreError::new(kind, COMMIT));
         }
@@ -74,7 +79,7 @@ impl Core {
         let at = Micros::of(id);
         let accepted = encode(&LogStep::Accepted(Arc::clone(&message)));
         let mut log = vec![(Cql::PutQueued, row![id, first, node, accepted, at])];
-        // Also an empty one: a small body that has no row is lost.
+        // An empty body is written, too: a small body that has no row counts as lost.
         if matches!(message.body, Body::Inline) {
             log.push((Cql::PutQueuedBody, row![id, first, frames, at]));
         }
@@ -86,7 +91,7 @@ impl Core {
             if !self.membership.is_fenced(now) && self.queue.list(&log, Arc::clone(&hold), term) {
                 return Ok(());
             }
-            // After a pause, a successor may have looked before these rows were there.
+            // This node was fenced: a successor may have looked before these rows were stored.
             self.queue.recent.remove(id);
             written = Err(StoreError::new(uncertain, COMMIT));
         }
@@ -97,8 +102,9 @@ impl Core {
         })
     }
 
-    /// Writes the log of a message that `accepted_by` has accepted by a spool record, unless it is
-    /// there: written again, it would outlive the rows that follow it.
+    /// Writes the log of a message that `accepted_by` has accepted by a spool record. An existing
+    /// log is left alone: if its first row were written again, it would outlive the rows that
+    /// follow it.
     pub(crate) async fn restore_log(
         &self,
         verb: Verb,

@@ -1,8 +1,8 @@
-//! Records attempts, and changes entries.
+//! Records delivery attempts, and postpones, holds or cancels queue entries.
 //!
-//! The order: a due row if the entry is due in another slot than before, so that a successor finds
-//! it there; then the row in the log, which deletes the body of a completed message in the same
-//! mutation.
+//! The order of the writes: first a due row if the entry is due in another slot than before, so
+//! that a successor finds it there; then the row in the log. If that row completes the message, the
+//! same mutation deletes its small body.
 
 use std::sync::Arc;
 
@@ -25,8 +25,8 @@ const POSTPONE: Verb = "postpone queue entries";
 const CONTROL: Verb = "change the queue entry";
 const RELEASE: Verb = "delete the body of a sent message";
 
-/// Owns the bodies of queued messages in the sets of owners. No account has this ID, since these
-/// are UUIDs of version 8.
+/// The ID that stands for the queue in the set of owners of a shared body. No account has this ID,
+/// since account IDs are UUIDs of version 8.
 pub(crate) fn queue_owner() -> AccountId {
     AccountId::from_key([0xff; 16])
 }
@@ -40,7 +40,7 @@ impl Core {
         let _lock = self.message_locks.wait_for(id.message).await;
         let log = self.known_log(RECORD, id.message).await?;
         let Some(log) = log.filter(|log| log.open_entry(id.part).is_some()) else {
-            // The attempt that completed it was recorded, though the answer was lost.
+            // The attempt that completed the entry was recorded, though the answer was lost.
             self.queue.waiting.remove(id);
             return Ok(());
         };
@@ -55,7 +55,7 @@ impl Core {
         self.change_entry(RECORD, id, &log, step).await
     }
 
-    /// An entry that is completed is no error.
+    /// Makes an entry due at another time. Does nothing if the entry is completed.
     pub(super) async fn postpone_entry(self: &Arc<Self>, due: DueEntry) -> StoreResult<()> {
         let DueEntry { position, hint } = due;
         let id = position.id;
@@ -87,7 +87,8 @@ impl Core {
         self.change_entry(CONTROL, id, &log, step).await
     }
 
-    /// Writes the next row of a log, and what follows from it.
+    /// Appends a row to a log, and updates the entry in memory. If the entry is not listed here,
+    /// the owner gets a notice instead.
     async fn change_entry(
         self: &Arc<Self>,
         verb: Verb,
@@ -96,7 +97,7 @@ impl Core {
         step: LogStep,
     ) -> StoreResult<()> {
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
-        // A claim that may not be stored yet keeps its number.
+        // The number of a claim is not reused, even if the claim may not be stored yet.
         let claim = self.queue.pending.get(id.message).and_then(|one| one.claim);
         let n = claim.map_or(log.next, |claim| log.next.max(claim.n.saturating_add(1)));
         let own = self.membership.node();
@@ -132,7 +133,7 @@ impl Core {
             return Ok(());
         }
         if let Err(error) = changed {
-            // It may have happened. The number is not used again, so nothing is written over.
+            // The row may be stored. Its number is not used again, so nothing is overwritten.
             let mut before = log.clone();
             before.next = after.next;
             self.queue.recent.update(Arc::new(before));
@@ -151,8 +152,7 @@ impl Core {
         Ok(())
     }
 
-    /// Deletes the chunks of a message in the background if it is completed, unless mailboxes need
-    /// them.
+    /// If a message is completed, deletes its chunks in the background, unless mailboxes need them.
     fn release_chunks(self: &Arc<Self>, log: &MessageLog) {
         let (id, body) = (log.id, log.message.body);
         let Body::Chunks {

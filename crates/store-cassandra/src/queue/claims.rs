@@ -1,21 +1,24 @@
-//! Decides whether this node has to send a pending message. Every way to own one leads here.
+//! Claims pending messages: decides whether this node has to send them. Except for a successful
+//! acceptance, every way to become the owner of a message leads here, also a takeover.
 //!
 //! The log names the owner: the node that accepted the message, or the one with the last claim.
 //!
 //! | the log says | this node |
 //! |---|---|
-//! | nothing is left to send, or another node that lives is the owner | forgets the message |
-//! | the owner has ended | writes a due row of its own, then its claim, and looks again |
+//! | nothing is left to send, or another living node is the owner | forgets the message |
+//! | the owner has ended | writes a due row of its own, then its claim, and reads again |
 //! | this node is the owner | lists the message, so that it is sent |
 //!
 //! So a message is always in the slots of its owner, and each step can be repeated. A claim that
-//! may have been stored is written until it is acknowledged, since others may count on it.
+//! may have been stored is written again until it is acknowledged, since other nodes may rely on
+//! it.
 //!
 //! Two nodes may claim a message at once, and an owner that was taken for dead may come back. No
-//! lock prevents that. Instead, each writes before it reads: a claimant its claim, and then it
-//! reads the beats and the log; an owner its beat, and then it reads the log. So at least one of
-//! them sees the other. A loser that sees the winner forgets the message. A winner that sees a
-//! living loser waits, since the loser may be sending the message at that moment.
+//! lock prevents that. Instead, each node writes before it reads: a claimant writes its claim, and
+//! then reads the heartbeats and the log; an owner writes its heartbeat, and then reads the log. So
+//! at least one of the two sees the other. A loser that sees the winner forgets the message. A
+//! winner that sees a living loser waits, since the loser may be sending the message at that
+//! moment.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,7 +52,8 @@ const BATCH_SIZE: usize = 2048;
 const CONTEST_DELAY: Duration = Duration::from_mins(2);
 
 impl Core {
-    /// Resolves pending messages as far as possible now. Those that fail stay pending.
+    /// Decides for each of these pending messages whether this node sends it, as far as that is
+    /// possible now. A message for which a request fails stays pending.
     pub(super) async fn resolve_all(&self, ids: &[MessageId]) -> StoreResult<()> {
         let mut outcome = Ok(());
         self.queue.announce_changes();
@@ -78,15 +82,15 @@ impl Core {
         try_each(MAX_CONCURRENT_CLAIMS, steps).await
     }
 
-    /// Makes sure that a message has a sender whose spool record is swept: `accepted_by` may have
-    /// no due row of it. The caller has locked the message.
+    /// Makes sure that a node sends a message whose spool record is being swept: `accepted_by` may
+    /// have no due row for it. The caller has locked the message.
     pub(crate) async fn resolve_spooled(
         &self,
         id: MessageId,
         accepted_by: Uuid,
     ) -> StoreResult<()> {
         let pending = &self.queue.pending;
-        pending.note(id, |message| message.left_by = Some(accepted_by));
+        pending.upsert(id, |message| message.left_by = Some(accepted_by));
         let (log, _) = self.read_log_widely(CLAIM, id).await?;
         let own = self.membership.node();
         let is_unclaimed = pending.get(id).is_none_or(|one| one.claim.is_none());
@@ -96,9 +100,10 @@ impl Core {
         }
     }
 
-    /// Makes sure that a message has a sender when it is committed again. The caller has locked it.
+    /// Makes sure that a node sends a message that is committed again. The caller has locked the
+    /// message.
     pub(crate) async fn resolve_now(&self, id: MessageId) -> StoreResult<()> {
-        self.queue.pending.note(id, |_| ());
+        self.queue.pending.upsert(id, |_| ());
         self.resolve(id).await
     }
 
@@ -114,15 +119,19 @@ impl Core {
             return self.write_claim(id, claim).await;
         }
         match self.read_owner(id, pending.left_by).await? {
-            Some(log) if log.owner == own => return self.keep(log, pending, term).await,
+            Some(log) if log.owner == own => {
+                return self.list_own_message(log, pending, term).await;
+            }
             Some(log) if self.has_to_claim(&log, &pending) => return self.claim(&log).await,
             _ => self.queue.release(id),
         }
         Ok(())
     }
 
-    /// The log of a message that waits, after a look at the beats that knows its owner if that
-    /// lives. Fails if a node of another data center that has ended may have written more.
+    /// Reads the log of a message; none if it is missing, completed or damaged. If the owner is
+    /// unknown, the heartbeats are read again, so that a living owner is not taken for dead. Fails
+    /// if a node that has ended in another data center may have written rows that could not be
+    /// read.
     async fn read_owner(
         &self,
         id: MessageId,
@@ -142,7 +151,8 @@ impl Core {
         let is_known = |node| membership.of_others(|others| others.get(node).is_some());
         let is_in_doubt = match log.as_ref().map(|log| log.owner) {
             None => left_by.is_some_and(|node| self.access_to(node) != Access::Near),
-            // During a cut, the node that has ended may have taken the message from this one.
+            // While the data centers were cut off from each other, the node that has ended may have
+            // taken the message over from this one.
             Some(owner) if owner == membership.node() => {
                 left_by.is_some_and(|node| self.access_to(node) == Access::Far)
             }
@@ -160,11 +170,12 @@ impl Core {
         Ok(log)
     }
 
-    /// A node that has had the message claims it in any role: the slots of its owner may have been
-    /// read already.
+    /// Whether this node has to claim a message whose owner has ended. A node that is already
+    /// responsible for the message claims it in any role: the slots of the owner may have been read
+    /// already.
     fn has_to_claim(&self, log: &MessageLog, pending: &PendingMessage) -> bool {
         let is_responsible = pending.left_by.is_some() || pending.hold.is_some();
-        self.has_ended(log.owner) && (is_responsible || self.may_inherit())
+        self.has_ended(log.owner) && (is_responsible || self.may_take_over())
     }
 
     async fn claim(&self, log: &MessageLog) -> StoreResult<()> {
@@ -179,10 +190,10 @@ impl Core {
             written_at: None,
         };
         self.queue.unlist(id);
-        self.queue.pending.note(id, |message| {
+        self.queue.pending.upsert(id, |message| {
             (message.hold, message.claim) = (Some(Arc::new(hold)), Some(claim));
         });
-        self.queue.note_inherited();
+        self.queue.set_taken_over();
         self.write_claim(id, claim).await
     }
 
@@ -198,20 +209,25 @@ impl Core {
         };
         self.queue
             .pending
-            .note(id, |message| message.claim = Some(written));
+            .upsert(id, |message| message.claim = Some(written));
         Ok(())
     }
 
-    /// Whether the beats were not read since this node has claimed a message.
+    /// Whether this node has claimed a message, and has not read the heartbeats since.
     fn awaits_beats(&self, id: MessageId) -> bool {
         let claim = self.queue.pending.get(id).and_then(|one| one.claim);
         let written_at = claim.and_then(|claim| claim.written_at);
-        let looked_at = self.membership.of_others(OtherNodes::looked_at);
-        written_at.is_some() && looked_at <= written_at
+        let observed_at = self.membership.of_others(OtherNodes::observed_at);
+        written_at.is_some() && observed_at <= written_at
     }
 
     /// Lists a message that this node owns, unless another node may be sending it.
-    async fn keep(&self, log: MessageLog, pending: PendingMessage, term: Term) -> StoreResult<()> {
+    async fn list_own_message(
+        &self,
+        log: MessageLog,
+        pending: PendingMessage,
+        term: Term,
+    ) -> StoreResult<()> {
         let id = log.id;
         if let Some(written_at) = pending.claim.and_then(|claim| claim.written_at)
             && self.is_contested(&log, written_at).await
@@ -231,25 +247,25 @@ impl Core {
         let is_new = was_unknown || pending.claim.is_some();
         self.queue.pending.remove(id);
         self.queue.list(&Arc::new(log), hold, term);
-        self.queue.note_change();
+        self.queue.set_changed();
         if pending.is_suspect && is_new {
             self.queue.findings.count_rescued();
             let text = "message for other servers had no sender, this node takes it over";
             tracing::warn!(event = crate::MAINTAINED, %id, "{text}");
         }
-        // This node may end, or pause again, before its next round.
+        // Renew now: this node may end, or be fenced again, before its next round of renewals.
         self.renew_listed(id).await
     }
 
-    /// Whether a node that this one has taken a message from may still send it. Such a node is told
-    /// that it has lost the message.
+    /// Whether a living rival, from which this node has taken the message, may still be sending it.
+    /// Each such rival gets a notice that it has lost the message.
     async fn is_contested(&self, log: &MessageLog, claimed_at: Moment) -> bool {
         let mut rivals = log.rivals.clone();
-        let looked_at = self.membership.of_others(|others| {
+        let observed_at = self.membership.of_others(|others| {
             rivals.retain(|rival| others.is_living(*rival));
-            others.looked_at()
+            others.observed_at()
         });
-        if looked_at < Some(claimed_at) {
+        if observed_at < Some(claimed_at) {
             return true;
         }
         if self.clock().now().since(claimed_at) >= CONTEST_DELAY {

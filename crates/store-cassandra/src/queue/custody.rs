@@ -1,4 +1,4 @@
-//! Reads all messages that wait in a piece of the ring, and judges whether each has a sender.
+//! Checks for each waiting message in a token range whether a node is going to send it.
 //!
 //! The background walk of the nodes (`stranded.rs`) and a scrub both use this.
 
@@ -36,14 +36,14 @@ pub(crate) type LogCells = (
     Option<i32>,
 );
 
-/// A message that waits, as a walk has read it.
+/// The log of a waiting message, as a walk over the table has read it.
 pub(crate) struct StoredLog {
     pub(crate) log: MessageLog,
     /// The seconds until its first row expires.
     pub(super) ttl: i32,
 }
 
-/// What a walk has found in some rows.
+/// The logs that a walk has found in some rows.
 #[derive(Default)]
 pub(crate) struct FoundLogs {
     /// The messages that wait.
@@ -79,28 +79,28 @@ fn if_open(log: MessageLog, rows: &[LogCells]) -> Option<StoredLog> {
 /// Whether a message that waits has a node that will send it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Custody {
-    /// Its owner has it as far as others can tell, or a takeover is under way.
-    Kept,
-    /// Its owner lives and sends, but should have tried it long ago. Only the owner knows whether
-    /// it has lost the message.
+    /// As far as other nodes can tell, the owner has the message, or a takeover is under way.
+    Assured,
+    /// The owner lives and sends mail, but should have tried the message long ago. Only the owner
+    /// knows whether it has lost the message.
     Overdue(Heartbeat),
-    /// No node sends it, and no takeover is going to find it.
+    /// No node sends the message, and no takeover is going to find it.
     Stranded,
 }
 
-/// Judges messages, and reads the mark of each owner that has ended once.
+/// Finds the [`Custody`] of messages. Reads the mark of each owner that has ended only once.
 pub(crate) struct CustodyCheck<'a> {
     core: &'a Core,
-    has_left_queue: BTreeMap<Uuid, bool>,
+    has_open_queue: BTreeMap<Uuid, bool>,
 }
 
 impl<'a> CustodyCheck<'a> {
-    /// The caller has read the beats after the logs, so that each owner is known that lives.
+    /// The caller has read the heartbeats after the logs, so that every living owner is known.
     pub(crate) fn new(core: &'a Core) -> Self {
-        let has_left_queue = BTreeMap::new();
+        let has_open_queue = BTreeMap::new();
         Self {
             core,
-            has_left_queue,
+            has_open_queue,
         }
     }
 
@@ -115,14 +115,14 @@ impl<'a> CustodyCheck<'a> {
             return Ok(Custody::Stranded);
         };
         if core.has_ended(owner.node) {
-            let has_heir = core.membership.among_others(|own, others| {
+            let has_successor = core.membership.among_others(|own, others| {
                 let mut living = others.living().chain([own]);
                 living.any(|last| last.queue_role() != QueueRole::Off)
             });
             let is_taken_over =
-                has_heir && silence < GRACE_PERIOD && self.has_left_queue(&owner).await?;
+                has_successor && silence < GRACE_PERIOD && self.has_open_queue(&owner).await?;
             return Ok(if is_taken_over {
-                Custody::Kept
+                Custody::Assured
             } else {
                 Custody::Stranded
             });
@@ -134,16 +134,16 @@ impl<'a> CustodyCheck<'a> {
         Ok(match owner.queue_role() {
             QueueRole::Off if is_overdue => Custody::Stranded,
             QueueRole::Send if is_overdue && silence < GRACE_PERIOD => Custody::Overdue(owner),
-            _ => Custody::Kept,
+            _ => Custody::Assured,
         })
     }
 
-    async fn has_left_queue(&mut self, owner: &Heartbeat) -> StoreResult<bool> {
-        if let Some(&known) = self.has_left_queue.get(&owner.node) {
+    async fn has_open_queue(&mut self, owner: &Heartbeat) -> StoreResult<bool> {
+        if let Some(&known) = self.has_open_queue.get(&owner.node) {
             return Ok(known);
         }
-        let has_left_queue = self.core.has_left_queue(owner).await?;
-        self.has_left_queue.insert(owner.node, has_left_queue);
-        Ok(has_left_queue)
+        let has_open_queue = self.core.has_open_queue(owner).await?;
+        self.has_open_queue.insert(owner.node, has_open_queue);
+        Ok(has_open_queue)
     }
 }

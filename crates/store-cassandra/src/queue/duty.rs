@@ -1,4 +1,4 @@
-//! What a serving node does for the queue besides sending: its role, and its background work.
+//! The role of a serving node in the queue, and its background tasks besides sending.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,14 +14,15 @@ use crate::cluster::profiles::Profile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 
 /// What a node does with mail for other servers. Of the living nodes, those with the highest role
-/// continue the queues of nodes that have ended.
+/// take over the queues of nodes that have ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QueueRole {
-    /// It refuses such mail, and never takes any over.
+    /// The node refuses mail for other servers, and never takes any over.
     Off,
-    /// It accepts such mail and sends none. It has that of other nodes only while no node sends.
+    /// The node accepts mail for other servers and sends none. It takes over mail of other nodes,
+    /// and keeps it, only while no node sends.
     Hold,
-    /// It sends such mail.
+    /// The node sends mail to other servers.
     Send,
 }
 
@@ -43,16 +44,16 @@ impl QueueRole {
 
 /// How a serving node takes part in the queue of mail for other servers.
 pub struct QueueDuty {
-    /// What it does with such mail.
+    /// What the node does with mail for other servers.
     pub role: QueueRole,
-    /// The queues of another data center are continued when all of its nodes have been silent for
+    /// The queues of another data center are taken over when all of its nodes have been silent for
     /// this long.
     pub far_silence: Duration,
-    /// Whether it walks over the whole queue, to find and rescue messages without a sender.
-    /// False only in tests, which show that takeovers alone strand nothing.
+    /// Whether the node walks over the whole queue, to find and rescue stranded messages. False
+    /// only in tests, which show that takeovers alone strand nothing.
     pub finds_stranded: bool,
-    /// Is called when entries were taken over, or changed by another node: they may be due before
-    /// others that were listed already.
+    /// Called when entries were taken over, or changed by another node: these entries may be due
+    /// before others that were listed already.
     pub on_change: Box<dyn Fn() + Send + Sync>,
 }
 
@@ -69,15 +70,16 @@ impl QueueDuty {
 }
 
 impl Cassandra {
-    /// From now on this process does its part for the queues of other nodes. Each serving node
-    /// calls it once, whatever its role; a command does not.
+    /// Sets the role of this process, which from now on does its part for the queues of other
+    /// nodes. Each serving node calls this once, whatever its role; a command does not.
     pub fn join_queue_service(&self, duty: QueueDuty) {
         let (core, role, finds_stranded) = (&self.core, duty.role, duty.finds_stranded);
         if core.queue.duty.set(duty).is_err() {
             return;
         }
         core.membership.set_role(role);
-        // At once, so that the other nodes count on this one, and it need not wait to send.
+        // Write a heartbeat now, so that the other nodes count on this one, and it need not wait to
+        // send.
         core.in_background(|core| async move {
             let beaten = core.beat(core.session.deadline(CHANGE_TIMEOUT)).await;
             if let Err(error) = beaten {
@@ -85,18 +87,18 @@ impl Cassandra {
             }
             Ok(())
         });
-        core.keep_renewing();
+        core.start_renewals();
         if finds_stranded {
-            core.keep_finding_stranded();
+            core.start_queue_walk();
         }
     }
 }
 
 impl Core {
-    /// Starts the background work for the queue, while the store is open.
-    pub(crate) fn keep_tending_queue(self: &Arc<Self>) {
+    /// Starts the background tasks of the queue, which run while the store is open.
+    pub(crate) fn start_queue_tasks(self: &Arc<Self>) {
         self.repeat(|core| async move {
-            let has_more = core.tend_queue().await?;
+            let has_more = core.maintain_queue().await?;
             Ok(if has_more {
                 Duration::ZERO
             } else {
@@ -106,28 +108,28 @@ impl Core {
         self.repeat(|core| async move { core.move_queue_mark().await.map(|()| BEAT_INTERVAL) });
     }
 
-    /// Does one round of the background work. No part that fails holds up another. Returns whether
-    /// a takeover has more to do at once.
-    pub(crate) async fn tend_queue(&self) -> StoreResult<bool> {
+    /// Does one round of the background work: notices, takeovers and pending messages. A part that
+    /// fails does not hold up the others. Returns true if a takeover has more to do immediately.
+    pub(crate) async fn maintain_queue(&self) -> StoreResult<bool> {
         let mut takeovers = self.queue.takeovers.lock().await;
         if self.membership.is_fenced(self.clock().now()) {
             return Ok(false);
         }
         let handed_back = self.hand_back().await;
         let noticed = self.read_notices().await;
-        let continued = self.continue_queues(&mut takeovers).await;
+        let taken_over = self.take_over_queues(&mut takeovers).await;
         let resolved = self.resolve_all(&self.queue.pending.ids()).await;
-        if matches!(continued, Ok(true)) {
-            return continued;
+        if matches!(taken_over, Ok(true)) {
+            return taken_over;
         }
-        handed_back.and(noticed).and(resolved).and(continued)
+        handed_back.and(noticed).and(resolved).and(taken_over)
     }
 
-    /// A node on hold has the mail of others only while no node sends. When one does, this process
-    /// leaves its whole queue to it, as it would by a restart.
+    /// Hands mail back: a node on hold keeps the mail of other nodes only while no node sends. When
+    /// one does, this process leaves its whole queue to that node, as it would by a restart.
     async fn hand_back(&self) -> StoreResult<()> {
         let queue = &self.queue;
-        if !queue.has_inherited() || queue.waiting.is_empty() || self.may_inherit() {
+        if !queue.has_taken_over() || queue.waiting.is_empty() || self.may_take_over() {
             return Ok(());
         }
         let Some(former) = self.become_new_node() else {
@@ -140,18 +142,19 @@ impl Core {
     }
 
     /// Whether this node may take mail over: it sends, or it holds and no node sends.
-    pub(crate) fn may_inherit(&self) -> bool {
+    pub(crate) fn may_take_over(&self) -> bool {
         let membership = &self.membership;
-        membership.among_others(|own, others| others.may_inherit(own))
+        membership.among_others(|own, others| others.may_take_over(own))
     }
 
-    /// Whether another node has ended, as far as its queue is concerned. So has an unknown one.
+    /// Whether another node has stopped or is dead, as far as its queue is concerned. An unknown
+    /// node counts as ended.
     pub(crate) fn has_ended(&self, node: Uuid) -> bool {
         let (membership, far_silence) = (&self.membership, self.queue.far_silence());
         membership.among_others(|own, others| others.has_ended(own, node, far_silence))
     }
 
-    /// How to read what a node that has ended has written.
+    /// Where the rows of a node that has ended are, which decides how they are read.
     pub(super) fn access_to(&self, node: Uuid) -> Access {
         let far_silence = self.queue.far_silence();
         let is_cut = self.session.breaker.is_degraded();
@@ -167,19 +170,20 @@ impl Core {
     }
 }
 
-/// Where the rows of a node are.
+/// Where the rows of another node are, seen from this one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Access {
-    /// In this data center: a quorum here has all that the node has acknowledged.
+    /// In this data center: a local quorum has all rows that were acknowledged to the node.
     Near,
-    /// In another data center, which may have acknowledged some alone.
+    /// In another data center, which may have acknowledged some rows alone.
     Far,
-    /// In a data center that has been away for long: only what has arrived here can be read.
+    /// In a data center that has been unreachable for long: only rows that have arrived here can be
+    /// read.
     Lost,
 }
 
 impl Access {
-    /// The level of reads.
+    /// The profile, and so the consistency level, with which the rows are read.
     pub(super) fn level(self) -> Profile {
         match self {
             Self::Near | Self::Lost => Profile::Read,

@@ -1,8 +1,8 @@
 //! The log of a queued message: its first row is the message, each later one a change.
 //!
-//! What follows from the rows does not depend on the reader: they are added up in the order of
-//! their keys, and none is ever changed. So two data centers that were cut off from each other
-//! agree as soon as both have all rows.
+//! The state of a message does not depend on the reader: the rows are applied in the order of their
+//! keys, and none is ever changed. So two data centers that were cut off from each other agree as
+//! soon as both have all rows.
 
 use std::sync::Arc;
 
@@ -15,21 +15,21 @@ use crate::mail::listing::Body;
 /// A message as it was accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct AcceptedMessage {
-    /// Without owners: only what concerns other servers.
+    /// The envelope without local owners: only what concerns other servers.
     pub(crate) delivery: Delivery,
-    /// The octets of the stored message.
+    /// The size of the stored message in bytes.
     pub(crate) size: u64,
-    /// Of the whole body.
+    /// The hash of the whole body.
     pub(crate) hash: [u8; 16],
     pub(crate) body: Body,
 }
 
-/// What a row says.
+/// The content of one row of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum LogStep {
     /// The node has accepted the message, and sends it.
     Accepted(Arc<AcceptedMessage>),
-    /// The node sends it from now on.
+    /// A claim: the node has taken the message over, and sends it from now on.
     TakenOver,
     /// An attempt to send an entry.
     Tried { part: u32, attempt: StoredAttempt },
@@ -47,22 +47,22 @@ pub(crate) enum LogStep {
     },
 }
 
-/// All rows of a message together.
+/// The state of a message that results from all rows of its log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MessageLog {
     pub(crate) id: MessageId,
     pub(crate) message: Arc<AcceptedMessage>,
-    /// The number of the message's own row.
+    /// The number of the row that has the message itself.
     pub(crate) first: i32,
-    /// The node that has to send it.
+    /// The node that has to send the message.
     pub(crate) owner: Uuid,
-    /// The number of the row that made it the owner.
+    /// The number of the row that made `owner` the owner.
     owner_row: i32,
-    /// The node from which the owner has taken it, and those that tried the same at the same time.
+    /// The previous owner, and the nodes that claimed the message at the same time as the owner.
     pub(crate) rivals: Vec<Uuid>,
     /// The number of the next row.
     pub(crate) next: i32,
-    /// Also those that are completed.
+    /// All entries of the message, including completed ones.
     pub(crate) entries: Vec<QueueEntry>,
 }
 
@@ -81,7 +81,7 @@ impl MessageLog {
         }
     }
 
-    /// Adds rows up, in the order of their keys. None if the message itself is missing.
+    /// Applies rows in the order of their keys. None if the row with the message itself is missing.
     pub(crate) fn of(
         id: MessageId,
         rows: impl IntoIterator<Item = (i32, Uuid, LogStep)>,
@@ -99,7 +99,7 @@ impl MessageLog {
         log
     }
 
-    /// Adds the next row.
+    /// Applies the next row.
     pub(crate) fn add(&mut self, n: i32, node: Uuid, step: LogStep) {
         self.next = self.next.max(n.saturating_add(1));
         match step {

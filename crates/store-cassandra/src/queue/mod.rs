@@ -1,27 +1,32 @@
-//! The queue of mail for other servers.
+//! The queue of mail for other servers on Cassandra, and its takeover when a node dies.
 //!
 //! | question | file |
 //! |---|---|
-//! | what is stored of a message, and what follows from it? | `log.rs`, `encoding.rs` |
+//! | what is stored of a message, and what is its state? | `log.rs`, `encoding.rs` |
 //! | when is a message accepted? | `acceptance.rs` |
 //! | what is written about an attempt? | `changes.rs` |
 //! | what does this node have to send? | `waiting.rs`, in memory; `node_queue.rs` |
 //! | what is known of a message without reading it? | `recent.rs` |
 //! | how do others find the messages of a node? | `slots.rs` |
-//! | which node continues the queue of a dead one, and how? | `duty.rs`, `takeover.rs` |
+//! | which node takes over the queue of a dead node, and how? | `duty.rs`, `takeover.rs` |
 //! | when does a node become the owner of a message? | `claims.rs`, `pending.rs` |
-//! | who checks that each message has a sender? | `stranded.rs`, `custody.rs` |
+//! | who finds messages that no node sends? | `stranded.rs`, `custody.rs` |
 //! | why does a message that waits not expire? | `renewal.rs` |
 //! | what do nodes tell each other? | `statuses.rs`, `notices.rs` |
 //!
-//! A node sends what it has accepted. So nothing is locked or leased, and a message that is sent at
-//! once costs three requests: its due row and its log, then the attempt. Fencing does the rest: a
-//! node that could not write a beat for 45 seconds sends nothing, and successors begin no earlier
-//! than 90 seconds after the last one.
+//! A node sends what it has accepted: it is the *owner* of these messages. So nothing is locked or
+//! leased, and a message that is sent at once costs three requests: its due row and its log, then
+//! the attempt. Fencing does the rest: a node that could not write a heartbeat for 45 seconds sends
+//! nothing, and a takeover begins no earlier than 90 seconds after its last heartbeat.
 //!
-//! Two rules keep a message from being stranded. Its owner has a due row of it, so a successor
-//! finds it. And a node forgets a message only when the log says that it is completed, or that
-//! another node owns it which has not ended.
+//! Two rules keep a message from being *stranded*, that is, left without a node that sends it. Its
+//! owner has a due row for it, so a successor finds it. And a node forgets a message only when the
+//! log says that the message is completed, or that its owner is another node which has not ended.
+//!
+//! The *log* of a message is its rows in Cassandra. A *due row* says that a node has a message to
+//! send in a certain minute, its *slot*. A node's *mark* is its first slot whose rows are still
+//! needed. A node has *ended* when it has stopped or is dead; its *successor* takes over its queue.
+//! A message is *listed* when its entries are in the owner's memory, from where they are sent.
 
 pub(crate) mod acceptance;
 pub(crate) mod changes;
@@ -56,8 +61,8 @@ use crate::concurrency::try_each;
 /// At most this many entries are postponed at once.
 const MAX_CONCURRENT_POSTPONEMENTS: usize = 16;
 
-/// It works while the store is full, and is never refused because many requests wait: what cannot
-/// be recorded is sent again.
+/// The queue works while the store is full, and no operation is refused because many requests wait:
+/// a message whose attempt cannot be recorded is sent again.
 impl Queue for Cassandra {
     fn due(
         &self,

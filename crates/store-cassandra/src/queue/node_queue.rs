@@ -1,4 +1,4 @@
-//! What this node knows about mail for other servers, and how a message moves between its parts.
+//! The queue state of this node in memory, and how a message moves between listed and pending.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -23,28 +23,28 @@ const DEFAULT_FAR_SILENCE: Duration = Duration::from_hours(1);
 
 #[derive(Default)]
 pub(crate) struct NodeQueue {
-    /// What this node has to send.
+    /// The listed entries, which this node has to send.
     pub(super) waiting: WaitingEntries,
-    /// What it may have to send.
+    /// The messages that this node may have to send.
     pub(super) pending: PendingMessages,
     pub(super) recent: RecentMessages,
     pub(super) notices: ReadNotices,
     pub(super) takeovers: tokio::sync::Mutex<Takeovers>,
     pub(super) walk: tokio::sync::Mutex<QueueWalk>,
     pub(crate) findings: QueueFindings,
-    /// None in a command.
+    /// Not set in a command, which does not serve.
     pub(super) duty: OnceLock<QueueDuty>,
-    /// The mark as it was written last; none before the first message.
+    /// The mark that was written last; none before the first message.
     mark: Mutex<Option<NodeSlot>>,
-    /// This node has claimed a message.
-    has_inherited: AtomicBool,
-    /// Entries have changed that may be due already, and the sender was not told yet.
+    /// Whether this node has claimed a message.
+    has_taken_over: AtomicBool,
+    /// Whether entries that may be due already have changed since `on_change` was last called.
     has_changed: AtomicBool,
 }
 
 impl NodeQueue {
-    /// Lists the entries of a message that this node was found to own in `term`. If that has ended
-    /// meanwhile, the message is pending instead, and this returns false.
+    /// Lists the entries of a message that this node was found to own in `term`. If that term has
+    /// ended meanwhile, the message becomes pending instead, and this returns false.
     pub(super) fn list(&self, log: &Arc<MessageLog>, hold: Arc<SlotHold>, term: Term) -> bool {
         self.recent.update(Arc::clone(log));
         let is_listed = self.waiting.put_message(log, hold.place, term);
@@ -80,13 +80,14 @@ impl NodeQueue {
         }
     }
 
-    /// This process continues as another node. The messages still belong to the former one.
+    /// Forgets the queue, since this process continues as a new node. The messages still belong to
+    /// the former node.
     pub(crate) fn forget(&self) {
         self.waiting.end_term();
         self.recent.clear();
-        self.pending.forget_filed();
+        self.pending.forget_messages_with_due_rows();
         self.notices.clear();
-        self.has_inherited.store(false, Ordering::Relaxed);
+        self.has_taken_over.store(false, Ordering::Relaxed);
     }
 
     /// Whether this node must accept no more messages for other servers.
@@ -98,12 +99,12 @@ impl NodeQueue {
         self.pending.len()
     }
 
-    /// Entries have changed that may be due already.
-    pub(super) fn note_change(&self) {
+    /// Records that entries have changed that may be due already.
+    pub(super) fn set_changed(&self) {
         self.has_changed.store(true, Ordering::SeqCst);
     }
 
-    /// Tells the sender if entries have changed, once for all of them.
+    /// Calls [`QueueDuty::on_change`] if entries have changed, once for all of them.
     pub(super) fn announce_changes(&self) {
         if self.has_changed.swap(false, Ordering::SeqCst)
             && let Some(duty) = self.duty.get()
@@ -112,19 +113,20 @@ impl NodeQueue {
         }
     }
 
-    /// How long all nodes of another data center have to be silent before their queues are left.
+    /// How long all nodes of another data center have to be silent before their queues are taken
+    /// over.
     pub(super) fn far_silence(&self) -> Duration {
         self.duty
             .get()
             .map_or(DEFAULT_FAR_SILENCE, |duty| duty.far_silence)
     }
 
-    pub(super) fn note_inherited(&self) {
-        self.has_inherited.store(true, Ordering::Relaxed);
+    pub(super) fn set_taken_over(&self) {
+        self.has_taken_over.store(true, Ordering::Relaxed);
     }
 
-    pub(super) fn has_inherited(&self) -> bool {
-        self.has_inherited.load(Ordering::Relaxed)
+    pub(super) fn has_taken_over(&self) -> bool {
+        self.has_taken_over.load(Ordering::Relaxed)
     }
 
     /// The slot of the mark that this process has written as `node`.

@@ -1,7 +1,7 @@
-//! Lets one node tell another to read the log of a message again.
+//! Notices: one node tells another to read the log of a message again.
 //!
-//! A notice is a due row of its receiver in a slot below zero. It may get lost: a node reads the
-//! log before each attempt anyway.
+//! A notice is a due row of its receiver in a slot below zero. A lost notice does no harm: a node
+//! reads the log before each attempt anyway.
 
 use std::ops::RangeInclusive;
 
@@ -40,19 +40,19 @@ impl ReadNotices {
             .saturating_add(1)..=minute
     }
 
-    /// The notices up to this minute were read.
-    fn note(&self, minute: i64) {
+    /// Records that the notices up to this minute were read.
+    fn mark_read(&self, minute: i64) {
         *self.0.lock() = Some(minute);
     }
 
-    /// This process continues as another node, whose clock may be anywhere.
+    /// Starts anew, since this process continues as a new node, whose clock may show any time.
     pub(super) fn clear(&self) {
         *self.0.lock() = None;
     }
 }
 
 impl Core {
-    /// Tells another node to read the log of a message again, if that is possible now.
+    /// Tells another node to read the log of a message again. A failure is only logged.
     pub(super) async fn notify(&self, node: Uuid, id: MessageId) {
         if node == self.membership.node() {
             return;
@@ -63,7 +63,7 @@ impl Core {
         };
         let notified = async {
             if known().is_none() {
-                // It may have begun to beat after the last look.
+                // The node may have written its first heartbeat after the last read.
                 self.observe_others().await?;
             }
             match known() {
@@ -76,7 +76,7 @@ impl Core {
         }
     }
 
-    /// Writes a notice for the node with this last beat.
+    /// Writes a notice for the node whose last heartbeat is `receiver`.
     pub(crate) async fn put_notice(&self, receiver: &Heartbeat, id: MessageId) -> StoreResult<()> {
         let minute = slot_of(receiver.beat).saturating_add(NOTICE_DELAY);
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
@@ -84,20 +84,20 @@ impl Core {
             .await
     }
 
-    /// Once a minute, makes the messages pending of which other nodes have told this one.
+    /// Once a minute, reads the notices for this node and makes their messages pending.
     pub(super) async fn read_notices(&self) -> StoreResult<()> {
         let Some(NodeSlot { node, slot }) = self.membership.current_slot() else {
             return Ok(());
         };
-        let may_have_mail = self.may_inherit() || !self.queue.waiting.is_empty();
+        let may_have_mail = self.may_take_over() || !self.queue.waiting.is_empty();
         for minute in self.queue.notices.unread(slot) {
             if may_have_mail {
                 let place = notice_slot(node, minute);
                 for id in self.messages_in(Profile::Read, place).await? {
-                    self.queue.pending.note(id, |one| one.is_suspect = true);
+                    self.queue.pending.upsert(id, |one| one.is_suspect = true);
                 }
             }
-            self.queue.notices.note(minute);
+            self.queue.notices.mark_read(minute);
         }
         Ok(())
     }
@@ -118,9 +118,9 @@ mod tests {
         assert!(read.unread(100).is_empty(), "it has just started");
         assert_eq!(read.unread(101), 101..=101);
         assert_eq!(read.unread(102), 101..=102, "the read has failed");
-        read.note(101);
+        read.mark_read(101);
         assert_eq!(read.unread(102), 102..=102);
-        read.note(102);
+        read.mark_read(102);
         assert!(read.unread(102).is_empty());
         assert_eq!(read.unread(200), 196..=200);
     }

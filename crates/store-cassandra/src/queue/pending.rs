@@ -1,8 +1,8 @@
-//! The messages of which this node does not know whether it has to send them.
+//! Pending messages: this node does not know yet whether it has to send them.
 //!
-//! A message is pending from the moment that this node may be responsible for it, until
-//! `claims.rs` has found out. So no failure and no cancellation can make the node forget one. A
-//! pending message keeps the slot of its due row, so that a successor finds it, too.
+//! A message is pending from the moment that this node may be responsible for it, until `claims.rs`
+//! has decided. So no failure and no cancellation can make the node forget a message. A pending
+//! message holds the slot of its due row, so that a successor finds it, too.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,12 +18,12 @@ pub(crate) struct PendingMessages(Mutex<BTreeMap<MessageId, PendingMessage>>);
 
 #[derive(Clone, Default)]
 pub(super) struct PendingMessage {
-    /// The node from which this one has to take the message, whatever its role is by then.
+    /// The node from which this one has to take the message over, whatever its own role is by then.
     pub(super) left_by: Option<Uuid>,
-    /// A walk, a scrub or another node has pointed it out. If this node then has to take it, the
-    /// message was stranded.
+    /// Whether a walk, a scrub or another node has pointed the message out. If this node then has
+    /// to take it over, the message was stranded.
     pub(super) is_suspect: bool,
-    /// The slot in which this node has a due row of it.
+    /// The slot in which this node has a due row for the message.
     pub(super) hold: Option<Arc<SlotHold>>,
     pub(super) claim: Option<Claim>,
 }
@@ -34,7 +34,7 @@ pub(super) struct Claim {
     pub(super) node: Uuid,
     /// The number of the row.
     pub(super) n: i32,
-    /// When it was acknowledged, on the monotonic clock; none while it may or may not be stored.
+    /// When the row was acknowledged; none while it may or may not be stored.
     pub(super) written_at: Option<Moment>,
 }
 
@@ -44,13 +44,13 @@ impl PendingMessages {
     }
 
     /// Makes a message pending if it is not, and changes what is known about it.
-    pub(super) fn note(&self, id: MessageId, change: impl FnOnce(&mut PendingMessage)) {
+    pub(super) fn upsert(&self, id: MessageId, change: impl FnOnce(&mut PendingMessage)) {
         self.with(|pending| change(pending.entry(id).or_default()));
     }
 
-    /// Makes a message pending of which this node has a due row.
+    /// Makes a message pending for which this node has a due row.
     pub(super) fn add(&self, id: MessageId, hold: impl Into<Arc<SlotHold>>) {
-        self.note(id, |message| message.hold = Some(hold.into()));
+        self.upsert(id, |message| message.hold = Some(hold.into()));
     }
 
     pub(super) fn get(&self, id: MessageId) -> Option<PendingMessage> {
@@ -66,7 +66,7 @@ impl PendingMessages {
         self.with(|pending| pending.keys().copied().collect())
     }
 
-    /// Whether a message is pending that was left by this node.
+    /// Whether any pending message was left by `node`.
     pub(super) fn has_any_of(&self, node: Uuid) -> bool {
         self.with(|pending| pending.values().any(|one| one.left_by == Some(node)))
     }
@@ -75,9 +75,9 @@ impl PendingMessages {
         self.with(|pending| pending.len())
     }
 
-    /// This process continues as another node. It forgets what a successor finds in the slots of
-    /// the former one, and keeps the rest: a takeover counts on it.
-    pub(super) fn forget_filed(&self) {
+    /// Call this when the process continues as a new node. Forgets the messages that a successor
+    /// finds in the slots of the former node, and keeps the others: a takeover relies on that.
+    pub(super) fn forget_messages_with_due_rows(&self) {
         self.with(|pending| pending.retain(|_, message| message.hold.is_none()));
     }
 }

@@ -25,7 +25,7 @@ const OPEN: Verb = "open the queued message";
 /// A row of a log: its number, its writer and its content.
 type StepCells = (i32, Uuid, Option<Vec<u8>>);
 
-fn add_up(verb: Verb, id: MessageId, cells: Vec<StepCells>) -> StoreResult<Option<MessageLog>> {
+fn decode_log(verb: Verb, id: MessageId, cells: Vec<StepCells>) -> StoreResult<Option<MessageLog>> {
     let mut rows = Vec::with_capacity(cells.len());
     for (n, node, what) in cells {
         let step = what.and_then(|what| decode(&what));
@@ -36,8 +36,8 @@ fn add_up(verb: Verb, id: MessageId, cells: Vec<StepCells>) -> StoreResult<Optio
 }
 
 impl Core {
-    /// An entry that is not completed. Before an attempt this also finds out whether another node
-    /// has taken the message over.
+    /// Reads an entry; none if it is completed. Before an attempt, this also finds out whether
+    /// another node has taken the message over, and then returns none.
     pub(super) async fn queue_entry(&self, id: EntryId) -> StoreResult<Option<QueueEntry>> {
         let _lock = self.message_locks.wait_for(id.message).await;
         let now = self.clock().now();
@@ -63,7 +63,8 @@ impl Core {
         Ok(entry)
     }
 
-    /// The log of a message: as this node knows it, if it sends the message.
+    /// The log of a message: from the cache if this node sends the message and has it there, else
+    /// from Cassandra.
     pub(super) async fn known_log(
         &self,
         verb: Verb,
@@ -90,7 +91,7 @@ impl Core {
         id: MessageId,
     ) -> StoreResult<Option<MessageLog>> {
         let read = self.session.read_at(level, verb, Cql::ReadQueued, row![id]);
-        add_up(verb, id, read.await?)
+        decode_log(verb, id, read.await?)
     }
 
     /// The log of a message as [`Core::read_widely`] finds it.
@@ -100,11 +101,11 @@ impl Core {
         id: MessageId,
     ) -> StoreResult<(Option<MessageLog>, Reach)> {
         let (rows, reach) = self.read_widely(verb, Cql::ReadQueued, id).await?;
-        Ok((add_up(verb, id, rows)?, reach))
+        Ok((decode_log(verb, id, rows)?, reach))
     }
 
-    /// Reads the rows of a message in all data centers, or in this one if that fails. After an
-    /// outage this one may not have heard yet that another one has sent the message.
+    /// Reads the rows of a message in all data centers, or in the local one if that fails. After an
+    /// outage, the local data center may not know yet that another one has sent the message.
     pub(super) async fn read_widely<R>(
         &self,
         verb: Verb,
@@ -131,7 +132,7 @@ impl Core {
         self: &Arc<Self>,
         id: MessageId,
     ) -> StoreResult<Box<dyn BodyReader>> {
-        // What is completed meanwhile keeps its chunks until this reader has ended.
+        // A message that is completed meanwhile keeps its chunks until this reader has ended.
         let _lock = self.message_locks.wait_for(id).await;
         let log = self.known_log(OPEN, id).await?;
         let log = log.filter(|log| !log.is_completed());
@@ -165,8 +166,8 @@ impl Core {
         Err(self.no_queued_body(OPEN, id).await)
     }
 
-    /// A body that is on no replica was deleted when its last entry was completed, unless that is
-    /// still open.
+    /// The error for a body that is on no replica: `Missing` if it was deleted when the last entry
+    /// was completed, `Corrupt` if an entry is still open.
     pub(crate) async fn no_queued_body(&self, verb: Verb, id: MessageId) -> StoreError {
         match self.read_log(verb, id).await {
             Ok(Some(log)) if !log.is_completed() => {

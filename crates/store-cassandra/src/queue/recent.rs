@@ -1,8 +1,9 @@
-//! Remembers the logs of messages that this node sends, so that most need not be read.
+//! Caches the logs of messages that this node sends, so that most need not be read.
 //!
-//! A message that was accepted a moment ago is known as it is: no other node sends it before this
-//! one has been silent for a minute and a half. Of an older one, the last state that was read helps
-//! to record the next attempt. Texts are not here: the sender of new messages has them.
+//! The cached log of a message that was accepted a moment ago is current: no other node sends the
+//! message before this one has been silent for a minute and a half. For an older message, the last
+//! state that was read helps to record the next attempt. Bodies are not cached here: the code that
+//! sends new messages has them.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -25,19 +26,19 @@ pub(crate) struct RecentMessages(Mutex<State>);
 #[derive(Default)]
 struct State {
     messages: HashMap<MessageId, RecentMessage>,
-    /// The oldest one in front; also those that are forgotten already.
+    /// The IDs in the order of insertion, the oldest first; also those that were removed already.
     order: VecDeque<MessageId>,
 }
 
 #[derive(Clone)]
 pub(crate) struct RecentMessage {
     pub(crate) log: Arc<MessageLog>,
-    /// When this node has accepted it; none if it was read.
+    /// When this node has accepted the message; none if the log was read or has changed since.
     accepted_at: Option<Moment>,
 }
 
 impl RecentMessage {
-    /// Whether no other node can have changed it.
+    /// Whether the cached log can be used without a read: no other node can have changed it.
     pub(crate) fn is_fresh(&self, now: Moment) -> bool {
         self.accepted_at
             .is_some_and(|accepted_at| now.since(accepted_at) < FRESH_LOG_TTL)
@@ -53,13 +54,13 @@ impl RecentMessages {
         self.with(|state| state.messages.get(&id).cloned())
     }
 
-    /// Remembers a message that this node has just accepted.
+    /// Caches the log of a message that this node has just accepted.
     pub(crate) fn accept(&self, log: Arc<MessageLog>, now: Moment) {
         let accepted_at = Some(now);
         self.with(|state| state.put(RecentMessage { log, accepted_at }));
     }
 
-    /// Remembers the state of a message.
+    /// Caches the current log of a message.
     pub(crate) fn update(&self, log: Arc<MessageLog>) {
         self.with(|state| match state.messages.get_mut(&log.id) {
             Some(known) => known.log = log,
@@ -70,8 +71,8 @@ impl RecentMessages {
         });
     }
 
-    /// Remembers the state of a message that was tried or postponed. From now on it is read before
-    /// each attempt: an administrator may have stopped it on another node.
+    /// Caches the log of a message that was tried or postponed. From now on the log is read before
+    /// each attempt: an administrator may have stopped the message on another node.
     pub(crate) fn update_after_change(&self, log: Arc<MessageLog>) {
         let id = log.id;
         self.update(log);
@@ -135,20 +136,20 @@ mod tests {
     }
 
     #[test]
-    fn the_latest_messages_are_remembered() {
+    fn the_latest_messages_are_cached() {
         let recent = RecentMessages::default();
-        let most = u128::try_from(CACHE_CAPACITY).unwrap();
-        for n in 0..=most {
+        let capacity = u128::try_from(CACHE_CAPACITY).unwrap();
+        for n in 0..=capacity {
             recent.accept(log(n), Moment::default());
         }
         let is_known = |n| recent.get(log(n).id).is_some();
-        assert_eq!([0, 1, most].map(is_known), [false, true, true]);
-        for n in 10 + most..10 + 2 * most {
+        assert_eq!([0, 1, capacity].map(is_known), [false, true, true]);
+        for n in 10 + capacity..10 + 2 * capacity {
             recent.update(log(n));
             recent.remove(log(n).id);
         }
         recent.with(|state| {
-            assert!(state.order.len() <= CACHE_CAPACITY && state.messages.is_empty())
+            assert!(state.order.len() <= CACHE_CAPACITY && state.messages.is_empty());
         });
     }
 }

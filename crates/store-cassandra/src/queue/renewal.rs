@@ -1,10 +1,10 @@
-//! Keeps the rows of a message from expiring while it waits, as it does on a node that is on hold.
+//! Renews the TTL of a message that waits for long, as it does on a node that is on hold.
 //!
 //! The owner gives such a message a new due row each day, so that a successor finds it. After a
-//! week it also writes the log and the body again as they are, with their own write times and a new
-//! time to live. That is shorter than the fourteen days of a new row. So the row that completes the
-//! message outlives all others, even if a node that could not see it has renewed them days later.
-//! A message without an owner is renewed by the walk in `stranded.rs`.
+//! week it also rewrites the log and the body unchanged, with their original write times and a new
+//! time to live. That time is shorter than the fourteen days of a new row. So the row that
+//! completes the message outlives all others, even if a node that could not see that row has
+//! renewed them days later. A message without an owner is renewed by the walk in `stranded.rs`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,8 +59,8 @@ fn is_old(id: MessageId, now: UnixTime) -> bool {
 }
 
 impl Core {
-    /// Starts to renew the messages of this node, while the store is open.
-    pub(super) fn keep_renewing(self: &Arc<Self>) {
+    /// Starts the task that renews the messages of this node while the store is open.
+    pub(super) fn start_renewals(self: &Arc<Self>) {
         self.repeat(|core| async move {
             let renewed = core.renew_all().await;
             Ok(renewed.map_or(RETRY_INTERVAL, |()| ROUND_INTERVAL))
@@ -92,7 +92,8 @@ impl Core {
         slot_of(self.wall_millis()).saturating_sub(MAX_SLOT_AGE)
     }
 
-    /// Renews what is old of a message that this node has listed. The caller has locked it.
+    /// Renews the due row and the log of a listed message, each if it is old. The caller has locked
+    /// the message.
     pub(super) async fn renew_listed(&self, id: MessageId) -> StoreResult<()> {
         let (waiting, now) = (&self.queue.waiting, self.clock().wall());
         let stale = self.first_fresh_slot();
@@ -106,7 +107,8 @@ impl Core {
         Ok(())
     }
 
-    /// Renews a message if it is time: the body first, since the log shows that this was done.
+    /// Renews a message if it would expire soon. The body comes first, since the TTL of the log
+    /// shows that the renewal is done.
     pub(super) async fn renew(&self, id: MessageId) -> StoreResult<()> {
         let read = self.read_widely::<LogCells>(RENEW, Cql::ReadQueuedTimes, id);
         let (rows, _) = read.await?;
@@ -120,9 +122,9 @@ impl Core {
                     let body = row![id, first, &frames[..], Micros::of(id), RENEWED_TTL];
                     self.put_renewed(vec![(Cql::RenewQueuedBody, body)]).await?;
                 }
-                // It was sent meanwhile.
+                // The message was sent meanwhile.
                 Err(error) if error.kind() == ErrorKind::Missing => return Ok(()),
-                // The log is still needed for the report.
+                // The body is lost, but the log is still needed for the DSN.
                 Err(error) if error.kind() == ErrorKind::Corrupt => {}
                 Err(error) => return Err(error),
             }

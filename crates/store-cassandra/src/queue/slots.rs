@@ -1,7 +1,7 @@
 //! Writes and reads what a successor needs to find the messages of a node: due rows and the mark.
 //!
-//! A node writes a due row before it becomes the owner of a message, and before an entry is due in
-//! another minute. Its mark is the first slot whose rows are still needed.
+//! A node writes a due row before it becomes the owner of a message, and before an entry becomes
+//! due in another minute (slot). A node's mark is its first slot whose rows are still needed.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -32,14 +32,15 @@ const MAX_CHANGE_DURATION: Duration = Duration::from_secs(20);
 const MAX_SLOTS: i64 = 14 * 24 * 60 + MAX_SLOTS_AHEAD;
 
 impl Core {
-    /// Returns the minute of the last beat. Before the first message, and after a pause, beat and
-    /// mark are written, so that others find what this node has to send.
+    /// Returns the slot of the last heartbeat. First writes a heartbeat if this node is fenced or
+    /// soon would be, and the mark before the first message, so that other nodes find what this one
+    /// has to send.
     pub(super) async fn join_queue(&self, deadline: Deadline) -> StoreResult<NodeSlot> {
         let end = self.clock().now().after(MAX_CHANGE_DURATION);
         if self.membership.is_fenced(end) {
             self.beat(deadline).await?;
         }
-        let current = self.beaten_slot()?;
+        let current = self.heartbeat_slot()?;
         if self.queue.mark_of(current.node).is_none() {
             self.put_queue_mark(self.queue.waiting.low_slot(current))
                 .await?;
@@ -47,7 +48,7 @@ impl Core {
         Ok(current)
     }
 
-    /// Writes that this node has a message to send at this time.
+    /// Writes a due row of this node for a message that is due at `due`, and holds its slot.
     pub(super) async fn put_own_due(
         &self,
         verb: Verb,
@@ -61,7 +62,7 @@ impl Core {
         Ok(hold)
     }
 
-    /// Writes that a node has a message to send in this slot.
+    /// Writes a due row: the node of `place` has a message to send in that slot.
     pub(super) async fn put_due(
         &self,
         verb: Verb,
@@ -111,13 +112,15 @@ impl Core {
         Ok(())
     }
 
-    /// At an orderly shutdown: tells the others that nothing is left, if that is so.
+    /// At an orderly shutdown, closes the queue of this node if it is empty. Returns true if
+    /// nothing is left for a successor.
     pub(crate) async fn close_own_queue(&self, last: &Heartbeat) -> bool {
         self.queue.mark_of(last.node).is_none()
             || (self.queue.waiting.is_empty() && self.close_queue(last).await.is_ok())
     }
 
-    /// Writes that no message depends on the slots of a node with this last beat.
+    /// Writes that no message depends any more on the slots of the node whose last heartbeat is
+    /// `last`.
     pub(super) async fn close_queue(&self, last: &Heartbeat) -> StoreResult<()> {
         let end = last_slot(last);
         let change = vec![(Cql::PutTaken, row![last.node, end, time_of(end)])];
@@ -126,7 +129,7 @@ impl Core {
     }
 
     /// Whether a node that has ended may have messages that no other node has taken over.
-    pub(crate) async fn has_left_queue(&self, dead: &Heartbeat) -> StoreResult<bool> {
+    pub(crate) async fn has_open_queue(&self, dead: &Heartbeat) -> StoreResult<bool> {
         Ok(self.open_slots(Profile::Read, dead).await?.is_some())
     }
 
@@ -149,12 +152,12 @@ impl Core {
     }
 }
 
-/// No message of a node with this last beat lies after this slot.
+/// The last slot in which the node whose last heartbeat is `last` can have a due row.
 fn last_slot(last: &Heartbeat) -> i64 {
     slot_of(last.beat).saturating_add(MAX_SLOTS_AHEAD)
 }
 
-/// The cells of a mark only grow, so each is its own write time.
+/// The write time for a cell of the mark. These cells only grow, so the value serves as write time.
 fn time_of(slot: i64) -> Micros {
     Micros(slot.saturating_mul(60_000_000))
 }

@@ -1,9 +1,9 @@
-//! Checks in the background that each waiting message has a sender, and gives it one if not.
+//! Finds stranded messages, which no node is going to send, and takes them over.
 //!
-//! Takeovers should leave no message behind. This walk does not rely on that: it reads the logs
-//! themselves. So it also finds what an older program has stranded, or a restored backup. The
-//! serving nodes of a data center that have the highest role divide the ring among them. The walk
-//! also renews old messages (`renewal.rs`), in every role.
+//! Takeovers should leave no message behind. This background walk does not rely on that: it reads
+//! the logs themselves. So it also finds what an older program or a restored backup has stranded.
+//! The serving nodes of a data center that have the highest role divide the token ring among them.
+//! The walk also renews old messages (`renewal.rs`), in every role.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -43,23 +43,24 @@ const SLEEP_FACTOR: u32 = 4;
 const PASS_INTERVAL: Duration = Duration::from_mins(15);
 const MAX_SLEEP: Duration = Duration::from_hours(24);
 
-/// How far this node is with its walk.
+/// The progress of this node's walk over the queue.
 #[derive(Default)]
 pub(super) struct QueueWalk {
-    /// The nodes of all data centers that live.
+    /// The living nodes of all data centers.
     living: Vec<Uuid>,
-    /// When the next pass is due, on the monotonic clock; none before the first step.
+    /// When the next regular pass is due; none before the first step.
     due_at: Option<Moment>,
-    /// When a pass is due for the last node that has started or ended.
-    settled_at: Option<Moment>,
+    /// When an additional pass is due because a node has started or ended.
+    extra_pass_at: Option<Moment>,
     /// No pass begins before this time.
-    rests_until: Moment,
+    sleeps_until: Moment,
     pass: Option<Pass>,
 }
 
 struct Pass {
     began: Moment,
-    /// The tokens that are left, each after the first number up to the second; the next one last.
+    /// The token ranges that are left, each without its first number and with its second. The last
+    /// range in the list is read next.
     ranges: Vec<(i64, i64)>,
     span: Span,
     found: PassFindings,
@@ -68,13 +69,13 @@ struct Pass {
 /// What the last pass of this node has found in its part of the ring.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct PassFindings {
-    /// Messages without a sender that this node could not take over.
+    /// The number of stranded messages that this node could not take over.
     pub(crate) stranded: u64,
     /// When the oldest message that waits was received.
     pub(crate) oldest: Option<UnixTime>,
 }
 
-/// What monitoring shows of the walk.
+/// The results of the walk, for monitoring.
 #[derive(Default)]
 pub(crate) struct QueueFindings {
     last_pass: Mutex<PassFindings>,
@@ -97,29 +98,29 @@ impl QueueFindings {
 }
 
 impl QueueWalk {
-    /// Takes note of the nodes that live, and returns whether a pass begins now.
+    /// Records which nodes live, and returns whether a pass begins now.
     fn is_due(&mut self, living: Vec<Uuid>, now: Moment) -> bool {
         let due_at = *self
             .due_at
             .get_or_insert(now.after(MEMBERSHIP_CHANGE_DELAY));
         if living != self.living {
             self.living = living;
-            self.settled_at = Some(now.after(MEMBERSHIP_CHANGE_DELAY));
+            self.extra_pass_at = Some(now.after(MEMBERSHIP_CHANGE_DELAY));
         }
         self.pass.is_none()
-            && now >= self.rests_until
-            && (self.settled_at.take_if(|at| *at <= now).is_some() || now >= due_at)
+            && now >= self.sleeps_until
+            && (self.extra_pass_at.take_if(|at| *at <= now).is_some() || now >= due_at)
     }
 }
 
 impl Core {
-    /// Starts to walk, while the store is open.
-    pub(super) fn keep_finding_stranded(self: &Arc<Self>) {
-        self.repeat(|core| async move { core.walk_on().await });
+    /// Starts the task that walks over the queue while the store is open.
+    pub(super) fn start_queue_walk(self: &Arc<Self>) {
+        self.repeat(|core| async move { core.walk_step().await });
     }
 
     /// Takes the next step if one is due; returns the pause after it.
-    async fn walk_on(&self) -> StoreResult<Duration> {
+    async fn walk_step(&self) -> StoreResult<Duration> {
         let walk = &mut *self.queue.walk.lock().await;
         let (now, membership) = (self.clock().now(), &self.membership);
         if membership.is_fenced(now) {
@@ -135,9 +136,9 @@ impl Core {
         self.walk_piece(pass).await?;
         if pass.ranges.is_empty() {
             *self.queue.findings.last_pass() = pass.found;
-            let rest = now.since(pass.began) * SLEEP_FACTOR;
+            let sleep = now.since(pass.began) * SLEEP_FACTOR;
             walk.pass = None;
-            walk.rests_until = now.after(rest.min(MAX_SLEEP));
+            walk.sleeps_until = now.after(sleep.min(MAX_SLEEP));
             walk.due_at = Some(now.after(PASS_INTERVAL));
         }
         Ok(STEP_INTERVAL)
@@ -156,7 +157,8 @@ impl Core {
         })
     }
 
-    /// A pass begins anywhere in its part, so that a node that is often restarted sees all of it.
+    /// Begins a pass at a random token of this node's part of the ring, so that a node that is
+    /// often restarted still sees all of its part.
     fn begin_pass(&self, walkers: &[Uuid]) -> Pass {
         let own = self.membership.node();
         let place = walkers.iter().position(|node| *node == own);
@@ -214,12 +216,13 @@ impl Core {
         let renewed = try_each(MAX_CONCURRENT_RENEWALS, renewals).await;
         let suspects = self.find_suspects(&open, found).await?;
         for &id in &suspects {
-            self.queue.pending.note(id, |one| one.is_suspect = true);
+            self.queue.pending.upsert(id, |one| one.is_suspect = true);
         }
         renewed.and(self.resolve_all(&suspects).await)
     }
 
-    /// Returns the messages that this node may have to take, and reminds other nodes of theirs.
+    /// Returns the messages that this node may have to take over, and sends a notice to the owners
+    /// of overdue ones.
     async fn find_suspects(
         &self,
         open: &[StoredLog],
@@ -236,9 +239,9 @@ impl Core {
                 continue;
             }
             match check.of(log).await? {
-                Custody::Kept => {}
+                Custody::Assured => {}
                 Custody::Overdue(owner) => self.notify(owner.node, log.id).await,
-                Custody::Stranded if self.may_inherit() && self.has_ended(log.owner) => {
+                Custody::Stranded if self.may_take_over() && self.has_ended(log.owner) => {
                     suspects.push(log.id);
                 }
                 Custody::Stranded => found.stranded += 1,

@@ -1,9 +1,13 @@
-//! Continues the queues of nodes that have ended.
+//! Takeover (failover) of the queue: a living node takes over the mail of a dead node.
 //!
-//! The successor of a node (`cluster/dead_nodes.rs`) reads its due rows, from its mark to four
-//! hours after its last beat, so those that are due come first. It makes each message pending, and
-//! `claims.rs` does the rest. When none is pending any more, the queue is closed. Until then
-//! nothing is stored about the takeover, so any node can begin it again.
+//! The queue of a node that has stopped is taken over in the same way. Start reading at
+//! [`Core::take_over_queues`].
+//!
+//! The successor of the dead node (`cluster/dead_nodes.rs`) reads that node's due rows, from its
+//! mark to four hours after its last heartbeat, so the messages that are due come first. The
+//! successor makes each message pending, and `claims.rs` does the rest. When no message is pending
+//! any more, the queue is closed. Until then nothing is stored about the takeover, so any node can
+//! begin it again.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -26,14 +30,15 @@ const MAX_CONCURRENT_SLOT_READS: usize = 16;
 /// this long, and when it is back.
 const REPEAT_INTERVAL: Duration = Duration::from_hours(1);
 
-/// What this node has done about the queues of nodes that have ended, by the node and its last
-/// beat: with a new one it has lived again.
+/// The stage of each takeover by this node. The key is the dead node and the time of its last
+/// heartbeat: a newer heartbeat means that the node has lived again, and needs a new takeover.
 #[derive(Default)]
 pub(crate) struct Takeovers(BTreeMap<(Uuid, i64), Stage>);
 
 enum Stage {
     Running(Takeover),
-    /// All was taken over that could be read at this time.
+    /// Everything that could be read was taken over at this time, but the dead node's data center
+    /// was unreachable.
     Incomplete(Moment),
     Closed,
 }
@@ -41,26 +46,28 @@ enum Stage {
 struct Takeover {
     /// The slots that were not read yet.
     slots: VecDeque<i64>,
-    /// The messages that this node has taken so far: each has a due row for each of its attempts.
+    /// The messages that this node has taken over so far. A message has a due row for each of its
+    /// attempts, and is handled only once.
     taken: BTreeSet<MessageId>,
-    /// The spool may have messages for the queue, too.
+    /// Whether the dead node's spool was swept: it may have messages for the queue, too.
     is_spool_swept: bool,
-    /// No read has had to do without the data center of the node.
+    /// False if any read had to do without the data center of the dead node.
     is_complete: bool,
 }
 
 impl Core {
-    /// Works on each queue that this node has to continue. Returns whether there is more to do at
-    /// once.
-    pub(super) async fn continue_queues(&self, takeovers: &mut Takeovers) -> StoreResult<bool> {
+    /// Takeover (failover): does the next steps to take over the queue of each dead node, or
+    /// stopped one, whose successor this node is. Returns true if there is more to do immediately.
+    pub(super) async fn take_over_queues(&self, takeovers: &mut Takeovers) -> StoreResult<bool> {
         let (membership, far_silence) = (&self.membership, self.queue.far_silence());
-        let left = membership.among_others(|own, others| others.left_queues(own, far_silence));
+        let left =
+            membership.among_others(|own, others| others.queues_to_take_over(own, far_silence));
         let mut before = std::mem::take(&mut takeovers.0);
         let (mut has_more, mut outcome) = (false, Ok(false));
         for dead in left {
             let key = (dead.node, dead.beat);
             let mut stage = before.remove(&key);
-            match self.continue_queue(&dead, &mut stage).await {
+            match self.take_over_queue(&dead, &mut stage).await {
                 Ok(more) => has_more |= more,
                 Err(error) => outcome = Err(error),
             }
@@ -69,7 +76,7 @@ impl Core {
         if has_more { Ok(true) } else { outcome }
     }
 
-    async fn continue_queue(
+    async fn take_over_queue(
         &self,
         dead: &Heartbeat,
         stage: &mut Option<Stage>,
@@ -92,11 +99,11 @@ impl Core {
         let mut unread = takeover.slots.len();
         while unread > 0 {
             if self.clock().now().since(began) > BEAT_INTERVAL {
-                // Other work has its turn, and this node may not be the successor any more.
+                // Let other work run, and check again whether this node is still the successor.
                 return outcome.map(|()| true);
             }
             let count = unread.min(MAX_CONCURRENT_SLOT_READS);
-            outcome = outcome.and(self.take_slots(dead.node, takeover, count).await);
+            outcome = outcome.and(self.take_over_slots(dead.node, takeover, count).await);
             unread -= count;
         }
         if !takeover.is_spool_swept {
@@ -121,8 +128,9 @@ impl Core {
         })
     }
 
-    /// Takes over the messages of the next slots. A slot that cannot be read goes to the end.
-    async fn take_slots(
+    /// Takes over the messages of the next `count` slots. A slot that cannot be read is tried again
+    /// after the others.
+    async fn take_over_slots(
         &self,
         node: Uuid,
         takeover: &mut Takeover,
@@ -148,7 +156,7 @@ impl Core {
         ids.retain(|id| !takeover.taken.contains(id));
         let pending = &self.queue.pending;
         for &id in &ids {
-            pending.note(id, |message| message.left_by = Some(node));
+            pending.upsert(id, |message| message.left_by = Some(node));
         }
         let resolved = self.resolve_all(&ids).await;
         let is_taken = |id| self.queue.waiting.contains(id) || pending.get(id).is_some();
@@ -160,7 +168,7 @@ impl Core {
 
     async fn end_takeover(&self, dead: &Heartbeat, takeover: &Takeover) -> StoreResult<Stage> {
         let is_complete = takeover.is_complete && self.access_to(dead.node) != Access::Lost;
-        if is_complete && self.has_left_queue(dead).await? {
+        if is_complete && self.has_open_queue(dead).await? {
             self.close_queue(dead).await?;
         }
         if is_complete && dead.queue_role() != QueueRole::Off {

@@ -1,7 +1,7 @@
-//! What this node has to send, in memory: it never reads the table of due messages itself.
+//! The entries that this node has to send, in memory: a node never reads its own due rows.
 //!
-//! That table is for successors. Each waiting entry has a row there, in the slot of the minute in
-//! which it is due, and the mark of this node never passes a slot whose rows are still needed.
+//! Due rows are for successors. Each waiting entry has one, in the slot of the minute in which the
+//! entry is due, and the mark of this node never passes a slot whose rows are still needed.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, RangeInclusive};
@@ -35,12 +35,12 @@ struct State {
     order: BTreeMap<DuePosition, QueueHint>,
     /// How many entries and holds need the rows of a slot.
     slots: BTreeMap<NodeSlot, usize>,
-    /// The mark has passed all slots of its node before this one.
+    /// The mark: no row of its node is written or needed before this slot.
     low_slot: Option<NodeSlot>,
 }
 
-/// A time in which no other node can have taken this one for dead. What it has learned about the
-/// owner of a message holds only within one.
+/// A period in which no other node can have taken this one for dead. What this node has learned
+/// about the owner of a message is valid only within one term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Term(u64);
 
@@ -70,15 +70,15 @@ impl WaitingEntries {
     ) -> Vec<DueEntry> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         self.with(|state| {
-            let behind = state.order.range((from, Bound::Unbounded));
-            let due = behind.take_while(|(position, _)| position.at <= until);
+            let later = state.order.range((from, Bound::Unbounded));
+            let due = later.take_while(|(position, _)| position.at <= until);
             let due = due.map(|(&position, &hint)| DueEntry { position, hint });
             due.take(limit).collect()
         })
     }
 
-    /// Chooses the slot for the row of an entry that is due at this time. `current` is that of the
-    /// last written beat.
+    /// Chooses and holds the slot for the due row of an entry that is due at `due`. `current` is
+    /// the slot of the last written heartbeat.
     pub(super) fn hold(&self, due: UnixTime, current: NodeSlot) -> SlotHold {
         let wanted = i64::try_from(due.as_secs() / 60).unwrap_or(i64::MAX);
         self.with(|state| {
@@ -88,7 +88,7 @@ impl WaitingEntries {
         })
     }
 
-    /// Holds a slot in which a listed message has a row; none if it is not listed.
+    /// Holds a slot in which a message has a due row; none if the message is not listed.
     pub(super) fn hold_of(&self, id: MessageId) -> Option<SlotHold> {
         self.with(|state| {
             let (_, entry) = state.entries.range(parts_of(id)).next()?;
@@ -107,8 +107,9 @@ impl WaitingEntries {
         self.with(|state| state.term)
     }
 
-    /// Lists the open entries of a message and no others, unless `term` has ended; returns whether
-    /// it has not. An entry that is listed keeps its slot, the others have their row in `place`.
+    /// Lists the open entries of a message and removes its completed ones. An entry that is already
+    /// listed keeps its slot; the others have their due row in `place`. Returns false, and changes
+    /// nothing, if `term` has ended.
     pub(super) fn put_message(&self, log: &MessageLog, place: NodeSlot, term: Term) -> bool {
         self.with(|state| {
             if state.term != term {
@@ -123,8 +124,8 @@ impl WaitingEntries {
         })
     }
 
-    /// Changes an entry whose row is in this slot now, or removes it if it is completed. One that
-    /// is no longer listed stays so.
+    /// Updates an entry whose due row is now in `slot`, or removes it if it is completed. An entry
+    /// that is no longer listed is not listed again.
     pub(super) fn update(&self, entry: &QueueEntry, slot: i64) {
         self.with(|state| {
             if state.entries.contains_key(&entry.id) {
@@ -183,7 +184,8 @@ impl WaitingEntries {
         })
     }
 
-    /// From now on, the listed entries of a message need only its row in this slot.
+    /// Moves the listed entries of a message to the slot of `hold`, in which the message has a new
+    /// due row. Its older due rows are no longer needed.
     pub(super) fn move_message(&self, id: MessageId, hold: &SlotHold) {
         self.with(|state| {
             if state.node != hold.place.node {
@@ -201,7 +203,8 @@ impl WaitingEntries {
         });
     }
 
-    /// The first slot whose rows are needed. From now on, none is written before it.
+    /// Returns the first slot whose rows are needed. From now on, no row is written before that
+    /// slot.
     pub(super) fn low_slot(&self, current: NodeSlot) -> NodeSlot {
         let (node, slot) = (current.node, i64::MIN);
         self.with(|state| {
@@ -231,7 +234,7 @@ impl WaitingEntries {
     }
 }
 
-/// All entries that a message can have.
+/// The range of all entry IDs that a message can have.
 fn parts_of(message: MessageId) -> RangeInclusive<EntryId> {
     let part = |part| EntryId { message, part };
     part(0)..=part(u32::MAX)

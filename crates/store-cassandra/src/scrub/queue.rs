@@ -27,7 +27,7 @@ impl Run<'_> {
         for (id, custody) in judged {
             self.report.add(Count::Queued, 1);
             let (receiver, count) = match &custody {
-                Custody::Kept => continue,
+                Custody::Assured => continue,
                 Custody::Overdue(owner) => (Some(owner), Count::Reminded),
                 Custody::Stranded => {
                     self.report.find(Finding::of_body(Count::Stranded, id));

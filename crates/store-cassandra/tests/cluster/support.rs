@@ -260,7 +260,7 @@ impl Drop for Keyspace {
     }
 }
 
-/// The queues of another data center are continued after this time.
+/// The queues of another data center are taken over after this time.
 pub(crate) const FAR_SILENCE: Duration = Duration::from_hours(1);
 
 /// Lets a node send mail to other servers, and continue the queues of others.
