@@ -1,4 +1,4 @@
-//! Takeover (failover) of the queue: a living node takes over the mail of a dead node.
+//! Takeover (failover): lets a living node take over the queue of a dead node.
 //!
 //! The queue of a node that has stopped is taken over in the same way. Start reading at
 //! [`Core::take_over_queues`].
