@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::layer::{ListEntry, Loaded, ValueWithOrigin};
-use crate::settings::{LISTENERS, ROUTES};
+use crate::layer::{ListEntry, ValueWithOrigin};
+use crate::lists::{LISTENERS, ROUTES};
+use crate::loader::Loaded;
 use crate::show::are_same;
 
 /// The settings that differ in `new`, by their dotted names. Those of a listener are
@@ -54,7 +55,7 @@ fn named(listeners: &[ListEntry]) -> BTreeMap<String, &ListEntry> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layer::load;
+    use crate::loader::load;
 
     fn changed(old: &str, new: &str) -> Vec<String> {
         let loaded = |text| load(Some(("cassmail.toml", text)), []).unwrap();

@@ -2,7 +2,7 @@
 
 use crate::error::{Problem, closest};
 use crate::layer::{Layer, Origin};
-use crate::settings::{LISTS, TableList};
+use crate::lists::{LISTS, TableList};
 
 /// The names in `default.toml`.
 pub(crate) struct KnownSettings {

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use crate::error::Problem;
 use crate::layer::{Layer, ListEntry, ValueWithOrigin};
-use crate::settings::TableList;
+use crate::lists::TableList;
 use crate::value::{Measure, Value};
 
 /// Reads one layer.
@@ -44,7 +44,7 @@ impl<'a> Reader<'a> {
     fn read<T>(
         &mut self,
         key: &str,
-        read: impl Fn(&crate::layer::RawValue) -> Option<T>,
+        read: impl Fn(&crate::raw_value::RawValue) -> Option<T>,
         expected: &str,
     ) -> Option<T> {
         // The parity test prevents this: every field is in `default.toml`.

@@ -6,11 +6,9 @@ use std::path::Path;
 use cassmail_mail::Domain;
 
 use crate::error::{Problem, Problems};
-use crate::layer::Loaded;
-use crate::settings::{
-    LISTENERS, Listener, ROUTES, Role, Route, Settings, Smarthost, SmarthostTls, StoreKind,
-    TableList,
-};
+use crate::lists::{LISTENERS, ROUTES, TableList};
+use crate::loader::Loaded;
+use crate::settings::{Listener, Role, Route, Settings, Smarthost, SmarthostTls, StoreKind};
 use crate::value::{ByteSize, Interval};
 
 /// A warning about settings that work but are unwise, with the remedy.

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use crate::layer::{ListEntry, Loaded, RawValue, load};
-use crate::settings::LISTS;
+use crate::layer::ListEntry;
+use crate::lists::LISTS;
+use crate::loader::{Loaded, load};
+use crate::raw_value::RawValue;
 
 /// The settings to show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

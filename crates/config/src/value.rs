@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cassmail_mail::{Address, Domain};
 
-use crate::layer::RawValue;
+use crate::raw_value::RawValue;
 
 /// A size with its unit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
