@@ -5,11 +5,13 @@
 
 mod cli;
 mod commands;
+mod data_folder;
 mod exit;
 mod paths;
 mod print;
 mod server;
 mod settings;
+mod store_owner;
 mod wiring;
 
 use std::process::ExitCode;
@@ -19,11 +21,12 @@ use cassmail_sendmail::Mode;
 use clap::Parser as _;
 use tokio::runtime::{Builder, Runtime};
 
-use crate::cli::{Cli, Command, Target};
+use crate::cli::{Cli, Command};
 use crate::commands::{administrators, connect, directory, helper};
 use crate::exit::{Failure, Outcome};
 use crate::server::serve;
 use crate::server::signals::Signals;
+use crate::settings::Target;
 
 /// Returns memory to the system when connections end. The allocator of the C library keeps the
 /// memory of thousands of connections, since something small always lives above it: see ADR 22.
@@ -33,7 +36,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 fn main() -> ExitCode {
     let words: Vec<_> = std::env::args_os().collect();
     let outcome = match commands::sendmail::recognize(&words) {
-        Some((mode, arguments)) => commands::sendmail::run(mode, arguments, None),
+        Some((mode, arguments)) => commands::sendmail::run(mode, arguments, None, run),
         None => run(Cli::parse()),
     };
     match outcome {
@@ -116,7 +119,7 @@ fn run(cli: Cli) -> Outcome {
         }),
         Command::Outbound(command) => call(target, commands::dns::outbound, command),
         Command::Sendmail(args) => {
-            commands::sendmail::run(Mode::Submit, &args.arguments, target.config.clone())
+            commands::sendmail::run(Mode::Submit, &args.arguments, target.config.clone(), run)
         }
         Command::Relay(command) => call(target, commands::relay::run, command),
         Command::Node(command) => call(target, commands::server::node, command),

@@ -33,3 +33,8 @@ pub(crate) fn count(number: u64, one: &str, many: &str) -> String {
     let noun = if number == 1 { one } else { many };
     format!("{number} {noun}")
 }
+
+/// A number of messages, such as "1 message".
+pub(crate) fn messages(number: usize) -> String {
+    count(number as u64, "message", "messages")
+}

@@ -1,18 +1,52 @@
 //! Loads settings from the configuration file, the environment and the command line.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use anyhow::Context as _;
 use cassmail_config::{Loaded, Problem, Settings};
 use cassmail_mail::Domain;
-use cassmail_net::{Certificates, TlsError};
-use cassmail_service::OAuthTokens;
 use cassmail_telemetry::logs::{self, Level};
+use clap::Args;
 
-use crate::cli::Target;
 use crate::exit::{Failure, Outcome};
-use crate::{paths, print, wiring};
+use crate::{paths, print};
+
+/// Selects the configuration or the store.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Target {
+    /// Configuration file of the server [default: /etc/cassmail/cassmail.toml if it exists, but not
+    /// for serve]
+    #[arg(long, global = true, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+    /// Data folder of the server [default: data_dir of the configuration]
+    #[arg(long, global = true, value_name = "DIR")]
+    pub(crate) data: Option<PathBuf>,
+}
+
+impl Target {
+    /// The settings that these options replace.
+    pub(crate) fn overrides(&self) -> Vec<Override> {
+        self.data.iter().map(|_| Override::Data).collect()
+    }
+
+    /// The same, with the configuration of the installed service if neither was given.
+    pub(crate) fn or_installed(mut self) -> Self {
+        let installed = Path::new(paths::INSTALLED_CONFIGURATION);
+        if self.config.is_none() && self.data.is_none() && installed.exists() {
+            self.config = Some(installed.to_owned());
+        }
+        self
+    }
+
+    /// Clap sees a conflict only where both stand on the same side of the command.
+    pub(crate) fn check(&self) -> Outcome {
+        if self.config.is_some() && self.data.is_some() {
+            let text = "--config and --data cannot be used together; set data_dir in the file";
+            return Err(Failure::usage(text));
+        }
+        Ok(())
+    }
+}
 
 /// The same as [`load`] for `serve`, which must never begin with an empty store.
 pub(crate) fn load_to_serve(target: &Target) -> Outcome<Loaded> {
@@ -158,60 +192,10 @@ fn blame(problem: &mut Problem, overrides: &[Override]) {
     problem.key.clear();
 }
 
-/// Loads the configured certificates, if there are any; an error names the setting.
-pub(crate) fn certificates(loaded: &Loaded) -> Outcome<Option<Certificates>> {
-    certificates_are_readable(loaded)?;
-    let files = wiring::certificate_files(&loaded.settings);
-    let read = files.map(|(first, others)| Certificates::from_files(&first, &others));
-    let read = read.transpose();
-    read.map_err(|error| about_certificates(loaded, error))
-}
-
-/// A certificate that cannot be used, with the setting that names it.
-pub(crate) fn about_certificates(loaded: &Loaded, error: TlsError) -> Failure {
-    let place = loaded.place("tls.certificate");
-    Failure::configuration(error).about(&format!("{place}: tls.certificate: failed to"))
-}
-
-/// Checks that the files can be read and that keys are private; an error names the setting.
-pub(crate) fn certificates_are_readable(loaded: &Loaded) -> Outcome {
-    let about = |key: &str| format!("{}: {key}:", loaded.place(key));
-    let tls = &loaded.settings.tls;
-    if let Some(path) = &tls.certificate {
-        let opened = std::fs::File::open(path);
-        let expected = || {
-            format!(
-                "expected a certificate in PEM form; failed to read {}",
-                path.display()
-            )
-        };
-        opened
-            .with_context(expected)
-            .map_err(|error| Failure::configuration(error).about(&about("tls.certificate")))?;
-    }
-    if let Some(path) = &tls.key {
-        cassmail_config::check_secret_file(path)
-            .map_err(|error| Failure::configuration(error).about(&about("tls.key")))?;
-    }
-    for key in tls.additional_certificates.0.values() {
-        cassmail_config::check_secret_file(key).map_err(|error| {
-            Failure::configuration(error).about(&about("tls.additional_certificates"))
-        })?;
-    }
-    Ok(())
-}
-
 /// The configured log levels.
 pub(crate) fn level(settings: &Settings) -> Outcome<Level> {
     let level = logs::parse_level(&settings.log.level).context("log.level");
     level.map_err(Failure::configuration)
-}
-
-/// Loads the keys that verify OAuth tokens, if these are configured; an error names the setting.
-pub(crate) fn tokens(loaded: &Loaded) -> Outcome<Option<Arc<OAuthTokens>>> {
-    let key = "login.oauth.jwks_file";
-    wiring::tokens(&loaded.settings)
-        .map_err(|failure| failure.about(&format!("{}: {key}:", loaded.place(key))))
 }
 
 fn read(path: &Path) -> Outcome<String> {

@@ -2,6 +2,7 @@
 
 mod administration;
 mod directory;
+mod fingerprint;
 mod local_mail;
 mod moving;
 #[cfg(test)]
@@ -10,16 +11,15 @@ mod queue;
 #[cfg(test)]
 mod reference;
 mod server;
+mod store_name;
 
 use std::num::NonZeroU32;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
-use crate::commands::copy::StoreName;
-use crate::exit::{Failure, HELP, Outcome};
-use crate::paths;
-use crate::settings::Override;
+use crate::exit::HELP;
+use crate::settings::Target;
 
 pub(crate) use administration::{AdminCommand, AuditArgs, RightsArgs, TokenCommand};
 pub(crate) use directory::{
@@ -27,6 +27,7 @@ pub(crate) use directory::{
     DomainCommand, DomainQuotaCommand, ForwardArgs, LoginService, QuotaArgs, RetentionArgs,
     SendingLimitsArgs,
 };
+pub(crate) use fingerprint::Fingerprint;
 pub(crate) use local_mail::{RelayClientArgs, RelayCommand, SendmailArgs};
 pub(crate) use moving::{
     CompareArgs, ExportArgs, ImportArgs, MailboxSelection, OldServer, OldServerArgs, RestoreArgs,
@@ -34,6 +35,10 @@ pub(crate) use moving::{
 };
 pub(crate) use queue::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
 pub(crate) use server::{BanCommand, CertificateCommand, NodeCommand, SessionCommand, Shell};
+pub(crate) use store_name::StoreName;
+
+/// The hidden command of the helper. Completion scripts have it, so it begins like no other one.
+pub(crate) const HELPER_COMMAND: &str = "internal-helper";
 
 /// Mail server: receives and sends by SMTP, stores, delivers by POP3.
 #[derive(Debug, Parser)]
@@ -43,43 +48,6 @@ pub(crate) struct Cli {
     pub(crate) target: Target,
     #[command(subcommand)]
     pub(crate) command: Command,
-}
-
-/// Selects the configuration or the store.
-#[derive(Debug, Clone, Args)]
-pub(crate) struct Target {
-    /// Configuration file of the server [default: /etc/cassmail/cassmail.toml if it exists, but not
-    /// for serve]
-    #[arg(long, global = true, value_name = "FILE")]
-    pub(crate) config: Option<PathBuf>,
-    /// Data folder of the server [default: data_dir of the configuration]
-    #[arg(long, global = true, value_name = "DIR")]
-    pub(crate) data: Option<PathBuf>,
-}
-
-impl Target {
-    /// The settings that these options replace.
-    pub(crate) fn overrides(&self) -> Vec<Override> {
-        self.data.iter().map(|_| Override::Data).collect()
-    }
-
-    /// The same, with the configuration of the installed service if neither was given.
-    pub(crate) fn or_installed(mut self) -> Self {
-        let installed = Path::new(paths::INSTALLED_CONFIGURATION);
-        if self.config.is_none() && self.data.is_none() && installed.exists() {
-            self.config = Some(installed.to_owned());
-        }
-        self
-    }
-
-    /// Clap sees a conflict only where both stand on the same side of the command.
-    pub(crate) fn check(&self) -> Outcome {
-        if self.config.is_some() && self.data.is_some() {
-            let text = "--config and --data cannot be used together; set data_dir in the file";
-            return Err(Failure::usage(text));
-        }
-        Ok(())
-    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -190,7 +158,7 @@ pub(crate) enum Command {
         all: Option<PathBuf>,
     },
     /// Work for a command of root as the owner of the store; only cassmail starts this
-    #[command(name = crate::commands::helper::COMMAND, hide = true)]
+    #[command(name = HELPER_COMMAND, hide = true)]
     Helper,
     /// Print the version
     Version,

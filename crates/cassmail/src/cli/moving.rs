@@ -7,7 +7,7 @@ use std::str::FromStr;
 use cassmail_pop3::client::ServerUrl;
 use clap::{ArgGroup, Args, ValueEnum};
 
-use crate::commands::mailbox::fingerprint::Fingerprint;
+use super::fingerprint::Fingerprint;
 
 /// The old server of a domain.
 #[derive(Debug, Clone)]

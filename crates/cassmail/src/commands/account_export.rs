@@ -12,8 +12,7 @@ use cassmail_admin::api::ListRange;
 use cassmail_admin::api::accounts::LIST_PASSWORDS;
 use serde_json::Value;
 
-use super::api::{call, some, text};
-use super::directory::domain_names;
+use super::api::{call, domain_names, some, text};
 use crate::exit::{Failure, Outcome};
 use crate::print;
 

@@ -3,7 +3,7 @@
 //! Answers stay JSON: the server may have another version, and `--json` prints all that it said.
 
 use axum::extract::Query;
-use cassmail_admin::api::{Endpoint, Input, ListRange, PathVariables};
+use cassmail_admin::api::{DomainPage, Endpoint, Input, ListRange, PathVariables, domains};
 use cassmail_admin::{Client, ClientError};
 use serde_json::Value;
 
@@ -73,4 +73,42 @@ pub(super) fn items(list: Value) -> Vec<Value> {
 
 pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+/// Shows every item of a list, page by page, of one domain or of all.
+pub(super) async fn each<Out>(
+    client: &Client,
+    endpoint: &Endpoint<(), Query<DomainPage>, Out>,
+    domain: Option<String>,
+    mut show: impl FnMut(&Value),
+) -> Outcome {
+    for domain in domain_names(client, domain).await? {
+        let mut page = Query(DomainPage {
+            domain,
+            after: None,
+            limit: None,
+        });
+        loop {
+            let read = items(call(client, endpoint, [], &page).await?);
+            read.iter().for_each(&mut show);
+            let Some(last) = read.last() else { break };
+            let (local, _) = text(&last["address"]).rsplit_once('@').unwrap_or_default();
+            page.0.after = Some(local.to_owned());
+        }
+    }
+    Ok(())
+}
+
+/// This domain, or all.
+pub(super) async fn domain_names(client: &Client, domain: Option<String>) -> Outcome<Vec<String>> {
+    if let Some(domain) = domain {
+        return Ok(vec![domain]);
+    }
+    let domains = all_domains(client).await?;
+    let names = domains.iter().map(|found| text(&found["name"]));
+    Ok(names.map(str::to_owned).collect())
+}
+
+pub(super) async fn all_domains(client: &Client) -> Outcome<Vec<Value>> {
+    all(client, &domains::LIST, "name").await
 }

@@ -11,24 +11,22 @@ use cassmail_config::StoreKind;
 use cassmail_net::ProcessClock;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
-use tokio::runtime::Runtime;
 
-use super::quota::size;
-use super::{connect, store_owner};
-use crate::cli::Target;
+use super::sizes::size;
 use crate::exit::{Failure, Outcome};
 use crate::paths::is_store;
-use crate::{print, settings};
+use crate::settings::{self, Target};
+use crate::{data_folder, print, store_owner};
 
 /// The name of a backup: its time in UTC, so that names sort by age.
 const NAME: &str = "%Y-%m-%dT%H%M%SZ";
 
 /// Adds a backup to `folder`, and keeps the newest `keep`. Fails if the disk has no room for these.
 pub(super) fn run(
-    runtime: &Runtime,
     target: &Target,
     folder: &Path,
     keep: NonZeroUsize,
+    back_up: impl FnOnce(&Path) -> Outcome,
 ) -> Outcome {
     let settings = settings::load(target)?.settings;
     if settings.store.kind != StoreKind::Embedded {
@@ -40,7 +38,7 @@ pub(super) fn run(
     let data = &settings.identity.data_dir;
     // Root must not delete folders that another user can replace with links.
     store_owner::become_owner(data)?;
-    connect::prepare(folder)?;
+    data_folder::prepare(folder)?;
     let series = Series {
         folder,
         data,
@@ -55,11 +53,7 @@ pub(super) fn run(
     let now = i64::try_from(ProcessClock::system().wall_micros()).unwrap_or_default();
     let now = Timestamp::from_microsecond(now).map_err(Failure::software)?;
     let new = folder.join(now.strftime(NAME).to_string());
-    series.add(&new, keep, || {
-        connect::with_client(runtime, target, async |client| {
-            super::store::backup(client, &new).await
-        })
-    })
+    series.add(&new, keep, || back_up(&new))
 }
 
 /// The backups in a folder.

@@ -9,10 +9,11 @@ use cassmail_store_cassandra::{
 };
 use serde_json::{Value, json};
 
-use crate::cli::{Switch, Target};
+use crate::cli::Switch;
 use crate::exit::{Failure, Outcome};
+use crate::print;
+use crate::settings::{self, Target};
 use crate::wiring::cluster;
-use crate::{print, settings};
 
 /// The format of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

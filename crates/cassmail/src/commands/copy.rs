@@ -1,8 +1,5 @@
 //! `copy`: copies everything from one store to another.
 
-use std::fmt;
-use std::path::PathBuf;
-use std::str::FromStr;
 use std::time::Duration;
 
 use cassmail_store::Timeout;
@@ -10,47 +7,17 @@ use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tokio::runtime::Runtime;
 
-use super::{connect, store_owner};
-use crate::cli::{CopyArgs, Target};
+use crate::cli::{CopyArgs, StoreName};
 use crate::exit::{Failure, Outcome};
+use crate::settings::{self, Target};
 use crate::wiring::cluster::MissingSchema;
-use crate::{print, settings, wiring};
+use crate::{data_folder, print, store_owner, wiring};
 
 /// Messages copied at the same time: enough for group commits, and for a cluster.
 const AT_ONCE: usize = 16;
 
 /// How often the bar is drawn.
 const DRAWN_EVERY: Duration = Duration::from_millis(200);
-
-/// A store, as it is named on the command line.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum StoreName {
-    /// An embedded store in its data folder.
-    Embedded(PathBuf),
-    /// The keyspace that the `[store.cassandra]` of a configuration names.
-    Cassandra(PathBuf),
-}
-
-impl FromStr for StoreName {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        match text.split_once(':') {
-            Some(("embedded", folder)) if !folder.is_empty() => Ok(Self::Embedded(folder.into())),
-            Some(("cassandra", file)) if !file.is_empty() => Ok(Self::Cassandra(file.into())),
-            _ => Err("expected embedded:DIR or cassandra:FILE (a configuration file)"),
-        }
-    }
-}
-
-impl fmt::Display for StoreName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Embedded(folder) => write!(f, "embedded:{}", folder.display()),
-            Self::Cassandra(file) => write!(f, "cassandra:{}", file.display()),
-        }
-    }
-}
 
 /// Which end of the copy a store is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -103,7 +70,7 @@ async fn open(name: &StoreName, side: CopySide) -> Outcome<wiring::CopyStore> {
     };
     settings::check(&loaded, &options.overrides())?;
     if let StoreName::Embedded(folder) = name {
-        connect::check_owner(folder)?;
+        data_folder::check_owner(folder)?;
         match side {
             CopySide::Source if !folder.exists() => {
                 let folder = folder.display();
@@ -111,7 +78,7 @@ async fn open(name: &StoreName, side: CopySide) -> Outcome<wiring::CopyStore> {
                 return Err(Failure::unavailable(error));
             }
             CopySide::Source => {}
-            CopySide::Target => connect::prepare(folder)?,
+            CopySide::Target => data_folder::prepare(folder)?,
         }
     }
     let opened = wiring::open_for_copy(&loaded.settings, MissingSchema::Refuse).await;
@@ -227,23 +194,5 @@ fn tell(copied: &CopyReport) -> Outcome {
         faults => Err(Failure::failed(anyhow::anyhow!(
             "{faults} items were not copied correctly; everything else was verified"
         ))),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_store_is_named_by_kind_and_location() {
-        let parsed = |text: &str| text.parse::<StoreName>();
-        let folder = StoreName::Embedded("/var/lib/cassmail".into());
-        assert_eq!(parsed("embedded:/var/lib/cassmail"), Ok(folder.clone()));
-        assert_eq!(folder.to_string(), "embedded:/var/lib/cassmail");
-        let file = StoreName::Cassandra("a:b.toml".into());
-        assert_eq!(parsed("cassandra:a:b.toml"), Ok(file));
-        for wrong in ["", "embedded:", "memory:", "/var/lib/cassmail", "cassandra"] {
-            assert!(parsed(wrong).is_err(), "{wrong}");
-        }
     }
 }

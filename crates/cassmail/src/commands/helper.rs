@@ -18,20 +18,19 @@ use std::process::{Child, Stdio};
 
 use anyhow::Context as _;
 use cassmail_config::Settings;
+use cassmail_store_embedded::OpenError;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
-use super::connect::{LocalStore, MissingFolder, is_in_use};
-use super::store_owner::StoreOwner;
-use crate::cli::Target;
+use super::config_files;
+use super::local_store::{LocalStore, MissingFolder};
+use crate::cli::HELPER_COMMAND;
 use crate::exit::{Failure, Outcome};
-use crate::settings::Source;
-use crate::{commands, print};
-
-/// The hidden command of the helper. Completion scripts have it, so it begins like no other one.
-pub(crate) const COMMAND: &str = "internal-helper";
+use crate::print;
+use crate::settings::{Source, Target};
+use crate::store_owner::StoreOwner;
 
 /// What the helper does.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -57,7 +56,7 @@ pub(crate) struct HelperError {
     code: u8,
     text: String,
     /// Whether another process has the store open.
-    pub(crate) is_in_use: bool,
+    is_in_use: bool,
 }
 
 /// A running helper, as its command sees it.
@@ -73,7 +72,7 @@ impl Helper {
     /// Starts a helper for a job.
     pub(crate) fn start(owner: &StoreOwner, source: &Source, job: Job) -> Outcome<Self> {
         let mut command = owner.command()?;
-        command.arg(COMMAND);
+        command.arg(HELPER_COMMAND);
         let Target { config, data } = &source.target;
         for (option, path) in [("--config", config), ("--data", data)] {
             if let Some(path) = path {
@@ -170,7 +169,7 @@ pub(crate) fn run(runtime: &Runtime, target: Target) -> Outcome {
         text: configuration,
     };
     let done = source.load().and_then(|loaded| match job {
-        Job::CheckConfiguration => commands::config::check_as_service(&source.target, &loaded),
+        Job::CheckConfiguration => config_files::check_as_service(&source.target, &loaded),
         Job::ServeStore(missing) => {
             let served = serve(&loaded.settings, missing, &control);
             runtime.block_on(served).map(|()| Vec::new())
@@ -233,4 +232,16 @@ fn send(mut control: &UnixStream, message: &impl Serialize) -> io::Result<()> {
 fn broken(error: io::Error) -> Failure {
     let text = "failed to connect the command and the process that opens the store";
     Failure::unavailable(anyhow::Error::new(error).context(text))
+}
+
+/// Whether another process has the store open.
+pub(crate) fn is_in_use(failure: &Failure) -> bool {
+    matches!(failure.cause(), Some(OpenError::InUse { .. }))
+        || matches!(
+            failure.cause(),
+            Some(HelperError {
+                is_in_use: true,
+                ..
+            })
+        )
 }

@@ -8,7 +8,6 @@ mod export_files;
 mod export_folder;
 mod file_source;
 mod files;
-pub(crate) mod fingerprint;
 mod from_server;
 mod import;
 mod import_report;
@@ -30,8 +29,9 @@ use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageRemoval};
 use cassmail_config::Settings;
 use serde_json::{Value, json};
 
+use self::listing::{show_as_line, time};
 use super::api::{call, items, refused, text};
-use super::quota::{bars, size};
+use super::quota::bars;
 use crate::cli::MailboxCommand;
 use crate::exit::Outcome;
 use crate::print;
@@ -141,24 +141,6 @@ fn show_as_json(message: &Value) {
     print::data(message);
 }
 
-fn show_as_line(message: &Value) {
-    let id = text(&message["id"]);
-    let uidl = text(&message["uidl"]);
-    let octets = message["octets"].as_u64().unwrap_or_default();
-    let came_at = time(message["came_at"].as_i64().unwrap_or_default());
-    let imported = if uidl == id {
-        String::new()
-    } else {
-        format!("\t{uidl}")
-    };
-    print::data(format!("{id}\t{}\t{came_at}{imported}", size(octets)));
-}
-
-/// A number of messages, such as "1 message".
-fn messages(number: usize) -> String {
-    print::count(number as u64, "message", "messages")
-}
-
 /// Replaces control characters, since mail from strangers could control the terminal.
 fn printable(text: &str) -> String {
     let is_shown = |c: char| !c.is_control() || c == '\n' || c == '\t';
@@ -166,12 +148,6 @@ fn printable(text: &str) -> String {
     text.chars()
         .map(|c| if is_shown(c) { c } else { '\u{fffd}' })
         .collect()
-}
-
-/// A time in seconds since 1970, in UTC.
-fn time(seconds: i64) -> String {
-    let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
-    time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
 #[cfg(test)]

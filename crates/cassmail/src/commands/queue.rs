@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::api::{call, text};
 use super::confirm::{can_ask, is_confirmed};
 use super::message::minutes;
-use super::quota::size;
+use super::sizes::size;
 use crate::cli::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
 use crate::exit::{Failure, Outcome};
 use crate::print;

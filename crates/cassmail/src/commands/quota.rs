@@ -9,7 +9,7 @@ use cassmail_admin::api::quota::{
 use serde_json::Value;
 
 use super::api::call;
-use super::retention::octets;
+use super::sizes::{octets, size};
 use crate::cli::{AccountQuotaCommand, DomainQuotaCommand, QuotaArgs};
 use crate::exit::Outcome;
 use crate::print;
@@ -137,29 +137,6 @@ fn bar(used: u64, most: u64) -> String {
     format!("[{:-<20}] {} %", "#".repeat(marks), part(100))
 }
 
-/// A size for people: three digits at most in front of the unit.
-pub(super) fn size(octets: u64) -> String {
-    const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
-    if octets < 1024 {
-        return format!("{octets} bytes");
-    }
-    let mut whole = octets;
-    let mut rest = 0;
-    let mut unit = "";
-    for name in UNITS {
-        if whole < 1024 {
-            break;
-        }
-        rest = whole % 1024;
-        whole /= 1024;
-        unit = name;
-    }
-    match rest * 10 / 1024 {
-        0 => format!("{whole} {unit}"),
-        tenths => format!("{whole}.{tenths} {unit}"),
-    }
-}
-
 /// The rule of a domain, as a listing shows it.
 pub(super) fn note(of: &Value) -> String {
     let rule = &of["quota"];
@@ -210,21 +187,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-
-    #[test]
-    fn sizes_are_rounded_down_to_a_short_text() {
-        for (octets, text) in [
-            (0, "0 bytes"),
-            (1023, "1023 bytes"),
-            (1024, "1 KiB"),
-            (1536, "1.5 KiB"),
-            ((1 << 20) - 1, "1023.9 KiB"),
-            (1 << 30, "1 GiB"),
-            (u64::MAX, "16777215.9 TiB"),
-        ] {
-            assert_eq!(size(octets), text);
-        }
-    }
 
     #[test]
     fn a_usage_bar_is_never_longer_than_its_limit() {

@@ -3,14 +3,14 @@
 use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::retention::{CONFIRM_CLOCK, LIST_DUE, RequestedRetention, SHOW_CLOCK};
-use cassmail_admin::api::{Endpoint, PathVariable, RequestedBound, Size};
+use cassmail_admin::api::{Endpoint, PathVariable, RequestedBound};
 use serde_json::Value;
 
-use super::api::{call, text};
-use super::directory::each;
+use super::api::{call, each, text};
 use super::server::moment;
+use super::sizes::octets;
 use crate::cli::RetentionArgs;
-use crate::exit::{Failure, Outcome};
+use crate::exit::Outcome;
 use crate::print;
 
 /// The request that changes a rule.
@@ -22,17 +22,6 @@ fn change(retention: &RetentionArgs) -> Outcome<Json<RequestedRetention>> {
         messages: retention.messages.clone().map(RequestedBound),
         octets: size.map(RequestedBound),
     }))
-}
-
-/// Converts a size with a unit to octets. Other words are left for the service to check.
-pub(super) fn octets(option: &str, text: &str) -> Outcome<String> {
-    let is_word = !text.contains(|c: char| c.is_ascii_digit()) && !text.ends_with("iB");
-    let has_unit = !is_word && text.ends_with(|c: char| c.is_ascii_alphabetic());
-    match text.parse() {
-        Ok(Size(bytes)) => Ok(bytes.to_string()),
-        Err(error) if has_unit => Err(Failure::usage(format!("{option}: {error}, got {text}"))),
-        Err(_) => Ok(text.to_owned()),
-    }
 }
 
 /// The rule of a domain or an account, as a listing shows it.
@@ -89,7 +78,7 @@ fn in_words(rule: &Value) -> String {
         "keep-days {}, keep-messages {}, keep-size {}",
         limit("days", |most| most.to_string()),
         limit("messages", |most| most.to_string()),
-        limit("octets", super::quota::size)
+        limit("octets", super::sizes::size)
     )
 }
 
@@ -152,26 +141,4 @@ pub(crate) async fn confirm_clock(client: &Client) -> Outcome {
     let time = moment(&told["clock"]);
     print::remark(format!("clock confirmed: {time} UTC"));
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_are_converted_to_bytes_and_other_words_are_kept() {
-        for (text, sent) in [
-            ("2GiB", "2147483648"),
-            ("2 GiB", "2147483648"),
-            ("1G", "1073741824"),
-            ("1GB", "1000000000"),
-            ("1000", "1000"),
-            ("none", "none"),
-            ("default", "default"),
-        ] {
-            assert_eq!(octets("--size", text).unwrap(), sent);
-        }
-        assert!(octets("--size", "many GiB").is_err());
-        assert!(octets("--size", "99999999999 TiB").is_err());
-    }
 }

@@ -16,11 +16,11 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Map, Value, json};
 use tokio::runtime::Runtime;
 
-use crate::cli::{self, Target};
 use crate::exit::{Failure, Outcome};
+use crate::settings::{self, Target};
 use crate::wiring;
 use crate::wiring::cluster::{self, MissingSchema};
-use crate::{print, settings};
+use crate::{cli, print};
 
 /// Runs the `scrub` command.
 pub(crate) fn run(runtime: &Runtime, target: &Target, how: &cli::ScrubArgs) -> Outcome {

@@ -11,9 +11,10 @@ use cassmail_sendmail::{
 };
 use clap::Parser as _;
 
-use crate::cli::{Cli, Target};
+use crate::cli::Cli;
 use crate::exit::{Failure, Outcome};
-use crate::{paths, print, settings};
+use crate::settings::{self, Target};
+use crate::{paths, print};
 
 /// The mode and the arguments, if the command line is one of `sendmail`. Those are not for clap,
 /// which would take `-h` and `--` for its own.
@@ -31,8 +32,14 @@ pub(crate) fn recognize(words: &[OsString]) -> Option<(Mode, &[OsString])> {
     (command == "sendmail" && !asks_for_help).then_some((Mode::Submit, arguments))
 }
 
-/// Runs `sendmail`; `config` is the file that was named in front of the command.
-pub(crate) fn run(mode: Mode, arguments: &[OsString], config: Option<PathBuf>) -> Outcome {
+/// Runs `sendmail`; `config` is the file that was named in front of the command. `mailq` lists
+/// the queue through `run_command`, which runs any other command line.
+pub(crate) fn run(
+    mode: Mode,
+    arguments: &[OsString],
+    config: Option<PathBuf>,
+    run_command: fn(Cli) -> Outcome,
+) -> Outcome {
     let call = Invocation::parse(mode, arguments)?;
     let target = Target {
         config: call.config.clone().or(config),
@@ -50,7 +57,7 @@ pub(crate) fn run(mode: Mode, arguments: &[OsString], config: Option<PathBuf>) -
         )?,
         Mode::List => {
             list(&drop_folder(&target)?, now())?;
-            list_queue(target);
+            list_queue(target, run_command);
         }
         Mode::NewAliases => {
             print::remark(
@@ -123,14 +130,14 @@ fn list(folder: &DropFolder, now: UnixTime) -> Outcome {
 }
 
 /// Prints the mail that waits for other servers, which only root may see.
-fn list_queue(target: Target) {
+fn list_queue(target: Target, run_command: fn(Cli) -> Outcome) {
     if !rustix::process::geteuid().is_root() {
         return print::remark(
             "to see the mail of all users, and that for other servers: sudo mailq",
         );
     }
     let command = Cli::parse_from(["cassmail", "queue", "list"]).command;
-    if let Err(failure) = crate::run(Cli { target, command }) {
+    if let Err(failure) = run_command(Cli { target, command }) {
         let reason = failure.reason();
         print::remark(format!(
             "warning: mail for other servers is not listed: {reason}"

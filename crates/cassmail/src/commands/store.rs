@@ -14,11 +14,12 @@ use tokio::runtime::Runtime;
 
 use super::api::call;
 use super::cluster::{Consent, ReportFormat};
-use super::{cluster as cluster_commands, connect, store_owner};
-use crate::cli::{StoreCommand, Target};
+use super::{cluster as cluster_commands, connect};
+use crate::cli::StoreCommand;
 use crate::exit::{Failure, Outcome};
+use crate::settings::{self, Target};
 use crate::wiring::cluster;
-use crate::{print, settings};
+use crate::{data_folder, print, store_owner};
 
 /// Runs a `store` command.
 pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> Outcome {
@@ -57,18 +58,19 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
         StoreCommand::Backup { folder, keep } => {
             // The service may have another working directory.
             let folder = std::path::absolute(&folder).map_err(Failure::failed)?;
-            if let Some(keep) = keep {
-                return super::backup_rotation::run(runtime, target, &folder, keep);
+            let back_up = |folder: &Path| {
+                connect::with_client(runtime, target, async |client| backup(client, folder).await)
+            };
+            match keep {
+                Some(keep) => super::backup_rotation::run(target, &folder, keep, back_up),
+                None => back_up(&folder),
             }
-            connect::with_client(runtime, target, async |client| {
-                backup(client, &folder).await
-            })
         }
         StoreCommand::Salvage { force } => {
             let loaded = settings::load(target)?;
             let folder = &loaded.settings.identity.data_dir;
             store_owner::become_owner(folder)?;
-            connect::check_owner(folder)?;
+            data_folder::check_owner(folder)?;
             super::salvage::run(folder, force)
         }
     }
@@ -76,7 +78,7 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
 
 /// Lets the service copy the store, and checks that the copy is visible here: the service may see
 /// other folders than this command.
-pub(super) async fn backup(client: &Client, folder: &Path) -> Outcome {
+async fn backup(client: &Client, folder: &Path) -> Outcome {
     /// Written last, so a copy with this file is complete.
     const LAST: &str = "FORMAT";
     let last = folder.join(LAST);

@@ -4,49 +4,23 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context as _;
 use axum::Router;
 use cassmail_admin::{
-    AdminServices, Monitoring, administration, bind_socket, monitoring_routes, serve_monitoring,
-    serve_socket,
+    Monitoring, administration, bind_socket, monitoring_routes, serve_monitoring, serve_socket,
 };
-use cassmail_config::Settings;
-use cassmail_net::{Certificates, ProcessClock};
-use cassmail_service::Services;
-use cassmail_telemetry::{Metrics, event};
+use cassmail_telemetry::event;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::http::{self, ServingTask};
-use super::process_control::ProcessControl;
+use super::app_context::AppContext;
+use super::http::{self, ServingTask, bind_tcp};
 use crate::exit::{Failure, Outcome};
 use crate::settings;
-use crate::wiring::OpenStore;
 
 /// At shutdown, running requests to the admin API may take this long to end.
 const LAST_ANSWERS: Duration = Duration::from_secs(5);
-
-/// The parts from which the admin API is built.
-#[derive(Clone, Copy)]
-pub(crate) struct AppContext<'a> {
-    pub(crate) settings: &'a Settings,
-    pub(crate) services: &'a Services,
-    pub(crate) opened: &'a OpenStore,
-    pub(crate) metrics: &'a Arc<Metrics>,
-    pub(crate) certificates: Option<&'a Certificates>,
-    pub(crate) clock: &'a ProcessClock,
-    pub(crate) process_control: &'a Arc<ProcessControl>,
-}
-
-impl AppContext<'_> {
-    /// What the admin API controls while the service runs.
-    pub(crate) fn administered(&self) -> AdminServices {
-        let process_control = Arc::clone(self.process_control);
-        AdminServices::new(self.services, Some(process_control))
-    }
-}
 
 /// The open ports of the admin API, and the one for health and metrics if it is configured. Clients
 /// can connect, but get no answer before [`AdminPorts::serve`].
@@ -137,17 +111,4 @@ impl RunningAdminPorts {
             tasks.iter().for_each(JoinHandle::abort);
         }
     }
-}
-
-pub(crate) fn bind_tcp(
-    setting: &str,
-    address: std::net::SocketAddr,
-) -> Outcome<tokio::net::TcpListener> {
-    let bound = std::net::TcpListener::bind(address).and_then(|listener| {
-        listener.set_nonblocking(true)?;
-        tokio::net::TcpListener::from_std(listener)
-    });
-    bound
-        .with_context(|| format!("failed to listen on {address}; set {setting} to another address"))
-        .map_err(Failure::unavailable)
 }

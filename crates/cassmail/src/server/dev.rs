@@ -3,13 +3,14 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use cassmail_config::{Settings, StoreKind};
-use cassmail_mail::{Address, Secret};
+use cassmail_config::{Listener, OutboundMode, Role, Settings, StoreKind};
+use cassmail_mail::{Address, Network, Secret};
 use cassmail_net::Certificates;
 use cassmail_service::{
     AdminAccounts, AdminAccountsError, Administration, AdministrationError, NewPassword, Principal,
 };
 
+use crate::cli::ServeArgs;
 use crate::exit::{Failure, Outcome};
 use crate::print;
 
@@ -20,7 +21,7 @@ const ADMINISTRATOR: &str = "admin";
 /// The password of all accounts and of the administrator.
 pub(crate) const PASSWORD: &str = "cassmail-dev";
 /// The domain.
-pub(crate) const DOMAIN: &str = "example.org";
+const DOMAIN: &str = "example.org";
 
 /// The ports, before the offset.
 #[derive(Debug, Clone, Copy)]
@@ -105,6 +106,73 @@ impl Folder {
             Self::Temporary(folder) => folder.path(),
         }
     }
+}
+
+/// The passwords of development mode are public, so only this machine may connect. Settings
+/// that ask for more are refused, not ignored.
+pub(crate) fn check_loopback_only(settings: &Settings) -> Outcome {
+    let defaults = cassmail_config::load(None, []).map_err(Failure::configuration)?;
+    let of_the_user = |listener: &&Listener| !defaults.settings.listeners.contains(listener);
+    let own = settings.listeners.iter().filter(of_the_user);
+    let mut asked = own
+        .flat_map(|listener| &listener.addresses)
+        .chain(settings.admin.metrics_listen.as_ref());
+    match asked.find(|address| !address.ip().is_loopback()) {
+        None => Ok(()),
+        Some(address) => Err(Failure::usage(format!(
+            "serve --dev listens on loopback addresses only, but the configuration has \
+             {address}; remove it, since development mode has its own listeners, or omit --dev"
+        ))),
+    }
+}
+
+/// Replaces settings of the file for development mode: only loopback addresses, high ports,
+/// cheap hashes, small segments.
+pub(crate) fn override_settings(
+    settings: &mut Settings,
+    ports: Ports,
+    folder: &Folder,
+    how: &ServeArgs,
+) {
+    let listener = |name: &str, role, address| Listener {
+        name: name.to_owned(),
+        role,
+        addresses: vec![address],
+        socket: None,
+        socket_mode: cassmail_config::FileMode(0o600),
+        beyond_loopback: false,
+        proxy_protocol_from: Vec::new(),
+        max_connections: 10_000,
+        max_connections_per_minute: 60_000,
+        bare_newline: None,
+        starttls: true,
+    };
+    settings.listeners = vec![
+        listener("mx", Role::Mx, ports.mx()),
+        listener("submission", Role::Submission, ports.submission()),
+        listener("submissions", Role::Submissions, ports.submissions()),
+        listener("pop3", Role::Pop3, ports.pop3()),
+        listener("pop3s", Role::Pop3s, ports.pop3s()),
+    ];
+    settings.admin.metrics_listen = Some(ports.admin());
+    settings.admin.listen = Vec::new();
+    settings.admin.listen_in_clear = vec![ports.pages()];
+    settings.admin.tls_in_front = false;
+    settings.tls.certificate = None;
+    settings.tls.key = None;
+    folder.path().clone_into(&mut settings.identity.data_dir);
+    settings.identity.run_dir = None;
+    settings.identity.drop_dir = None;
+    settings.identity.hostname = "localhost".parse().ok();
+    settings.identity.default_domain = DOMAIN.parse().ok();
+    settings.pop3.clear_text_login = how.dev_plaintext;
+    settings.outbound.mode = OutboundMode::Off;
+    settings.limits.exempt = Network::LOOPBACK.iter().map(ToString::to_string).collect();
+    settings.login.memory = cassmail_config::ByteSize(8 * 1024);
+    settings.login.iterations = 1;
+    settings.login.scram_iterations = 4096;
+    settings.embedded.segment_size = cassmail_config::ByteSize(16 << 20);
+    settings.embedded.low_water = cassmail_config::ByteSize(64 << 20);
 }
 
 /// A self-signed certificate for the loopback interface.

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use axum::Router;
 use cassmail_admin::{
     AdminListener, ByteStream, Handshake, HealthAccess, LoginAuthenticator, Monitoring, NoTls,
@@ -15,7 +16,7 @@ use cassmail_telemetry::event;
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, watch};
 
-use super::admin_ports::{AppContext, bind_tcp};
+use super::app_context::AppContext;
 use crate::exit::{Failure, Outcome};
 use crate::wiring;
 
@@ -115,4 +116,14 @@ impl Tls for ServerTls {
             Ok(Box::new(stream) as Box<dyn ByteStream>)
         })
     }
+}
+
+pub(crate) fn bind_tcp(setting: &str, address: SocketAddr) -> Outcome<tokio::net::TcpListener> {
+    let bound = std::net::TcpListener::bind(address).and_then(|listener| {
+        listener.set_nonblocking(true)?;
+        tokio::net::TcpListener::from_std(listener)
+    });
+    bound
+        .with_context(|| format!("failed to listen on {address}; set {setting} to another address"))
+        .map_err(Failure::unavailable)
 }

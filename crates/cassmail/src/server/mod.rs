@@ -4,6 +4,7 @@
 
 mod acceptors;
 mod admin_ports;
+mod app_context;
 mod dev;
 mod domain_advice;
 mod http;

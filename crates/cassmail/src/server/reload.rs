@@ -14,9 +14,8 @@ use cassmail_service::OAuthTokens;
 use cassmail_telemetry::{Metrics, event, logs};
 
 use super::acceptors::{Pop3Acceptor, SmtpAcceptor};
-use crate::cli::Target;
 use crate::exit::{Failure, Outcome};
-use crate::settings::{self, Override};
+use crate::settings::{self, Override, Target};
 use crate::wiring::{self, TlsAvailability};
 
 /// The settings that change while the service runs, besides `listener.NAME.bare_newline`. The
@@ -139,10 +138,10 @@ impl Reloader {
         let Some(certificates) = &self.reloadable.certificates else {
             return Ok(());
         };
-        settings::certificates_are_readable(new)?;
-        if let Some((first, others)) = wiring::certificate_files(&new.settings) {
+        wiring::certificates::check_readable(new)?;
+        if let Some((first, others)) = wiring::certificates::files(&new.settings) {
             let replaced = certificates.replace(&first, &others);
-            replaced.map_err(|error| settings::about_certificates(new, error))?;
+            replaced.map_err(|error| wiring::certificates::unusable(new, error))?;
         }
         self.check_certificates();
         tracing::info!(event = event::TLS_RELOADED, "certificates reloaded");

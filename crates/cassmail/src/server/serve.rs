@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_admin::ReloadResult;
-use cassmail_config::{Listener, Loaded, LogFormat, OutboundMode, Role, Settings, StoreKind};
-use cassmail_mail::Network;
+use cassmail_config::{Loaded, LogFormat, Settings, StoreKind};
 use cassmail_net::{
     Certificates, Inherited, ProcessClock, Server, ServerOptions, Shutdown, ShutdownStage,
     WebClient,
@@ -14,7 +13,8 @@ use cassmail_store::{Health, Store};
 use cassmail_telemetry::{Metrics, chain, event, logs, panics};
 use tokio::runtime::Handle;
 
-use super::admin_ports::{AdminPorts, AppContext};
+use super::admin_ports::AdminPorts;
+use super::app_context::AppContext;
 use super::dev::{self, Folder, Ports};
 use super::listeners::listen;
 use super::pickup::{self, PickupThread};
@@ -22,10 +22,10 @@ use super::process_control::{ProcessControl, ReloadRequests};
 use super::reload::{Reloadable, Reloader, watch_certificates};
 use super::signals::{SignalAction, Signals};
 use super::{domain_advice, old_servers};
-use crate::cli::{ServeArgs, Target};
-use crate::commands::connect;
+use crate::cli::ServeArgs;
+use crate::data_folder;
 use crate::exit::{Failure, Outcome};
-use crate::settings::{self, Override};
+use crate::settings::{self, Override, Target};
 use crate::wiring::cluster::MissingSchema;
 use crate::wiring::outbound::{self, Passwords};
 use crate::wiring::{self, OpenStore};
@@ -46,8 +46,10 @@ pub(crate) async fn serve(
 ) -> Outcome {
     let mode = Mode::choose(target, &how)?;
     let mut loaded = settings::load_to_serve(target)?;
-    mode.check(&loaded.settings)?;
-    mode.adjust(&mut loaded.settings, &how);
+    if let Mode::Development { ports, folder } = &mode {
+        dev::check_loopback_only(&loaded.settings)?;
+        dev::override_settings(&mut loaded.settings, *ports, folder, &how);
+    }
     if let Some(kind) = &how.store {
         loaded.settings.store.kind = match kind.as_str() {
             "embedded" => StoreKind::Embedded,
@@ -66,7 +68,7 @@ pub(crate) async fn serve(
     }
     let advice = settings::check(&loaded, &overrides)?;
     let certificates = mode.certificates(&loaded)?;
-    let tokens = settings::tokens(&loaded)?;
+    let tokens = wiring::tokens(&loaded)?;
     let settings = &loaded.settings;
 
     let metrics = Arc::new(Metrics::new());
@@ -74,9 +76,9 @@ pub(crate) async fn serve(
     panics::watch(metrics.panics());
     give_advice(settings, &advice, &mode);
 
-    connect::prepare(&settings.identity.data_dir)?;
+    data_folder::prepare(&settings.identity.data_dir)?;
     if let Some(folder) = &settings.identity.run_dir {
-        connect::prepare(folder)?;
+        data_folder::prepare(folder)?;
     }
     let opening = wiring::open_store(settings, mode.missing_schema());
     let Some(opened) = signals.unless_stopped(opening).await else {
@@ -148,74 +150,6 @@ impl Mode {
         })
     }
 
-    /// Replaces settings of the file for development mode: only loopback addresses, high ports,
-    /// cheap hashes, small segments.
-    fn adjust(&self, settings: &mut Settings, how: &ServeArgs) {
-        let Self::Development { ports, folder } = self else {
-            return;
-        };
-        let listener = |name: &str, role, address| Listener {
-            name: name.to_owned(),
-            role,
-            addresses: vec![address],
-            socket: None,
-            socket_mode: cassmail_config::FileMode(0o600),
-            beyond_loopback: false,
-            proxy_protocol_from: Vec::new(),
-            max_connections: 10_000,
-            max_connections_per_minute: 60_000,
-            bare_newline: None,
-            starttls: true,
-        };
-        settings.listeners = vec![
-            listener("mx", Role::Mx, ports.mx()),
-            listener("submission", Role::Submission, ports.submission()),
-            listener("submissions", Role::Submissions, ports.submissions()),
-            listener("pop3", Role::Pop3, ports.pop3()),
-            listener("pop3s", Role::Pop3s, ports.pop3s()),
-        ];
-        settings.admin.metrics_listen = Some(ports.admin());
-        settings.admin.listen = Vec::new();
-        settings.admin.listen_in_clear = vec![ports.pages()];
-        settings.admin.tls_in_front = false;
-        settings.tls.certificate = None;
-        settings.tls.key = None;
-        folder.path().clone_into(&mut settings.identity.data_dir);
-        settings.identity.run_dir = None;
-        settings.identity.drop_dir = None;
-        settings.identity.hostname = "localhost".parse().ok();
-        settings.identity.default_domain = dev::DOMAIN.parse().ok();
-        settings.pop3.clear_text_login = how.dev_plaintext;
-        settings.outbound.mode = OutboundMode::Off;
-        settings.limits.exempt = Network::LOOPBACK.iter().map(ToString::to_string).collect();
-        settings.login.memory = cassmail_config::ByteSize(8 * 1024);
-        settings.login.iterations = 1;
-        settings.login.scram_iterations = 4096;
-        settings.embedded.segment_size = cassmail_config::ByteSize(16 << 20);
-        settings.embedded.low_water = cassmail_config::ByteSize(64 << 20);
-    }
-
-    /// The passwords of development mode are public, so only this machine may connect. Settings
-    /// that ask for more are refused, not ignored.
-    fn check(&self, settings: &Settings) -> Outcome {
-        let Self::Development { .. } = self else {
-            return Ok(());
-        };
-        let defaults = cassmail_config::load(None, []).map_err(Failure::configuration)?;
-        let of_the_user = |listener: &&Listener| !defaults.settings.listeners.contains(listener);
-        let own = settings.listeners.iter().filter(of_the_user);
-        let mut asked = own
-            .flat_map(|listener| &listener.addresses)
-            .chain(settings.admin.metrics_listen.as_ref());
-        match asked.find(|address| !address.ip().is_loopback()) {
-            None => Ok(()),
-            Some(address) => Err(Failure::usage(format!(
-                "serve --dev listens on loopback addresses only, but the configuration has \
-                 {address}; remove it, since development mode has its own listeners, or omit --dev"
-            ))),
-        }
-    }
-
     /// The sockets that systemd has opened. Development mode takes none: they might be reachable
     /// from outside.
     fn inherited(&self) -> Outcome<Vec<Inherited>> {
@@ -236,7 +170,7 @@ impl Mode {
 
     fn certificates(&self, loaded: &Loaded) -> Outcome<Option<Certificates>> {
         match self {
-            Self::Production => settings::certificates(loaded),
+            Self::Production => wiring::certificates::load(loaded),
             Self::Development { .. } => dev::certificates().map(Some),
         }
     }

@@ -1,5 +1,6 @@
 //! Turns settings into the options of the crates, and connects the services.
 
+pub(crate) mod certificates;
 pub(crate) mod cluster;
 pub(crate) mod outbound;
 pub(crate) mod pop3_client;
@@ -12,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use cassmail_config::{BareNewline, Listener, LocalPartCase, Role, Settings, StoreKind};
+use cassmail_config::{BareNewline, Listener, Loaded, LocalPartCase, Role, Settings, StoreKind};
 use cassmail_directory::{CacheTtl, DirectoryOptions};
 use cassmail_mail::{Domain, IdMinter, Network, NodeId};
-use cassmail_net::{CertificateFiles, ProcessClock, ServerOptions, UnixSocket};
+use cassmail_net::{ProcessClock, ServerOptions, UnixSocket};
 use cassmail_outbound::{CpuWork, OutboundSetup};
 use cassmail_service::{
     Days, FullForLong, LoginOptions, MaildropLock, OAuthOptions, OAuthTokens, PasswordOptions,
@@ -388,24 +389,6 @@ pub(crate) fn server_options(settings: &Settings, clock: &ProcessClock) -> Outco
     })
 }
 
-/// The configured certificate files, if there are any: the first certificate, and the others.
-pub(crate) fn certificate_files(
-    settings: &Settings,
-) -> Option<(CertificateFiles, Vec<CertificateFiles>)> {
-    let files = |chain: &Path, key: &Path| CertificateFiles {
-        chain: chain.to_owned(),
-        key: key.to_owned(),
-    };
-    let tls = &settings.tls;
-    let first = files(tls.certificate.as_deref()?, tls.key.as_deref()?);
-    let others = tls
-        .additional_certificates
-        .0
-        .iter()
-        .map(|(chain, key)| files(chain, key));
-    Some((first, others.collect()))
-}
-
 /// The networks whose connections to a listener begin with a PROXY header.
 pub(crate) fn proxies(listener: &Listener) -> Outcome<Vec<Network>> {
     let networks = listener.proxy_protocol_from.iter().map(|text| text.parse());
@@ -422,8 +405,15 @@ pub(crate) fn socket(listener: &Listener) -> Option<UnixSocket> {
     })
 }
 
+/// Loads the keys that verify OAuth tokens, if these are configured; an error names the setting.
+pub(crate) fn tokens(loaded: &Loaded) -> Outcome<Option<Arc<OAuthTokens>>> {
+    let key = "login.oauth.jwks_file";
+    token_verifier(&loaded.settings)
+        .map_err(|failure| failure.about(&format!("{}: {key}:", loaded.place(key))))
+}
+
 /// Verifies OAuth tokens; none if they are not configured.
-pub(crate) fn tokens(settings: &Settings) -> Outcome<Option<Arc<OAuthTokens>>> {
+fn token_verifier(settings: &Settings) -> Outcome<Option<Arc<OAuthTokens>>> {
     let oauth = &settings.oauth;
     let (Some(file), Some(issuer), Some(audience)) =
         (&oauth.jwks_file, &oauth.issuer, &oauth.audience)

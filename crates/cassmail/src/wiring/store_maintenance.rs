@@ -18,7 +18,7 @@ use cassmail_store_cassandra::{Cassandra, KnownNode, QueueDuty, QueueRole};
 use cassmail_store_embedded::{BackupReport, CheckReport, Embedded, OpenError, Options, Pace};
 use cassmail_telemetry::{ClusterFigures, Metrics, chain, event};
 
-use crate::commands::connect::is_refusal;
+use crate::data_folder::is_refusal;
 use crate::print::count;
 
 /// The open store by its kind, for maintenance.

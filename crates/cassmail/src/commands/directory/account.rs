@@ -5,20 +5,19 @@ use cassmail_admin::Client;
 use cassmail_admin::api::accounts::{
     self, LoginsChange, NewAccount, NewState, PasswordChange, Renaming,
 };
-use cassmail_admin::api::app_passwords;
 use cassmail_admin::api::copies::{self, NewCopy};
 use cassmail_admin::api::quota::SHOW_OF_ACCOUNT;
 use cassmail_admin::api::retention::SET_OF_ACCOUNT;
 use cassmail_admin::api::senders::{self, SendersChange};
-use cassmail_admin::api::{mailboxes, sending_limits as limits_api};
+use cassmail_admin::api::{app_passwords, mailboxes, sending_limits as limits_api};
 use cassmail_mail::Secret;
 use cassmail_store::AccountState;
 use serde_json::Value;
 
 use super::app_password::app_password;
-use super::{each, forward, sending_limits, warnings};
+use super::{forward, sending_limits, warnings};
 use crate::cli::{self, AccountCommand};
-use crate::commands::api::{self, call, text};
+use crate::commands::api::{self, call, each, text};
 use crate::commands::confirm::{can_ask, is_confirmed};
 use crate::commands::import::secret::{PasswordValue, typed};
 use crate::commands::password::PasswordSource;

@@ -7,9 +7,9 @@ use cassmail_admin::api::domains::{self, CatchAll};
 use cassmail_mail::{Address, Domain};
 use serde_json::{Value, json};
 
-use super::{DEAD_ENDS, all_domains, each, is_among, warnings, with_doubt};
+use super::{DEAD_ENDS, is_among, warnings, with_doubt};
 use crate::cli::{self, AliasCommand};
-use crate::commands::api::{self, call, text};
+use crate::commands::api::{self, all_domains, call, each, text};
 use crate::commands::import;
 use crate::exit::{Failure, Outcome};
 use crate::print;

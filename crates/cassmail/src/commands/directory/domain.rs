@@ -9,13 +9,12 @@ use cassmail_admin::{Client, ClientError};
 use cassmail_store::AccountState;
 use serde_json::Value;
 
-use super::{all_domains, sending_limits, warnings, with_doubt};
-use crate::cli;
-use crate::commands::api::{self, call, refused, text};
+use super::{sending_limits, warnings, with_doubt};
+use crate::commands::api::{self, all_domains, call, refused, text};
 use crate::commands::confirm::{can_ask, is_confirmed};
 use crate::commands::{dns, quota, retention};
 use crate::exit::{Failure, Outcome};
-use crate::print;
+use crate::{cli, print};
 
 /// Runs a `domain` command.
 pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outcome {

@@ -9,7 +9,6 @@ use cassmail_tables::{
     AccountRow, AccountTable, ExtraColumns, LoginBlock, NoEntry, PasswdFields, with_domain,
 };
 
-use super::ImportOptions;
 use super::secret::{self, PasswordValue};
 
 /// The smallest quota without a unit that is taken for bytes: 1 MB. Some servers count in MiB, and
@@ -17,6 +16,19 @@ use super::secret::{self, PasswordValue};
 const MIN_PLAIN_QUOTA: u64 = 1_000_000;
 
 pub(super) const COMMA_NOTE: &str = "the password is all text after the first comma";
+
+/// What the command line says about an import of accounts.
+#[derive(Debug, Default)]
+pub(crate) struct ImportOptions {
+    /// The domain of names without one.
+    pub(crate) domain: Option<String>,
+    /// The unit of quotas without one.
+    pub(crate) quota_unit: Option<Size>,
+    /// Change nothing, and report what the import would do.
+    pub(crate) is_check: bool,
+    /// Mail can be fetched only after the mailboxes were imported.
+    pub(crate) awaits_import: bool,
+}
 
 /// An account to create.
 #[derive(Debug, PartialEq, Eq)]

@@ -10,9 +10,9 @@ use cassmail_net::ProcessClock;
 use cassmail_service::is_short_password;
 use cassmail_tables::{AccountTable, Line, Text};
 
-use super::account::{ImportedAccount, ImportedPassword, RowRules};
+use super::account::{ImportOptions, ImportedAccount, ImportedPassword, RowRules};
 use super::report::{Noun, Report};
-use super::{ImportOptions, refused_file};
+use super::table_file::refused_file;
 use crate::commands::api::{call, items};
 use crate::commands::password::warn_of_short;
 use crate::exit::Outcome;

@@ -20,7 +20,7 @@ impl PasswordTable {
     /// Reads a file, and names the lines that have no usable password.
     pub(crate) fn read(file: &Path) -> Outcome<Self> {
         let mut remarks = Remarks::default();
-        let table = Self::of(&super::read(file)?, &mut remarks);
+        let table = Self::of(&super::table_file::read(file)?, &mut remarks);
         remarks.print(file);
         Ok(table)
     }

@@ -16,14 +16,14 @@ use cassmail_formats::UidlFormat;
 use super::export_check::ExportCheck;
 use super::export_files::{MailboxWriter, MaildirExport, MboxExport};
 use super::files::FileMailbox;
+use super::listing;
 use super::maildir::{self, NewFiles};
 use super::mbox::{self, Deleted};
 use super::selection::{addresses, check_path, filled_path};
-use super::{listing, messages};
 use crate::cli::ExportArgs;
 use crate::commands::api::refused;
 use crate::exit::{Failure, Outcome};
-use crate::print;
+use crate::print::{self, messages};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Format {

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use cassmail_mail::Uidl;
 
 use super::message_file::MessageFile;
-use super::messages;
 use super::run::SourceList;
+use crate::print::messages;
 
 /// The list of a mailbox, and where its messages are.
 pub(super) struct FileMailbox {

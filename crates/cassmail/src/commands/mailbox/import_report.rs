@@ -2,12 +2,11 @@
 
 use anyhow::anyhow;
 
-use super::messages;
 use super::run::{ImportSummary, Totals};
 use crate::cli::ImportArgs;
-use crate::commands::quota::size;
+use crate::commands::sizes::size;
 use crate::exit::{Failure, Outcome};
-use crate::print;
+use crate::print::{self, messages};
 
 /// The result for one account: what was imported, and what an administrator should know.
 pub(super) type Imported = Outcome<(ImportSummary, Vec<String>)>;

@@ -5,8 +5,10 @@ use cassmail_admin::Client;
 use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageInfo};
 use serde_json::Value;
 
-use crate::commands::api::{call, some};
+use crate::commands::api::{call, some, text};
+use crate::commands::sizes::size;
 use crate::exit::{Failure, Outcome};
+use crate::print;
 
 /// All messages, in the order in which mail programs get them.
 pub(super) async fn messages(client: &Client, address: &str) -> Outcome<Vec<MessageInfo>> {
@@ -17,4 +19,23 @@ pub(super) async fn messages(client: &Client, address: &str) -> Outcome<Vec<Mess
     };
     let found = some("id", usize::MAX, page).await?;
     serde_json::from_value(Value::Array(found)).map_err(Failure::unavailable)
+}
+
+pub(super) fn show_as_line(message: &Value) {
+    let id = text(&message["id"]);
+    let uidl = text(&message["uidl"]);
+    let octets = message["octets"].as_u64().unwrap_or_default();
+    let came_at = time(message["came_at"].as_i64().unwrap_or_default());
+    let imported = if uidl == id {
+        String::new()
+    } else {
+        format!("\t{uidl}")
+    };
+    print::data(format!("{id}\t{}\t{came_at}{imported}", size(octets)));
+}
+
+/// A time in seconds since 1970, in UTC.
+pub(super) fn time(seconds: i64) -> String {
+    let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
+    time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }

@@ -12,8 +12,8 @@ use cassmail_mail::Uidl;
 use cassmail_service::may_be_counter;
 
 use super::files::{FileMailbox, MessageFiles, changed_ids, source_name};
-use super::messages;
 use super::run::{SourceList, SourceMessage};
+use crate::print::messages;
 
 /// Messages that were read are in `cur`, the others in `new`.
 const PARTS: [&str; 2] = ["cur", "new"];

@@ -12,9 +12,8 @@ use cassmail_formats::mbox::{self, Mark, MboxIndex};
 use flate2::bufread::MultiGzDecoder;
 
 use super::files::{FileMailbox, MboxPart, MessageFiles, changed_ids, source_name};
-use super::messages;
 use super::run::{SourceList, SourceMessage};
-use crate::print;
+use crate::print::{self, messages};
 
 /// Whether messages are imported that are marked as deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

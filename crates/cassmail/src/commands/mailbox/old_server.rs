@@ -15,9 +15,8 @@ use cassmail_pop3::client::{
 };
 use cassmail_wire::Handler;
 
-use super::fingerprint::Fingerprint;
 use super::selection::{MovingAccount, filled};
-use crate::cli::OldServerArgs;
+use crate::cli::{Fingerprint, OldServerArgs};
 use crate::commands::import::PasswordTable;
 use crate::commands::password::PasswordSource;
 use crate::exit::{Failure, Outcome};

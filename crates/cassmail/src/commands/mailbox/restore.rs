@@ -6,11 +6,11 @@ use cassmail_admin::Client;
 use cassmail_admin::api::List;
 use cassmail_admin::api::restores::{RESTORE, RestoreOutcomeInfo, RestoreRequestInfo};
 
-use super::{messages, show_as_line};
+use super::listing::show_as_line;
 use crate::cli::RestoreArgs;
 use crate::commands::api::refused;
 use crate::exit::{Failure, Outcome};
-use crate::print;
+use crate::print::{self, messages};
 
 /// Lets the server read the backup, since both belong to the same user.
 pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {

@@ -28,10 +28,11 @@ use self::configuration::Families;
 use self::questions::{AnswerSource, NewServer, Question, Subject};
 use self::service_user::{ServiceUser, run_with_line};
 use super::password::PasswordSource;
-use crate::cli::{SetupArgs, Target};
+use crate::cli::SetupArgs;
 use crate::exit::{Failure, Outcome};
 use crate::paths::INSTALLED_CONFIGURATION;
-use crate::{print, settings};
+use crate::print;
+use crate::settings::{self, Target};
 
 /// Runs `setup`.
 pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {

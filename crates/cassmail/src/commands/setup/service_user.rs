@@ -17,7 +17,7 @@ use anyhow::Context as _;
 use crate::exit::{Failure, Outcome};
 
 /// Its name, as the package creates it and the unit names it.
-pub(super) const NAME: &str = crate::commands::store_owner::SERVICE_USER;
+pub(super) const NAME: &str = crate::store_owner::SERVICE_USER;
 
 /// The numbers of the user and of its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

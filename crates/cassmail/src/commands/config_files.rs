@@ -1,0 +1,61 @@
+//! The part of `config check` that reads the files which the configuration names.
+
+use std::fs::File;
+use std::path::Path;
+
+use cassmail_config::{Loaded, StoreKind};
+use cassmail_net::ProcessClock;
+
+use crate::exit::{Failure, Outcome};
+use crate::paths::INSTALLED_CONFIGURATION;
+use crate::settings::{self, Target};
+use crate::store_owner;
+use crate::wiring::outbound::{self, Passwords};
+use crate::wiring::{self, cluster, salt};
+
+/// Checks the files in a helper, with the configuration itself, which root has read for it.
+pub(crate) fn check_as_service(target: &Target, loaded: &Loaded) -> Outcome<Vec<String>> {
+    let mut advice = check_files(loaded)?;
+    if let Some(file) = &target.config
+        && let Err(error) = File::open(file)
+    {
+        let text = format!("{}: {error}", file.display());
+        if is_installed(target) {
+            let error = anyhow::anyhow!("failed to read the configuration {text}");
+            return Err(Failure::configuration(error));
+        }
+        // It may be a draft, which gets its place and its permissions after the check.
+        let user = store_owner::own_name();
+        advice.push(format!("user {user} cannot read {text}"));
+    }
+    Ok(advice)
+}
+
+pub(super) fn is_installed(target: &Target) -> bool {
+    target.config.as_deref() == Some(Path::new(INSTALLED_CONFIGURATION))
+}
+
+/// Calls each function with which `serve` reads a file or parses a setting; returns advice. It
+/// creates nothing, and connects to nothing.
+pub(super) fn check_files(loaded: &Loaded) -> Outcome<Vec<String>> {
+    let (settings, clock) = (&loaded.settings, ProcessClock::system());
+    let certificates = wiring::certificates::load(loaded)?;
+    wiring::tokens(loaded)?;
+    settings::level(settings)?;
+    if settings.store.kind == StoreKind::Cassandra {
+        cluster::options(settings, None)?;
+    }
+    outbound::tls(settings, &clock)?;
+    outbound::signing(settings, &outbound::setup(settings, Passwords::Read, None)?)?;
+    if settings.login.scram {
+        salt::configured(settings)?;
+    }
+    wiring::server_options(settings, &clock)?;
+    for listener in &settings.listeners {
+        wiring::proxies(listener)?;
+    }
+    let hostname = settings::hostname(settings);
+    let advice = certificates.map(|all| all.advice(hostname.as_str(), clock.wall_micros()));
+    let advice = advice.into_iter().flatten();
+    Ok(advice.chain(outbound::advice(settings)).collect())
+}
