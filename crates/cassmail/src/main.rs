@@ -1,7 +1,17 @@
-//! The binary: only the command line and the composition root.
+//! The binary: the command line, the start-up, and the wiring in which each setting of the
+//! configuration becomes an option of a crate. It makes no decisions about mail.
 //!
-//! To see how the parts are connected, read `server/serve.rs` from top to bottom. `wiring/` turns
-//! settings into the options of the crates.
+//! Read first: `server/serve.rs` from top to bottom, to see how the parts are connected.
+//!
+//! A module imports only from its own row and from the rows below it:
+//!
+//! | Modules | Job |
+//! |---|---|
+//! | `main` | Parses the command line and runs the command |
+//! | `commands/`, `server/` | The commands; `cassmail serve` |
+//! | `cli/`, `wiring/` | Arguments and their help; settings become options |
+//! | `settings`, `paths`, `data_folder`, `store_owner` | Load settings; prepare the data folder |
+//! | `print`, `exit` | Output and exit codes |
 
 mod cli;
 mod commands;
@@ -22,7 +32,7 @@ use clap::Parser as _;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::{Cli, Command};
-use crate::commands::{administrators, connect, directory, helper};
+use crate::commands::{administrators, connect, directory, owner_process};
 use crate::exit::{Failure, Outcome};
 use crate::server::serve;
 use crate::server::signals::Signals;
@@ -51,7 +61,8 @@ fn main() -> ExitCode {
 fn run(cli: Cli) -> Outcome {
     let mut target = cli.target;
     target.check()?;
-    // `serve` begins with the defaults, as in containers without a file; the unit names the file.
+    // Without `--config`, `serve` uses the defaults, as containers need; the systemd unit names the
+    // file.
     if !matches!(
         cli.command,
         Command::Serve(_) | Command::Setup(_) | Command::Sendmail(_)
@@ -71,8 +82,8 @@ fn run(cli: Cli) -> Outcome {
             let (runtime, admin_runtime) = (runtime()?, admin_runtime()?);
             let served = serve::serve(target, how, signals, admin_runtime.handle());
             let served = runtime.block_on(served);
-            // Work on threads of its own, such as opening a store after a signal, could take hours.
-            // It ends with the process.
+            // Blocking tasks, such as opening a store, could continue for hours after a signal. Do
+            // not wait for them: they end with the process.
             admin_runtime.shutdown_background();
             runtime.shutdown_background();
             served
@@ -141,7 +152,7 @@ fn run(cli: Cli) -> Outcome {
         Command::Store(command) => commands::store::run(&runtime()?, target, command),
         Command::Copy(what) => commands::copy::run(&runtime()?, &what),
         Command::Scrub(how) => commands::scrub::run(&runtime()?, target, &how),
-        Command::Helper => helper::run(&runtime()?, target.clone()),
+        Command::OwnerProcess => owner_process::run(&runtime()?, target.clone()),
         Command::Version => {
             print::data(concat!("cassmail ", env!("CARGO_PKG_VERSION")));
             Ok(())
@@ -156,36 +167,38 @@ fn call<A>(target: &Target, command: impl AsyncFnOnce(&Client, A) -> Outcome, ar
     })
 }
 
-/// Half of the processors serve sessions; the store, the log and password hashes have threads of
-/// their own. Measured on two: one worker instead of two takes a quarter less processor time for a
-/// poll, and a tenth less for a mail, since sessions are not handed from one to the other.
+/// The runtime for sessions, with a worker thread for every second processor: the store, the log
+/// and password hashes have their own threads. Measured on two processors: one worker instead of
+/// two takes a quarter less processor time for a POP3 poll, and a tenth less for a message, since
+/// sessions do not move between threads.
 fn runtime() -> Outcome<Runtime> {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    started(Builder::new_multi_thread().worker_threads(processors.div_ceil(2)))
+    build_runtime(Builder::new_multi_thread().worker_threads(processors.div_ceil(2)))
 }
 
-/// One thread answers administrators and takes imported mail. Its priority is lower than that of
+/// The runtime for the admin API and imported mail. Its one thread has a lower priority than
 /// sessions, so that neither a long list nor an import delays users.
 fn admin_runtime() -> Outcome<Runtime> {
     let mut builder = Builder::new_multi_thread();
     builder.worker_threads(1).thread_name("admin");
-    started(builder.on_thread_start(|| lower_priority(ADMIN_NICENESS)))
+    build_runtime(builder.on_thread_start(|| lower_priority(ADMIN_NICENESS)))
 }
 
 /// Added to the nice value of the thread that answers administrators: it gets a third of the time
 /// of a session that needs the same processor.
 const ADMIN_NICENESS: i32 = 5;
 
-/// The same for the command that imports mailboxes, which can take hours: it gets a tenth.
+/// Added to the nice value of `mailbox import`, which can take hours: it gets a tenth of the time
+/// of a session that needs the same processor.
 const IMPORT_NICENESS: i32 = 10;
 
 /// Lowers the priority of this thread, and of those that it starts.
 fn lower_priority(by: i32) {
-    // If the system refuses that, all works as well.
+    // If the system refuses, the thread keeps its priority, which does no harm.
     let _ = rustix::process::nice(by);
 }
 
-fn started(builder: &mut Builder) -> Outcome<Runtime> {
+fn build_runtime(builder: &mut Builder) -> Outcome<Runtime> {
     let runtime = builder.enable_all().build();
     runtime.map_err(|error| {
         Failure::software(anyhow::Error::new(error).context("failed to start the runtime"))

@@ -1,4 +1,8 @@
-//! The arguments of the command line; the commands themselves are in `commands`.
+//! The arguments of the command line; the commands themselves are in `commands/`.
+//!
+//! Read first: [`Command`], which lists all commands. The doc comments of the clap types are the
+//! texts of `--help`, the manual pages and `docs/reference/commands.md`. The global options
+//! `--config` and `--data` are [`Target`].
 
 mod administration;
 mod directory;
@@ -37,8 +41,9 @@ pub(crate) use queue::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection}
 pub(crate) use server::{BanCommand, CertificateCommand, NodeCommand, SessionCommand, Shell};
 pub(crate) use store_name::StoreName;
 
-/// The hidden command of the helper. Completion scripts have it, so it begins like no other one.
-pub(crate) const HELPER_COMMAND: &str = "internal-helper";
+/// The hidden command that runs `commands/owner_process.rs`. Completion scripts list it, so its
+/// name begins like that of no other command.
+pub(crate) const OWNER_PROCESS_COMMAND: &str = "internal-store-owner";
 
 /// Mail server: receives and sends by SMTP, stores, delivers by POP3.
 #[derive(Debug, Parser)]
@@ -158,8 +163,8 @@ pub(crate) enum Command {
         all: Option<PathBuf>,
     },
     /// Work for a command of root as the owner of the store; only cassmail starts this
-    #[command(name = HELPER_COMMAND, hide = true)]
-    Helper,
+    #[command(name = OWNER_PROCESS_COMMAND, hide = true)]
+    OwnerProcess,
     /// Print the version
     Version,
 }

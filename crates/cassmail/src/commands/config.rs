@@ -3,7 +3,7 @@
 use cassmail_config::{DEFAULT, ShownSettings, show};
 
 use super::config_files::{check_files, is_installed};
-use super::helper::{Helper, Job};
+use super::owner_process::{Job, OwnerProcess};
 use crate::cli::ConfigCommand;
 use crate::exit::Outcome;
 use crate::print;
@@ -44,7 +44,7 @@ fn check(target: &Target) -> Outcome<Vec<String>> {
     let user = StoreOwner::to_become(folder)
         .or_else(|| StoreOwner::service_user().filter(|_| is_before_first_start));
     advice.extend(match user {
-        Some(user) => Helper::start(&user, &source, Job::CheckConfiguration)?.reply()?,
+        Some(user) => OwnerProcess::start(&user, &source, Job::CheckConfiguration)?.reply()?,
         None => check_files(&loaded)?,
     });
     Ok(advice)

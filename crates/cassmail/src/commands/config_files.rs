@@ -13,7 +13,8 @@ use crate::store_owner;
 use crate::wiring::outbound::{self, Passwords};
 use crate::wiring::{self, cluster, salt};
 
-/// Checks the files in a helper, with the configuration itself, which root has read for it.
+/// Checks the files in the owner process, and that its user can read the configuration file itself:
+/// `loaded` comes from the text that root has read.
 pub(crate) fn check_as_service(target: &Target, loaded: &Loaded) -> Outcome<Vec<String>> {
     let mut advice = check_files(loaded)?;
     if let Some(file) = &target.config
@@ -24,7 +25,7 @@ pub(crate) fn check_as_service(target: &Target, loaded: &Loaded) -> Outcome<Vec<
             let error = anyhow::anyhow!("failed to read the configuration {text}");
             return Err(Failure::configuration(error));
         }
-        // It may be a draft, which gets its place and its permissions after the check.
+        // The file may be a draft, which gets its place and its permissions after the check.
         let user = store_owner::own_name();
         advice.push(format!("user {user} cannot read {text}"));
     }

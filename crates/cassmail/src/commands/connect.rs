@@ -1,5 +1,6 @@
-//! Connects a command to the service or store that it means: over the socket of the running
-//! service, else by opening the store in this process, or for root in a helper.
+//! Connects a command to the admin API: over the socket of the running server, else by opening the
+//! store in this process (`local_store.rs`) or, for root, in a process of the store's owner
+//! (`owner_process.rs`).
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,15 +14,15 @@ use tokio::runtime::Runtime;
 use tokio::sync::OnceCell;
 use tokio::time::sleep;
 
-use super::helper::{self, Helper, is_in_use};
 use super::local_store::{LocalStore, MissingFolder};
+use super::owner_process::{self, OwnerProcess, is_in_use};
 use crate::exit::Outcome;
 use crate::print;
 use crate::settings::{self, Source, Target};
 use crate::store_owner::StoreOwner;
 
-/// Calls `work` with a client of the selected service or store. The store has to exist: a new one
-/// in place of the right one would look healthy, and be empty.
+/// Calls `work` with a client of the selected server or store. The store has to exist: a new one in
+/// place of the right one would look healthy, and be empty.
 pub(crate) fn with_client(
     runtime: &Runtime,
     target: &Target,
@@ -78,17 +79,19 @@ fn with_client_of(
     })
 }
 
-/// If a store is in use but its service does not answer, the service is starting or stopping. The
-/// store is then tried up to 250 times, every 100 ms: 25 seconds in all, a little longer than an
-/// orderly shutdown takes after the socket is closed.
-const TRIES: usize = 250;
-const PAUSE: Duration = Duration::from_millis(100);
+/// Maximum number of attempts to reach the server or to open its store. If a store is in use but
+/// its server does not answer, the server is starting or stopping. With [`RETRY_DELAY`] this is 25
+/// seconds in all, a little longer than an orderly shutdown takes after the socket is closed.
+const MAX_CONNECT_ATTEMPTS: usize = 250;
 
-/// After this number of tries the command prints why it waits. A service that is starting has
+/// Time between two attempts to reach the server or to open its store.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Number of attempts after which the command prints why it waits. A server that is starting has
 /// locked its store by then.
-const SILENT_TRIES: usize = 20;
+const MAX_SILENT_ATTEMPTS: usize = 20;
 
-/// The service or the store that is meant.
+/// The connection of a command to the selected server or store.
 struct StoreConnection {
     settings: Settings,
     missing_folder: MissingFolder,
@@ -100,11 +103,11 @@ struct StoreConnection {
 /// Where the store is open.
 enum Opened {
     Here(Box<LocalStore>),
-    /// With the socket of the helper, which is taken when the store is closed.
-    InHelper(PathBuf, Mutex<Option<Helper>>),
+    /// In the owner process, which serves this socket. Closing the store takes the process out.
+    InOwnerProcess(PathBuf, Mutex<Option<OwnerProcess>>),
 }
 
-/// Finds the store again if the service ended between two calls.
+/// Finds the store again if the server ended between two calls.
 struct StoreSuccessor(Arc<StoreConnection>);
 
 impl Successor for StoreSuccessor {
@@ -114,14 +117,14 @@ impl Successor for StoreSuccessor {
 }
 
 impl StoreConnection {
-    /// A client of the running service; if there is none, of the store itself.
+    /// A client of the running server; if there is none, of the store itself.
     async fn client(&self) -> Outcome<Client> {
         let socket = settings::socket(&self.settings);
-        for tries in 0..TRIES {
+        for attempts in 0..MAX_CONNECT_ATTEMPTS {
             if UnixStream::connect(&socket).await.is_ok() {
                 return Ok(Client::Socket(socket));
             }
-            let reason = if self.may_be_starting(tries) {
+            let reason = if self.may_be_starting(attempts) {
                 format!("no server answers on {}", socket.display())
             } else {
                 match self.client_of_store().await {
@@ -129,35 +132,38 @@ impl StoreConnection {
                     client => return client,
                 }
             };
-            if tries == SILENT_TRIES {
+            if attempts == MAX_SILENT_ATTEMPTS {
                 print::remark(format!("waiting: {reason}"));
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
         self.client_of_store().await
     }
 
-    /// Whether the service of another user may answer soon, for example right after the
-    /// installation of a package. Its start would fail if root opened the store first.
-    fn may_be_starting(&self, tries: usize) -> bool {
+    /// Whether the server of another user may answer soon, for example right after the installation
+    /// of a package. Its start would fail if root opened the store first.
+    fn may_be_starting(&self, attempts: usize) -> bool {
         let folder = &self.settings.identity.data_dir;
         !self.opened.initialized()
             && StoreOwner::to_become(folder).is_some()
-            && (tries < SILENT_TRIES || cassmail_store_embedded::is_open(folder))
+            && (attempts < MAX_SILENT_ATTEMPTS || cassmail_store_embedded::is_open(folder))
     }
 
     async fn client_of_store(&self) -> Outcome<Client> {
         Ok(match self.opened.get_or_try_init(|| self.open()).await? {
             Opened::Here(local) => Client::InProcess(local.router.clone()),
-            Opened::InHelper(socket, _) => Client::Socket(socket.clone()),
+            Opened::InOwnerProcess(socket, _) => Client::Socket(socket.clone()),
         })
     }
 
     async fn open(&self) -> Outcome<Opened> {
         if let Some(owner) = StoreOwner::to_become(&self.settings.identity.data_dir) {
-            // It blocks, but the command has nothing else to do.
-            let helper = helper::open_store(&owner, &self.source, self.missing_folder)?;
-            return Ok(Opened::InHelper(helper.socket(), Mutex::new(Some(helper))));
+            // This call blocks, but the command has nothing else to do.
+            let process = owner_process::open_store(&owner, &self.source, self.missing_folder)?;
+            return Ok(Opened::InOwnerProcess(
+                process.socket(),
+                Mutex::new(Some(process)),
+            ));
         }
         let local = LocalStore::open(&self.settings, self.missing_folder).await?;
         local.remark.iter().for_each(print::remark);
@@ -169,9 +175,9 @@ impl StoreConnection {
         match self.opened.get() {
             None => Ok(()),
             Some(Opened::Here(local)) => local.close().await,
-            Some(Opened::InHelper(_, helper)) => {
-                let helper = helper.lock().take();
-                helper.map_or(Ok(()), Helper::close)
+            Some(Opened::InOwnerProcess(_, process)) => {
+                let process = process.lock().take();
+                process.map_or(Ok(()), OwnerProcess::close)
             }
         }
     }

@@ -1,4 +1,7 @@
-//! The commands that are not `serve`.
+//! All commands except `serve`. Their arguments and help texts are in `cli/`.
+//!
+//! Most commands are clients of the admin API. Read first: `connect.rs`, which finds the running
+//! server or opens the store; `api.rs`, which makes the calls; and `relay.rs` as a short example.
 
 mod account_export;
 pub(crate) mod administrators;
@@ -13,11 +16,11 @@ pub(crate) mod copy;
 pub(crate) mod directory;
 pub(crate) mod dns;
 pub(crate) mod help;
-pub(crate) mod helper;
 mod import;
 mod local_store;
 pub(crate) mod mailbox;
 pub(crate) mod message;
+pub(crate) mod owner_process;
 mod password;
 pub(crate) mod queue;
 pub(crate) mod quota;

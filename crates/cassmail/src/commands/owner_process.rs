@@ -1,12 +1,12 @@
-//! The helper: a process that root starts as the owner of a store, to open the store or to check
-//! the configuration with the permissions of that user.
+//! The owner process: root starts it as the owner of a store, to open the store or to check the
+//! configuration with the permissions of that user.
 //!
-//! The command itself stays root, and talks to the helper as to a running service. So it reads and
-//! writes the files that its user names in the same way, whether the service runs or not.
+//! The command itself stays root, and talks to the owner process as to a running server. So it
+//! reads and writes the files that its user names in the same way, whether the server runs or not.
 //!
-//! The standard input of the helper is a socket for lines of JSON: one [`Request`], and a [`Reply`]
-//! for each step. The helper closes the store when that socket ends, also if the command is killed.
-//! Its standard output is the listening socket for the admin API.
+//! The standard input of the owner process is a socket for lines of JSON: one [`Request`], and a
+//! [`Reply`] for each step. The process closes the store when that socket ends, also if the command
+//! is killed. Its standard output is the listening socket for the admin API.
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::Shutdown;
@@ -26,13 +26,13 @@ use tokio::sync::watch;
 
 use super::config_files;
 use super::local_store::{LocalStore, MissingFolder};
-use crate::cli::HELPER_COMMAND;
+use crate::cli::OWNER_PROCESS_COMMAND;
 use crate::exit::{Failure, Outcome};
 use crate::print;
 use crate::settings::{Source, Target};
 use crate::store_owner::StoreOwner;
 
-/// What the helper does.
+/// The job of an owner process.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) enum Job {
     CheckConfiguration,
@@ -47,20 +47,20 @@ struct Request {
 }
 
 /// Lines for the user, or why a step failed.
-type Reply = Result<Vec<String>, HelperError>;
+type Reply = Result<Vec<String>, OwnerProcessError>;
 
-/// A failure in the helper.
+/// A failure in the owner process.
 #[derive(Debug, Serialize, Deserialize, thiserror::Error)]
 #[error("{text}")]
-pub(crate) struct HelperError {
+pub(crate) struct OwnerProcessError {
     code: u8,
     text: String,
-    /// Whether another process has the store open.
+    /// Whether the reason is that another process has the store open.
     is_in_use: bool,
 }
 
-/// A running helper, as its command sees it.
-pub(crate) struct Helper {
+/// A running owner process, as the command that started it sees it.
+pub(crate) struct OwnerProcess {
     child: Child,
     control: BufReader<UnixStream>,
     /// Contains the socket of the admin API; only root can enter it.
@@ -68,11 +68,11 @@ pub(crate) struct Helper {
     user: String,
 }
 
-impl Helper {
-    /// Starts a helper for a job.
+impl OwnerProcess {
+    /// Starts an owner process for a job.
     pub(crate) fn start(owner: &StoreOwner, source: &Source, job: Job) -> Outcome<Self> {
         let mut command = owner.command()?;
-        command.arg(HELPER_COMMAND);
+        command.arg(OWNER_PROCESS_COMMAND);
         let Target { config, data } = &source.target;
         for (option, path) in [("--config", config), ("--data", data)] {
             if let Some(path) = path {
@@ -83,15 +83,15 @@ impl Helper {
         let folder = tempfile::Builder::new().permissions(private).tempdir();
         let folder = folder.map_err(broken)?;
         let listener = UnixListener::bind(folder.path().join(SOCKET)).map_err(broken)?;
-        let (control, of_helper) = UnixStream::pair().map_err(broken)?;
-        command.stdin(OwnedFd::from(of_helper));
+        let (control, child_end) = UnixStream::pair().map_err(broken)?;
+        command.stdin(OwnedFd::from(child_end));
         command.stdout(OwnedFd::from(listener));
         let child = command.stderr(Stdio::piped()).spawn();
-        // It has the other ends, which have to close when the helper ends.
+        // `command` holds the child's ends of the sockets, which have to close when the child ends.
         drop(command);
         let child = child.map_err(|error| owner.not_started(&error))?;
         let configuration = source.text.clone();
-        // If the helper has ended, the missing reply says why.
+        // If the owner process has ended, the missing reply says why.
         let _ = send(&control, &Request { job, configuration });
         Ok(Self {
             child,
@@ -101,7 +101,7 @@ impl Helper {
         })
     }
 
-    /// Where the helper serves the admin API.
+    /// The socket on which the process serves the admin API.
     pub(crate) fn socket(&self) -> PathBuf {
         self.folder.path().join(SOCKET)
     }
@@ -120,13 +120,13 @@ impl Helper {
         }
     }
 
-    /// Lets the helper close the store, and waits for that.
+    /// Lets the owner process close the store, and waits for that.
     pub(crate) fn close(mut self) -> Outcome {
         let _ = self.control.get_ref().shutdown(Shutdown::Write);
         self.reply().map(drop)
     }
 
-    /// The failure of a helper that has ended without a reply.
+    /// The failure for a process that has ended without a reply.
     fn ended(&mut self) -> Failure {
         let _ = self.control.get_ref().shutdown(Shutdown::Write);
         let mut said = String::new();
@@ -143,7 +143,7 @@ impl Helper {
     }
 }
 
-impl Drop for Helper {
+impl Drop for OwnerProcess {
     fn drop(&mut self) {
         let _ = self.control.get_ref().shutdown(Shutdown::Write);
         drop(self.child.stderr.take());
@@ -153,7 +153,7 @@ impl Drop for Helper {
 
 const SOCKET: &str = "admin.sock";
 
-/// Runs the helper.
+/// The main function of the owner process.
 pub(crate) fn run(runtime: &Runtime, target: Target) -> Outcome {
     // Leaves the terminal of root. Ctrl-C then ends the command, and the store is closed in order.
     let _ = rustix::process::setsid();
@@ -178,7 +178,7 @@ pub(crate) fn run(runtime: &Runtime, target: Target) -> Outcome {
     send_reply(&control, done).map_err(broken)
 }
 
-/// Opens the store, says so, and serves it until the command ends.
+/// Opens the store, sends the first reply, and serves the admin API until the command ends.
 async fn serve(settings: &Settings, missing: MissingFolder, control: &UnixStream) -> Outcome {
     let listener = io::stdout().as_fd().try_clone_to_owned().map_err(broken)?;
     let listener = UnixListener::from(listener);
@@ -193,7 +193,7 @@ async fn serve(settings: &Settings, missing: MissingFolder, control: &UnixStream
         )));
     }
     let local = LocalStore::open(settings, missing).await?;
-    // If the command has ended, the end of the socket follows.
+    // An error means that the command has ended; the task below notices that.
     let _ = send_reply(control, Ok(local.remark.iter().cloned().collect()));
     let (stop, stopped) = watch::channel(false);
     tokio::task::spawn_blocking(move || {
@@ -204,19 +204,19 @@ async fn serve(settings: &Settings, missing: MissingFolder, control: &UnixStream
     local.close().await
 }
 
-/// Starts a helper that serves a store, and waits until it is open.
+/// Starts an owner process that serves a store, and waits until it is open.
 pub(crate) fn open_store(
     owner: &StoreOwner,
     source: &Source,
     missing: MissingFolder,
-) -> Outcome<Helper> {
-    let mut helper = Helper::start(owner, source, Job::ServeStore(missing))?;
-    helper.reply()?.iter().for_each(print::remark);
-    Ok(helper)
+) -> Outcome<OwnerProcess> {
+    let mut process = OwnerProcess::start(owner, source, Job::ServeStore(missing))?;
+    process.reply()?.iter().for_each(print::remark);
+    Ok(process)
 }
 
 fn send_reply(control: &UnixStream, done: Outcome<Vec<String>>) -> io::Result<()> {
-    let reply: Reply = done.map_err(|failure| HelperError {
+    let reply: Reply = done.map_err(|failure| OwnerProcessError {
         code: failure.number(),
         text: failure.reason(),
         is_in_use: is_in_use(&failure),
@@ -234,12 +234,12 @@ fn broken(error: io::Error) -> Failure {
     Failure::unavailable(anyhow::Error::new(error).context(text))
 }
 
-/// Whether another process has the store open.
+/// Whether the reason is that another process has the store open.
 pub(crate) fn is_in_use(failure: &Failure) -> bool {
     matches!(failure.cause(), Some(OpenError::InUse { .. }))
         || matches!(
             failure.cause(),
-            Some(HelperError {
+            Some(OwnerProcessError {
                 is_in_use: true,
                 ..
             })
