@@ -11,7 +11,8 @@ use crate::old_names::OLD_NAMES;
 
 const PREFIX: &str = "CASSMAIL_";
 
-/// The setting of a variable; none if it does not begin with `CASSMAIL_`, or is of Kubernetes.
+/// The layer with the setting of one variable; none if the variable does not begin with
+/// `CASSMAIL_`, or was set by Kubernetes.
 pub(crate) fn layer(
     variable: &str,
     value: &str,

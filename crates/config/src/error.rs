@@ -40,7 +40,7 @@ impl fmt::Display for Problems {
 impl std::error::Error for Problems {}
 
 /// Names of settings in other servers, and the names here.
-const ELSEWHERE: [(&str, &str); 4] = [
+const NAMES_IN_OTHER_SERVERS: [(&str, &str); 4] = [
     ("bind", "addresses"),
     ("ip", "addresses"),
     ("listen", "addresses"),
@@ -51,7 +51,9 @@ const ELSEWHERE: [(&str, &str); 4] = [
 /// one that begins with the same letters, then a similar one, then one from another table.
 pub(crate) fn closest<'a>(unknown: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let known: Vec<_> = known.collect();
-    let meant = ELSEWHERE.iter().find(|(name, _)| *name == unknown);
+    let meant = NAMES_IN_OTHER_SERVERS
+        .iter()
+        .find(|(name, _)| *name == unknown);
     let meant = meant.map_or(unknown, |(_, ours)| ours);
     let mut longer = known.iter().filter(|name| name.starts_with(meant));
     if let (Some(name), None) = (longer.next(), longer.next()) {

@@ -88,7 +88,7 @@ impl Layer {
         place: &impl Fn(usize) -> Origin,
     ) {
         match value {
-            DeValue::Table(inner) if !OWN_KEYS.contains(&old_names::present_name(path)) => {
+            DeValue::Table(inner) if !FREE_KEY_TABLES.contains(&old_names::present_name(path)) => {
                 self.flatten(inner, &format!("{path}."), place);
                 self.tables.insert(path.to_owned(), origin);
             }
@@ -115,7 +115,7 @@ impl Layer {
 }
 
 /// The settings whose value is a table with keys that the user chooses.
-const OWN_KEYS: [&str; 2] = ["store.cassandra.replication", "tls.additional_certificates"];
+const FREE_KEY_TABLES: [&str; 2] = ["store.cassandra.replication", "tls.additional_certificates"];
 
 fn is_of_tables(items: &[Spanned<DeValue<'_>>]) -> bool {
     let is_table = |item: &Spanned<DeValue<'_>>| matches!(item.get_ref(), DeValue::Table(_));
@@ -133,7 +133,7 @@ fn entry(item: &Spanned<DeValue<'_>>, place: &impl Fn(usize) -> Origin) -> ListE
     }
 }
 
-/// Reads TOML into dotted keys. `place` tells the origin of an octet in the text.
+/// Reads TOML into dotted keys. `place` gives the origin for a byte offset in the text.
 pub(crate) fn parse(text: &str, place: &impl Fn(usize) -> Origin) -> Result<Layer, Problems> {
     let table = DeTable::parse(text).map_err(|error| {
         let offset = error.span().map_or(0, |span| span.start);

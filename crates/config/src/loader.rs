@@ -102,7 +102,7 @@ pub fn load_only(
 
 /// Empties the lines that are not valid TOML, up to the first that contains `word`.
 fn without_invalid_lines(text: &str, word: &str) -> String {
-    /// Each one costs a pass over the text.
+    /// Maximum number of invalid lines that are skipped: each costs a pass over the text.
     const MAX_INVALID_LINES: usize = 20;
     let mut lines: Vec<&str> = text.split('\n').collect();
     for _ in 0..MAX_INVALID_LINES {

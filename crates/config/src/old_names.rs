@@ -1,5 +1,5 @@
-//! Settings that earlier versions called otherwise. The old names go on working, but only
-//! `docs/reference/old-names.md` shows them.
+//! The old names of renamed settings. They continue to work, but only `docs/reference/old-names.md`
+//! shows them.
 
 /// The old name of each renamed setting, and its present one.
 pub const OLD_NAMES: [(&str, &str); 2] = [

@@ -25,8 +25,8 @@ pub fn check(loaded: &Loaded) -> Result<Vec<Advice>, Problems> {
         the_socket_has_a_path_that_fits(settings),
         key_and_certificate_come_together(settings),
         additional_certificates_need_a_first(settings),
-        networks_are_networks("limits.exempt", &settings.limits.exempt),
-        networks_are_networks(
+        networks_are_valid("limits.exempt", &settings.limits.exempt),
+        networks_are_valid(
             "outbound.allowed_networks",
             &settings.outbound.allowed_networks,
         ),
@@ -36,12 +36,12 @@ pub fn check(loaded: &Loaded) -> Result<Vec<Advice>, Problems> {
         hashes_have_the_memory_they_need(settings),
         tokens_have_an_issuer_and_an_audience(settings),
         tokens_name_an_account(settings),
-        a_scope_is_one(settings),
+        the_scope_is_valid(settings),
         room_is_kept_for_two_segments(settings),
         a_cluster_can_be_found(settings),
         the_own_data_center_is_named(settings),
-        its_login_is_whole(settings),
-        its_certificate_is_whole(settings),
+        cassandra_login_is_complete(settings),
+        cassandra_certificate_is_complete(settings),
         the_api_has_a_certificate(settings),
         the_api_in_clear_stays_on_this_machine(settings),
         level(settings),
@@ -54,7 +54,7 @@ pub fn check(loaded: &Loaded) -> Result<Vec<Advice>, Problems> {
             text,
         })
         .collect();
-    problems.extend(next_servers(loaded));
+    problems.extend(smarthost_problems(loaded));
     problems.extend(listeners(loaded));
     if problems.is_empty() {
         Ok(advice(settings))
@@ -78,16 +78,16 @@ fn data_have_a_folder(settings: &Settings) -> Option<RelationError> {
     nowhere.then(|| fault("data_dir", "expected the path of a folder, got \"\""))
 }
 
-/// Octets of a path in `sun_path` of unix(7), without its final zero.
-const SOCKET_PATH_OCTETS: usize = 107;
+/// Maximum length in bytes of a path in `sun_path` of unix(7), without its final zero.
+const MAX_SOCKET_PATH_LENGTH: usize = 107;
 
 fn the_socket_has_a_path_that_fits(settings: &Settings) -> Option<RelationError> {
     let too_long = |folder: &Path| {
         let octets = folder.join("admin.sock").as_os_str().len();
-        (octets > SOCKET_PATH_OCTETS).then(|| {
+        (octets > MAX_SOCKET_PATH_LENGTH).then(|| {
             format!(
                 "path too long: the socket in this folder would have {octets} bytes, the limit is \
-                 {SOCKET_PATH_OCTETS}; set run_dir to a shorter one, such as \"/run/cassmail\""
+                 {MAX_SOCKET_PATH_LENGTH}; set run_dir to a shorter one, such as \"/run/cassmail\""
             )
         })
     };
@@ -119,7 +119,7 @@ fn additional_certificates_need_a_first(settings: &Settings) -> Option<RelationE
     })
 }
 
-fn networks_are_networks(key: &'static str, networks: &[String]) -> Option<RelationError> {
+fn networks_are_valid(key: &'static str, networks: &[String]) -> Option<RelationError> {
     let wrong = networks.iter().find(|text| !is_network(text))?;
     let text = format!("expected networks, such as \"10.0.0.0/8\" or \"::1\", got {wrong:?}");
     Some(fault(key, text))
@@ -135,7 +135,7 @@ fn one_source_address_for_each_family(settings: &Settings) -> Option<RelationErr
 }
 
 /// Errors in the servers for outgoing mail.
-fn next_servers(loaded: &Loaded) -> Vec<Problem> {
+fn smarthost_problems(loaded: &Loaded) -> Vec<Problem> {
     let smarthost = server_faults("outbound.smarthost", &loaded.settings.smarthost);
     let smarthost = smarthost.map(|RelationError { key, text }| {
         let key = format!("outbound.smarthost.{key}");
@@ -249,12 +249,14 @@ fn mail_stays_for_the_shortest_time(settings: &Settings) -> Option<RelationError
 
 fn is_network(text: &str) -> bool {
     let (address, prefix) = text.split_once('/').unwrap_or((text, "0"));
-    let longest = match address.parse() {
+    let max_prefix = match address.parse() {
         Ok(IpAddr::V4(_)) => 32,
         Ok(IpAddr::V6(_)) => 128,
         Err(_) => return false,
     };
-    prefix.parse::<u8>().is_ok_and(|prefix| prefix <= longest)
+    prefix
+        .parse::<u8>()
+        .is_ok_and(|prefix| prefix <= max_prefix)
 }
 
 /// RFC 9106 3.1: at least eight blocks of 1 KiB for each lane.
@@ -296,7 +298,7 @@ fn tokens_name_an_account(settings: &Settings) -> Option<RelationError> {
 }
 
 /// RFC 6749 3.3.
-fn a_scope_is_one(settings: &Settings) -> Option<RelationError> {
+fn the_scope_is_valid(settings: &Settings) -> Option<RelationError> {
     let scope = &settings.oauth.scope;
     let fits = |c: char| matches!(c, ' ' | '!' | '#'..='[' | ']'..='~');
     (!scope.chars().all(fits)).then(|| {
@@ -344,7 +346,7 @@ fn the_own_data_center_is_named(settings: &Settings) -> Option<RelationError> {
     })
 }
 
-fn its_login_is_whole(settings: &Settings) -> Option<RelationError> {
+fn cassandra_login_is_complete(settings: &Settings) -> Option<RelationError> {
     let cassandra = &settings.cassandra;
     match (&cassandra.user, &cassandra.password_file) {
         (Some(_), None) => Some(fault(
@@ -359,7 +361,7 @@ fn its_login_is_whole(settings: &Settings) -> Option<RelationError> {
     }
 }
 
-fn its_certificate_is_whole(settings: &Settings) -> Option<RelationError> {
+fn cassandra_certificate_is_complete(settings: &Settings) -> Option<RelationError> {
     let cassandra = &settings.cassandra;
     match (&cassandra.certificate, &cassandra.key) {
         (Some(_), None) => Some(fault(
@@ -415,14 +417,14 @@ fn listeners(loaded: &Loaded) -> Vec<Problem> {
     let mut others: Vec<&Listener> = Vec::new();
     for (index, listener) in loaded.settings.listeners.iter().enumerate() {
         let faults = [
-            its_name_is_its_own(listener, &others),
-            its_addresses_are_its_own(listener, &others),
+            name_is_unique(listener, &others),
+            addresses_are_unique(listener, &others),
             bare_newlines_are_for_smtp(listener),
             somebody_can_log_in(listener, &loaded.settings),
             lmtp_stays_on_this_machine(listener),
             sockets_are_for_lmtp(listener),
-            its_socket_is_its_own(listener, &others),
-            its_proxies_are_networks(listener),
+            socket_is_unique(listener, &others),
+            proxies_are_networks(listener),
         ];
         let faults = faults.into_iter().flatten();
         problems.extend(faults.map(|fault| problem_in(loaded, &LISTENERS, index, fault)));
@@ -431,14 +433,14 @@ fn listeners(loaded: &Loaded) -> Vec<Problem> {
     problems
 }
 
-fn its_name_is_its_own(listener: &Listener, others: &[&Listener]) -> Option<RelationError> {
+fn name_is_unique(listener: &Listener, others: &[&Listener]) -> Option<RelationError> {
     let name = &listener.name;
     let is_taken = others.iter().any(|other| other.name == *name);
     (is_taken || name.is_empty())
         .then(|| fault("name", format!("expected a unique name, got {name:?}")))
 }
 
-fn its_addresses_are_its_own(listener: &Listener, others: &[&Listener]) -> Option<RelationError> {
+fn addresses_are_unique(listener: &Listener, others: &[&Listener]) -> Option<RelationError> {
     // Port 0 means a free port for each.
     let mut fixed = listener
         .addresses
@@ -467,7 +469,7 @@ fn somebody_can_log_in(listener: &Listener, settings: &Settings) -> Option<Relat
 }
 
 fn bare_newlines_are_for_smtp(listener: &Listener) -> Option<RelationError> {
-    (listener.bare_newline.is_some() && gives_mail_out(listener)).then(|| {
+    (listener.bare_newline.is_some() && is_pop3(listener)).then(|| {
         let text = "expected \"\", since POP3 listeners receive no mail";
         fault("bare_newline", text)
     })
@@ -500,16 +502,16 @@ fn sockets_are_for_lmtp(listener: &Listener) -> Option<RelationError> {
         return Some(fault("socket", text));
     }
     let octets = path.as_os_str().len();
-    (!path.is_absolute() || octets > SOCKET_PATH_OCTETS).then(|| {
+    (!path.is_absolute() || octets > MAX_SOCKET_PATH_LENGTH).then(|| {
         let text = format!(
-            "expected an absolute path of at most {SOCKET_PATH_OCTETS} bytes, got \"{}\"",
+            "expected an absolute path of at most {MAX_SOCKET_PATH_LENGTH} bytes, got \"{}\"",
             path.display()
         );
         fault("socket", text)
     })
 }
 
-fn its_socket_is_its_own(listener: &Listener, others: &[&Listener]) -> Option<RelationError> {
+fn socket_is_unique(listener: &Listener, others: &[&Listener]) -> Option<RelationError> {
     let path = listener.socket.as_ref()?;
     let other = others
         .iter()
@@ -522,14 +524,14 @@ fn its_socket_is_its_own(listener: &Listener, others: &[&Listener]) -> Option<Re
     Some(fault("socket", text))
 }
 
-fn its_proxies_are_networks(listener: &Listener) -> Option<RelationError> {
+fn proxies_are_networks(listener: &Listener) -> Option<RelationError> {
     let mut proxies = listener.proxy_protocol_from.iter();
     let wrong = proxies.find(|text| !is_network(text))?;
     let text = format!("expected networks, such as \"10.0.0.5\" or \"fd00::/8\", got {wrong:?}");
     Some(fault("proxy_protocol_from", text))
 }
 
-fn gives_mail_out(listener: &Listener) -> bool {
+fn is_pop3(listener: &Listener) -> bool {
     matches!(listener.role, Role::Pop3 | Role::Pop3s)
 }
 

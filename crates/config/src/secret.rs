@@ -26,10 +26,10 @@ impl fmt::Debug for Secret {
 /// Why a secret file is refused.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
-    /// Every user of this machine may read it.
+    /// Every user of this machine may read the file.
     #[error("{0} is readable by all users of this machine; fix it with: chmod o= {0}")]
     ReadableByAll(PathBuf),
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("failed to read {path}")]
     Read {
         /// The file.

@@ -76,13 +76,13 @@ choice! {
         Mx = "mx",
         /// Receives mail from users who log in after STARTTLS.
         Submission = "submission",
-        /// Receives mail from users who log in, with TLS from the first octet.
+        /// Receives mail from users who log in, with TLS from the first byte.
         Submissions = "submissions",
         /// Receives mail from another server, with a reply for each recipient.
         Lmtp = "lmtp",
         /// Serves mailboxes, with STLS.
         Pop3 = "pop3",
-        /// Serves mailboxes, with TLS from the first octet.
+        /// Serves mailboxes, with TLS from the first byte.
         Pop3s = "pop3s",
     }
 }
@@ -100,11 +100,11 @@ choice! {
 choice! {
     /// Whether mail is sent to other servers.
     OutboundMode, "\"on\", \"off\" or \"hold\"" {
-        /// It is.
+        /// Mail is sent.
         On = "on",
-        /// Their recipients are refused.
+        /// Recipients at other servers are refused.
         Off = "off",
-        /// It is accepted, but not sent.
+        /// Mail is accepted, but not sent.
         Hold = "hold",
     }
 }
@@ -112,9 +112,9 @@ choice! {
 choice! {
     /// Whether the smarthost must use TLS.
     SmarthostTls, "\"required\", \"implicit\" or \"off\"" {
-        /// It must, with a certificate for its name.
+        /// TLS is required, with a certificate for the name of the smarthost.
         Required = "required",
-        /// It must, from the first byte at every port.
+        /// TLS is required from the first byte, at every port.
         Implicit = "implicit",
         /// There is no TLS.
         Off = "off",
@@ -124,9 +124,9 @@ choice! {
 choice! {
     /// Whether domains can require TLS by records in the DNS.
     Dane, "\"auto\" or \"off\"" {
-        /// They can, if the name server validates signatures.
+        /// DANE is used if the name server validates DNSSEC.
         Auto = "auto",
-        /// They cannot.
+        /// DANE is not used.
         Off = "off",
     }
 }
@@ -134,9 +134,9 @@ choice! {
 choice! {
     /// Whether upper and lower case differ in local parts.
     LocalPartCase, "\"insensitive\" or \"sensitive\"" {
-        /// They are the same.
+        /// Upper and lower case are equal.
         Insensitive = "insensitive",
-        /// They differ.
+        /// Upper and lower case differ.
         Sensitive = "sensitive",
     }
 }
@@ -176,11 +176,11 @@ choice! {
 choice! {
     /// Whether retention removes old mail.
     RetentionMode, "\"off\", \"observe\" or \"remove\"" {
-        /// No.
+        /// Retention is off.
         Off = "off",
-        /// It only logs which mail is due.
+        /// Retention only logs which mail is due.
         Observe = "observe",
-        /// It removes mail that is due.
+        /// Retention removes mail that is due.
         Remove = "remove",
     }
 }
@@ -324,9 +324,9 @@ pub struct Listener {
     pub beyond_loopback: bool,
     /// Networks whose connections begin with a PROXY header.
     pub proxy_protocol_from: Vec<String>,
-    /// Open connections, at most.
+    /// Maximum number of open connections.
     pub max_connections: u32,
-    /// New connections per minute, at most.
+    /// Maximum number of new connections per minute.
     pub max_connections_per_minute: u32,
     /// What happens to lines without CRLF; none for the default of the role.
     pub bare_newline: Option<BareNewline>,
@@ -425,7 +425,7 @@ table! {
 pub struct Route {
     /// The domains; `.example.net` means all below it.
     pub domains: Vec<String>,
-    /// Their server.
+    /// The smarthost for these domains.
     pub server: Smarthost,
 }
 
@@ -508,7 +508,7 @@ table! {
     Limits at "limits." {
         connections: u32 [1, 1_000_000],
         octets_in_flight: ByteSize [ByteSize::mib(1), ByteSize::gib(1024)],
-        // A slow but honest client may need up to 30 seconds for an octet.
+        // A slow but honest client may need up to 30 seconds for a byte.
         patience_under_load: Interval [Interval::seconds(30), Interval::minutes(60)],
         ipv4_prefix: u32 [8, 32],
         ipv6_prefix: u32 [16, 128],

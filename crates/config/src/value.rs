@@ -112,7 +112,7 @@ impl ByteSize {
         ("TiB", 1 << 40),
     ];
 
-    /// `count` KiB, which are 1024 octets each.
+    /// `count` KiB, which are 1024 bytes each.
     pub const fn kib(count: u64) -> Self {
         Self(count << 10)
     }
@@ -204,7 +204,7 @@ fn quantity(text: &str, units: &[(&str, u64)]) -> Option<u64> {
     number.parse::<u64>().ok()?.checked_mul(*factor)
 }
 
-/// The reverse, for amounts above zero that are a multiple of a unit.
+/// An amount in the largest unit that divides it; none for zero, or if no unit does.
 fn in_largest_unit<'a>(amount: u64, units: &[(&'a str, u64)]) -> Option<(u64, &'a str)> {
     let divides = |(_, factor): &&(&str, u64)| amount > 0 && amount.is_multiple_of(*factor);
     let (unit, factor) = units.iter().rev().find(divides)?;
