@@ -13,16 +13,17 @@ pub(crate) fn prepare(folder: &Path) -> Outcome {
     check_owner(folder)?;
     let mut builder = std::fs::DirBuilder::new();
     if let Err(error) = builder.recursive(true).mode(0o700).create(folder) {
-        return Err(cannot("create", folder, error));
+        return Err(folder_failure("create", folder, error));
     }
     match tempfile::tempfile_in(folder) {
-        // The store handles a full disk: removal has to work on it.
-        Err(error) if is_refusal(&error) => Err(cannot("write to", folder, error)),
+        // Other errors are left to the store: on a full disk, it must still be possible to remove
+        // mail.
+        Err(error) if is_refusal(&error) => Err(folder_failure("write to", folder, error)),
         _ => Ok(()),
     }
 }
 
-/// Whether missing permissions or a read-only file system are the reason.
+/// Whether an error is caused by missing permissions or a read-only file system.
 pub(crate) fn is_refusal(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -30,7 +31,7 @@ pub(crate) fn is_refusal(error: &io::Error) -> bool {
     )
 }
 
-fn cannot(what: &str, folder: &Path, error: io::Error) -> Failure {
+fn folder_failure(what: &str, folder: &Path, error: io::Error) -> Failure {
     let path = folder.display();
     let failed = format!("failed to {what} the folder {path}");
     match error.kind() {

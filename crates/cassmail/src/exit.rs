@@ -15,22 +15,22 @@ Exit codes:
   77  permission denied
   78  wrong configuration";
 
-/// What a command could not do, with the code it ends with.
+/// The error of a command, with its exit code.
 #[derive(Debug)]
 pub(crate) struct Failure {
     code: u8,
     error: anyhow::Error,
 }
 
-/// It was refused, or it failed.
+/// The request was refused, or has failed.
 const FAILED: u8 = 1;
-/// The command line is wrong (clap ends with this itself).
+/// The command line is wrong (clap exits with this code itself).
 pub(crate) const USAGE: u8 = 2;
-/// The store or the service cannot be reached or opened.
+/// The store or the server cannot be reached or opened.
 const UNAVAILABLE: u8 = 69;
-/// The service ended because of an internal error, such as a failed sync.
+/// The server ended because of an internal error, such as a failed sync.
 const SOFTWARE: u8 = 70;
-/// This user is not allowed to do it.
+/// The user lacks a permission.
 const NO_PERMISSION: u8 = 77;
 /// The configuration is wrong.
 const CONFIGURATION: u8 = 78;
@@ -64,7 +64,7 @@ impl Failure {
         }
     }
 
-    /// The store or the service cannot be reached or opened: 69.
+    /// The store or the server cannot be reached or opened: 69.
     pub(crate) fn unavailable(error: impl Into<anyhow::Error>) -> Self {
         Self {
             code: UNAVAILABLE,
@@ -104,7 +104,7 @@ impl Failure {
         }
     }
 
-    /// The same failure, prefixed with its subject (which ends with a colon).
+    /// Prefixes the error with its subject, which ends with a colon.
     pub(crate) fn about(self, what: &str) -> Self {
         Self {
             code: self.code,
@@ -120,12 +120,13 @@ impl Failure {
         self.error.downcast_ref()
     }
 
-    /// A line with all causes; one for each problem of a configuration.
+    /// The text for the terminal, with all causes. Each problem of a configuration has its own
+    /// line.
     pub(crate) fn line(&self) -> String {
         format!("error: {:#}", self.error).replace('\n', "\nerror: ")
     }
 
-    /// The same for a log, where a line is one line.
+    /// The error with all causes on a single line, for a log or for another message.
     pub(crate) fn reason(&self) -> String {
         format!("{:#}", self.error).replace('\n', "; ")
     }
@@ -135,7 +136,7 @@ impl Failure {
         self.code
     }
 
-    /// The code to end with.
+    /// The exit code for `main`.
     pub(crate) fn code(&self) -> ExitCode {
         ExitCode::from(self.code)
     }

@@ -15,12 +15,12 @@ use crate::exit::{Failure, Outcome};
 /// one is named.
 pub(crate) const INSTALLED_CONFIGURATION: &str = "/etc/cassmail/cassmail.toml";
 
-/// Makes the paths of a file absolute. Returns a warning for each one that was found from the
-/// working directory.
+/// Makes the paths from a configuration file absolute. Returns a warning for each one that exists
+/// only below the working directory.
 pub(crate) fn make_absolute(loaded: &mut Loaded, file: &Path) -> Outcome<Vec<String>> {
     let folder = file.parent().unwrap_or(Path::new(""));
     let mut warnings = Vec::new();
-    for key in KEYS {
+    for key in PATH_SETTINGS {
         let place = loaded.place(key);
         if !loaded.is_of_file(key) {
             continue;
@@ -35,8 +35,8 @@ pub(crate) fn make_absolute(loaded: &mut Loaded, file: &Path) -> Outcome<Vec<Str
             );
             return Err(Failure::configuration(anyhow::anyhow!(text)));
         }
-        let found = find(path, folder);
-        if found.is_old {
+        let found = resolve(path, folder);
+        if found.is_in_working_directory {
             let path = found.path.display();
             warnings.push(format!(
                 "{place}: {key} is relative to the folder of this file, but exists only in the \
@@ -47,8 +47,9 @@ pub(crate) fn make_absolute(loaded: &mut Loaded, file: &Path) -> Outcome<Vec<Str
     }
     if loaded.is_of_file("tls.additional_certificates") {
         let pairs = &mut loaded.settings.tls.additional_certificates.0;
-        let whole =
-            |(chain, key): (PathBuf, PathBuf)| (find(&chain, folder).path, find(&key, folder).path);
+        let whole = |(chain, key): (PathBuf, PathBuf)| {
+            (resolve(&chain, folder).path, resolve(&key, folder).path)
+        };
         *pairs = std::mem::take(pairs).into_iter().map(whole).collect();
     }
     if loaded.is_of_file("outbound.route") {
@@ -58,14 +59,15 @@ pub(crate) fn make_absolute(loaded: &mut Loaded, file: &Path) -> Outcome<Vec<Str
             [&mut server.password_file, &mut server.token_file]
         });
         for path in files.filter_map(Option::as_mut) {
-            *path = find(path, folder).path;
+            *path = resolve(path, folder).path;
         }
     }
     Ok(warnings)
 }
 
-/// Refuses to serve if there is a store at both places: a command in another directory may have
-/// created the one below the file, and using that would hide all mail of the other.
+/// Fails if a relative `data_dir` has a store both below the folder of the file and below the
+/// working directory: a command in another directory may have created the first, and using it would
+/// hide all mail of the second.
 pub(crate) fn check_one_store(loaded: &Loaded, file: &Path) -> Outcome {
     const KEY: &str = "data_dir";
     let folder = file.parent().unwrap_or(Path::new(""));
@@ -82,12 +84,14 @@ pub(crate) fn check_one_store(loaded: &Loaded, file: &Path) -> Outcome {
     Err(Failure::configuration(anyhow::anyhow!(text)))
 }
 
-/// Whether a folder has an embedded store, or a complete backup of one: this file is written last.
+/// Whether a folder has an embedded store, or a complete backup of one: the file `FORMAT` is
+/// written last.
 pub(crate) fn is_store(folder: &Path) -> bool {
     folder.join("FORMAT").exists()
 }
 
-const KEYS: [&str; 15] = [
+/// The settings that are a single path.
+const PATH_SETTINGS: [&str; 15] = [
     "data_dir",
     "run_dir",
     "drop_dir",
@@ -130,8 +134,8 @@ fn path_of<'s>(settings: &'s mut Settings, key: &str) -> Option<&'s mut PathBuf>
 #[derive(Debug, PartialEq, Eq)]
 struct ResolvedPath {
     path: PathBuf,
-    /// It exists below the working directory, and not below the folder of the file.
-    is_old: bool,
+    /// Whether the path exists below the working directory, and not below the folder of the file.
+    is_in_working_directory: bool,
 }
 
 /// The absolute path from the folder of the file, and the one from the working directory.
@@ -140,12 +144,12 @@ fn candidates(path: &Path, folder: &Path) -> [PathBuf; 2] {
     [folder.join(path), path.to_owned()].map(whole)
 }
 
-fn find(path: &Path, folder: &Path) -> ResolvedPath {
+fn resolve(path: &Path, folder: &Path) -> ResolvedPath {
     let [new, old] = candidates(path, folder);
-    let is_old = new != old && !new.exists() && old.exists();
+    let is_in_working_directory = new != old && !new.exists() && old.exists();
     ResolvedPath {
-        path: if is_old { old } else { new },
-        is_old,
+        path: if is_in_working_directory { old } else { new },
+        is_in_working_directory,
     }
 }
 
@@ -156,13 +160,13 @@ mod tests {
     #[test]
     fn a_relative_path_begins_at_the_folder_of_its_file() {
         let folder = tempfile::tempdir().unwrap();
-        let found = find(Path::new("data"), folder.path());
+        let found = resolve(Path::new("data"), folder.path());
         let expected = ResolvedPath {
             path: folder.path().join("data"),
-            is_old: false,
+            is_in_working_directory: false,
         };
         assert_eq!(found, expected);
-        let absolute = find(Path::new("/srv/mail"), folder.path());
+        let absolute = resolve(Path::new("/srv/mail"), folder.path());
         assert_eq!(absolute.path, Path::new("/srv/mail"));
     }
 
@@ -180,13 +184,13 @@ mod tests {
     fn existing_paths_from_the_working_directory_are_still_used() {
         let folder = tempfile::tempdir().unwrap();
         // The tests run in the folder of their package.
-        let found = find(Path::new("src"), folder.path());
+        let found = resolve(Path::new("src"), folder.path());
         assert!(
-            found.is_old && found.path.ends_with("crates/cassmail/src"),
+            found.is_in_working_directory && found.path.ends_with("crates/cassmail/src"),
             "{found:?}"
         );
         std::fs::create_dir(folder.path().join("src")).unwrap();
-        assert!(!find(Path::new("src"), folder.path()).is_old);
+        assert!(!resolve(Path::new("src"), folder.path()).is_in_working_directory);
     }
 
     #[test]

@@ -11,7 +11,7 @@ pub(crate) fn data(line: impl Display) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
 
-/// Prints octets as they are.
+/// Prints bytes unchanged, to standard output.
 pub(crate) fn octets(octets: &[u8]) {
     let _ = std::io::stdout().write_all(octets);
 }
@@ -21,7 +21,7 @@ pub(crate) fn remark(line: impl Display) {
     let _ = writeln!(std::io::stderr(), "{line}");
 }
 
-/// Prints a question, and leaves the cursor behind it.
+/// Prints a question, and leaves the cursor after it.
 pub(crate) fn prompt(text: impl Display) {
     let mut terminal = std::io::stderr();
     let _ = write!(terminal, "{text}");

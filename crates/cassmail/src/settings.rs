@@ -1,4 +1,5 @@
-//! Loads settings from the configuration file, the environment and the command line.
+//! Loads settings from the configuration file, the environment and the command line. `wiring/`
+//! turns them into the options of the crates.
 
 use std::path::{Path, PathBuf};
 
@@ -29,7 +30,8 @@ impl Target {
         self.data.iter().map(|_| Override::Data).collect()
     }
 
-    /// The same, with the configuration of the installed service if neither was given.
+    /// Selects the configuration of the installed service, if it exists and neither option was
+    /// given.
     pub(crate) fn or_installed(mut self) -> Self {
         let installed = Path::new(paths::INSTALLED_CONFIGURATION);
         if self.config.is_none() && self.data.is_none() && installed.exists() {
@@ -38,7 +40,8 @@ impl Target {
         self
     }
 
-    /// Clap sees a conflict only where both stand on the same side of the command.
+    /// Refuses `--config` together with `--data`. Clap sees the conflict only if both are on the
+    /// same side of the subcommand.
     pub(crate) fn check(&self) -> Outcome {
         if self.config.is_some() && self.data.is_some() {
             let text = "--config and --data cannot be used together; set data_dir in the file";
@@ -48,7 +51,8 @@ impl Target {
     }
 }
 
-/// The same as [`load`] for `serve`, which must never begin with an empty store.
+/// Loads the settings for `serve`. Besides what [`load`] does, it fails if `data_dir` could mean
+/// two stores: the server must never start with the empty one.
 pub(crate) fn load_to_serve(target: &Target) -> Outcome<Loaded> {
     if let (Some(file), None) = (&target.config, &target.data) {
         paths::check_one_store(&as_written(target)?, file)?;
@@ -65,7 +69,7 @@ pub(crate) fn load(target: &Target) -> Outcome<Loaded> {
 #[derive(Clone)]
 pub(crate) struct Source {
     pub(crate) target: Target,
-    /// None without a file.
+    /// The content of the configuration file; none without `--config`.
     pub(crate) text: Option<String>,
 }
 
@@ -101,8 +105,8 @@ impl Source {
     }
 }
 
-/// Says that a command uses the installed configuration, if the current folder has another store:
-/// the first version used that one.
+/// Warns that the command uses the installed configuration, if the current folder has another
+/// store: the first version of cassmail used that store.
 pub(crate) fn mention_store_here(target: &Target) {
     let unnamed = Target {
         config: None,
@@ -149,9 +153,9 @@ fn as_written(target: &Target) -> Outcome<Loaded> {
 /// A setting that an option of the command line replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Override {
-    /// The data folder.
+    /// `data_dir`, by `--data`.
     Data,
-    /// The level of the log.
+    /// `log.level`, by `--log`.
     Log,
 }
 
@@ -161,7 +165,7 @@ pub(crate) fn check(loaded: &Loaded, overrides: &[Override]) -> Outcome<Vec<Stri
         problems
             .0
             .iter_mut()
-            .for_each(|problem| blame(problem, overrides));
+            .for_each(|problem| name_option(problem, overrides));
         if problems
             .0
             .iter()
@@ -174,8 +178,8 @@ pub(crate) fn check(loaded: &Loaded, overrides: &[Override]) -> Outcome<Vec<Stri
     })
 }
 
-/// Names the option if the value came from one.
-fn blame(problem: &mut Problem, overrides: &[Override]) {
+/// Makes a problem name the command-line option instead of the setting, if the value came from it.
+fn name_option(problem: &mut Problem, overrides: &[Override]) {
     let place = match problem.key.as_str() {
         "log.level" if overrides.contains(&Override::Log) => "--log",
         "data_dir" if overrides.contains(&Override::Data) => {

@@ -1,7 +1,7 @@
 //! The user to whom a store belongs, and how root runs this program as that user.
 //!
 //! Root must not open the store of the service itself: the service could not use the files that
-//! this creates.
+//! root creates.
 
 use std::fs::Metadata;
 use std::io;
@@ -17,7 +17,7 @@ use crate::exit::{Failure, Outcome};
 /// The user of the service, as the package creates it and the unit names it.
 pub(crate) const SERVICE_USER: &str = "cassmail";
 
-/// A user other than root.
+/// The user to whom a data folder belongs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct StoreOwner {
     id: u32,
@@ -28,7 +28,8 @@ pub(crate) struct StoreOwner {
 
 impl StoreOwner {
     /// The user that root has to become for this data folder. None if this process is not root, or
-    /// the folder is its own. A new folder in one of the service's user is for that user.
+    /// if the folder belongs to root. A missing folder is for the user of the service if that user
+    /// owns the nearest folder above it.
     pub(crate) fn to_become(folder: &Path) -> Option<Self> {
         if !rustix::process::geteuid().is_root() {
             return None;
@@ -62,13 +63,13 @@ impl StoreOwner {
         self.name.as_deref() == Some(SERVICE_USER)
     }
 
-    /// The name, else the number as sudo takes it.
+    /// The name of the user, or the user ID in the form that sudo accepts.
     pub(crate) fn name(&self) -> String {
         self.name.clone().unwrap_or_else(|| as_number(self.id))
     }
 
-    /// This program as this user, with all groups that systemd would give it, such as `ssl-cert`.
-    /// The standard library cannot set those, so setpriv of util-linux does it.
+    /// A command that runs cassmail as this user, with all groups that systemd would give it, such
+    /// as `ssl-cert`. The standard library cannot set groups, so setpriv of util-linux does.
     pub(crate) fn command(&self) -> Outcome<Command> {
         let program = std::env::current_exe().context("failed to find this program");
         let mut command = Command::new("setpriv");
@@ -93,7 +94,7 @@ impl StoreOwner {
 }
 
 /// Starts the whole command again as the owner of the data folder, if root has to become that user.
-/// It is for commands that work on the files of a store, not through the admin API.
+/// Only for commands that work on the files of a store, not through the admin API.
 pub(crate) fn become_owner(folder: &Path) -> Outcome {
     let Some(owner) = StoreOwner::to_become(folder) else {
         return Ok(());
@@ -102,7 +103,7 @@ pub(crate) fn become_owner(folder: &Path) -> Outcome {
     Err(owner.not_started(&error))
 }
 
-/// The name of the user of this process, else its number as sudo takes it.
+/// The name of the user of this process, or the user ID in the form that sudo accepts.
 pub(crate) fn own_name() -> String {
     let id = rustix::process::geteuid().as_raw();
     find_user(|user| user.id == id).map_or_else(|| as_number(id), |user| user.name())

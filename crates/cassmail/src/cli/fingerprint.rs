@@ -1,4 +1,4 @@
-//! The fingerprint of a certificate, as administrators copy it.
+//! The argument of `--fingerprint`: a certificate's fingerprint, as administrators copy it.
 
 use std::str::FromStr;
 
@@ -9,7 +9,8 @@ pub(crate) struct Fingerprint(pub(crate) [u8; 32]);
 impl FromStr for Fingerprint {
     type Err = &'static str;
 
-    /// Reads it with or without colons, as `openssl x509 -fingerprint -sha256` prints it.
+    /// Parses a fingerprint with or without colons, as `openssl x509 -fingerprint -sha256` prints
+    /// it.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const FORM: &str = "expected 64 hexadecimal digits, as printed by: openssl s_client \
              -connect HOST:995 < /dev/null | openssl x509 -noout -fingerprint -sha256";

@@ -1,4 +1,4 @@
-//! The arguments of commands for senders who do not log in.
+//! The arguments of `sendmail` and `relay`, the commands for senders who do not log in.
 
 use std::ffi::OsString;
 

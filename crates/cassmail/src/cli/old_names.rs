@@ -6,7 +6,7 @@ use clap::{Command, CommandFactory as _};
 
 use super::Cli;
 
-/// What a name is the name of, an old name, and the present one.
+/// The kind of a name (such as "setting"), the old name, and the current one.
 type OldName = [String; 3];
 
 /// The old names that the program still accepts.

@@ -1,4 +1,4 @@
-//! The arguments of commands about the mail that waits for other servers.
+//! The arguments of `queue`, the command for the mail that waits for other servers.
 
 use clap::{Args, Subcommand};
 

@@ -1,4 +1,4 @@
-//! The arguments of commands about the running service.
+//! The arguments of commands about the running server.
 
 use clap::{Subcommand, ValueEnum};
 

@@ -12,7 +12,7 @@ use cassmail_admin::api::ListRange;
 use cassmail_admin::api::accounts::LIST_PASSWORDS;
 use serde_json::Value;
 
-use super::api::{call, domain_names, some, text};
+use super::api::{call, domain_names, read_pages, text};
 use crate::exit::{Failure, Outcome};
 use crate::print;
 
@@ -25,7 +25,7 @@ pub(super) async fn export(client: &Client, file: &Path, domain: Option<String>)
             let range = Query(ListRange { after, limit: None });
             call(client, &LIST_PASSWORDS, [&domain], &range).await
         };
-        for account in some("address", usize::MAX, page).await? {
+        for account in read_pages("address", usize::MAX, page).await? {
             let address = text(&account["address"]);
             if let Some(line) = passwd_line(&account) {
                 lines += &line;
@@ -58,8 +58,9 @@ pub(super) async fn export(client: &Client, file: &Path, domain: Option<String>)
     Err(Failure::failed(anyhow!("{accounts} not exported")))
 }
 
-/// A line as Dovecot reads it, and `account import`. An exclamation mark before the hash disables
-/// the account in both. None if the address would end too early, or would be a comment.
+/// A line of a passwd file, as Dovecot and `account import` read it. An exclamation mark before the
+/// hash disables the account in both. None if the address contains a separator, or would begin a
+/// comment.
 fn passwd_line(account: &Value) -> Option<String> {
     let address = text(&account["address"]);
     if address.contains([':', '\n', '\r']) || address.starts_with('#') {

@@ -1,4 +1,4 @@
-//! `admin`, `token`, `audit`: requests to the admin API.
+//! `admin`, `token`, `audit`: manage administrators and API tokens, and show the audit log.
 
 use axum::Json;
 use axum::extract::Query;
@@ -17,7 +17,7 @@ use crate::cli::{AdminCommand, AuditArgs, RightsArgs, TokenCommand};
 use crate::exit::{Failure, Outcome};
 use crate::print;
 
-/// Refuses what needs no store to be refused, before a store is opened.
+/// Fails before a store is opened if the command could not ask for its password.
 pub(crate) fn check(command: &AdminCommand) -> Outcome {
     match command {
         AdminCommand::Add { password_stdin, .. }
@@ -44,7 +44,7 @@ pub(crate) async fn admin(client: &Client, command: AdminCommand) -> Outcome {
             password_stdin,
         } => {
             let password = PasswordSource::of(password_stdin).read()?;
-            let RequestedRights { scopes, domains } = of_rights(client, rights).await?;
+            let RequestedRights { scopes, domains } = requested_rights(client, rights).await?;
             let new = Json(NewAdministrator {
                 name,
                 password: password.expose().to_owned(),
@@ -98,7 +98,7 @@ pub(crate) async fn token(client: &Client, command: TokenCommand) -> Outcome {
             days,
             json,
         } => {
-            let RequestedRights { scopes, domains } = of_rights(client, rights).await?;
+            let RequestedRights { scopes, domains } = requested_rights(client, rights).await?;
             let new = Json(NewToken {
                 label,
                 days,
@@ -147,7 +147,7 @@ pub(crate) async fn audit(client: &Client, asked: AuditArgs) -> Outcome {
         });
         call(client, &audit::LIST, [], &query).await
     };
-    let list = api::some("id", asked.limit, page).await?;
+    let list = api::read_pages("id", asked.limit, page).await?;
     if asked.json {
         api::print_json(list);
     } else {
@@ -157,7 +157,7 @@ pub(crate) async fn audit(client: &Client, asked: AuditArgs) -> Outcome {
 }
 
 /// The permissions to give: all scopes of the caller if none is named.
-async fn of_rights(client: &Client, rights: RightsArgs) -> Outcome<RequestedRights> {
+async fn requested_rights(client: &Client, rights: RightsArgs) -> Outcome<RequestedRights> {
     let scopes = if rights.scopes.is_empty() {
         let own = call(client, &administrators::SHOW_SELF, [], &()).await?;
         let scopes = own["scopes"].as_array().into_iter().flatten();
@@ -171,7 +171,8 @@ async fn of_rights(client: &Client, rights: RightsArgs) -> Outcome<RequestedRigh
     })
 }
 
-/// The change that a list of names and its option for all ask for; none if neither is given.
+/// The grant for options such as `--scope` (`names`) and `--all-scopes` (`all`); none if neither is
+/// given.
 fn grant(names: Vec<String>, all: bool) -> Option<Grant> {
     if all {
         return Some(None);
@@ -254,7 +255,7 @@ fn day(seconds: i64) -> String {
     time.strftime("%Y-%m-%d").to_string()
 }
 
-/// A time as it is typed, in seconds since 1970.
+/// Parses a date or a time into seconds since 1970.
 fn seconds(time: &str) -> Outcome<u64> {
     let whole = if time.contains('T') {
         time.to_owned()

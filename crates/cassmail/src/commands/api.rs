@@ -37,24 +37,24 @@ pub(super) async fn all<Out>(
         let range = Query(ListRange { after, limit: None });
         call(client, endpoint, [], &range).await
     };
-    some(key, usize::MAX, page).await
+    read_pages(key, usize::MAX, page).await
 }
 
-/// At most `most` items of a list; `page` requests the items behind one.
-pub(super) async fn some(
+/// Reads up to `limit` items of a list. `page` requests the items after the one with a given `key`.
+pub(super) async fn read_pages(
     key: &str,
-    most: usize,
+    limit: usize,
     page: impl AsyncFn(Option<String>) -> Outcome<Value>,
 ) -> Outcome<Vec<Value>> {
     let mut found: Vec<Value> = Vec::new();
     let mut after = None;
-    while found.len() < most {
+    while found.len() < limit {
         let read = items(page(after).await?);
         let Some(last) = read.last() else { break };
         after = Some(text(&last[key]).to_owned());
         found.extend(read);
     }
-    found.truncate(most);
+    found.truncate(limit);
     Ok(found)
 }
 
@@ -75,7 +75,7 @@ pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// Shows every item of a list, page by page, of one domain or of all.
+/// Calls `show` for every item of a list, of one domain or of all.
 pub(super) async fn each<Out>(
     client: &Client,
     endpoint: &Endpoint<(), Query<DomainPage>, Out>,
@@ -99,7 +99,7 @@ pub(super) async fn each<Out>(
     Ok(())
 }
 
-/// This domain, or all.
+/// The given domain, or else the names of all domains.
 pub(super) async fn domain_names(client: &Client, domain: Option<String>) -> Outcome<Vec<String>> {
     if let Some(domain) = domain {
         return Ok(vec![domain]);

@@ -18,10 +18,11 @@ use crate::paths::is_store;
 use crate::settings::{self, Target};
 use crate::{data_folder, print, store_owner};
 
-/// The name of a backup: its time in UTC, so that names sort by age.
-const NAME: &str = "%Y-%m-%dT%H%M%SZ";
+/// The format of a backup's name: its time in UTC, so that names sort by age.
+const NAME_FORMAT: &str = "%Y-%m-%dT%H%M%SZ";
 
-/// Adds a backup to `folder`, and keeps the newest `keep`. Fails if the disk has no room for these.
+/// Lets `back_up` write a new backup in `folder`, and keeps the newest `keep`. Fails if the disk
+/// has no room for these.
 pub(super) fn run(
     target: &Target,
     folder: &Path,
@@ -42,7 +43,7 @@ pub(super) fn run(
     let series = Series {
         folder,
         data,
-        // Mail is deferred below low_water; as much again is for the mail until the next backup.
+        // Mail is deferred below low_water; the second half is for the mail until the next backup.
         reserve: settings.embedded.low_water.0.saturating_mul(2),
         free: &|| {
             let disk = rustix::fs::statvfs(folder)?;
@@ -52,7 +53,7 @@ pub(super) fn run(
     };
     let now = i64::try_from(ProcessClock::system().wall_micros()).unwrap_or_default();
     let now = Timestamp::from_microsecond(now).map_err(Failure::software)?;
-    let new = folder.join(now.strftime(NAME).to_string());
+    let new = folder.join(now.strftime(NAME_FORMAT).to_string());
     series.add(&new, keep, || back_up(&new))
 }
 
@@ -87,7 +88,7 @@ impl Series<'_> {
             return Err(failure);
         }
         let mut older = self.backups()?;
-        // It is not the last by name if the clock was set back.
+        // The new backup is not the last by name if the clock was set back.
         older.retain(|backup| backup != new);
         older.sort_by_key(|backup| backup.as_path() <= new);
         let (expired, kept) = older.split_at(older.len().saturating_sub(keep.get() - 1));
@@ -106,7 +107,7 @@ impl Series<'_> {
         let data = self.data.canonicalize().unwrap_or_default();
         let is_of_series = |path: &PathBuf| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            DateTime::strptime(NAME, &*name).is_ok()
+            DateTime::strptime(NAME_FORMAT, &*name).is_ok()
                 && path.symlink_metadata().is_ok_and(|found| found.is_dir())
                 && path
                     .canonicalize()

@@ -27,7 +27,7 @@ pub(crate) enum ReportFormat {
 pub(crate) enum Consent {
     /// Only print what would change.
     Asked,
-    /// Change it.
+    /// Change the schema.
     Given,
 }
 
@@ -46,7 +46,9 @@ fn options(target: &Target, command: &str) -> Outcome<Options> {
 /// Checks every Cassandra node; exits with 1 if a check fails.
 pub(crate) async fn check(target: &Target, format: ReportFormat) -> Outcome {
     let options = options(target, "store check --connect")?;
-    let checked = check_cluster(&options).await.map_err(cluster::not_open)?;
+    let checked = check_cluster(&options)
+        .await
+        .map_err(cluster::open_failure)?;
     match format {
         ReportFormat::Json => print::data(as_json(&checked)),
         ReportFormat::Text => checked.topics.iter().for_each(show),
@@ -105,11 +107,13 @@ fn as_json(checked: &ClusterCheck) -> Value {
 /// Defers new mail on all nodes of cassmail, or accepts it again.
 pub(crate) async fn defer(target: &Target, what: Switch) -> Outcome {
     let options = Options {
-        // It writes no mail.
+        // This command writes no mail, so any commit log is acceptable.
         commit_log: CommitLog::MayBePeriodic,
         ..options(target, "store defer")?
     };
-    let store = Cassandra::open(&options).await.map_err(cluster::not_open)?;
+    let store = Cassandra::open(&options)
+        .await
+        .map_err(cluster::open_failure)?;
     let done = store.defer_mail(what == Switch::On).await;
     store.close().await.map_err(Failure::unavailable)?;
     done.map_err(Failure::unavailable)?;
@@ -128,7 +132,7 @@ pub(crate) async fn defer(target: &Target, what: Switch) -> Outcome {
 /// Prints what a migration would change, or migrates.
 pub(crate) async fn migrate_schema(target: &Target, consent: Consent) -> Outcome {
     let options = options(target, "store migrate")?;
-    let planned = plan(&options).await.map_err(cluster::not_open)?;
+    let planned = plan(&options).await.map_err(cluster::open_failure)?;
     if planned.steps.is_empty() {
         print::data(format!(
             "the schema is up to date (version {})",
@@ -137,12 +141,12 @@ pub(crate) async fn migrate_schema(target: &Target, consent: Consent) -> Outcome
         advise_to_finish(&planned);
         return Ok(());
     }
-    tell(&planned);
+    print_migration(&planned);
     if consent == Consent::Asked {
         print::data("nothing was changed; to apply the changes: cassmail store migrate --yes");
         return Ok(());
     }
-    let done = migrate(&options).await.map_err(cluster::not_open)?;
+    let done = migrate(&options).await.map_err(cluster::open_failure)?;
     print::data(format!(
         "schema migrated to version {}; all Cassandra nodes agree",
         done.needed
@@ -161,10 +165,12 @@ fn advise_to_finish(migration: &Migration) {
     }
 }
 
-/// Keeps older versions from starting, and moves what they have written.
+/// Prevents older versions from starting, and migrates the data that they have written.
 pub(crate) async fn finish_upgrade(target: &Target, dead: &[uuid::Uuid]) -> Outcome {
     let options = options(target, "store migrate --finish")?;
-    let store = Cassandra::open(&options).await.map_err(cluster::not_open)?;
+    let store = Cassandra::open(&options)
+        .await
+        .map_err(cluster::open_failure)?;
     let mut done = Ok(());
     if !store.is_upgrade_finished() {
         print::data(format!(
@@ -183,7 +189,7 @@ pub(crate) async fn finish_upgrade(target: &Target, dead: &[uuid::Uuid]) -> Outc
     Ok(())
 }
 
-fn tell(migration: &Migration) {
+fn print_migration(migration: &Migration) {
     print::data(format!(
         "changes from schema version {} to {}:",
         migration.found, migration.needed

@@ -9,11 +9,11 @@ pub(super) fn can_ask() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
-/// Asks a question. Without an answer it is no.
+/// Asks a yes/no question. No answer means no.
 pub(super) fn is_confirmed(question: &str) -> bool {
     print::remark(format!("{question} [y/N]"));
     let mut answer = String::new();
-    // What cannot be read is no answer.
+    // A read error counts as no answer.
     let _ = std::io::stdin().lock().read_line(&mut answer);
     matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
 }

@@ -13,11 +13,12 @@ use crate::settings::{self, Target};
 use crate::wiring::cluster::MissingSchema;
 use crate::{data_folder, print, store_owner, wiring};
 
-/// Messages copied at the same time: enough for group commits, and for a cluster.
-const AT_ONCE: usize = 16;
+/// Maximum number of messages that are copied at the same time: enough for group commits, and for a
+/// cluster.
+const MAX_CONCURRENT_MESSAGES: usize = 16;
 
-/// How often the bar is drawn.
-const DRAWN_EVERY: Duration = Duration::from_millis(200);
+/// Time between two updates of the progress bar.
+const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Which end of the copy a store is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,16 +48,16 @@ pub(crate) fn run(runtime: &Runtime, what: &CopyArgs) -> Outcome {
             }
         };
         warn(what);
-        let copied = copy_until_told(&source, &target).await;
+        let copied = copy_until_interrupted(&source, &target).await;
         let closed = target.close().await;
         source.close().await?;
         let copied = copied?;
         closed?;
-        tell(&copied)
+        print_report(&copied)
     })
 }
 
-/// Opens one of the two stores. Fails if a service has the embedded store open.
+/// Opens one of the two stores. Fails if a server has the embedded store open.
 async fn open(name: &StoreName, side: CopySide) -> Outcome<wiring::CopyStore> {
     let (config, data) = match name {
         StoreName::Embedded(folder) => (None, Some(folder.clone())),
@@ -85,7 +86,7 @@ async fn open(name: &StoreName, side: CopySide) -> Outcome<wiring::CopyStore> {
     opened.map_err(|failure| failure.about(&format!("{name}:")))
 }
 
-/// Warns of services on a cluster, which no lock detects.
+/// Warns that servers must not run on a Cassandra store during the copy: no lock detects them.
 fn warn(what: &CopyArgs) {
     if let StoreName::Cassandra(_) = &what.from {
         print::remark(
@@ -98,12 +99,12 @@ fn warn(what: &CopyArgs) {
     }
 }
 
-async fn copy_until_told(
+async fn copy_until_interrupted(
     source: &wiring::CopyStore,
     target: &wiring::CopyStore,
 ) -> Outcome<CopyReport> {
     let options = CopyOptions {
-        max_concurrent: AT_ONCE,
+        max_concurrent: MAX_CONCURRENT_MESSAGES,
         timeout: Timeout(Duration::from_mins(1)),
     };
     let progress = Progress::default();
@@ -153,7 +154,7 @@ impl<'p> CopyProgressBar<'p> {
                 HumanBytes(now.octets),
                 now.verified
             ));
-            tokio::time::sleep(DRAWN_EVERY).await;
+            tokio::time::sleep(REDRAW_INTERVAL).await;
         }
     }
 }
@@ -164,7 +165,7 @@ impl Drop for CopyProgressBar<'_> {
     }
 }
 
-fn tell(copied: &CopyReport) -> Outcome {
+fn print_report(copied: &CopyReport) -> Outcome {
     for fault in &copied.faults {
         print::data(fault);
     }

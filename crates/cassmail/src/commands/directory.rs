@@ -1,4 +1,4 @@
-//! `domain`, `account`, `alias`, and the lists that they share.
+//! `domain`, `account` and `alias`: the commands that manage addresses.
 
 mod account;
 mod alias;
@@ -15,16 +15,17 @@ pub(crate) use alias::alias;
 pub(crate) use domain::domain;
 
 /// A target, with a remark if it gets no mail.
-fn with_doubt(address: &str, listed: &Value) -> String {
-    let mut remarks = DEAD_ENDS.iter();
+fn target_with_remark(address: &str, listed: &Value) -> String {
+    let mut remarks = UNDELIVERABLE_FIELDS.iter();
     match remarks.find(|(field, _)| is_among(address, &listed[field])) {
         Some((_, remark)) => format!("{address} ({remark})"),
         None => address.to_owned(),
     }
 }
 
-/// The fields that list targets without mail, each with its remark.
-const DEAD_ENDS: [(&str, &str); 2] = [("missing", "no such account"), ("disabled", "disabled")];
+/// The JSON fields that list the targets which get no mail, each with its remark.
+const UNDELIVERABLE_FIELDS: [(&str, &str); 2] =
+    [("missing", "no such account"), ("disabled", "disabled")];
 
 fn is_among(address: &str, list: &Value) -> bool {
     list.as_array()

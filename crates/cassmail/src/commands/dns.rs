@@ -1,4 +1,5 @@
-//! `domain records`, `outbound check`: what the DNS has, and what mail needs there.
+//! `domain records`, `outbound check`: compare the DNS records that mail needs with the published
+//! ones.
 
 use cassmail_admin::Client;
 use cassmail_admin::api::{dns, domains};
@@ -9,9 +10,9 @@ use crate::cli::OutboundCommand;
 use crate::exit::{Failure, Outcome};
 use crate::print;
 
-/// `outbound check` looks at all domains if there are at most this many: each needs several
-/// look-ups.
-const DOMAINS: usize = 10;
+/// Maximum number of domains whose records `outbound check` includes: each needs several look-ups.
+/// With more domains, it checks only the server.
+const MAX_CHECKED_DOMAINS: usize = 10;
 
 /// Runs `domain records`.
 pub(super) async fn records(client: &Client, domain: &str, json: bool) -> Outcome {
@@ -33,7 +34,7 @@ pub(crate) async fn outbound(client: &Client, command: OutboundCommand) -> Outco
     }
 }
 
-/// Fails if a record is missing or different, so that scripts notice it.
+/// Checks the DNS records. Fails if one is missing or different, so that scripts notice it.
 async fn check(client: &Client, json: bool) -> Outcome {
     let mut checked = call(client, &dns::CHECK, [], &()).await?;
     if let Some(smarthost) = checked["smarthost"].as_str() {
@@ -41,7 +42,7 @@ async fn check(client: &Client, json: bool) -> Outcome {
     }
     let mut records = api::items(checked["records"].take());
     let domains = api::all(client, &domains::LIST, "name").await?;
-    if domains.len() <= DOMAINS {
+    if domains.len() <= MAX_CHECKED_DOMAINS {
         for domain in &domains {
             merge(
                 &mut records,
@@ -104,7 +105,7 @@ fn show(records: Vec<Value>, json: bool) {
     }
 }
 
-/// State, type, name, value, and what is to be known.
+/// The line of a record: state, type, name, value, and remarks.
 fn line(record: &Value) -> String {
     let [state, kind, name] = ["state", "type", "name"].map(|key| text(&record[key]));
     let found = record["found"].as_array().map(Vec::as_slice);

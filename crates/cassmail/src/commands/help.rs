@@ -25,7 +25,7 @@ pub(crate) fn completions(shell: Shell) {
 /// Prints the manual page of a command, in the form that man reads.
 pub(crate) fn manual(words: &[String]) -> Outcome {
     let mut page = Vec::new();
-    let rendered = clap_mangen::Man::new(named(words)?).render(&mut page);
+    let rendered = clap_mangen::Man::new(find_command(words)?).render(&mut page);
     rendered.map_err(|error| Failure::software(anyhow::Error::new(error)))?;
     write(&page);
     Ok(())
@@ -38,7 +38,7 @@ pub(crate) fn manuals(folder: &Path) -> Outcome {
     written.with_context(failed).map_err(Failure::failed)
 }
 
-fn named(words: &[String]) -> Outcome<Command> {
+fn find_command(words: &[String]) -> Outcome<Command> {
     let mut command = Cli::command();
     // Gives subcommands the names that their pages have.
     command.build();
@@ -67,10 +67,10 @@ mod tests {
     #[test]
     fn manual_pages_are_found_by_the_words_of_their_command() {
         let words = ["account", "app-password", "add"].map(str::to_owned);
-        let page = named(&words).unwrap();
+        let page = find_command(&words).unwrap();
         let name = page.get_display_name();
         assert_eq!(name, Some("cassmail-account-app-password-add"));
-        assert!(named(&["fly".to_owned()]).is_err());
+        assert!(find_command(&["fly".to_owned()]).is_err());
     }
 
     #[test]

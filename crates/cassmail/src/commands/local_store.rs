@@ -1,5 +1,5 @@
 //! Opens the store in this process, with an admin API over it, for commands that find no running
-//! service.
+//! server.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ pub(crate) struct LocalStore {
     opened: OpenStore,
     services: Services,
     pub(crate) router: Router,
-    /// Says that the store is new, if it is.
+    /// The message for the user if the store was just created.
     pub(crate) remark: Option<String>,
 }
 
@@ -38,7 +38,7 @@ impl LocalStore {
     /// Opens the store, which has to belong to the user of this process.
     pub(crate) async fn open(settings: &Settings, missing_folder: MissingFolder) -> Outcome<Self> {
         let folder = &settings.identity.data_dir;
-        // The socket of another user refuses connections, whether the service runs or not.
+        // The socket of another user refuses connections, whether the server runs or not.
         check_owner(folder)?;
         if settings.store.kind == StoreKind::Memory {
             return Err(Failure::unavailable(anyhow::anyhow!(
@@ -91,7 +91,7 @@ impl LocalStore {
 
     /// Saves what is pending, and closes the store.
     pub(crate) async fn close(&self) -> Outcome {
-        // Saves the usage counts for the service.
+        // Saves the quota usage for the next start of the server.
         self.services.quotas.flush().await;
         if let Some(recorder) = &self.services.recorder {
             recorder.finish().await;

@@ -36,8 +36,8 @@ use crate::cli::MailboxCommand;
 use crate::exit::Outcome;
 use crate::print;
 
-/// Messages for each request of a listing.
-const PAGE: usize = 10_000;
+/// Number of messages in one request of a listing.
+const PAGE_SIZE: usize = 10_000;
 
 /// Runs a `mailbox` command.
 pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCommand) -> Outcome {
@@ -112,7 +112,7 @@ async fn show(client: &Client, address: &str, json: bool) -> Outcome {
     Ok(())
 }
 
-/// Lists page by page.
+/// Calls `show` for each message, up to `limit`, beginning after the ID `after`.
 async fn list(
     client: &Client,
     address: &str,
@@ -121,7 +121,7 @@ async fn list(
 ) -> Outcome {
     let mut left = limit.unwrap_or(usize::MAX);
     while left > 0 {
-        let asked = left.min(PAGE);
+        let asked = left.min(PAGE_SIZE);
         let range = Query(MailboxPage {
             after: after.take(),
             limit: Some(asked),

@@ -23,17 +23,17 @@ enum TraceSubject {
 
 /// Shows the history of the messages that match.
 pub(crate) async fn trace(client: &Client, asked: &TraceArgs) -> Outcome {
-    match what(asked)? {
-        TraceSubject::Id(id) => one(client, id, asked).await,
-        TraceSubject::Matching(query) => many(client, query, asked).await,
+    match subject(asked)? {
+        TraceSubject::Id(id) => show_message(client, id, asked).await,
+        TraceSubject::Matching(query) => show_matching(client, query, asked).await,
     }
 }
 
-fn what(asked: &TraceArgs) -> Outcome<TraceSubject> {
+fn subject(asked: &TraceArgs) -> Outcome<TraceSubject> {
     let now = i64::try_from(ProcessClock::system().wall_micros()).unwrap_or(i64::MAX);
     let now = Timestamp::from_microsecond(now).unwrap_or_default();
     let time = |name: &'static str, text: &Option<String>| {
-        let read = text.as_deref().map(|text| moment(name, text, now));
+        let read = text.as_deref().map(|text| parse_time(name, text, now));
         read.transpose()
     };
     let seconds = |at: Timestamp| u64::try_from(at.as_second()).unwrap_or_default();
@@ -69,7 +69,7 @@ fn what(asked: &TraceArgs) -> Outcome<TraceSubject> {
 }
 
 /// Parses a day, a time in UTC, or how long ago it was, such as `2h`.
-fn moment(name: &str, text: &str, now: Timestamp) -> Outcome<Timestamp> {
+fn parse_time(name: &str, text: &str, now: Timestamp) -> Outcome<Timestamp> {
     let ago = || {
         let ago = Span::new().try_minutes(minutes(text)?).ok()?;
         now.checked_sub(ago).ok()
@@ -97,7 +97,7 @@ pub(super) fn minutes(text: &str) -> Option<i64> {
     }
 }
 
-async fn one(client: &Client, id: MessageId, asked: &TraceArgs) -> Outcome {
+async fn show_message(client: &Client, id: MessageId, asked: &TraceArgs) -> Outcome {
     let message = call(client, &messages::SHOW, [&id.to_string()], &()).await?;
     if asked.json {
         print::data(&message);
@@ -118,7 +118,7 @@ async fn one(client: &Client, id: MessageId, asked: &TraceArgs) -> Outcome {
     Ok(())
 }
 
-async fn many(client: &Client, query: TraceQuery, asked: &TraceArgs) -> Outcome {
+async fn show_matching(client: &Client, query: TraceQuery, asked: &TraceArgs) -> Outcome {
     let mut query = Query(query);
     let mut page = search(client, &mut query, asked).await?;
     // A Message-ID without its brackets looks like an address.
@@ -150,15 +150,15 @@ async fn search(
     query: &mut Query<TraceQuery>,
     asked: &TraceArgs,
 ) -> Outcome<Value> {
-    let most = asked.limit.get() as usize;
+    let limit = asked.limit.get() as usize;
     let mut events = Vec::new();
     query.after = None;
     loop {
-        query.limit = Some(most - events.len());
+        query.limit = Some(limit - events.len());
         let mut page = call(client, &messages::SEARCH, [], query).await?;
         events.extend_from_slice(list(&page["events"]));
         query.after = page["next"].as_str().map(str::to_owned);
-        if events.len() >= most || query.after.is_none() {
+        if events.len() >= limit || query.after.is_none() {
             page["events"] = Value::Array(events);
             return Ok(page);
         }
@@ -169,7 +169,7 @@ fn list(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
-/// Whether each event names its message.
+/// Whether each event is printed with the ID of its message.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Naming {
     All,
@@ -180,7 +180,7 @@ fn show(event: &Value, naming: Naming) {
     print::data(lines(event, naming).join("\n                         "));
 }
 
-/// The first line begins with the time; the others are indented.
+/// The lines that describe an event. The first begins with the time.
 fn lines(event: &Value, naming: Naming) -> Vec<String> {
     let time = time(event["at"].as_i64().unwrap_or_default());
     let word = text(&event["event"]);
@@ -327,7 +327,7 @@ mod tests {
 
     fn read(text: &str) -> Option<String> {
         let now: Timestamp = "2026-11-27T08:00:00Z".parse().unwrap();
-        let read = moment("from", text, now).ok()?;
+        let read = parse_time("from", text, now).ok()?;
         Some(read.to_string())
     }
 

@@ -22,7 +22,7 @@ pub(crate) enum PasswordSource {
 }
 
 impl PasswordSource {
-    /// What `--password-stdin` says.
+    /// The source that `--password-stdin` selects.
     pub(crate) fn of(password_stdin: bool) -> Self {
         if password_stdin {
             Self::StandardInput
@@ -31,7 +31,7 @@ impl PasswordSource {
         }
     }
 
-    /// Fails if it would have to ask and there is no terminal.
+    /// Fails if the password has to be typed and there is no terminal.
     pub(crate) fn check(self) -> Outcome {
         if self == Self::StandardInput || std::io::stdin().is_terminal() {
             return Ok(());
@@ -50,7 +50,7 @@ impl PasswordSource {
         }
     }
 
-    /// Reads a password.
+    /// Reads a new password. On a terminal it has to be typed twice.
     pub(crate) fn read(self) -> Outcome<Secret> {
         match self {
             Self::StandardInput => read_line(),

@@ -16,8 +16,8 @@ use crate::cli::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
 use crate::exit::{Failure, Outcome};
 use crate::print;
 
-/// Entries for each request.
-const PAGE: usize = 1000;
+/// Number of queue entries in one request.
+const PAGE_SIZE: usize = 1000;
 
 /// Runs a `queue` command.
 pub(crate) async fn run(client: &Client, args: QueueArgs) -> Outcome {
@@ -125,16 +125,16 @@ fn query(filter: &QueueFilterArgs) -> Outcome<QueueQuery> {
     })
 }
 
-/// Reads the entries that match page by page, at most `most`.
+/// Calls `show` for each entry that matches, up to `limit` entries.
 async fn each(
     client: &Client,
     query: QueueQuery,
-    most: usize,
+    limit: usize,
     mut show: impl FnMut(&Value),
 ) -> Outcome {
-    let (mut query, mut left) = (Query(query), most);
+    let (mut query, mut left) = (Query(query), limit);
     while left > 0 {
-        query.limit = Some(left.min(PAGE));
+        query.limit = Some(left.min(PAGE_SIZE));
         let page = call(client, &queue::LIST_ENTRIES, [], &query).await?;
         let entries = list(&page["entries"]);
         entries.iter().for_each(&mut show);
@@ -165,18 +165,18 @@ async fn change(
     }
     let is_harmless = ids.is_empty() || (is_named && action != ActionWord::Cancel);
     if !selection.yes && !is_harmless && can_ask() {
-        let told = if report == Some(true) {
+        let with_reports = if report == Some(true) {
             ", and send reports to their senders"
         } else {
             ""
         };
-        let question = format!("{} {}{told}?", verb(action), entries(ids.len()));
+        let question = format!("{} {}{with_reports}?", verb(action), entries(ids.len()));
         if !is_confirmed(&question) {
             return Err(Failure::failed(anyhow::anyhow!("nothing was changed")));
         }
     }
     let (mut changed, mut missing) = (0, Vec::new());
-    for ids in ids.chunks(PAGE) {
+    for ids in ids.chunks(PAGE_SIZE) {
         let request = Json(QueueChangeRequest {
             action,
             ids: Some(ids.to_vec()),
@@ -244,14 +244,14 @@ async fn show_all(client: &Client, json: bool) -> Outcome {
     } else {
         table(&rows).iter().for_each(print::data);
     }
-    if let Some(remark) = missing(&shown) {
+    if let Some(remark) = missing_nodes_remark(&shown) {
         print::remark(remark);
     }
     Ok(())
 }
 
-/// Says that some nodes are not included.
-fn missing(queue: &Value) -> Option<String> {
+/// A remark if the counts lack the mail of some nodes.
+fn missing_nodes_remark(queue: &Value) -> Option<String> {
     let nodes = queue["missing_nodes"].as_u64().filter(|&nodes| nodes > 0)?;
     let nodes = print::count(nodes, "node", "nodes");
     Some(format!(
@@ -267,7 +267,7 @@ fn rows(queue: &Value) -> Vec<Row> {
     let destinations = list(&queue["destinations"]).iter();
     let destinations = destinations.map(|one| {
         let to = text(&one["to"]).to_owned();
-        (to, counts(&one["waiting"]), now(one))
+        (to, counts(&one["waiting"]), destination_state(one))
     });
     let rest = [("others", "others"), ("held", "held")];
     let rest = rest.iter().map(|(name, key)| {
@@ -293,8 +293,8 @@ fn counts(waiting: &Value) -> [u64; 5] {
     ]
 }
 
-/// What happens to the entries for a destination.
-fn now(destination: &Value) -> String {
+/// The column "now": what happens to the entries for a destination.
+fn destination_state(destination: &Value) -> String {
     let next_at = destination["next_at"].as_i64();
     let at = jiff::Timestamp::from_second(next_at.unwrap_or_default()).unwrap_or_default();
     let at = at.strftime("%H:%M UTC");
@@ -346,11 +346,11 @@ fn print_line(entry: &Value) {
         text(&entry["id"]),
         sender(entry),
         recipients.join(" "),
-        next(entry)
+        next_step(entry)
     ));
 }
 
-/// Reports of this server have no sender.
+/// The sender of an entry; `<>` for the null sender, as in a DSN.
 fn sender(entry: &Value) -> &str {
     Some(text(&entry["from"]))
         .filter(|from| !from.is_empty())
@@ -358,7 +358,7 @@ fn sender(entry: &Value) -> &str {
 }
 
 /// What happens to an entry next.
-fn next(entry: &Value) -> String {
+fn next_step(entry: &Value) -> String {
     match (text(&entry["state"]), entry["next_at"].as_i64()) {
         ("held", _) => "held".to_owned(),
         ("cancelled", _) => "cancelled".to_owned(),
@@ -367,7 +367,7 @@ fn next(entry: &Value) -> String {
     }
 }
 
-/// All that is known about an entry.
+/// The lines of `queue show`.
 fn details(entry: &Value) -> Vec<String> {
     let seconds = |name: &str| time(entry[name].as_i64().unwrap_or_default());
     let mut lines = vec![
@@ -389,7 +389,7 @@ fn details(entry: &Value) -> Vec<String> {
             size(entry["size"].as_u64().unwrap_or_default())
         ),
         format!("accepted  {}", seconds("accepted_at")),
-        format!("now       {}{waits_for}", next(entry)),
+        format!("now       {}{waits_for}", next_step(entry)),
         format!("expires   {}", seconds("expires_at")),
         format!("attempts  {}", entry["attempts"]),
     ]);
@@ -451,7 +451,7 @@ held                          1        0        0        0        1";
 
     #[test]
     fn nodes_that_do_not_report_their_mail_are_mentioned() {
-        let said = |nodes: u64| missing(&json!({ "missing_nodes": nodes }));
+        let said = |nodes: u64| missing_nodes_remark(&json!({ "missing_nodes": nodes }));
         assert_eq!(said(0), None);
         let expected = "without the mail of 1 node: no report in the last minutes";
         assert_eq!(said(1).as_deref(), Some(expected));

@@ -9,7 +9,7 @@ use cassmail_admin::api::quota::{
 use serde_json::Value;
 
 use super::api::call;
-use super::sizes::{octets, size};
+use super::sizes::{parse_size, size};
 use crate::cli::{AccountQuotaCommand, DomainQuotaCommand, QuotaArgs};
 use crate::exit::Outcome;
 use crate::print;
@@ -61,7 +61,7 @@ pub(crate) async fn of_account(client: &Client, command: AccountQuotaCommand) ->
 /// The request that changes a quota.
 fn change(quota: &QuotaArgs) -> Outcome<Json<RequestedQuota>> {
     let size = quota.size.as_deref();
-    let size = size.map(|size| octets("--size", size)).transpose()?;
+    let size = size.map(|size| parse_size("--size", size)).transpose()?;
     Ok(Json(RequestedQuota {
         messages: quota.messages.clone().map(RequestedBound),
         octets: size.map(RequestedBound),
@@ -71,7 +71,7 @@ fn change(quota: &QuotaArgs) -> Outcome<Json<RequestedQuota>> {
 /// Says which limits are in effect for a domain or an account after a change.
 fn print_result(name: &str, shown: &Value) {
     let limit = |key: &str| shown["limits"][key].as_u64();
-    let messages = limit("messages").map(|most| print::count(most, "message", "messages"));
+    let messages = limit("messages").map(|maximum| print::count(maximum, "message", "messages"));
     print::remark(format!(
         "quota of {name}: {}, {}",
         limit("octets").map_or_else(|| "any size".to_owned(), size),
@@ -92,10 +92,13 @@ fn origin(quota: &Value) -> &'static str {
 fn limits(limits: &Value) -> [String; 2] {
     let limit = |key, shown: fn(u64) -> String| match limits[key].as_u64() {
         None => "no limit".to_owned(),
-        Some(most) => shown(most),
+        Some(maximum) => shown(maximum),
     };
     [
-        format!("messages    {}", limit("messages", |most| most.to_string())),
+        format!(
+            "messages    {}",
+            limit("messages", |maximum| maximum.to_string())
+        ),
         format!("size        {}", limit("octets", size)),
     ]
 }
@@ -106,11 +109,11 @@ pub(super) fn bars(quota: &Value) -> Vec<String> {
         let used = quota["used"][key].as_u64().unwrap_or_default();
         match quota["limits"][key].as_u64() {
             None => format!("{name:<12}{}, no limit", shown(used)),
-            Some(most) => format!(
+            Some(maximum) => format!(
                 "{name:<12}{} of {} {}",
                 shown(used),
-                shown(most),
-                bar(used, most)
+                shown(maximum),
+                bar(used, maximum)
             ),
         }
     };
@@ -127,25 +130,25 @@ pub(super) fn bars(quota: &Value) -> Vec<String> {
 }
 
 /// A bar with 20 steps, and the usage in percent.
-fn bar(used: u64, most: u64) -> String {
-    const STEPS: u64 = 20;
+fn bar(used: u64, maximum: u64) -> String {
+    const BAR_WIDTH: u64 = 20;
     let part = |of: u64| {
-        let part = u128::from(used) * u128::from(of) / u128::from(most.max(1));
+        let part = u128::from(used) * u128::from(of) / u128::from(maximum.max(1));
         u64::try_from(part).unwrap_or(u64::MAX)
     };
-    let marks = usize::try_from(part(STEPS).min(STEPS)).unwrap_or_default();
+    let marks = usize::try_from(part(BAR_WIDTH).min(BAR_WIDTH)).unwrap_or_default();
     format!("[{:-<20}] {} %", "#".repeat(marks), part(100))
 }
 
-/// The rule of a domain, as a listing shows it.
+/// The quota of a domain, as a listing shows it.
 pub(super) fn note(of: &Value) -> String {
     let rule = &of["quota"];
     let shown = |key: &str, name: &str, text: fn(u64) -> String| match rule[key].as_u64() {
         None => String::new(),
         Some(0) => format!("\t{name} none"),
-        Some(most) => format!("\t{name} {}", text(most)),
+        Some(maximum) => format!("\t{name} {}", text(maximum)),
     };
-    let messages = shown("messages", "quota-messages", |most| most.to_string());
+    let messages = shown("messages", "quota-messages", |maximum| maximum.to_string());
     messages + &shown("octets", "quota-size", size)
 }
 
@@ -163,10 +166,10 @@ pub(super) fn fill(account: &Value) -> String {
         return format!("\t{}", used(&account["used"]));
     }
     let one = |key: &str, text: fn(u64) -> String, unit: &str| {
-        let most = text(limits[key].as_u64()?);
+        let maximum = text(limits[key].as_u64()?);
         let used = account["used"][key].as_u64().map(text);
         let used = used.unwrap_or_else(|| "?".to_owned());
-        Some(format!("{used} of {most}{unit}"))
+        Some(format!("{used} of {maximum}{unit}"))
     };
     let messages = one("messages", |number| number.to_string(), " messages");
     let octets = one("octets", size, "");

@@ -1,4 +1,4 @@
-//! Retention rules as they are typed and shown, and the command `retention`.
+//! `retention`, and the options with which `domain set` and `account set` change retention rules.
 
 use axum::Json;
 use cassmail_admin::Client;
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::api::{call, each, text};
 use super::server::moment;
-use super::sizes::octets;
+use super::sizes::parse_size;
 use crate::cli::RetentionArgs;
 use crate::exit::Outcome;
 use crate::print;
@@ -16,7 +16,9 @@ use crate::print;
 /// The request that changes a rule.
 fn change(retention: &RetentionArgs) -> Outcome<Json<RequestedRetention>> {
     let size = retention.size.as_deref();
-    let size = size.map(|size| octets("--keep-size", size)).transpose()?;
+    let size = size
+        .map(|size| parse_size("--keep-size", size))
+        .transpose()?;
     Ok(Json(RequestedRetention {
         days: retention.days.clone().map(RequestedBound),
         messages: retention.messages.clone().map(RequestedBound),
@@ -43,7 +45,7 @@ pub(crate) fn note(of: &Value) -> String {
     shown.collect()
 }
 
-/// Changes the rule of a domain or an account. Prints it, and says so if the service ignores it.
+/// Changes the rule of a domain or an account. Prints it, and says so if the server ignores it.
 pub(super) async fn set<At: PathVariable, Out>(
     client: &Client,
     change_rule: &Endpoint<At, Json<RequestedRetention>, ()>,
@@ -72,12 +74,12 @@ fn in_words(rule: &Value) -> String {
     let limit = |key: &str, shown: fn(u64) -> String| match rule[key].as_u64() {
         None => "default".to_owned(),
         Some(0) => "none".to_owned(),
-        Some(most) => shown(most),
+        Some(maximum) => shown(maximum),
     };
     format!(
         "keep-days {}, keep-messages {}, keep-size {}",
-        limit("days", |most| most.to_string()),
-        limit("messages", |most| most.to_string()),
+        limit("days", |maximum| maximum.to_string()),
+        limit("messages", |maximum| maximum.to_string()),
         limit("octets", super::sizes::size)
     )
 }
@@ -116,29 +118,29 @@ pub(crate) async fn show(client: &Client, domain: Option<String>, all: bool) -> 
     if messages > 0 {
         warn_of_mode(&mode);
     }
-    // A running service of an older version does not have this path.
-    if let Ok(told) = call(client, &SHOW_CLOCK, [], &()).await {
-        warn_of_clock(&told);
+    // A running server of an older version does not have this path.
+    if let Ok(clock) = call(client, &SHOW_CLOCK, [], &()).await {
+        warn_of_clock(&clock);
     }
     Ok(())
 }
 
-fn warn_of_clock(told: &Value) {
-    if told["is_believed"] != false {
+fn warn_of_clock(clock: &Value) {
+    if clock["is_believed"] != false {
         return;
     }
     print::remark(format!(
         "retention is paused: the clock says {} UTC, but the store expects {} UTC; correct the \
          clock, or confirm that it is right: cassmail retention --confirm-clock",
-        moment(&told["clock"]),
-        moment(&told["known"])
+        moment(&clock["clock"]),
+        moment(&clock["known"])
     ));
 }
 
-/// Confirms that the clock of the service is right.
+/// Confirms that the clock of the server is right.
 pub(crate) async fn confirm_clock(client: &Client) -> Outcome {
-    let told = call(client, &CONFIRM_CLOCK, [], &()).await?;
-    let time = moment(&told["clock"]);
+    let clock = call(client, &CONFIRM_CLOCK, [], &()).await?;
+    let time = moment(&clock["clock"]);
     print::remark(format!("clock confirmed: {time} UTC"));
     Ok(())
 }

@@ -7,10 +7,10 @@ use cassmail_store_embedded::{Diagnosis, SalvageReport, diagnose, restore_format
 use crate::exit::{Failure, Outcome};
 use crate::print;
 
-/// What the message files do not contain.
-const LOST: &str = "accounts and domains without mail, all passwords, aliases, administrators and \
-                    API tokens, quotas, retention and other settings of accounts and domains, and \
-                    the audit log";
+/// The data that salvage cannot recover, since the message files do not contain it.
+const LOST_DATA: &str = "accounts and domains without mail, all passwords, aliases, administrators \
+                    and API tokens, quotas, retention and other settings of accounts and domains, \
+                    and the audit log";
 
 /// Salvages the store. An index that can still be opened is replaced only with `force`.
 pub(super) fn run(folder: &Path, force: bool) -> Outcome {
@@ -22,7 +22,7 @@ pub(super) fn run(folder: &Path, force: bool) -> Outcome {
     match diagnosis {
         Diagnosis::IndexLost => {
             let salvaged = salvage(folder).map_err(Failure::unavailable)?;
-            tell(folder, &salvaged);
+            print_report(folder, &salvaged);
             Ok(())
         }
         Diagnosis::FormatLost => {
@@ -33,14 +33,14 @@ pub(super) fn run(folder: &Path, force: bool) -> Outcome {
             Ok(())
         }
         Diagnosis::IndexOpens => Err(Failure::failed(anyhow::anyhow!(
-            "nothing was changed: the index is readable, and a new one would lose {LOST}; removed \
-             mail would come back. To find errors: cassmail store check. To replace the index \
-             anyway: cassmail store salvage --force"
+            "nothing was changed: the index is readable, and a new one would lose {LOST_DATA}; \
+             removed mail would come back. To find errors: cassmail store check. To replace the \
+             index anyway: cassmail store salvage --force"
         ))),
     }
 }
 
-fn tell(folder: &Path, salvaged: &SalvageReport) {
+fn print_report(folder: &Path, salvaged: &SalvageReport) {
     for damage in &salvaged.damage {
         print::data(format!("damaged: {damage}"));
     }
@@ -53,8 +53,8 @@ fn tell(folder: &Path, salvaged: &SalvageReport) {
         salvaged.messages, salvaged.incomplete
     ));
     print::remark(format!(
-        "lost: {LOST}; create them again with account add, account password, domain add and alias \
-         add"
+        "lost: {LOST_DATA}; create them again with account add, account password, domain add and \
+         alias add"
     ));
     if !salvaged.accounts.is_empty() {
         print::remark(

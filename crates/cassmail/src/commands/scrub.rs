@@ -1,4 +1,4 @@
-//! `scrub`: checks and fixes a whole store on Cassandra while the services run.
+//! `scrub`: checks and fixes a whole store on Cassandra while its servers run.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, how: &cli::ScrubArgs) -> O
 
 async fn scrub(settings: &Settings, how: &cli::ScrubArgs) -> Outcome {
     let options = cluster::options(settings, None)?;
-    let scrub = Scrub::open(&options).await.map_err(cluster::not_open)?;
+    let scrub = Scrub::open(&options).await.map_err(cluster::open_failure)?;
     let is_stopped = stop_on_signal();
     let bar = bar();
     let mut on_progress = |progress| {
@@ -52,16 +52,16 @@ async fn scrub(settings: &Settings, how: &cli::ScrubArgs) -> Outcome {
             ControlFlow::Continue(())
         }
     };
-    let told = scrub.run(options_of(how), &mut on_progress).await;
+    let result = scrub.run(options_of(how), &mut on_progress).await;
     bar.finish_and_clear();
     scrub.close().await;
-    let report = told.map_err(failure)?;
+    let report = result.map_err(failure)?;
     let recounted = recount(settings, how, &is_stopped).await?;
     if how.json {
         print::data(in_json(&report, recounted, how));
     } else {
-        tell(&report, how);
-        tell_recounted(recounted);
+        print_report(&report, how);
+        print_recount(recounted);
     }
     verdict(&report)
 }
@@ -78,22 +78,22 @@ async fn recount(
     } else {
         RecountMode::Correct
     };
-    let how = (wiring::quota_standard(settings), recounting);
+    let how = (wiring::default_quota(settings), recounting);
     let now = ProcessClock::system().wall();
-    let go_on = |_| {
+    let on_progress = |_| {
         if is_stopped.load(Ordering::SeqCst) {
             ControlFlow::Break(())
         } else {
             ControlFlow::Continue(())
         }
     };
-    let recounted = cassmail_service::recount(&*opened.store, how, now, go_on).await;
+    let recounted = cassmail_service::recount(&*opened.store, how, now, on_progress).await;
     opened.store.close().await.map_err(Failure::unavailable)?;
     recounted.map_err(Failure::unavailable)
 }
 
-/// Prints nothing if no mailbox has a quota.
-fn tell_recounted(recounted: RecountReport) {
+/// Prints the result of the recount; nothing if no mailbox has a quota.
+fn print_recount(recounted: RecountReport) {
     if recounted.counted == 0 {
         return;
     }
@@ -129,7 +129,7 @@ fn options_of(how: &cli::ScrubArgs) -> Options {
     }
 }
 
-/// Becomes true at the first SIGINT. The scrub then finishes its current step.
+/// Returns a flag that becomes true at the first SIGINT. The scrub then finishes its current step.
 fn stop_on_signal() -> Arc<AtomicBool> {
     let is_stopped = Arc::new(AtomicBool::new(false));
     let signalled = Arc::clone(&is_stopped);
@@ -143,16 +143,17 @@ fn stop_on_signal() -> Arc<AtomicBool> {
 }
 
 /// The number of steps of the progress bar.
-const WHOLE: u64 = 1000;
+const PROGRESS_STEPS: u64 = 1000;
 
 /// A progress bar on standard error, if that is a terminal.
 fn bar() -> ProgressBar {
     let style = ProgressStyle::with_template("{wide_bar} {percent:>3}% {msg}");
-    ProgressBar::new(WHOLE).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
+    ProgressBar::new(PROGRESS_STEPS)
+        .with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
 }
 
 fn draw(bar: &ProgressBar, progress: Progress) {
-    let thousandths = (0..=WHOLE).take_while(|&n| {
+    let thousandths = (0..=PROGRESS_STEPS).take_while(|&n| {
         let part = f64::from(u32::try_from(n).unwrap_or_default()) / 1000.0;
         part <= progress.done
     });
@@ -168,7 +169,7 @@ fn failure(error: ScrubError) -> Failure {
 }
 
 /// Prints what was checked, the errors by kind, and then each error.
-fn tell(report: &ScrubReport, how: &cli::ScrubArgs) {
+fn print_report(report: &ScrubReport, how: &cli::ScrubArgs) {
     for &count in Count::ALL {
         let number = report.get(count);
         if number > 0 && count.meaning() == Meaning::Size {
@@ -185,10 +186,10 @@ fn tell(report: &ScrubReport, how: &cli::ScrubArgs) {
     for finding in report.findings() {
         print::data(format!("  {finding}"));
     }
-    print::data(conclusion(report, how));
+    print::data(summary_line(report, how));
 }
 
-fn conclusion(report: &ScrubReport, how: &cli::ScrubArgs) -> &'static str {
+fn summary_line(report: &ScrubReport, how: &cli::ScrubArgs) -> &'static str {
     match (report.is_empty(), report.has_trouble(), how.dry_run) {
         (true, ..) => "no errors found",
         (false, true, _) => {

@@ -16,8 +16,8 @@ use crate::exit::{Failure, Outcome};
 use crate::settings::{self, Target};
 use crate::{paths, print};
 
-/// The mode and the arguments, if the command line is one of `sendmail`. Those are not for clap,
-/// which would take `-h` and `--` for its own.
+/// The mode and the arguments, if the command line is one of `sendmail`. Clap must not parse them,
+/// since it would take `-h` and `--` for its own.
 pub(crate) fn recognize(words: &[OsString]) -> Option<(Mode, &[OsString])> {
     let (program, arguments) = words.split_first()?;
     if let Some(mode) = Path::new(program)
@@ -80,7 +80,7 @@ fn drop_folder(target: &Target) -> Outcome<DropFolder> {
     Ok(folder.with_max_message_size(max_message_size(configuration(target))))
 }
 
-/// The limit of the server in bytes; none if this user cannot read it.
+/// `smtp.max_message_size` in bytes; none if this user cannot read the configuration.
 fn max_message_size(configuration: &Path) -> Option<u64> {
     std::fs::File::open(configuration).ok()?;
     let settings = settings::load_only("smtp.max_message_size", configuration).ok()?;

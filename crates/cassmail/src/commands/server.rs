@@ -1,4 +1,4 @@
-//! `node`, `ban`, `session`, `certificate`, `store status`: show and change the running service.
+//! `node`, `ban`, `session`, `certificate`, `store status`: show and change the running server.
 
 use std::net::IpAddr;
 
@@ -117,13 +117,13 @@ pub(crate) async fn certificate(client: &Client, command: CertificateCommand) ->
                 let names = one["names"].as_array().map(Vec::as_slice);
                 let names: Vec<_> = names.unwrap_or_default().iter().map(text).collect();
                 let end = moment(&one["not_after"]);
-                format!("{}\t{end}\t{}", names.join(" "), left(one))
+                format!("{}\t{end}\t{}", names.join(" "), validity(one))
             });
         }
         CertificateCommand::Reload => {
-            let told = call(client, &nodes::RELOAD, [], &()).await?;
+            let result = call(client, &nodes::RELOAD, [], &()).await?;
             for (key, words) in [("changed", "changed"), ("needs_restart", "needs a restart")] {
-                for name in told[key].as_array().into_iter().flatten() {
+                for name in result[key].as_array().into_iter().flatten() {
                     print::data(format!("{words}: {}", text(name)));
                 }
             }
@@ -133,7 +133,7 @@ pub(crate) async fn certificate(client: &Client, command: CertificateCommand) ->
 }
 
 /// How long a certificate is still valid.
-fn left(certificate: &Value) -> String {
+fn validity(certificate: &Value) -> String {
     let now = jiff::Timestamp::now().as_second();
     let has_ended = certificate["not_after"]
         .as_i64()

@@ -4,8 +4,9 @@ use cassmail_admin::api::Size;
 
 use crate::exit::{Failure, Outcome};
 
-/// Converts a size with a unit to octets. Other words are left for the service to check.
-pub(super) fn octets(option: &str, text: &str) -> Outcome<String> {
+/// Converts a size with a unit to a number of bytes. Other words, such as `none`, are left for the
+/// server to check.
+pub(super) fn parse_size(option: &str, text: &str) -> Outcome<String> {
     let is_word = !text.contains(|c: char| c.is_ascii_digit()) && !text.ends_with("iB");
     let has_unit = !is_word && text.ends_with(|c: char| c.is_ascii_alphabetic());
     match text.parse() {
@@ -15,7 +16,7 @@ pub(super) fn octets(option: &str, text: &str) -> Outcome<String> {
     }
 }
 
-/// A size for people: three digits at most in front of the unit.
+/// A size for people, such as "1.5 KiB", rounded down.
 pub(super) fn size(octets: u64) -> String {
     const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
     if octets < 1024 {
@@ -53,10 +54,10 @@ mod tests {
             ("none", "none"),
             ("default", "default"),
         ] {
-            assert_eq!(octets("--size", text).unwrap(), sent);
+            assert_eq!(parse_size("--size", text).unwrap(), sent);
         }
-        assert!(octets("--size", "many GiB").is_err());
-        assert!(octets("--size", "99999999999 TiB").is_err());
+        assert!(parse_size("--size", "many GiB").is_err());
+        assert!(parse_size("--size", "99999999999 TiB").is_err());
     }
 
     #[test]

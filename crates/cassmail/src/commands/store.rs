@@ -49,14 +49,14 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
         }
         StoreCommand::Check { connect: false, .. } => {
             connect::with_client(runtime, target, async |client| {
-                tell_report(&report(client, &store::CHECK, &()).await?)
+                print_report(&report(client, &store::CHECK, &()).await?)
             })
         }
         StoreCommand::Recount { json } => {
             connect::with_client(runtime, target, async |client| recount(client, json).await)
         }
         StoreCommand::Backup { folder, keep } => {
-            // The service may have another working directory.
+            // The server may have another working directory.
             let folder = std::path::absolute(&folder).map_err(Failure::failed)?;
             let back_up = |folder: &Path| {
                 connect::with_client(runtime, target, async |client| backup(client, folder).await)
@@ -76,20 +76,20 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
     }
 }
 
-/// Lets the service copy the store, and checks that the copy is visible here: the service may see
+/// Lets the server copy the store, and checks that the copy is visible here: the server may see
 /// other folders than this command.
 async fn backup(client: &Client, folder: &Path) -> Outcome {
-    /// Written last, so a copy with this file is complete.
-    const LAST: &str = "FORMAT";
-    let last = folder.join(LAST);
-    if last.exists() {
+    /// The file that is written last, so a copy with it is complete.
+    const COMPLETION_FILE: &str = "FORMAT";
+    let completion_file = folder.join(COMPLETION_FILE);
+    if completion_file.exists() {
         return Err(Failure::failed(OpenError::NotNew(folder.to_owned())));
     }
     let wanted = Json(BackupRequest {
         folder: folder.to_owned(),
     });
     let made = report(client, &store::BACK_UP, &wanted).await?;
-    if let Err(error) = std::fs::metadata(&last) {
+    if let Err(error) = std::fs::metadata(&completion_file) {
         return Err(Failure::failed(anyhow::anyhow!(
             "the server has written the backup to {}, but it is not visible here ({error}): with \
              PrivateTmp= in its unit, or in a container, the server has its own folders, which are \
@@ -97,7 +97,7 @@ async fn backup(client: &Client, folder: &Path) -> Outcome {
             folder.display()
         )));
     }
-    tell_report(&made)
+    print_report(&made)
 }
 
 /// Recounts all mailboxes that have a quota.
@@ -132,7 +132,7 @@ async fn create_tables(target: &Target) -> Outcome {
     let options = cluster::options(settings, None)?;
     init(&options, &replication)
         .await
-        .map_err(cluster::not_open)?;
+        .map_err(cluster::open_failure)?;
     let keyspace = &settings.cassandra.keyspace;
     print::data(format!(
         "the tables of keyspace {keyspace} are ready on all Cassandra nodes; next, add a domain: \
@@ -152,7 +152,7 @@ async fn report<In: Input>(
 }
 
 /// Prints the result of maintenance. Exits with 1 if the store is damaged, for scripts.
-fn tell_report(report: &MaintenanceReport) -> Outcome {
+fn print_report(report: &MaintenanceReport) -> Outcome {
     for line in &report.lines {
         print::data(line);
     }

@@ -14,7 +14,7 @@ use cassmail_wire::{Acceptor, CloseReason, ConnectionRefusal, Peer};
 /// Accepts SMTP clients.
 pub(crate) struct SmtpAcceptor {
     pub(crate) smtp: Arc<SmtpService>,
-    /// For new sessions.
+    /// The options of new sessions; a reload replaces them.
     pub(crate) options: ArcSwap<cassmail_smtp::server::Options>,
 }
 
@@ -55,7 +55,7 @@ impl Acceptor for SmtpAcceptor {
 /// Accepts POP3 clients.
 pub(crate) struct Pop3Acceptor {
     pub(crate) pop3: Arc<Pop3Service>,
-    /// For new sessions.
+    /// The options of new sessions; a reload replaces them.
     pub(crate) options: ArcSwap<cassmail_pop3::Options>,
 }
 

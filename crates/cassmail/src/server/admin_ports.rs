@@ -19,21 +19,22 @@ use super::http::{self, ServingTask, bind_tcp};
 use crate::exit::{Failure, Outcome};
 use crate::settings;
 
-/// At shutdown, running requests to the admin API may take this long to end.
-const LAST_ANSWERS: Duration = Duration::from_secs(5);
+/// Maximum time that a shutdown waits for running requests to the admin API.
+const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The open ports of the admin API, and the one for health and metrics if it is configured. Clients
 /// can connect, but get no answer before [`AdminPorts::serve`].
 pub(crate) struct AdminPorts {
     stop: watch::Sender<bool>,
-    /// Answers administrators.
+    /// The tasks that serve the admin API.
     administration: Vec<ServingTask>,
-    /// Answers monitoring. It runs beside the sessions, so that it notices if these hang.
+    /// The tasks for health and metrics. They share the runtime of the sessions, so that monitoring
+    /// notices if sessions hang.
     monitoring: Vec<ServingTask>,
     socket: PathBuf,
 }
 
-/// The same ports while they are served.
+/// The ports for the admin API, health and metrics while they are served.
 pub(crate) struct RunningAdminPorts {
     stop: watch::Sender<bool>,
     tasks: Vec<JoinHandle<()>>,
@@ -65,8 +66,8 @@ impl AdminPorts {
         administration.push(on_socket);
         let traffic = Arc::clone(&monitoring.traffic);
         let clock = context.administered().clock;
-        let kept = traffic.run(Arc::clone(metrics), clock, stopped.clone());
-        let mut monitored: Vec<ServingTask> = vec![Box::pin(kept)];
+        let traffic_task = traffic.run(Arc::clone(metrics), clock, stopped.clone());
+        let mut monitored: Vec<ServingTask> = vec![Box::pin(traffic_task)];
         if let Some(address) = settings.admin.metrics_listen {
             let listener = bind_tcp("admin.metrics_listen", address)?;
             let router: Router = monitoring_routes(monitoring);
@@ -80,7 +81,7 @@ impl AdminPorts {
         })
     }
 
-    /// Starts to answer. From now on clients see that the service is ready.
+    /// Starts to answer. From now on clients see that the server is ready.
     pub(crate) fn serve(self, admin_runtime: &Handle) -> RunningAdminPorts {
         let administration = self.administration.into_iter();
         let administration = administration.map(|task| admin_runtime.spawn(task));
@@ -94,9 +95,9 @@ impl AdminPorts {
 }
 
 impl RunningAdminPorts {
-    /// Lets running requests end, and aborts them after [`LAST_ANSWERS`].
+    /// Lets running requests end, and aborts them after [`REQUEST_DRAIN_TIMEOUT`].
     pub(crate) async fn stop(self) {
-        // First, so that no command connects to a service that is stopping.
+        // First, so that no command connects to a server that is stopping.
         let _ = std::fs::remove_file(&self.socket);
         let _ = self.stop.send(true);
         let mut tasks = self.tasks;
@@ -105,7 +106,7 @@ impl RunningAdminPorts {
                 let _ = task.await;
             }
         };
-        if timeout(LAST_ANSWERS, ending).await.is_err() {
+        if timeout(REQUEST_DRAIN_TIMEOUT, ending).await.is_err() {
             let text = "admin API requests did not end in time, connections closed";
             tracing::warn!(event = event::SERVICE_STOPPING, "{text}");
             tasks.iter().for_each(JoinHandle::abort);

@@ -1,4 +1,4 @@
-//! The parts of the running service from which the admin API is built.
+//! The parts of the running server from which the admin API is built.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use cassmail_telemetry::Metrics;
 use super::process_control::ProcessControl;
 use crate::wiring::OpenStore;
 
-/// The parts from which the admin API is built.
+/// References to the parts of the server that the admin API needs.
 #[derive(Clone, Copy)]
 pub(crate) struct AppContext<'a> {
     pub(crate) settings: &'a Settings,
@@ -24,7 +24,7 @@ pub(crate) struct AppContext<'a> {
 }
 
 impl AppContext<'_> {
-    /// What the admin API controls while the service runs.
+    /// The services that the admin API controls, including this process.
     pub(crate) fn administered(&self) -> AdminServices {
         let process_control = Arc::clone(self.process_control);
         AdminServices::new(self.services, Some(process_control))

@@ -15,22 +15,22 @@ use crate::exit::{Failure, Outcome};
 use crate::print;
 
 /// The local parts of the accounts; alice is postmaster.
-pub(crate) const PEOPLE: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
+pub(crate) const LOCAL_PARTS: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
 /// The administrator of the web pages.
 const ADMINISTRATOR: &str = "admin";
 /// The password of all accounts and of the administrator.
 pub(crate) const PASSWORD: &str = "cassmail-dev";
-/// The domain.
+/// The domain of all accounts.
 const DOMAIN: &str = "example.org";
 
-/// The ports, before the offset.
+/// The ports of development mode, raised by `--port-offset`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Ports {
     offset: u16,
 }
 
 impl Ports {
-    /// All ports, `offset` higher.
+    /// Raises all ports by `offset`.
     ///
     /// # Errors
     /// A port would be above 65535.
@@ -77,7 +77,7 @@ impl Ports {
     }
 }
 
-/// A folder that is removed when this is dropped, unless the user named one.
+/// The data folder of development mode. It is removed on drop, unless the user named it.
 pub(crate) enum Folder {
     /// Named by the user, and kept.
     Kept(PathBuf),
@@ -108,12 +108,12 @@ impl Folder {
     }
 }
 
-/// The passwords of development mode are public, so only this machine may connect. Settings
-/// that ask for more are refused, not ignored.
+/// Refuses addresses other than loopback in the configuration, instead of ignoring them: the
+/// passwords of development mode are public, so only this machine may connect.
 pub(crate) fn check_loopback_only(settings: &Settings) -> Outcome {
     let defaults = cassmail_config::load(None, []).map_err(Failure::configuration)?;
-    let of_the_user = |listener: &&Listener| !defaults.settings.listeners.contains(listener);
-    let own = settings.listeners.iter().filter(of_the_user);
+    let is_configured = |listener: &&Listener| !defaults.settings.listeners.contains(listener);
+    let own = settings.listeners.iter().filter(is_configured);
     let mut asked = own
         .flat_map(|listener| &listener.addresses)
         .chain(settings.admin.metrics_listen.as_ref());
@@ -189,12 +189,12 @@ pub(crate) fn certificates() -> Outcome<Certificates> {
 /// Creates the domain and the accounts that do not exist yet.
 pub(crate) async fn create_accounts(administration: &Administration) -> Outcome {
     let domain = DOMAIN.parse().map_err(Failure::software)?;
-    let postmaster = Some(address(PEOPLE[0])?);
+    let postmaster = Some(address(LOCAL_PARTS[0])?);
     match administration.add_domain(domain, postmaster).await {
         Ok(()) | Err(AdministrationError::DomainExists(_)) => {}
         Err(error) => return Err(Failure::unavailable(error)),
     }
-    for name in PEOPLE {
+    for name in LOCAL_PARTS {
         let password = NewPassword::Clear(Secret::new(PASSWORD.to_owned()));
         match administration.add_account(&address(name)?, password).await {
             Ok(()) | Err(AdministrationError::AddressInUse(_)) => {}
@@ -270,6 +270,6 @@ pub(crate) fn print_introduction(ports: Ports, folder: &Folder, settings: &Setti
          Fetch it as bob:\n\
          \n  \
          curl --insecure --user bob:{PASSWORD} pop3s://{pop3s}/1\n",
-        people = PEOPLE.join(" "),
+        people = LOCAL_PARTS.join(" "),
     ));
 }

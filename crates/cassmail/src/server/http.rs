@@ -20,7 +20,7 @@ use super::app_context::AppContext;
 use crate::exit::{Failure, Outcome};
 use crate::wiring;
 
-/// A port that is served until the service ends.
+/// A future that serves one port until shutdown.
 pub(crate) type ServingTask = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Opens the ports that are configured.
@@ -33,7 +33,7 @@ pub(crate) fn listen(
     let connections = Arc::new(Semaphore::new(admin.max_connections as usize));
     let router = router(context, monitoring)?;
     let secured = tls(context)?;
-    let of_tls = admin.listen.iter().filter_map(|address| {
+    let with_tls = admin.listen.iter().filter_map(|address| {
         let tls = secured.clone()?;
         Some(("admin.listen", *address, tls))
     });
@@ -43,12 +43,12 @@ pub(crate) fn listen(
         Transport::Clear
     };
     let in_clear: Arc<dyn Tls> = Arc::new(NoTls { transport });
-    let of_clear = admin
+    let without_tls = admin
         .listen_in_clear
         .iter()
         .map(|address| ("admin.listen_in_clear", *address, Arc::clone(&in_clear)));
     let mut served = Vec::new();
-    for (setting, address, tls) in of_tls.chain(of_clear) {
+    for (setting, address, tls) in with_tls.chain(without_tls) {
         let port = AdminListener {
             listener: bind_tcp(setting, address)?,
             tls,
@@ -106,7 +106,7 @@ fn tls(context: &AppContext<'_>) -> Outcome<Option<Arc<dyn Tls>>> {
     Ok(Some(Arc::new(ServerTls(service))))
 }
 
-/// TLS with the certificates of the service, which a reload replaces.
+/// TLS with the certificates of the server, which a reload replaces.
 struct ServerTls(TlsService);
 
 impl Tls for ServerTls {

@@ -97,7 +97,7 @@ pub(crate) fn listen(
                 )
             }
         };
-        opened.map_err(|error| not_listening(&error))?;
+        opened.map_err(|error| listen_failure(&error))?;
         reloadable
             .listeners
             .push((listener.name.clone(), running_listener));
@@ -105,7 +105,7 @@ pub(crate) fn listen(
     Ok(())
 }
 
-/// Names the sockets of systemd that belong to no listener. systemd keeps them open, so clients
+/// Warns of sockets from systemd that belong to no listener. systemd keeps them open, so clients
 /// connect there and wait for a greeting that never comes.
 fn report_unclaimed(inherited: &[Inherited], settings: &Settings) {
     let names: Vec<_> = settings.listeners.iter().map(|one| &*one.name).collect();
@@ -123,7 +123,7 @@ fn report_unclaimed(inherited: &[Inherited], settings: &Settings) {
     }
 }
 
-fn not_listening(error: &ListenError) -> Failure {
+fn listen_failure(error: &ListenError) -> Failure {
     let text = format!("failed to {}", chain(error));
     match error {
         ListenError::NotAllowed { .. } => Failure::no_permission(text),
@@ -141,7 +141,7 @@ fn tls_use(
     let Some(certificates) = certificates else {
         return Ok((!from_the_start).then_some(TlsUse::Never));
     };
-    // The names that the registry of ALPN protocols has (RFC 7301 6).
+    // The protocol IDs in the ALPN registry (RFC 7301 6).
     let alpn = match protocol {
         Protocol::Smtp => "smtp",
         Protocol::Pop3 => "pop3",

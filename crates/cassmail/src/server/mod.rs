@@ -1,6 +1,7 @@
-//! The running service: `cassmail serve`.
+//! The running server: `cassmail serve`.
 //!
-//! Read `serve.rs` from top to bottom: it has the whole start-up and the whole shutdown.
+//! Read first: `serve.rs` from top to bottom, which has the whole start-up and the whole shutdown.
+//! Then `listeners.rs` opens the ports for mail, and `reload.rs` handles SIGHUP.
 
 mod acceptors;
 mod admin_ports;

@@ -13,8 +13,8 @@ use crate::exit::Outcome;
 use crate::wiring::outbound::tls;
 use crate::wiring::pop3_client::run_session;
 
-/// How long an old server may take for an answer.
-const TIMEOUT: Duration = Duration::from_mins(1);
+/// Maximum time that a first login waits for each reply of the old server.
+const REPLY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Sessions with old servers, over the network.
 struct OldServerConnections {
@@ -32,7 +32,7 @@ impl OldServers for OldServerConnections {
         let options = Options {
             tls: server.tls,
             login,
-            timeout: TIMEOUT,
+            timeout: REPLY_TIMEOUT,
         };
         Box::pin(async move {
             let found = self.resolver.configured_host(&server.host, 0).await.result;
@@ -61,7 +61,7 @@ pub(crate) fn connect(
 ) -> Outcome {
     let tls = tls(settings, clock)?;
     let name_servers = settings.dns.name_servers.clone();
-    // An administrator has named the host, so it may be anywhere.
+    // An administrator has named the host, so `outbound.allowed_networks` does not apply.
     let allowed = AllowedNetworks::default();
     mailboxes.connect_with(Arc::new(OldServerConnections {
         connector: server.connector(tls),

@@ -50,7 +50,7 @@ impl PickupThread {
         Self { stopping, thread }
     }
 
-    /// Begins no additional message.
+    /// Tells the pickup to stop after the current message.
     pub(crate) fn stop(&self) {
         self.stopping.send_replace(true);
     }

@@ -1,4 +1,4 @@
-//! What the admin API asks of the running process: its certificates, and reloads.
+//! Lets the admin API list the certificates of this process, and reload its configuration.
 
 use cassmail_admin::{CertificateInfo, ControlFuture, ReloadResult, ServerControl};
 use cassmail_net::{Certificates, ProcessClock};
@@ -7,7 +7,7 @@ use tokio::sync::{mpsc, oneshot};
 /// Requests to reload, each with the channel for its answer.
 pub(crate) type ReloadRequests = mpsc::Receiver<oneshot::Sender<Result<ReloadResult, String>>>;
 
-/// The running service.
+/// The handle with which the admin API controls this process.
 pub(crate) struct ProcessControl {
     certificates: Option<Certificates>,
     clock: ProcessClock,
@@ -15,7 +15,7 @@ pub(crate) struct ProcessControl {
 }
 
 impl ProcessControl {
-    /// Creates the service, and the receiver for its reload requests.
+    /// Creates the handle, and the receiver for its reload requests.
     pub(crate) fn new(
         certificates: Option<Certificates>,
         clock: &ProcessClock,

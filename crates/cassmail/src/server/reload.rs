@@ -18,9 +18,9 @@ use crate::exit::{Failure, Outcome};
 use crate::settings::{self, Override, Target};
 use crate::wiring::{self, TlsAvailability};
 
-/// The settings that change while the service runs, besides `listener.NAME.bare_newline`. The
-/// others are only read at the start.
-const LIVE: [&str; 10] = [
+/// The settings that a reload applies, besides `listener.NAME.bare_newline`. The others need a
+/// restart.
+const RELOADABLE_SETTINGS: [&str; 10] = [
     "log.level",
     "pop3.clear_text_login",
     "pop3.idle_timeout",
@@ -33,8 +33,9 @@ const LIVE: [&str; 10] = [
     "tls.key",
 ];
 
-/// The settings of [`LIVE`] that need a certificate at the start.
-const OF_CERTIFICATES: [&str; 3] = ["tls.certificate", "tls.additional_certificates", "tls.key"];
+/// The settings that a reload applies only if there was a certificate at the start.
+const CERTIFICATE_SETTINGS: [&str; 3] =
+    ["tls.certificate", "tls.additional_certificates", "tls.key"];
 
 /// The acceptor of one listener, by protocol.
 pub(crate) enum RunningListener {
@@ -42,7 +43,7 @@ pub(crate) enum RunningListener {
     Pop3(Arc<Pop3Acceptor>),
 }
 
-/// What a reload acts on.
+/// The parts of the running server that a reload changes.
 pub(crate) struct Reloadable {
     /// The listeners that are open, by their names.
     pub(crate) listeners: Vec<(String, RunningListener)>,
@@ -57,9 +58,11 @@ pub(crate) struct Reloadable {
 pub(crate) struct Reloader {
     target: Target,
     overrides: Vec<Override>,
-    /// The settings at the start: what needs a restart is compared with these.
+    /// The settings at the start. A setting that is not reloadable needs a restart if it differs
+    /// from these.
     started: Loaded,
-    /// The settings in effect: what changes at once is compared with these.
+    /// The settings of the last reload. A reloadable setting is reported as changed if it differs
+    /// from these.
     last: Loaded,
     reloadable: Reloadable,
 }
@@ -133,7 +136,8 @@ impl Reloader {
         Ok(changes)
     }
 
-    /// Only if there was a certificate at the start, since the open listeners depend on it.
+    /// Replaces the certificates. Does nothing if there was none at the start, since the open
+    /// listeners were set up without TLS.
     fn reload_certificates(&self, new: &Loaded) -> Outcome {
         let Some(certificates) = &self.reloadable.certificates else {
             return Ok(());
@@ -161,7 +165,8 @@ impl Reloader {
         Ok(Some(keys))
     }
 
-    /// The keys have been checked before.
+    /// Replaces the public keys of the token issuer with those that [`Self::read_keys`] has
+    /// checked.
     fn replace_keys(&self, keys: Option<Vec<u8>>) -> Outcome {
         let (Some(tokens), Some(keys)) = (&self.reloadable.tokens, keys) else {
             return Ok(());
@@ -196,7 +201,8 @@ impl Reloader {
         let has_certificates =
             self.reloadable.certificates.is_some() && new.settings.tls.certificate.is_some();
         let is_now = |name: &String| {
-            is_live(name) && (has_certificates || !OF_CERTIFICATES.contains(&name.as_str()))
+            is_reloadable(name)
+                && (has_certificates || !CERTIFICATE_SETTINGS.contains(&name.as_str()))
         };
         let mut now = changes(&self.last, new);
         now.retain(is_now);
@@ -223,15 +229,15 @@ fn report_certificates(certificates: &Certificates, hostname: &str, metrics: &Me
     }
 }
 
-/// Checks the certificates every day, since they can expire while the service runs.
+/// Checks the certificates every day, since they can expire while the server runs.
 pub(crate) async fn watch_certificates(
     certificates: Certificates,
     hostname: String,
     metrics: Arc<Metrics>,
 ) {
-    const EVERY: Duration = Duration::from_hours(24);
+    const CHECK_INTERVAL: Duration = Duration::from_hours(24);
     loop {
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         report_certificates(&certificates, &hostname, &metrics);
     }
 }
@@ -243,12 +249,13 @@ struct Changes {
     later: Vec<String>,
 }
 
-fn is_live(name: &str) -> bool {
+fn is_reloadable(name: &str) -> bool {
     let of_listener = name.starts_with("listener.") && name.ends_with(".bare_newline");
-    of_listener || LIVE.contains(&name) || OF_CERTIFICATES.contains(&name)
+    of_listener || RELOADABLE_SETTINGS.contains(&name) || CERTIFICATE_SETTINGS.contains(&name)
 }
 
-/// The settings of the start with those of `new` that change while the service runs.
+/// The settings in effect after a reload: the reloadable ones from `new`, all others from
+/// `started`.
 fn effective(started: &Settings, new: &Settings) -> Settings {
     let mut settings = started.clone();
     settings.log.level.clone_from(&new.log.level);
@@ -316,17 +323,17 @@ mod tests {
             let (old, new) = (loaded(""), loaded(line));
             assert_eq!(changes(&old, &new), [name]);
             let effective = effective(&old.settings, &new.settings);
-            assert_eq!(effective == new.settings, is_live(name), "{name}");
-            assert_eq!(effective == old.settings, !is_live(name), "{name}");
+            assert_eq!(effective == new.settings, is_reloadable(name), "{name}");
+            assert_eq!(effective == old.settings, !is_reloadable(name), "{name}");
         }
-        for name in LIVE {
-            assert!(is_live(name));
+        for name in RELOADABLE_SETTINGS {
+            assert!(is_reloadable(name));
         }
     }
 
     #[test]
     fn reload_changes_only_the_newline_policy_of_a_listener() {
-        for (line, is_live) in [
+        for (line, is_reloadable) in [
             ("bare_newline = \"convert\"\n", true),
             ("max_connections = 7\n", false),
         ] {
@@ -334,9 +341,9 @@ mod tests {
             let [name] = &changes(&old, &new)[..] else {
                 panic!("one change");
             };
-            assert_eq!(super::is_live(name), is_live, "{name}");
+            assert_eq!(super::is_reloadable(name), is_reloadable, "{name}");
             let effective = effective(&old.settings, &new.settings);
-            assert_eq!(effective == new.settings, is_live, "{name}");
+            assert_eq!(effective == new.settings, is_reloadable, "{name}");
         }
         let elsewhere = LISTENER.replace("\"mx\"\nrole", "\"in\"\nrole");
         let effective = effective(&loaded(LISTENER).settings, &loaded(&elsewhere).settings);

@@ -30,14 +30,15 @@ use crate::wiring::cluster::MissingSchema;
 use crate::wiring::outbound::{self, Passwords};
 use crate::wiring::{self, OpenStore};
 
-/// After the store has failed, sessions may send their last replies for this long.
-const LAST_REPLIES: Duration = Duration::from_secs(1);
+/// Time that sessions get for their last replies after the store has failed.
+const STORE_FAILURE_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
-/// The store may take at most this long to close. With the time above, those of the other parts
-/// and `shutdown.deadline` this ends before systemd kills the process (TimeoutStopSec).
-const LAST_WRITES: Duration = Duration::from_secs(20);
+/// Maximum time for closing the store. The sum of this, [`STORE_FAILURE_GRACE_PERIOD`], the
+/// timeouts of the other parts and `shutdown.deadline` is below the time after which systemd kills
+/// the process (TimeoutStopSec).
+const STORE_CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Runs the service until a signal or a fault ends it. The admin API runs on `admin_runtime`.
+/// Runs the server until a signal or an error ends it. The admin API runs on `admin_runtime`.
 pub(crate) async fn serve(
     target: &Target,
     how: ServeArgs,
@@ -74,7 +75,7 @@ pub(crate) async fn serve(
     let metrics = Arc::new(Metrics::new());
     let logs = start_logs(settings, &metrics)?;
     panics::watch(metrics.panics());
-    give_advice(settings, &advice, &mode);
+    log_advice(settings, &advice, &mode);
 
     data_folder::prepare(&settings.identity.data_dir)?;
     if let Some(folder) = &settings.identity.run_dir {
@@ -113,10 +114,10 @@ pub(crate) async fn serve(
     closed
 }
 
-/// Closes the store within [`LAST_WRITES`]. Acknowledged mail is on the disk already.
+/// Closes the store within [`STORE_CLOSE_TIMEOUT`]. Acknowledged mail is on the disk already.
 async fn close(store: &dyn Store) -> Outcome {
     tracing::info!(event = event::SERVICE_STOPPING, "closing store");
-    match tokio::time::timeout(LAST_WRITES, store.close()).await {
+    match tokio::time::timeout(STORE_CLOSE_TIMEOUT, store.close()).await {
         Ok(closed) => {
             tracing::info!(event = event::SERVICE_STOPPING, "store closed");
             closed.map_err(Failure::unavailable)
@@ -130,7 +131,7 @@ async fn close(store: &dyn Store) -> Outcome {
     }
 }
 
-/// How the service runs.
+/// Whether `--dev` was given.
 enum Mode {
     /// With the configured settings.
     Production,
@@ -185,7 +186,7 @@ fn start_logs(settings: &Settings, metrics: &Metrics) -> Outcome<logs::LogGuard>
     logs::start(format, level, metrics.log_lines_dropped()).map_err(Failure::software)
 }
 
-fn give_advice(settings: &Settings, advice: &[String], mode: &Mode) {
+fn log_advice(settings: &Settings, advice: &[String], mode: &Mode) {
     let files = cassmail_net::raise_open_files();
     let wanted = u64::from(settings.limits.connections) + 200;
     if files < wanted {
@@ -228,7 +229,7 @@ async fn serve_store(
     let outbound = outbound::setup(settings, Passwords::Read, Some(web))?;
     let tokens = reloadable.tokens.clone();
     let services = wiring::services(settings, opened, &clock, metrics, tokens, outbound)?;
-    let looking = async {
+    let preparing = async {
         services.prepare().await;
         match mode {
             Mode::Development { .. } => {
@@ -238,11 +239,11 @@ async fn serve_store(
             Mode::Production => Ok(()),
         }
     };
-    let Some(looked) = signals.unless_stopped(looking).await else {
+    let Some(prepared) = signals.unless_stopped(preparing).await else {
         tracing::info!(event = event::SERVICE_STOPPING, "stopped during startup");
         return Ok(());
     };
-    looked?;
+    prepared?;
 
     let mut server = Server::new(ServerOptions {
         octets_in_flight: metrics.octets_in_flight.clone(),
@@ -304,7 +305,7 @@ async fn serve_store(
         store = ?settings.store.kind,
         folder = %settings.identity.data_dir.display(),
     );
-    // Last: when clients see that the service is ready, all of the above works.
+    // This comes last: when clients see that the server is ready, all of the above works.
     let admin_ports = admin_ports.serve(admin_runtime);
     let mut reloader = reloader(reloadable);
     let mut on_hang_up = || match mode {
@@ -325,7 +326,7 @@ async fn serve_store(
             pickup.stop();
             tasks.stop_sending();
             if fault.is_some() {
-                tokio::spawn(cut_short(shutdown));
+                tokio::spawn(close_sessions_soon(shutdown));
             }
         })
         .await;
@@ -346,8 +347,8 @@ async fn serve_store(
 
 /// Closes the sessions soon after the store has failed: they can store nothing any more, and the
 /// next process, which can, waits for the end of this one.
-async fn cut_short(shutdown: Shutdown) {
-    tokio::time::sleep(LAST_REPLIES).await;
+async fn close_sessions_soon(shutdown: Shutdown) {
+    tokio::time::sleep(STORE_FAILURE_GRACE_PERIOD).await;
     shutdown.advance_to(ShutdownStage::Leaving);
 }
 

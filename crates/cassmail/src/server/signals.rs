@@ -1,6 +1,6 @@
 //! Receives the signals of the operating system from the very start of the process.
 //!
-//! A signal may arrive right after the start. `systemctl reload` behind `systemctl restart` sends
+//! A signal may arrive right after the start. `systemctl reload` after `systemctl restart` sends
 //! SIGHUP, which ends a process that does not listen for it. A container that is stopped at once
 //! sends SIGTERM, which the first process of a container does not get unless it listens. So signals
 //! are listened for before anything else is done.
@@ -12,7 +12,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::exit::{Failure, Outcome};
 
-/// The signals that the service obeys. A signal is kept until [`Signals::next`] is called.
+/// The signals that the server handles. A signal is kept until [`Signals::next`] is called.
 pub(crate) struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -22,21 +22,21 @@ pub(crate) struct Signals {
 /// What a signal asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SignalAction {
-    /// To end: SIGTERM or SIGINT.
+    /// Shut down: SIGTERM or SIGINT.
     Stop,
-    /// To load the configuration again: SIGHUP.
+    /// Reload the configuration: SIGHUP.
     Reload,
 }
 
 impl Signals {
-    /// Keeps signals from now on. Call it before the runtime of the service exists: tokio accepts a
+    /// Begins to receive signals. Call it before the runtime of the server exists: tokio accepts a
     /// signal a moment before it registers the receiver, and a running thread of a runtime would
     /// announce the signal in between, to no receiver.
     pub(crate) fn listen() -> Outcome<Self> {
         let failed = |error: std::io::Error| {
             Failure::software(anyhow::Error::new(error).context("failed to listen for signals"))
         };
-        // It never runs anything.
+        // This runtime only registers the signals; it runs no task.
         let runtime = Builder::new_current_thread().enable_io().build();
         let runtime = runtime.map_err(failed)?;
         let _context = runtime.enter();

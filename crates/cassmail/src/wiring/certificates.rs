@@ -17,7 +17,7 @@ pub(crate) fn load(loaded: &Loaded) -> Outcome<Option<Certificates>> {
     read.map_err(|error| unusable(loaded, error))
 }
 
-/// A certificate that cannot be used, with the setting that names it.
+/// The failure for a certificate that cannot be used; it names the setting.
 pub(crate) fn unusable(loaded: &Loaded, error: TlsError) -> Failure {
     let place = loaded.place("tls.certificate");
     Failure::configuration(error).about(&format!("{place}: tls.certificate: failed to"))

@@ -11,7 +11,8 @@ use cassmail_store_cassandra::{
 
 use crate::exit::{Failure, Outcome};
 
-/// The options of the store; `ids` creates the message IDs of this process.
+/// Turns the settings of `[store.cassandra]` into the options of the store; `ids` creates the
+/// message IDs of this process.
 pub(crate) fn options(settings: &Settings, ids: Option<&Arc<IdMinter>>) -> Outcome<Options> {
     let cassandra = &settings.cassandra;
     Ok(Options {
@@ -64,7 +65,7 @@ fn encryption(settings: &Settings) -> Outcome<Option<Encryption>> {
     encryption.map(Some).map_err(Failure::configuration)
 }
 
-/// How many replicas each data center is to have.
+/// The configured number of replicas in each data center.
 pub(crate) fn replication(settings: &Settings) -> Outcome<Replication> {
     let replicas = &settings.cassandra.replication.0;
     if replicas.is_empty() {
@@ -83,7 +84,7 @@ pub(crate) fn replication(settings: &Settings) -> Outcome<Replication> {
 pub(crate) enum MissingSchema {
     /// Fail: only `store init` creates it. A mistyped name would begin a new, empty store.
     Refuse,
-    /// Create it, in development mode.
+    /// Create the keyspace, in development mode.
     Create,
 }
 
@@ -98,15 +99,16 @@ pub(crate) async fn open(
         Err(OpenError::NoSchema { .. }) if missing_schema == MissingSchema::Create => {
             init(&options, &replication(settings)?)
                 .await
-                .map_err(not_open)?;
-            Cassandra::open(&options).await.map_err(not_open)
+                .map_err(open_failure)?;
+            Cassandra::open(&options).await.map_err(open_failure)
         }
-        opened => opened.map_err(not_open),
+        opened => opened.map_err(open_failure),
     }
 }
 
-/// Separates errors of the configuration from errors of the cluster, by their exit codes.
-pub(crate) fn not_open(error: OpenError) -> Failure {
+/// The failure for a store that cannot be opened. Its exit code tells errors of the configuration
+/// from errors of the cluster.
+pub(crate) fn open_failure(error: OpenError) -> Failure {
     match error {
         OpenError::CommitLog { .. }
         | OpenError::HiddenCommitLog { .. }

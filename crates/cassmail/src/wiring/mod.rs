@@ -1,4 +1,9 @@
-//! Turns settings into the options of the crates, and connects the services.
+//! Where a setting of the configuration becomes an option of a crate. Also opens the store and
+//! connects the services. `crates/config/default.toml` defines the settings.
+//!
+//! Read first: `services`, then the function for the crate that you look for, such as
+//! `smtp_options`. The options for sending are in `outbound.rs`, those for Cassandra in
+//! `cluster.rs`.
 
 pub(crate) mod certificates;
 pub(crate) mod cluster;
@@ -54,8 +59,8 @@ pub(crate) async fn open_store(
     let (store, by_kind): (Arc<dyn Store>, _) = match settings.store.kind {
         StoreKind::Memory => (Arc::new(MemoryStore::default()), StoreByKind::Memory),
         StoreKind::Embedded => {
-            // On a thread of its own, since it may read a long journal: the caller stays
-            // cancellable.
+            // Opening may read a long journal. It runs on a blocking thread, so that the caller can
+            // be cancelled.
             let options = embedded_options(settings);
             let opening = tokio::task::spawn_blocking(move || Embedded::open(&options));
             let store = opening.await.map_err(Failure::software)?;
@@ -79,7 +84,7 @@ pub(crate) async fn open_store(
     })
 }
 
-/// A store that is open for a copy, and nothing else.
+/// A store that is open only for `cassmail copy`.
 pub(crate) struct CopyStore {
     pub(crate) store: Arc<dyn Store>,
     /// The lock of a store on Cassandra. An embedded store locks itself.
@@ -89,12 +94,13 @@ pub(crate) struct CopyStore {
 impl CopyStore {
     /// Renews the lock, and returns when another process has taken it.
     pub(crate) async fn keep_lock(&self) -> Failure {
-        const EVERY: Duration = Duration::from_secs(20);
+        /// Time between two renewals of the lease.
+        const RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
         let Some(lease) = &self.lease else {
             return std::future::pending().await;
         };
         loop {
-            tokio::time::sleep(EVERY).await;
+            tokio::time::sleep(RENEWAL_INTERVAL).await;
             match lease.lock().await.hold().await {
                 Err(taken @ LeaseError::Taken(_)) => return Failure::unavailable(taken),
                 // If the cluster does not answer for long, the copy itself fails.
@@ -192,25 +198,26 @@ fn directory_options(settings: &Settings) -> DirectoryOptions {
         tag_separator: settings.directory.tag_separator,
         postmaster: settings.identity.postmaster.clone(),
         cache_ttl: match settings.store.kind {
-            StoreKind::Cassandra => CACHE_TTL,
+            StoreKind::Cassandra => CLUSTER_CACHE_TTL,
             StoreKind::Embedded => EMBEDDED_CACHE_TTL,
             StoreKind::Memory => CacheTtl::NONE,
         },
     }
 }
 
-/// Results of look-ups are cached this long, since on a cluster each one is a request. Changes by
+/// How long directory look-ups are cached on Cassandra, where each one is a request. Changes by
 /// another node take effect with the same delay.
-const CACHE_TTL: CacheTtl = CacheTtl {
+const CLUSTER_CACHE_TTL: CacheTtl = CacheTtl {
     found: Duration::from_secs(30),
     unknown: Duration::from_secs(5),
     foreign: Duration::from_secs(5),
     capacity: 100_000,
 };
 
-/// A look-up in the embedded store takes a tenth of the processor time for a message. Only this
-/// process changes that store, and a change clears the cache, so it takes effect at once. Unknown
-/// addresses are found out quickly, and clients that guess them must not displace the others.
+/// How long directory look-ups are cached with the embedded store, where one takes a tenth of the
+/// processor time for a message. Only this process changes that store, and a change clears the
+/// cache, so it takes effect at once. Unknown addresses are not cached: they are looked up quickly,
+/// and clients that guess them must not displace the others.
 const EMBEDDED_CACHE_TTL: CacheTtl = CacheTtl {
     found: Duration::from_secs(30),
     unknown: Duration::ZERO,
@@ -333,12 +340,12 @@ fn retention_options(settings: &Settings) -> RetentionOptions {
 fn quota_options(settings: &Settings) -> Outcome<QuotaOptions> {
     let quota = &settings.quota;
     Ok(QuotaOptions {
-        standard: quota_standard(settings),
+        standard: default_quota(settings),
         reject_permanently: match quota.refused_for_good_after {
             Some(days) => FullForLong::After(Duration::from_secs(u64::from(days) * 24 * 60 * 60)),
             None => FullForLong::Never,
         },
-        cache_ttl: CACHE_TTL.found,
+        cache_ttl: CLUSTER_CACHE_TTL.found,
         write_interval: quota.noted_every.0,
         node: match settings.store.kind {
             // The only process on this store: after a restart it continues its own counts.
@@ -349,8 +356,8 @@ fn quota_options(settings: &Settings) -> Outcome<QuotaOptions> {
     })
 }
 
-/// The limits for accounts that have none of their own or of their domain.
-pub(crate) fn quota_standard(settings: &Settings) -> QuotaLimits {
+/// The default quota, for accounts that have none of their own or of their domain.
+pub(crate) fn default_quota(settings: &Settings) -> QuotaLimits {
     QuotaLimits {
         messages: settings.quota.messages.map(u64::from),
         octets: settings.quota.size.map(|size| size.0),
@@ -412,7 +419,7 @@ pub(crate) fn tokens(loaded: &Loaded) -> Outcome<Option<Arc<OAuthTokens>>> {
         .map_err(|failure| failure.about(&format!("{}: {key}:", loaded.place(key))))
 }
 
-/// Verifies OAuth tokens; none if they are not configured.
+/// Creates the verifier of OAuth tokens; none if they are not configured.
 fn token_verifier(settings: &Settings) -> Outcome<Option<Arc<OAuthTokens>>> {
     let oauth = &settings.oauth;
     let (Some(file), Some(issuer), Some(audience)) =
@@ -461,7 +468,8 @@ pub(crate) enum TlsAvailability {
 }
 
 impl TlsAvailability {
-    /// No if STARTTLS is off for the listener.
+    /// Whether a listener offers STARTTLS or STLS: only with a certificate, and if `starttls` is
+    /// on.
     fn offered_by(self, listener: &Listener) -> Self {
         if listener.starttls { self } else { Self::No }
     }

@@ -1,4 +1,5 @@
-//! Turns settings into the options for mail to other servers.
+//! Turns the settings of the configuration (`[outbound]`, `[dns]`) into the options for sending
+//! mail to other servers: smarthost, routes, TLS and DKIM. Read `setup` first.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -21,14 +22,14 @@ use super::salt::random_secret;
 use crate::exit::{Failure, Outcome};
 
 /// Whether the passwords for other servers are read. Commands that only look at the queue do not
-/// need them, and their user may not be allowed to.
+/// need them, and their user may not be allowed to read them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Passwords {
     Read,
     LeaveOut,
 }
 
-/// TLS to other servers.
+/// The TLS client for connections to other servers, with the configured certificate authorities.
 pub(crate) fn tls(settings: &Settings, clock: &ProcessClock) -> Outcome<TlsClient> {
     let authorities = match &settings.tls.ca_certificates {
         Some(file) => Authorities::File(file.clone()),
@@ -37,7 +38,7 @@ pub(crate) fn tls(settings: &Settings, clock: &ProcessClock) -> Outcome<TlsClien
     TlsClient::new(&authorities, clock).map_err(Failure::configuration)
 }
 
-/// Advice about what this machine needs to send mail, and does not have.
+/// Warnings about what this machine lacks for sending mail.
 pub(crate) fn advice(settings: &Settings) -> Vec<String> {
     let mut advice = Vec::new();
     if settings.outbound.mode == OutboundMode::Off {
@@ -57,8 +58,8 @@ pub(crate) fn advice(settings: &Settings) -> Vec<String> {
     advice
 }
 
-/// How mail is sent to other servers. `web` fetches what their domains publish; commands that only
-/// look at the queue do not need it.
+/// The options for sending mail, with the DNS resolver. `web` is the HTTPS client for MTA-STS
+/// policies and TLS reports; commands that only look at the queue do not need it.
 pub(crate) fn setup(
     settings: &Settings,
     passwords: Passwords,
@@ -81,7 +82,7 @@ pub(crate) fn setup(
         per_provider: outbound.per_provider as usize,
         smtp_timeout: outbound.smtp_timeout.0,
         routes: routes(settings, passwords)?,
-        smarthost: server("outbound.smarthost", &settings.smarthost, passwords)?,
+        smarthost: smarthost("outbound.smarthost", &settings.smarthost, passwords)?,
         mta_sts: outbound.mta_sts,
         dane: outbound.dane == Dane::Auto,
         tls_reports: outbound.tls_reports,
@@ -99,7 +100,7 @@ pub(crate) fn setup(
     })
 }
 
-/// Checks the recipients at other servers that users name; none if they are refused.
+/// The check of remote recipients at RCPT; none if sending is off, so that they are refused.
 pub(crate) fn recipient_check(setup: &OutboundSetup) -> Option<RecipientCheck> {
     let options = setup.options.clone();
     (options.mode != cassmail_outbound::OutboundMode::Off).then(|| {
@@ -109,7 +110,7 @@ pub(crate) fn recipient_check(setup: &OutboundSetup) -> Option<RecipientCheck> {
     })
 }
 
-/// How mail is signed; none if there is no mail to other servers.
+/// The options for DKIM signing; none if sending is off.
 pub(crate) fn signing(
     settings: &Settings,
     setup: &OutboundSetup,
@@ -128,8 +129,8 @@ pub(crate) fn signing(
     Ok(Some(SigningOptions::new(resolver, secret)))
 }
 
-/// Addresses that other servers may know for this one. Behind a translation of addresses there are
-/// others; then the greeting tells that a server is this one.
+/// The IP addresses of this server, to detect mail loops. Behind NAT there are others; then the
+/// greeting shows that a host is this server.
 fn own_addresses(settings: &Settings) -> Vec<IpAddr> {
     let listeners = settings.listeners.iter();
     let listening = listeners.flat_map(|listener| &listener.addresses);
@@ -138,11 +139,11 @@ fn own_addresses(settings: &Settings) -> Vec<IpAddr> {
     all.filter(|address| !address.is_unspecified()).collect()
 }
 
-/// The servers for some domains. The default route is for none.
+/// The routes of `[[outbound.route]]`. One without a host, like the default one, is left out.
 fn routes(settings: &Settings, passwords: Passwords) -> Outcome<Vec<DomainRoute>> {
     let mut routes = Vec::with_capacity(settings.routes.len());
     for route in &settings.routes {
-        if let Some(server) = server("outbound.route", &route.server, passwords)? {
+        if let Some(server) = smarthost("outbound.route", &route.server, passwords)? {
             let domains = route.domains.clone();
             routes.push(DomainRoute { domains, server });
         }
@@ -150,8 +151,8 @@ fn routes(settings: &Settings, passwords: Passwords) -> Outcome<Vec<DomainRoute>
     Ok(routes)
 }
 
-/// The server whose settings are at `path`; none without a host.
-fn server(
+/// The smarthost whose settings are in the table `path`; none without a host.
+fn smarthost(
     path: &str,
     server: &cassmail_config::Smarthost,
     passwords: Passwords,
@@ -176,7 +177,7 @@ fn server(
     }))
 }
 
-/// The login at a server, if it wants one.
+/// The login at a smarthost; none if no user or no secret is configured.
 fn login(path: &str, server: &cassmail_config::Smarthost) -> Outcome<Option<SmarthostLogin>> {
     let Some(user) = server.user.clone() else {
         return Ok(None);

@@ -57,7 +57,7 @@ fn broken(text: String) -> Failure {
     }
 }
 
-/// The failure of a connection whose session knows none.
+/// The failure for a connection that has ended although its session reports no error.
 fn ended(reason: CloseReason, why: Option<String>) -> Failure {
     broken(why.unwrap_or_else(|| format!("connection lost ({})", reason.as_str())))
 }

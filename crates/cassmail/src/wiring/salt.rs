@@ -12,14 +12,14 @@ use cassmail_service::{SaltSecret, draw_secret};
 use crate::exit::{Failure, Outcome};
 
 /// The file in the data folder that keeps the generated secret.
-const NAME: &str = "salt-secret";
+const FILE_NAME: &str = "salt-secret";
 
-/// The secret of the file that is configured, else the one in the data folder.
+/// The secret in `login.salt_secret_file`, else the generated one in the data folder.
 pub(crate) fn secret(settings: &Settings) -> Outcome<SaltSecret> {
-    configured(settings)?.map_or_else(|| kept_in(&settings.identity.data_dir), Ok)
+    configured(settings)?.map_or_else(|| read_or_generate(&settings.identity.data_dir), Ok)
 }
 
-/// The secret of the file that is configured, if there is one.
+/// The secret in `login.salt_secret_file`; none if that is not set.
 pub(crate) fn configured(settings: &Settings) -> Outcome<Option<SaltSecret>> {
     let Some(file) = &settings.login.salt_secret_file else {
         return Ok(None);
@@ -28,7 +28,8 @@ pub(crate) fn configured(settings: &Settings) -> Outcome<Option<SaltSecret>> {
     Ok(Some(SaltSecret::of(secret.expose().as_bytes())))
 }
 
-/// Reads the random secret of a setting. One that can be guessed is refused.
+/// Reads the random secret of a setting. One with fewer than 16 bytes is refused, since it could be
+/// guessed.
 pub(crate) fn random_secret(file: &Path, setting: &'static str) -> Outcome<Secret> {
     let secret = read_secret(file).context(setting);
     let secret = secret.map_err(Failure::configuration)?;
@@ -44,8 +45,8 @@ pub(crate) fn random_secret(file: &Path, setting: &'static str) -> Outcome<Secre
 
 /// Reads the secret in a folder, or generates it. If the folder does not exist, as for a command
 /// about a store on other machines, the secret lives as long as the process.
-fn kept_in(folder: &Path) -> Outcome<SaltSecret> {
-    let file = folder.join(NAME);
+fn read_or_generate(folder: &Path) -> Outcome<SaltSecret> {
+    let file = folder.join(FILE_NAME);
     let failed = |what: &str, error: io::Error| {
         let error = anyhow::Error::new(error);
         Failure::unavailable(error.context(format!("failed to {what} {}", file.display())))
@@ -57,14 +58,14 @@ fn kept_in(folder: &Path) -> Outcome<SaltSecret> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(failed("read", error)),
     }
-    let drawn = drawn()?;
+    let generated = generate()?;
     if folder.is_dir() {
-        write(&file, drawn.as_bytes()).map_err(|error| failed("write", error))?;
+        write(&file, generated.as_bytes()).map_err(|error| failed("write", error))?;
     }
-    Ok(SaltSecret::of(drawn.as_bytes()))
+    Ok(SaltSecret::of(generated.as_bytes()))
 }
 
-fn drawn() -> Outcome<String> {
+fn generate() -> Outcome<String> {
     draw_secret().map_err(|error| {
         Failure::software(
             anyhow::Error::new(error).context("failed to get a random number from the system"),
@@ -93,22 +94,22 @@ mod tests {
     #[test]
     fn the_salt_secret_is_created_once_and_private() {
         let folder = tempfile::tempdir().unwrap();
-        let first = kept_in(folder.path()).unwrap();
-        assert_eq!(kept_in(folder.path()).unwrap(), first);
-        let file = folder.path().join(NAME);
+        let first = read_or_generate(folder.path()).unwrap();
+        assert_eq!(read_or_generate(folder.path()).unwrap(), first);
+        let file = folder.path().join(FILE_NAME);
         let mode = std::fs::metadata(&file).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
         std::fs::write(&file, "").unwrap();
-        assert_ne!(kept_in(folder.path()).unwrap(), first);
+        assert_ne!(read_or_generate(folder.path()).unwrap(), first);
         std::fs::remove_file(&file).unwrap();
-        assert_ne!(kept_in(folder.path()).unwrap(), first);
+        assert_ne!(read_or_generate(folder.path()).unwrap(), first);
     }
 
     #[test]
     fn a_missing_data_folder_is_not_created_for_the_salt_secret() {
         let folder = tempfile::tempdir().unwrap();
         let absent = folder.path().join("absent");
-        assert!(kept_in(&absent).is_ok());
+        assert!(read_or_generate(&absent).is_ok());
         assert!(!absent.exists());
     }
 }

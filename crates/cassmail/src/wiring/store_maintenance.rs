@@ -21,14 +21,14 @@ use cassmail_telemetry::{ClusterFigures, Metrics, chain, event};
 use crate::data_folder::is_refusal;
 use crate::print::count;
 
-/// The open store by its kind, for maintenance.
+/// Backs up, checks and describes the open store, for the admin API.
 pub(crate) struct StoreMaintenance {
     pub(crate) store: StoreByKind,
     /// The name of this server.
     pub(crate) hostname: String,
 }
 
-/// The store, by what it needs.
+/// The open store with its concrete type, since maintenance differs by kind.
 pub(crate) enum StoreByKind {
     /// A store in memory needs no maintenance.
     Memory,
@@ -39,7 +39,8 @@ pub(crate) enum StoreByKind {
 }
 
 impl StoreMaintenance {
-    /// Lets this process do its part for the mail that other nodes have left.
+    /// On Cassandra, lets this node take part in taking over the queues of nodes that have ended.
+    /// Its role follows `outbound.mode`.
     pub(crate) fn join_queue_service(&self, settings: &Settings, outbound: Option<&Arc<Outbound>>) {
         let StoreByKind::Cassandra(store) = &self.store else {
             return;
@@ -49,7 +50,8 @@ impl StoreMaintenance {
             Some(OutboundMode::Hold) => QueueRole::Hold,
             Some(OutboundMode::Off) | None => QueueRole::Off,
         };
-        // It has the store itself.
+        // A weak reference avoids a cycle: `Outbound` holds the store, and the store holds this
+        // closure.
         let outbound = outbound.map(Arc::downgrade).unwrap_or_default();
         let wake = move || {
             if let Some(outbound) = outbound.upgrade() {
@@ -69,10 +71,10 @@ impl StoreMaintenance {
         }
     }
 
-    /// Removes backups that were made before a new format when their time is over, or the disk is
-    /// full. Runs until it is aborted.
+    /// Removes the backups from before a change of the store's format when they expire, or when the
+    /// disk is full. Runs until it is aborted.
     pub(crate) async fn remove_format_backups(&self, clock: ProcessClock) {
-        const EVERY: Duration = Duration::from_mins(1);
+        const CHECK_INTERVAL: Duration = Duration::from_mins(1);
         let StoreByKind::Embedded(store) = &self.store else {
             return;
         };
@@ -82,7 +84,7 @@ impl StoreMaintenance {
                 let text = "old backup not removed, will try again";
                 tracing::warn!(event = event::SERVICE_ADVICE, error = %chain(&error), "{text}");
             }
-            clock.wait_until(clock.now().after(EVERY)).await;
+            clock.wait_until(clock.now().after(CHECK_INTERVAL)).await;
         }
     }
 }
@@ -96,8 +98,8 @@ impl StoreControl for StoreMaintenance {
                 StoreByKind::Embedded(store) => {
                     let copied = store.backup(folder.clone()).await;
                     copied
-                        .map(|copied| of_copy(&folder, copied))
-                        .map_err(not_copied)
+                        .map(|copied| backup_report(&folder, copied))
+                        .map_err(backup_error_text)
                 }
                 StoreByKind::Cassandra(_) => Err(
                     "a Cassandra store is backed up on each Cassandra node, with nodetool \
@@ -123,8 +125,8 @@ impl StoreControl for StoreMaintenance {
                 StoreByKind::Embedded(store) => store
                     .check()
                     .await
-                    .map(|found| of_check(&found))
-                    .map_err(why),
+                    .map(|found| check_report(&found))
+                    .map_err(open_error_text),
                 StoreByKind::Cassandra(_) => Err(
                     "to check and fix a Cassandra store: cassmail scrub; to check its cluster: \
                      cassmail store check --connect"
@@ -172,8 +174,8 @@ impl StoreControl for StoreMaintenance {
             let StoreByKind::Cassandra(store) = &self.store else {
                 return Ok(None);
             };
-            let last = store.last_scrub().await.map_err(told)?;
-            Ok(last.map(|last| of_scrub(&last)))
+            let last = store.last_scrub().await.map_err(store_error_text)?;
+            Ok(last.map(|last| scrub_info(&last)))
         })
     }
 
@@ -189,8 +191,8 @@ impl StoreControl for StoreMaintenance {
                     is_this: true,
                 }]);
             };
-            let seen = store.nodes().await.map_err(told)?;
-            let mut shown: Vec<_> = seen.iter().map(|node| of_node(node, now)).collect();
+            let seen = store.nodes().await.map_err(store_error_text)?;
+            let mut shown: Vec<_> = seen.iter().map(|node| node_info(node, now)).collect();
             shown.sort_by_key(|node| std::cmp::Reverse(node.seen_at));
             Ok(shown)
         })
@@ -216,11 +218,11 @@ impl StoreControl for StoreMaintenance {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "an argument of map_err")]
-fn told(error: StoreError) -> String {
+fn store_error_text(error: StoreError) -> String {
     chain(&error).to_string()
 }
 
-fn of_scrub(last: &LastScrub) -> ScrubInfo {
+fn scrub_info(last: &LastScrub) -> ScrubInfo {
     let counts = Count::ALL.iter();
     let counts = counts.map(|&count| (count.key().to_owned(), last.report.get(count)));
     ScrubInfo {
@@ -233,11 +235,12 @@ fn of_scrub(last: &LastScrub) -> ScrubInfo {
     }
 }
 
-/// A node writes a heartbeat every 10 seconds, and counts as dead after 90 seconds without one.
-fn of_node(node: &KnownNode, now: u64) -> NodeInfo {
-    const SILENCE: u64 = 90;
+/// Describes a node for the admin API; `now` is in seconds since 1970.
+fn node_info(node: &KnownNode, now: u64) -> NodeInfo {
+    /// Seconds without a heartbeat after which a node counts as dead; it writes one every 10.
+    const MAX_SILENCE_SECONDS: u64 = 90;
     let seen_at = u64::try_from(node.beat).unwrap_or_default() / 1000;
-    let is_alive = node.is_this || now.saturating_sub(seen_at) < SILENCE;
+    let is_alive = node.is_this || now.saturating_sub(seen_at) < MAX_SILENCE_SECONDS;
     NodeInfo {
         id: node.id.to_string(),
         data_center: Some(node.data_center.clone()),
@@ -252,16 +255,16 @@ fn of_node(node: &KnownNode, now: u64) -> NodeInfo {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "an argument of map_err")]
-fn why(error: OpenError) -> String {
+fn open_error_text(error: OpenError) -> String {
     chain(&error).to_string()
 }
 
-/// Why a backup was not written or opened. If the service may not write there, also what to change
+/// Why a backup was not written or opened. If the server may not write there, also what to change
 /// in its unit.
-fn not_copied(error: OpenError) -> String {
-    let is_closed = matches!(&error, OpenError::File { source, .. } if is_refusal(source));
-    let why = why(error);
-    if is_closed {
+fn backup_error_text(error: OpenError) -> String {
+    let is_refused = matches!(&error, OpenError::File { source, .. } if is_refusal(source));
+    let why = open_error_text(error);
+    if is_refused {
         format!(
             "{why}; choose a folder next to the data folder, or add it to ReadWritePaths= in the \
              systemd unit"
@@ -298,11 +301,11 @@ fn open_backup(folder: &Path) -> Result<Box<dyn Store>, String> {
              when that restore has ended",
             folder.display()
         )),
-        Err(error) => Err(not_copied(error)),
+        Err(error) => Err(backup_error_text(error)),
     }
 }
 
-fn of_copy(folder: &Path, copied: BackupReport) -> MaintenanceReport {
+fn backup_report(folder: &Path, copied: BackupReport) -> MaintenanceReport {
     MaintenanceReport {
         is_well: true,
         lines: vec![
@@ -318,7 +321,7 @@ fn of_copy(folder: &Path, copied: BackupReport) -> MaintenanceReport {
     }
 }
 
-fn of_check(checked: &CheckReport) -> MaintenanceReport {
+fn check_report(checked: &CheckReport) -> MaintenanceReport {
     let mut lines = vec![format!(
         "read {}, {}, {}",
         count(checked.messages, "message", "messages"),

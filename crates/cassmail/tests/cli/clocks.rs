@@ -14,7 +14,7 @@ use crate::serve::MEMORY;
 
 const BOB: &str = "bob@here.example";
 
-const YEARS: Duration = Duration::from_hours(6 * 365 * 24);
+const CLOCK_OFFSET: Duration = Duration::from_hours(6 * 365 * 24);
 
 fn now() -> UnixTime {
     UnixTime::from_micros(cassmail_net::ProcessClock::system().wall_micros())
@@ -77,7 +77,7 @@ fn ids(server: &ServerFolder) -> Vec<String> {
 
 #[test]
 fn retention_removes_nothing_while_the_clock_is_years_ahead() {
-    let before = now().as_micros() - u64::try_from(YEARS.as_micros()).unwrap();
+    let before = now().as_micros() - u64::try_from(CLOCK_OFFSET.as_micros()).unwrap();
     let mut server = house_of(UnixTime::from_micros(before));
     server.start();
     let log = server.log_with("clock.checked");
@@ -107,7 +107,7 @@ fn retention_removes_nothing_while_the_clock_is_years_ahead() {
 
 #[test]
 fn message_ids_never_go_back_if_the_clock_is_years_behind() {
-    let ahead = now().as_micros() + u64::try_from(YEARS.as_micros()).unwrap();
+    let ahead = now().as_micros() + u64::try_from(CLOCK_OFFSET.as_micros()).unwrap();
     let mut server = house_of(UnixTime::from_micros(ahead));
     let there = ids(&server);
     server.start();

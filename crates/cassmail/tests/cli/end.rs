@@ -11,10 +11,10 @@ use crate::directory::ALONE;
 use crate::run::{ServerFolder, ServerProcess, talk};
 
 /// The beginning of a request that is never completed.
-const HALF: &[u8] = b"GET /healthz HTTP/1.1\r\nHost: x\r\n";
+const INCOMPLETE_REQUEST: &[u8] = b"GET /healthz HTTP/1.1\r\nHost: x\r\n";
 
-/// The largest file size in octets, where a test lets writes fail.
-const LIMIT: u64 = 256 * 1024;
+/// Maximum file size in bytes, where a test lets writes fail.
+const MAX_FILE_SIZE: u64 = 256 * 1024;
 
 /// Starts a service whose store fails once a file grows above the limit; also returns the port for
 /// health and metrics.
@@ -39,9 +39,9 @@ fn shutdown_does_not_wait_for_an_incomplete_request() {
     let server = ALONE.furnished();
     let (mut server_process, readings) = start(&server);
     let mut socket = UnixStream::connect(server.path("data/admin.sock")).unwrap();
-    socket.write_all(HALF).unwrap();
+    socket.write_all(INCOMPLETE_REQUEST).unwrap();
     let mut port = TcpStream::connect(readings).unwrap();
-    port.write_all(HALF).unwrap();
+    port.write_all(INCOMPLETE_REQUEST).unwrap();
     server_process.signal(Signal::TERM);
     let result = server_process.ended_or(|_| false).expect("it ends");
     assert!(result.success(), "{result}: {}", server_process.log());
@@ -67,13 +67,13 @@ fn a_failed_store_ends_the_server_despite_open_connections() {
     );
 
     let mut half = TcpStream::connect(readings).unwrap();
-    half.write_all(HALF).unwrap();
+    half.write_all(INCOMPLETE_REQUEST).unwrap();
     let mut client = TcpStream::connect(address).unwrap();
     client.read_exact(&mut [0; 3]).unwrap();
 
     let limit = Rlimit {
-        current: Some(LIMIT),
-        maximum: Some(LIMIT),
+        current: Some(MAX_FILE_SIZE),
+        maximum: Some(MAX_FILE_SIZE),
     };
     prlimit(Some(server_process.id()), Resource::Fsize, limit).unwrap();
     let line = "x".repeat(998);

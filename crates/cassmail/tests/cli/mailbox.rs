@@ -208,13 +208,15 @@ fn a_folder_besides_the_inbox_is_imported_on_request(target: CommandTarget) {
 /// Whenever the command is killed, the next import adds what is missing, and nothing twice.
 #[test]
 fn an_import_that_was_killed_is_completed_by_the_next_one() {
-    const ALL: usize = 150;
+    const MESSAGE_COUNT: usize = 150;
     let server = SERVED.furnished();
     let maildir = server.path("Maildir");
     for part in ["cur", "new"] {
         std::fs::create_dir_all(maildir.join(part)).unwrap();
     }
-    let names: Vec<_> = (1..=ALL).map(|number| format!("{number}.old")).collect();
+    let names: Vec<_> = (1..=MESSAGE_COUNT)
+        .map(|number| format!("{number}.old"))
+        .collect();
     for name in &names {
         std::fs::write(maildir.join("cur").join(name), "Subject: x\n\ntext\n").unwrap();
     }

@@ -30,18 +30,18 @@ struct OldServerState {
     commands: Vec<String>,
 }
 
-/// What it does instead of the right answer to a command.
+/// What the old server does instead of the right answer to a command.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Fault {
-    /// It does not answer before [`OldServer::recover`].
+    /// Does not answer before [`OldServer::recover`].
     Hang,
-    /// It sends this and closes the connection.
+    /// Sends this text and closes the connection.
     Cut(&'static str),
-    /// It sends this.
+    /// Sends this text.
     Say(&'static str),
 }
 
-/// The password of its users.
+/// The password of all users of the old server.
 pub(crate) const OLD_PASSWORD: &str = "blue tram";
 
 impl OldServer {

@@ -12,8 +12,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 /// Conditions are polled at most this number of times, with this pause: 30 seconds in all.
-const TRIES: usize = 3000;
-const PAUSE: Duration = Duration::from_millis(10);
+const MAX_POLLS: usize = 3000;
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The binary, without the environment of the tests.
 pub(crate) fn cassmail(arguments: &[&str]) -> Command {
@@ -93,7 +93,7 @@ impl ServerFolder {
         }
     }
 
-    /// The same, with its service running.
+    /// Creates a configuration with these additional settings, and starts its server.
     pub(crate) fn running(more: &str) -> Self {
         let mut server = Self::configured(more);
         server.start();
@@ -161,7 +161,7 @@ impl ServerProcess {
         Self::begin_with(command, Stdio::null(), log)
     }
 
-    /// The same with this as its standard input.
+    /// Starts a server without waiting, with `input` as its standard input.
     pub(crate) fn begin_with(command: &mut Command, input: Stdio, log: &Path) -> Self {
         let file = std::fs::File::create(log).unwrap();
         let printed = file.try_clone().unwrap();
@@ -182,12 +182,13 @@ impl ServerProcess {
         assert!(result.is_none(), "ended with {result:?}: {}", self.log());
     }
 
-    /// The same for a service that may end instead; then returns its exit status.
+    /// Waits until a condition is met, which gets the log. Returns the exit status if the server
+    /// ends first.
     pub(crate) fn ended_or(
         &mut self,
         mut condition: impl FnMut(&str) -> bool,
     ) -> Option<ExitStatus> {
-        for _ in 0..TRIES {
+        for _ in 0..MAX_POLLS {
             if condition(&self.log()) {
                 return None;
             }
@@ -195,7 +196,7 @@ impl ServerProcess {
             if result.is_some() {
                 return result;
             }
-            sleep(PAUSE);
+            sleep(POLL_INTERVAL);
         }
         panic!("the time limit has passed: {}", self.log());
     }

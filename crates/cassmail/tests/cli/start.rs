@@ -18,13 +18,13 @@ use crate::directory::ALONE;
 use crate::run::{ServerFolder, ServerProcess};
 
 /// The number of messages in the killed store, and how many were delivered at the same time.
-const MESSAGES: usize = 600;
-const SENDERS: usize = 20;
+const MESSAGE_COUNT: usize = 600;
+const SENDER_COUNT: usize = 20;
 
 /// The number of times during the start at which a signal is sent, the first right after execve.
-const MOMENTS: u32 = 6;
+const SIGNAL_TIME_COUNT: u32 = 6;
 
-const THEN: UnixTime = UnixTime::from_micros(1_700_000_000_000_000);
+const RECEIVED_AT: UnixTime = UnixTime::from_micros(1_700_000_000_000_000);
 
 /// On Cassandra, the list fails in the same way while any range of the ring has no quorum.
 #[test]
@@ -85,10 +85,10 @@ fn at_many_moments(signal: Signal, check: impl Fn(&ServerFolder, ServerProcess))
         log.contains("service.started")
     });
     drop(server_process);
-    for moment in 0..=MOMENTS {
+    for moment in 0..=SIGNAL_TIME_COUNT {
         let server = copy(&killed);
         let mut server_process = begin(&server);
-        let mut left = pauses * moment / MOMENTS;
+        let mut left = pauses * moment / SIGNAL_TIME_COUNT;
         server_process.ended_or(|_| {
             left = left.saturating_sub(1);
             left == 0
@@ -96,7 +96,7 @@ fn at_many_moments(signal: Signal, check: impl Fn(&ServerFolder, ServerProcess))
         server_process.signal(signal);
         check(&server, server_process);
         let checked = server.run(&["store", "check"]);
-        let expected = format!("read {MESSAGES} messages, ");
+        let expected = format!("read {MESSAGE_COUNT} messages, ");
         assert!(checked.done().starts_with(&expected), "{checked:?}");
     }
 }
@@ -135,23 +135,23 @@ async fn fill(server: &ServerFolder) {
     let bob = NewAccount::new(
         "bob@here.example".parse().unwrap(),
         Credentials::of_hash("none".to_owned()),
-        THEN,
+        RECEIVED_AT,
     );
     let bob = store.create_account(bob).await.unwrap();
     let minter = Arc::new(IdMinter::new(NodeId::from_random(7)));
     let mut senders = JoinSet::new();
-    for _ in 0..SENDERS {
+    for _ in 0..SENDER_COUNT {
         let (store, minter) = (Arc::clone(&store), Arc::clone(&minter));
         senders.spawn(async move {
-            for _ in 0..MESSAGES / SENDERS {
-                let mut writer = store.begin(minter.mint(THEN)).await.unwrap();
+            for _ in 0..MESSAGE_COUNT / SENDER_COUNT {
+                let mut writer = store.begin(minter.mint(RECEIVED_AT)).await.unwrap();
                 writer
                     .write("Subject: x\r\n\r\nx\r\n".into())
                     .await
                     .unwrap();
                 let delivery = Delivery {
                     reverse_path: ReversePath::Null,
-                    received_at: THEN,
+                    received_at: RECEIVED_AT,
                     surrogate_size: None,
                     remote: None,
                     owners: vec![Owner {

@@ -62,10 +62,10 @@ impl TracedServer {
 
     /// The output of the command, once it contains this text: traces are written every second.
     fn trace_with(&self, words: &[&str], expected: &str) -> String {
-        const TRIES: usize = 300;
+        const MAX_POLLS: usize = 300;
         let mut command = vec!["message", "trace"];
         command.extend(words);
-        for _ in 0..TRIES {
+        for _ in 0..MAX_POLLS {
             let result = self.server.run(&command);
             if result.stdout.contains(expected) {
                 return result.stdout;
@@ -126,7 +126,7 @@ fn a_message_is_followed_from_its_acceptance_to_its_removal() {
     assert_eq!(lines[13..], now);
     assert!(!printed.contains("secret"), "no subject is ever shown");
 
-    // The same without a running service, and after a restart.
+    // The trace is unchanged without a running server, and after a restart.
     assert_eq!(traced.server.stop().0, Some(0));
     let again = traced.server.run(&["message", "trace", &id]);
     assert_eq!(again.done(), printed);

@@ -10,7 +10,7 @@ use cassmail_store_embedded::{Embedded, Options as EmbeddedOptions};
 
 use crate::contents::{StoreContents, ids};
 use crate::keyspace::Keyspace;
-use crate::sample_store::{MESSAGES, SHARED, copied_to, fill_store};
+use crate::sample_store::{MESSAGE_COUNT, SHARED_MESSAGE_COUNT, copied_to, fill_store};
 
 /// An empty store in its own keyspace.
 async fn cassandra(name: &str) -> Arc<dyn Store> {
@@ -33,16 +33,19 @@ async fn a_copy_to_cassandra_and_back_is_complete() {
     let there = copied_to(&source, &cluster).await.expect("a copy");
     assert_eq!(there.faults, []);
     // On Cassandra each owner has a separate body, so all IDs are kept.
-    assert_eq!((there.messages, there.renamed), (MESSAGES, 0));
+    assert_eq!((there.messages, there.renamed), (MESSAGE_COUNT, 0));
     assert_eq!(StoreContents::of(&*cluster).await, expected);
     assert_eq!(ids(&*cluster).await, ids(&*source).await);
     let again = copied_to(&source, &cluster).await.expect("a copy");
-    assert_eq!((again.messages, again.present), (0, MESSAGES));
+    assert_eq!((again.messages, again.present), (0, MESSAGE_COUNT));
 
     let (back, _folder) = embedded();
     let returned = copied_to(&cluster, &back).await.expect("a copy");
     assert_eq!(returned.faults, []);
-    assert_eq!((returned.messages, returned.renamed), (MESSAGES, SHARED));
+    assert_eq!(
+        (returned.messages, returned.renamed),
+        (MESSAGE_COUNT, SHARED_MESSAGE_COUNT)
+    );
     assert_eq!(StoreContents::of(&*back).await, expected);
 }
 

@@ -15,7 +15,7 @@ use crate::timeouts::TimeoutProxy;
 const SENDER: &str = "bob@here.example";
 
 /// The messages that wait on each of two nodes.
-const WAITING: usize = 12;
+const QUEUED_MESSAGE_COUNT: usize = 12;
 
 /// What `cassmail queue` prints if all nodes have answered.
 const NOTHING_WAITS: &str = "no mail waits for other servers";
@@ -114,19 +114,19 @@ fn a_recipient_at_another_server_is_accepted_and_gets_the_message() {
     pair.receiver.wait_for(2, ARRIVAL_TIMEOUT);
 }
 
-/// The next restart comes before, during and after the takeover.
-const PAUSES: [u64; 6] = [12, 0, 25, 5, 12, 25];
+/// Seconds between restarts, so that the next one comes before, during and after the takeover.
+const RESTART_DELAY_SECONDS: [u64; 6] = [12, 0, 25, 5, 12, 25];
 
 #[test]
 fn after_six_restarts_in_turns_each_message_arrives_once() {
     let mut pair = Pair::start();
     pair.receiver.defer(true);
-    pair.submit(WAITING);
-    for (turn, pause) in PAUSES.into_iter().enumerate() {
+    pair.submit(QUEUED_MESSAGE_COUNT);
+    for (turn, pause) in RESTART_DELAY_SECONDS.into_iter().enumerate() {
         pair.restart(turn % 2);
         thread::sleep(Duration::from_secs(pause));
     }
-    pair.assert_each_arrives_once(2 * WAITING);
+    pair.assert_each_arrives_once(2 * QUEUED_MESSAGE_COUNT);
 }
 
 #[test]
@@ -134,8 +134,8 @@ fn after_six_restarts_with_writes_that_time_out_and_take_effect_each_message_arr
     let mut pair = Pair::start();
     let proxy = pair.add_proxy();
     pair.receiver.defer(true);
-    pair.submit(WAITING);
-    for (turn, pause) in PAUSES.into_iter().enumerate() {
+    pair.submit(QUEUED_MESSAGE_COUNT);
+    for (turn, pause) in RESTART_DELAY_SECONDS.into_iter().enumerate() {
         pair.restart(turn % 2);
         proxy.set(true);
         // At times longer than a node repeats one write.
@@ -143,5 +143,5 @@ fn after_six_restarts_with_writes_that_time_out_and_take_effect_each_message_arr
         proxy.set(false);
     }
     assert!(proxy.timeouts() > 0);
-    pair.assert_each_arrives_once(2 * WAITING);
+    pair.assert_each_arrives_once(2 * QUEUED_MESSAGE_COUNT);
 }

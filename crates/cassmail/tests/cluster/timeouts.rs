@@ -1,7 +1,7 @@
 //! A proxy in front of a Cassandra node. It lets writes to the logs of the queue take effect, and
 //! answers them with a timeout, as a node does under overload.
 //!
-//! It reads frames of version 4 of the native protocol, without compression.
+//! The proxy reads frames of version 4 of the native protocol, without compression.
 
 use std::collections::HashSet;
 use std::io::{Read, Result, Write};

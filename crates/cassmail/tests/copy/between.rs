@@ -12,7 +12,8 @@ use cassmail_store_embedded::{Embedded, Options};
 
 use crate::contents::{StoreContents, ids};
 use crate::sample_store::{
-    MESSAGES, SHARED, account, address, copied_to, deliver, fill_store, text, whole,
+    MESSAGE_COUNT, SHARED_MESSAGE_COUNT, account, address, copied_to, deliver, fill_store, text,
+    whole,
 };
 
 /// An embedded store in a temporary folder.
@@ -47,7 +48,7 @@ async fn a_copy_to_the_embedded_store_and_back_is_complete() {
     let (source, embedded, back) = (sample_store().await, EmbeddedStore::new(), memory());
     let there = copied_to(&source, &embedded.store).await.expect("a copy");
     assert_eq!(there.faults, []);
-    assert_eq!((there.messages, there.present), (MESSAGES, 0));
+    assert_eq!((there.messages, there.present), (MESSAGE_COUNT, 0));
     assert_eq!((there.domains, there.accounts), (2, 5));
     let expected = StoreContents::of(&*source).await;
     assert_eq!(StoreContents::of(&*embedded.store).await, expected);
@@ -55,7 +56,7 @@ async fn a_copy_to_the_embedded_store_and_back_is_complete() {
     let returned = copied_to(&embedded.store, &back).await.expect("a copy");
     assert_eq!(returned.faults, []);
     // Messages that already have an ID of their own keep it.
-    assert_eq!((returned.messages, returned.renamed), (MESSAGES, 0));
+    assert_eq!((returned.messages, returned.renamed), (MESSAGE_COUNT, 0));
     assert_eq!(StoreContents::of(&*back).await, expected);
     assert_eq!(ids(&*back).await, ids(&*embedded.store).await);
 }
@@ -64,10 +65,10 @@ async fn a_copy_to_the_embedded_store_and_back_is_complete() {
 async fn a_message_keeps_its_id_unless_it_has_several_owners() {
     let (source, target) = (sample_store().await, memory());
     let copied = copied_to(&source, &target).await.expect("a copy");
-    assert_eq!(copied.renamed, SHARED);
+    assert_eq!(copied.renamed, SHARED_MESSAGE_COUNT);
     let (before, after) = (ids(&*source).await, ids(&*target).await);
     let kept = after.iter().filter(|id| before.contains(id)).count();
-    let shared = usize::try_from(SHARED).expect("few");
+    let shared = usize::try_from(SHARED_MESSAGE_COUNT).expect("few");
     assert_eq!(kept, before.len() - shared);
     assert_eq!(after.len(), before.len());
 }
@@ -82,8 +83,8 @@ async fn a_repeated_copy_writes_nothing() {
     );
     let again = copied_to(&source, &embedded.store).await.expect("a copy");
     assert_eq!(again.faults, []);
-    assert_eq!((again.messages, again.present), (0, MESSAGES));
-    assert_eq!(again.renamed, SHARED);
+    assert_eq!((again.messages, again.present), (0, MESSAGE_COUNT));
+    assert_eq!(again.renamed, SHARED_MESSAGE_COUNT);
     let after = (
         StoreContents::of(&*embedded.store).await,
         ids(&*embedded.store).await,
@@ -100,7 +101,7 @@ async fn a_repeated_copy_adds_new_mail() {
     let id = minter.mint(UnixTime::from_micros(1_700_000_001_000_000));
     deliver(&*source, id, text(99), vec![whole(zoe, None)]).await;
     let again = copied_to(&source, &target).await.expect("a copy");
-    assert_eq!((again.messages, again.present), (1, MESSAGES));
+    assert_eq!((again.messages, again.present), (1, MESSAGE_COUNT));
     assert_eq!(
         StoreContents::of(&*target).await,
         StoreContents::of(&*source).await
@@ -193,7 +194,7 @@ async fn damaged_mail_is_reported_and_all_other_mail_is_copied() {
         };
         *what == MessageFault::DamagedAtSource
     });
-    assert_eq!(u64::try_from(damaged.count()).expect("few"), MESSAGES);
+    assert_eq!(u64::try_from(damaged.count()).expect("few"), MESSAGE_COUNT);
     assert_eq!(target.list(zoe).await.expect("a listing").len(), 1);
 }
 
@@ -215,7 +216,7 @@ async fn a_target_that_returns_changed_mail_is_detected() {
         )
     };
     let found = again.faults.iter().filter(other).count();
-    assert_eq!(u64::try_from(found).expect("few"), MESSAGES);
+    assert_eq!(u64::try_from(found).expect("few"), MESSAGE_COUNT);
 }
 
 #[tokio::test]

@@ -69,7 +69,7 @@ impl StoreContents {
         contents
     }
 
-    /// The same without these addresses.
+    /// Removes these addresses from the contents.
     pub(crate) fn without(mut self, addresses: &[Address]) -> Self {
         for address in addresses {
             self.records.remove(address);

@@ -7,7 +7,7 @@ use cassmail_store::{
 };
 
 use crate::contents::{StoreContents, ids};
-use crate::sample_store::{SHARED, copied_to, fill_store};
+use crate::sample_store::{SHARED_MESSAGE_COUNT, copied_to, fill_store};
 
 const ENGINE: ErrorKind = ErrorKind::Unavailable(Reason::Engine);
 
@@ -53,7 +53,10 @@ async fn a_copy_interrupted_before_any_operation_can_be_repeated() {
 async fn a_copy_interrupted_after_any_operation_can_be_repeated() {
     // A commit that the store itself refuses does not reach the injected error.
     let unsaid = sweep(InjectedFault::After(ErrorKind::Indeterminate)).await;
-    assert!(unsaid <= SHARED, "{unsaid} faults were not heard of");
+    assert!(
+        unsaid <= SHARED_MESSAGE_COUNT,
+        "{unsaid} faults were not heard of"
+    );
 }
 
 #[tokio::test]

@@ -13,16 +13,16 @@ use cassmail_store::{
     StoredKey, Timeout, put_further_senders, put_signing_keys,
 };
 
-pub(crate) const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+pub(crate) const STORE_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
 /// The time of all entries.
-const THEN: UnixTime = UnixTime::from_micros(1_700_000_000_000_000);
+const CREATED_AT: UnixTime = UnixTime::from_micros(1_700_000_000_000_000);
 
 /// Messages that get an ID of their own in a store that keeps one body for each ID.
-pub(crate) const SHARED: u64 = 3;
+pub(crate) const SHARED_MESSAGE_COUNT: u64 = 3;
 
 /// The number of messages that all accounts list.
-pub(crate) const MESSAGES: u64 = 10;
+pub(crate) const MESSAGE_COUNT: u64 = 10;
 
 /// Copies as the command does, some messages at the same time.
 pub(crate) async fn copied_to(
@@ -31,7 +31,7 @@ pub(crate) async fn copied_to(
 ) -> Result<CopyReport, CopyError> {
     let options = CopyOptions {
         max_concurrent: 4,
-        timeout: TIMEOUT,
+        timeout: STORE_TIMEOUT,
     };
     copy(source, target, options, &Progress::default()).await
 }
@@ -39,8 +39,8 @@ pub(crate) async fn copied_to(
 /// Fills an empty store.
 pub(crate) async fn fill_store(store: &dyn Store) {
     let minter = IdMinter::new(NodeId::from_random(0x70_3a));
-    let mint = || minter.mint(THEN);
-    settle_domains(store).await;
+    let mint = || minter.mint(CREATED_AT);
+    add_domains(store).await;
     let alice = account(store, "alice@here.example").await;
     // Bob's account was removed and created again twice.
     for _ in 0..2 {
@@ -54,7 +54,7 @@ pub(crate) async fn fill_store(store: &dyn Store) {
     account(store, "gone@here.example").await;
     let gone = address("gone@here.example");
     store.remove_account(gone).await.expect("a removal");
-    settle_aliases(store).await;
+    add_aliases(store).await;
     let senders = [address("alice@old.example")];
     let put = put_further_senders(store, alice, &senders).await;
     put.expect("a further sender");
@@ -70,7 +70,7 @@ pub(crate) async fn fill_store(store: &dyn Store) {
     }
     let removed = mint();
     deliver(store, removed, text(7), vec![whole(alice, None)]).await;
-    let done = store.remove(alice, vec![removed], TIMEOUT).await;
+    let done = store.remove(alice, vec![removed], STORE_TIMEOUT).await;
     assert_eq!(done.expect("a receipt").count(), 1);
     deliver(
         store,
@@ -92,7 +92,7 @@ pub(crate) async fn fill_store(store: &dyn Store) {
     disable(store, bob).await;
 }
 
-async fn settle_domains(store: &dyn Store) {
+async fn add_domains(store: &dyn Store) {
     let here = DomainEntry {
         postmaster: Some(address("alice@here.example")),
         catch_all: Some(address("bob@here.example")),
@@ -105,7 +105,7 @@ async fn settle_domains(store: &dyn Store) {
     let there = DomainEntry::new("there.example".parse().expect("a domain"));
     let key = |selector: &str| StoredKey {
         selector: selector.to_owned(),
-        created_at: THEN.as_micros(),
+        created_at: CREATED_AT.as_micros(),
         published_at: None,
         key: "a key".to_owned(),
     };
@@ -125,7 +125,7 @@ async fn settle_domains(store: &dyn Store) {
         .expect("a removal");
 }
 
-async fn settle_aliases(store: &dyn Store) {
+async fn add_aliases(store: &dyn Store) {
     let targets = vec![address("alice@here.example"), address("x@far.example")];
     for name in ["sales@here.example", "old@here.example"] {
         let put = store.put_alias(address(name), targets.clone().into()).await;
@@ -150,7 +150,7 @@ pub(crate) async fn account(store: &dyn Store, name: &str) -> AccountId {
             scram_sha_256: Some(format!("4096:{name}:c3RvcmVk:c2VydmVy")),
             ..Credentials::of_hash(format!("$argon2id$v=19$m=8,t=1,p=1$c2FsdA${name}"))
         },
-        THEN,
+        CREATED_AT,
     );
     store.create_account(new).await.expect("an account")
 }
@@ -178,7 +178,7 @@ pub(crate) async fn deliver(store: &dyn Store, id: MessageId, body: Bytes, owner
         remote: None,
         owners,
     };
-    let stored = writer.commit(delivery, TIMEOUT).await;
+    let stored = writer.commit(delivery, STORE_TIMEOUT).await;
     assert_eq!(stored.expect("a receipt").id(), id);
 }
 

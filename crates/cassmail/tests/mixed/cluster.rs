@@ -18,7 +18,7 @@ const BOB: &str = "bob@here.example";
 
 /// The time limit of a command, and of the wait for mail: the manual promises a sender within three
 /// minutes.
-const TIMEOUT: Duration = Duration::from_mins(5);
+const WAIT_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// The server of far.example defers every message until the end of the test.
 pub(crate) struct Cluster {
@@ -78,7 +78,11 @@ impl Cluster {
         );
         std::fs::write(&file, text).expect("free disk space");
         let mut command = settings::without_settings(Command::new(binary));
-        run(command.arg("--config").arg(file).args(words), b"", TIMEOUT)
+        run(
+            command.arg("--config").arg(file).args(words),
+            b"",
+            WAIT_TIMEOUT,
+        )
     }
 
     /// The paused providers, as the store has them: commands show only those with waiting mail.
@@ -153,7 +157,7 @@ impl OutgoingMail {
     /// Lets the other server accept mail, and waits until it has each message once.
     pub(crate) fn arrives_once(&self, cluster: &Cluster, nodes: [&Server; 2]) {
         cluster.far_server.defer(false);
-        let deadline = Deadline::after(TIMEOUT);
+        let deadline = Deadline::after(WAIT_TIMEOUT);
         while cluster.far_server.copies().len() < self.count {
             assert!(!deadline.passed(), "{:?}", cluster.far_server.copies());
             for node in nodes {

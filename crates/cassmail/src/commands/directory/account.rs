@@ -25,7 +25,7 @@ use crate::commands::{account_export, import, quota, retention};
 use crate::exit::{Failure, Outcome};
 use crate::print;
 
-/// Prints an account after a change, which is made also if the account cannot be read now.
+/// Prints an account after a change. Errors are ignored, since the change has been made.
 async fn print_changed_account(client: &Client, address: &str) {
     if let Ok(account) = call(client, &accounts::SHOW, [address], &()).await {
         let state = if account["state"] == "enabled" {
@@ -41,7 +41,7 @@ async fn print_changed_account(client: &Client, address: &str) {
     }
 }
 
-/// Refuses what needs no store to be refused, before a store is opened.
+/// Fails before a store is opened if the command could not ask for its password.
 pub(crate) fn check(command: &AccountCommand) -> Outcome {
     match command {
         AccountCommand::Add { password_stdin, .. }
@@ -62,7 +62,7 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
             let password = PasswordSource::of(password_stdin).read()?;
             let new = Json(NewAccount {
                 address,
-                password: Some(clear(&password)?.to_owned()),
+                password: Some(clear_password(&password)?.to_owned()),
                 password_hash: None,
                 state: None,
                 quota: None,
@@ -91,7 +91,7 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
         } => {
             let password = PasswordSource::of(password_stdin).read()?;
             let new = Json(PasswordChange {
-                password: Some(clear(&password)?.to_owned()),
+                password: Some(clear_password(&password)?.to_owned()),
                 password_hash: None,
             });
             call(client, &accounts::SET_PASSWORD, [&address], &new).await?;
@@ -198,7 +198,7 @@ async fn set_account(
     Ok(())
 }
 
-/// Names the app passwords too: a thief who has one can still log in.
+/// Confirms a new password, and lists the app passwords: a thief who has one can still log in.
 async fn print_changed_password(client: &Client, address: &str) {
     print::remark(format!("password of {address} changed, its sessions ended"));
     let listed = call(client, &app_passwords::LIST, [address], &()).await;
@@ -227,7 +227,8 @@ async fn confirm_removal(client: &Client, address: &str) -> Outcome {
     Err(Failure::failed(anyhow::anyhow!("nothing was removed")))
 }
 
-/// Changes the further senders of an account if something is to be changed, and prints them.
+/// Applies a change to the additional sender addresses of an account, if there is one, and prints
+/// them.
 async fn show_senders(
     client: &Client,
     address: &str,
@@ -264,7 +265,7 @@ async fn show_copies(client: &Client, address: &str, json: bool) -> Outcome {
 
 /// Refuses a hash as a password: its owner could not log in with their own password, and everyone
 /// with a copy of the old table could log in with the hash.
-fn clear(password: &Secret) -> Outcome<&str> {
+fn clear_password(password: &Secret) -> Outcome<&str> {
     match typed(password.expose()) {
         Ok(PasswordValue::Password(password)) => Ok(password),
         Ok(_) => Err(Failure::usage(

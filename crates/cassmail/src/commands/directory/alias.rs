@@ -7,7 +7,7 @@ use cassmail_admin::api::domains::{self, CatchAll};
 use cassmail_mail::{Address, Domain};
 use serde_json::{Value, json};
 
-use super::{DEAD_ENDS, is_among, warnings, with_doubt};
+use super::{UNDELIVERABLE_FIELDS, is_among, target_with_remark, warnings};
 use crate::cli::{self, AliasCommand};
 use crate::commands::api::{self, all_domains, call, each, text};
 use crate::commands::import;
@@ -146,7 +146,7 @@ async fn list_aliases(client: &Client, domain: Option<String>, json: bool) -> Ou
             .is_none_or(|wanted| *wanted == canonical(name));
         if let (true, Some(target)) = (is_wanted, found["catch_all"].as_str()) {
             let mut catch_all = json!({ "address": format!("@{name}"), "targets": [target] });
-            for (field, _) in DEAD_ENDS {
+            for (field, _) in UNDELIVERABLE_FIELDS {
                 if is_among(target, &found[field]) {
                     catch_all[field] = json!([target]);
                 }
@@ -169,7 +169,9 @@ async fn list_aliases(client: &Client, domain: Option<String>, json: bool) -> Ou
 /// An alias as a listing shows it.
 fn alias_line(alias: &Value) -> String {
     let targets = alias["targets"].as_array().into_iter().flatten().map(text);
-    let targets: Vec<_> = targets.map(|target| with_doubt(target, alias)).collect();
+    let targets: Vec<_> = targets
+        .map(|target| target_with_remark(target, alias))
+        .collect();
     let senders = alias["senders"]
         .as_str()
         .map(|who| format!("\tsenders {who}"));

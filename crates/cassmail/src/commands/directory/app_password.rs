@@ -1,4 +1,4 @@
-//! `account app-password`.
+//! `account app-password`: creates, lists and removes app passwords.
 
 use axum::Json;
 use cassmail_admin::Client;

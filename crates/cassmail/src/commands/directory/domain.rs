@@ -9,7 +9,7 @@ use cassmail_admin::{Client, ClientError};
 use cassmail_store::AccountState;
 use serde_json::Value;
 
-use super::{sending_limits, warnings, with_doubt};
+use super::{sending_limits, target_with_remark, warnings};
 use crate::commands::api::{self, all_domains, call, refused, text};
 use crate::commands::confirm::{can_ask, is_confirmed};
 use crate::commands::{dns, quota, retention};
@@ -126,7 +126,7 @@ fn address_counts(counts: &Value) -> String {
     )
 }
 
-/// Prints a domain after a change, which is made also if the domain cannot be read now.
+/// Prints a domain after a change. Errors are ignored, since the change has been made.
 async fn print_changed_domain(client: &Client, name: &str) {
     if let Ok(domain) = call(client, &domains::SHOW, [name], &()).await {
         let state = if domain["is_disabled"] == true {
@@ -138,7 +138,7 @@ async fn print_changed_domain(client: &Client, name: &str) {
     }
 }
 
-/// Adds a domain; of one that is served already, the postmaster is changed.
+/// Adds a domain. If it exists, only its postmaster is changed.
 async fn add_domain(client: &Client, new: NewDomain) -> Outcome {
     let new = Json(new);
     let added = client.call(&domains::ADD, [], &new).await;
@@ -200,7 +200,7 @@ fn domain_line(domain: &Value) -> String {
     let notes = [("postmaster", "postmaster"), ("catch-all", "catch_all")];
     let notes = notes.iter().filter_map(|(name, key)| {
         let address = domain[key].as_str()?;
-        Some(format!("\t{name} {}", with_doubt(address, domain)))
+        Some(format!("\t{name} {}", target_with_remark(address, domain)))
     });
     let old_server = domain["old_server"].as_str();
     let old_server = old_server.map(|url| format!("\told-server {url}"));

@@ -1,4 +1,4 @@
-//! `account forward`.
+//! `account forward`: shows and changes where an account forwards its mail.
 
 use axum::Json;
 use cassmail_admin::Client;
@@ -11,7 +11,7 @@ use crate::commands::api::{call, text};
 use crate::exit::Outcome;
 use crate::print;
 
-/// Changes what is named, and prints the forward.
+/// Applies the given options, and prints the forward.
 pub(super) async fn run(client: &Client, args: ForwardArgs) -> Outcome {
     let address = args.address;
     let change = ForwardChange {

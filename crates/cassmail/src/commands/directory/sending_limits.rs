@@ -1,4 +1,4 @@
-//! `domain sending-limits`, `account sending-limits`.
+//! `domain sending-limits`, `account sending-limits`: show and change how much an account may send.
 
 use axum::Json;
 use cassmail_admin::Client;

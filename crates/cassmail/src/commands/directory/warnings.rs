@@ -34,13 +34,13 @@ pub(super) async fn of_postmaster(client: &Client, domain: &str) {
     }
 }
 
-/// Warns of the entries that deliver to no one since an account was disabled.
+/// Warns of the references to a disabled account that now deliver to no one.
 pub(super) async fn of_disabled(client: &Client, address: &str) {
     let all = references(client, &addresses::LIST_REFERENCES, address).await;
     warn(&all.iter().filter_map(to_no_one).collect::<Vec<_>>());
 }
 
-/// Warns of the entries that lead to an address that was removed.
+/// Warns of the references to a removed address.
 pub(super) async fn of_removed(client: &Client, address: &str) {
     let all = references(client, &addresses::LIST_REFERENCES, address).await;
     let still_named = all
@@ -60,7 +60,7 @@ pub(super) async fn of_removed(client: &Client, address: &str) {
     );
 }
 
-/// Warns of the entries that name an address in a domain that was removed.
+/// Warns of the references to addresses in a removed domain.
 pub(super) async fn of_removed_domain(client: &Client, domain: &str) {
     let all = references(client, &addresses::LIST_DOMAIN_REFERENCES, domain).await;
     let at_another_server = |one: &ReferenceInfo| {

@@ -1,4 +1,4 @@
-//! Decides which account a row of another server's user table describes.
+//! Turns a row of another server's user table into the account to create.
 
 use cassmail_admin::api::accounts::NewAccount;
 use cassmail_admin::api::quota::RequestedQuota;
@@ -17,7 +17,7 @@ const MIN_PLAIN_QUOTA: u64 = 1_000_000;
 
 pub(super) const COMMA_NOTE: &str = "the password is all text after the first comma";
 
-/// What the command line says about an import of accounts.
+/// The options of `account import`.
 #[derive(Debug, Default)]
 pub(crate) struct ImportOptions {
     /// The domain of names without one.
@@ -39,11 +39,11 @@ pub(super) struct ImportedAccount {
     pub(super) is_disabled: bool,
     /// Whether it receives mail, but its logins are refused.
     logins_disabled: bool,
-    /// None if the domain decides.
+    /// None if the limit of the domain applies.
     quota_bytes: Option<u64>,
-    /// None if the domain decides.
+    /// None if the limit of the domain applies.
     quota_messages: Option<u64>,
-    /// What the administrator has to know about it.
+    /// Remarks about this account for the administrator.
     pub(super) notes: Vec<&'static str>,
 }
 
@@ -59,11 +59,11 @@ pub(super) enum ImportedPassword {
 #[derive(Debug)]
 pub(super) struct RowRules<'a> {
     options: &'a ImportOptions,
-    /// Whether the file has hashes, so that what looks like one is one.
+    /// Whether the file has hashes; then a value that looks like a hash counts as one.
     has_hashes: bool,
     /// Whether a database may have doubled the backslashes in the file.
     may_have_escapes: bool,
-    /// In days since 1970.
+    /// The current date, in days since 1970.
     today: u64,
 }
 
@@ -147,7 +147,7 @@ impl<'a> RowRules<'a> {
         let found = self.password(row, &value)?;
         let mut notes = Vec::from_iter(row.extra_columns.as_ref().map(|_| COMMA_NOTE));
         if found == PasswordValue::Password(&value) {
-            notes.extend(self.doubt_about(&value));
+            notes.extend(self.password_warning(&value));
         }
         let mut account = ImportedAccount {
             line,
@@ -197,7 +197,7 @@ impl<'a> RowRules<'a> {
     }
 
     /// Why a password without the mark `{PLAIN}` may not be what its owner types.
-    fn doubt_about(&self, password: &str) -> Option<&'static str> {
+    fn password_warning(&self, password: &str) -> Option<&'static str> {
         if secret::may_be_hash(password) {
             return Some(
                 "warning: taken for a password, although it looks like a hash; if it is one, set a \

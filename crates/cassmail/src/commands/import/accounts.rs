@@ -28,7 +28,7 @@ const NOUN: Noun = Noun {
     several: "accounts",
 };
 
-/// What the accounts that were created have.
+/// Counts of the created accounts, for the summary.
 #[derive(Debug, Default)]
 struct AccountCounts {
     /// Accounts with a hash, by its scheme.
@@ -76,8 +76,8 @@ pub(super) async fn import(
     outcome
 }
 
-/// Whether the passwords of all of several rows are addresses. Their owners could not log in, but
-/// others could.
+/// Whether the table seems to list aliases: it has several rows, and each password is a list of
+/// addresses. With such passwords the owners could not log in, but others could.
 fn has_aliases(table: &AccountTable<'_>) -> bool {
     let rows = || table.lines().filter_map(|line| line.entry.ok());
     let are_addresses = |text: &str| {
@@ -123,7 +123,7 @@ impl Import<'_> {
             if self.options.is_check {
                 return failure;
             }
-            self.report.interrupted(&state(batch), failure)
+            self.report.interrupted(&imported_lines(batch), failure)
         })?;
         for (account, result) in batch.iter().zip(items(results)) {
             let address = result["canonical_address"].as_str();
@@ -148,8 +148,8 @@ impl Import<'_> {
     }
 }
 
-/// Which lines were imported, if the request for this batch has failed.
-fn state(batch: &[ImportedAccount]) -> String {
+/// Says which lines were imported, after the request for this batch has failed.
+fn imported_lines(batch: &[ImportedAccount]) -> String {
     let line = |account: Option<&ImportedAccount>| account.map_or(0, |account| account.line);
     let (first, last) = (line(batch.first()), line(batch.last()));
     format!(

@@ -55,7 +55,7 @@ pub(super) async fn import(
     report.finish(is_check)
 }
 
-/// The lines that are understood. Aliases of domains come first, since targets may be in them.
+/// The lines that can be parsed. Aliases of domains come first, since targets may be in them.
 fn read_lines(table: AliasTable, report: &mut Report<'_>) -> Vec<AliasLine> {
     report.ignored("columns", &table.ignored_columns);
     let mut lines = Vec::new();

@@ -1,4 +1,4 @@
-//! Accounts for every line of an import, and prints the result.
+//! Records a result for every line of an import, and prints the remarks and totals.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -149,7 +149,7 @@ impl Remarks {
         self.0.entry(remark).or_default().push(line);
     }
 
-    /// Prints them in the order of the file.
+    /// Prints the remarks in the order of the file.
     pub(super) fn print(&self, file: &Path) {
         let file = file.display();
         let mut texts = Vec::new();

@@ -5,7 +5,7 @@
 
 use cassmail_service::{HashError, imported_scheme, marked_password, usual_spelling};
 
-/// What a value means.
+/// The meaning of a value in the password column.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum PasswordValue<'a> {
     Password(&'a str),

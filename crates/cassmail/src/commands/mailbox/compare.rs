@@ -21,7 +21,8 @@ use crate::commands::api::refused;
 use crate::exit::{Failure, Outcome};
 use crate::print;
 
-/// Keeps the list of a mailbox, and reads the messages whose unique IDs may be counters.
+/// Collects the unique IDs of a mailbox on the old server, and the digests of the messages whose
+/// unique IDs may be counters.
 #[derive(Default)]
 struct OldContents {
     unique_ids: Vec<String>,

@@ -36,7 +36,8 @@ struct Export {
     format: Format,
     /// The addresses and paths of the mailboxes that have not ended, in the order of the stream.
     pending: VecDeque<(String, PathBuf)>,
-    /// The first of them, once it has begun. After an error, the rest of it is ignored.
+    /// The first pending mailbox, once it has begun. After an error, the rest of its messages is
+    /// ignored.
     current: Option<io::Result<RunningExport>>,
     failures: usize,
 }
@@ -91,7 +92,7 @@ pub(super) async fn export(client: &Client, args: &ExportArgs) -> Outcome {
 }
 
 impl Format {
-    /// The path for a mailbox. Fails if something is there that has other unique IDs.
+    /// The path for a mailbox. Fails if it holds anything but an export with the same unique IDs.
     async fn usable_path(self, client: &Client, address: &str, path: &Path) -> Outcome<PathBuf> {
         let path = filled_path(path, address)?;
         let Some(there) = self.read(&path) else {
@@ -139,12 +140,12 @@ impl Export {
             addresses: addresses.collect(),
         });
         let (mut reader, mut read) = (ExportReader::default(), Ok(()));
-        let take = |piece: &[u8]| {
+        let feed = |piece: &[u8]| {
             if read.is_ok() {
                 read = reader.feed(piece, |part| self.accept(part));
             }
         };
-        let fetched = client.fetch(&EXPORT, [], &request, take).await;
+        let fetched = client.fetch(&EXPORT, [], &request, feed).await;
         fetched.map_err(refused)?;
         let text = "unexpected response from the server, which may have another version";
         read.context(text).map_err(Failure::unavailable)?;
@@ -242,7 +243,7 @@ impl RunningExport {
         }
     }
 
-    /// Completes the mailbox and tells the result. Returns whether no message was damaged.
+    /// Completes the mailbox and prints the result. Returns whether no message was damaged.
     fn finish(self, address: &str, path: &Path) -> io::Result<bool> {
         if self.written + self.removed + self.damaged.len() != self.listed {
             let text = format!("{} of {} received", messages(self.written), self.listed);

@@ -10,10 +10,10 @@ use cassmail_mail::{MessageId, Uidl};
 use super::export_files::MailboxWriter;
 use super::files::{FileMailbox, MessageFiles};
 
-/// Takes the messages of a mailbox, writes nothing, and fails unless the files have just these.
+/// A writer that only compares: it fails unless the files have exactly the messages that it gets.
 pub(super) struct ExportCheck {
     files: MessageFiles,
-    /// The places of the messages in the files that were not compared yet.
+    /// The index in `files` of each message that was not compared yet.
     places: HashMap<Uidl, usize>,
     message: Option<(Uidl, Digester)>,
 }

@@ -1,8 +1,8 @@
 //! Writes the messages of a mailbox as a Maildir or an mbox.
 //!
-//! They are written under a name that ends with `.partial`, and get their own when they are
-//! durable. So what has its name is complete, and the next run replaces what an interrupted one has
-//! left. A lock keeps it from replacing what a running one writes.
+//! An export is written under a name that ends with `.partial`, and is renamed when it is durable.
+//! So an export with its final name is complete, and the next run replaces what an interrupted one
+//! has left. A lock prevents it from replacing what a running export writes.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -38,7 +38,7 @@ pub(super) trait MailboxWriter {
 /// The folder of a Maildir that becomes `cur`.
 const PARTIAL_CUR: &str = "cur.partial";
 
-/// Writes a Maildir, whose list gives each message the unique ID and the place that it has here.
+/// Writes a Maildir, whose list gives each message the unique ID and the position that it has here.
 pub(super) struct MaildirExport {
     folder: ExportFolder,
     partial: ExportFolder,
@@ -94,7 +94,7 @@ impl MailboxWriter for MaildirExport {
         let ((mut file, line_ends), (id, _)) = current.ok_or_else(no_message)?;
         line_ends.finish(&mut self.buffer);
         flush(&mut self.buffer, &mut file)?;
-        // Dovecot and Courier show it as the time of receipt.
+        // Dovecot and Courier show the time of modification as the time of receipt.
         let received_at = Duration::from_micros(id.minted_at().as_micros());
         file.set_modified(SystemTime::UNIX_EPOCH + received_at)
     }
@@ -148,7 +148,7 @@ impl MboxExport {
             .with_added_extension("partial")
             .into_os_string();
         let file = folder.replace_file(&partial_name)?;
-        // Only with the lock, no other export can end in between.
+        // Checked while the lock is held, so that no other export can finish in between.
         if folder.has(name) {
             folder.remove_file(&partial_name)?;
             return Err(io::ErrorKind::AlreadyExists.into());
@@ -212,7 +212,7 @@ impl MailboxWriter for MboxExport {
     }
 }
 
-/// Bytes that are collected for one write.
+/// Number of bytes that are collected for one write.
 const BUFFER_SIZE: usize = 64 * 1024;
 
 fn flush(buffer: &mut Vec<u8>, file: &mut File) -> io::Result<()> {
@@ -236,7 +236,8 @@ fn file_name(id: MessageId) -> String {
     format!("{}.M{micros}Q{id}.cassmail", time.as_secs())
 }
 
-/// It has to be another one if the mailbox is exported to the same place once more.
+/// The UIDVALIDITY of an export. It is the current time, since it has to differ if the mailbox is
+/// exported to the same place again.
 fn uid_validity() -> u32 {
     let now = jiff::Timestamp::now().as_second();
     u32::try_from(now).unwrap_or(u32::MAX)

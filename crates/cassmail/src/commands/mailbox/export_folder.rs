@@ -1,4 +1,4 @@
-//! A folder into which an export writes.
+//! Writes into the folder of an export without following the symbolic links of other users.
 //!
 //! Root may export into folders of users, who can put links there at any time. So all names are
 //! relative to an open folder, and no link of another user is followed.
@@ -13,7 +13,7 @@ use std::path::Path;
 use rustix::fs::{self, AtFlags, CWD, Dir, FileType, Mode, OFlags};
 use rustix::io::Errno;
 
-/// The most links within links that are followed.
+/// Maximum depth of nested symbolic links, so that a loop ends.
 const MAX_LINK_DEPTH: usize = 8;
 
 /// An open folder.
@@ -37,7 +37,7 @@ impl ExportFolder {
         Ok(Self(folder.into()))
     }
 
-    /// Keeps other exports out until it is closed.
+    /// Locks the folder against other exports until it is closed.
     pub(super) fn lock(&self) -> io::Result<()> {
         lock(&self.0)
     }
@@ -66,7 +66,7 @@ impl ExportFolder {
         self.locked(self.create_file(name)?, name)
     }
 
-    /// Locks a file. Until then, another export may have replaced it.
+    /// Locks a file. Fails if another export has replaced it before the lock was taken.
     fn locked(&self, file: File, name: &OsStr) -> io::Result<File> {
         lock(&file)?;
         let named = fs::statat(&self.0, name, AtFlags::SYMLINK_NOFOLLOW)?;
@@ -103,7 +103,8 @@ impl ExportFolder {
     }
 }
 
-/// Follows a path, and creates its missing folders. Only links of root and of this user count.
+/// Follows a path, and creates its missing folders. Fails at a link that belongs neither to root
+/// nor to this user.
 fn walk(start: BorrowedFd<'_>, path: &Path, depth: usize) -> io::Result<OwnedFd> {
     let first = if path.has_root() { "/" } else { "." };
     let mut folder = open_at(start, first.as_ref(), OFlags::PATH)?;

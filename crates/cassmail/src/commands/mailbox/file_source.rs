@@ -23,7 +23,7 @@ use crate::print;
 /// Where the files of mailboxes are, and how to read them.
 pub(super) struct FileSource<'a> {
     files: Files<'a>,
-    /// None if the command line names none.
+    /// The value of `--uidl-format`, or the format that `--like` has found.
     format: Option<UidlFormat>,
     new_files: NewFiles,
     deleted: Deleted,
@@ -38,7 +38,7 @@ enum Files<'a> {
     Mbox(&'a Path),
 }
 
-/// What `pop3_uidl_format` is on most servers, the default first.
+/// Common values of Dovecot's `pop3_uidl_format`, the default first.
 const KNOWN_FORMATS: [&str; 7] = ["%08Xu%08Xv", "%v-%u", "%v.%u", "%u", "%f", "%g", "UID%u-%v"];
 
 impl<'a> FileSource<'a> {
@@ -109,8 +109,8 @@ impl<'a> FileSource<'a> {
         })
     }
 
-    /// Takes the format that gives the unique IDs of the running old server. The first mailbox with
-    /// messages decides.
+    /// Chooses the format that gives the unique IDs of the running old server. The first mailbox
+    /// with messages decides.
     async fn compare(
         &mut self,
         url: &ServerUrl,

@@ -1,4 +1,4 @@
-//! A mailbox in the files of another program.
+//! A mailbox in the files of another program: a Maildir or an mbox.
 
 use std::fs::File;
 use std::io;
@@ -18,7 +18,7 @@ pub(super) struct FileMailbox {
     pub(super) files: MessageFiles,
     /// The number of messages that were found, but are not on the list. The remarks name them.
     pub(super) left_out: usize,
-    /// What an administrator should know about it.
+    /// Remarks about the mailbox for the administrator.
     pub(super) remarks: Vec<String>,
 }
 
@@ -47,7 +47,7 @@ impl FileMailbox {
 }
 
 impl MessageFiles {
-    /// Opens the message at this place.
+    /// Opens the message with this index in the list.
     pub(super) fn open(&self, place: usize) -> io::Result<MessageFile> {
         match self {
             Self::Maildir(folder, files) => {

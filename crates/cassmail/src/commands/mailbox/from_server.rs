@@ -14,8 +14,9 @@ use tokio::sync::mpsc;
 use super::run::{Destination, ImportSummary, MailboxImport, SourceList, SourceMessage};
 use crate::exit::{Failure, Outcome};
 
-/// Pieces that wait between the two servers. When they are full, the old one has to wait.
-const PIECES: usize = 4;
+/// Number of pieces of a message that are buffered between the two servers. When the channel is
+/// full, the old server has to wait.
+const CHANNEL_CAPACITY: usize = 4;
 
 /// Sends messages as the bodies of requests.
 ///
@@ -124,14 +125,14 @@ impl ImportSink for UploadSink<'_> {
         received_at: Option<UnixTime>,
     ) -> Result<(), Failure> {
         if let Some(import) = &mut self.import {
-            let (sender, receiver) = mpsc::channel(PIECES);
+            let (sender, receiver) = mpsc::channel(CHANNEL_CAPACITY);
             import.add(place, received_at, body_of(receiver)).await?;
             self.message = Some(sender);
         }
         Ok(())
     }
 
-    /// An error is in the answer to the upload.
+    /// Never fails: the response to the upload reports errors.
     async fn write(&mut self, piece: Bytes) -> Result<(), Failure> {
         if let Some(verification) = &mut self.verification {
             verification.feed(&piece);

@@ -21,12 +21,14 @@ use super::upload::UploadConnections;
 use crate::cli::{ImportArgs, Vanished};
 use crate::exit::{Failure, Outcome};
 
-/// Mailboxes that are imported at the same time. Many providers limit connections. Files are read
-/// one after the other in any case, while the server stores what was read before.
-const PARALLEL: usize = 4;
+/// Number of mailboxes that are imported at the same time without `--parallel`. Many providers
+/// limit connections. Files are read one after the other in any case, while the server stores what
+/// was read before.
+const DEFAULT_CONCURRENT_MAILBOXES: usize = 4;
 
-/// After this many wrong passwords in a row, no more are tried: the old server would block all.
-const MOST_WRONG_LOGINS: usize = 20;
+/// Maximum number of wrong passwords in a row. After it no login is tried, since the old server
+/// would block all.
+const MAX_WRONG_LOGINS: usize = 20;
 
 /// Maximum number of messages of the file mailboxes that are imported at the same time, since their
 /// lists are in memory. A larger mailbox is imported alone.
@@ -67,7 +69,10 @@ pub(super) async fn import(client: &Client, settings: &Settings, args: &ImportAr
         listed_messages: Semaphore::new(MAX_LISTED_MESSAGES as usize),
         listing: Mutex::new(()),
     };
-    let parallel = args.login.parallel.map_or(PARALLEL, usize::from);
+    let parallel = args
+        .login
+        .parallel
+        .map_or(DEFAULT_CONCURRENT_MAILBOXES, usize::from);
     let connections = &UploadConnections::new(client, parallel);
     let imports = accounts.iter().map(|account| async move {
         let address = &account.address;
@@ -99,7 +104,7 @@ impl Run<'_> {
         mut destination: Destination<'_>,
     ) -> Imported {
         let listing = self.listing.lock().await;
-        // Without any room, the list would only wait in memory.
+        // Waits for a free permit first: without one, the list would only occupy memory.
         drop(self.listed_messages.acquire().await);
         let FileMailbox {
             mut list,
@@ -115,7 +120,7 @@ impl Run<'_> {
         drop(listing);
         let mut plan = destination.plan(&list, true).await?;
         let mut unreadable = BTreeMap::new();
-        // For each message of the list, its place among the files.
+        // For each message of the list, its index among the files.
         let mut places: Vec<_> = (0..list.messages.len()).collect();
         if !plan.unverified.is_empty() {
             for place in plan.unverified {
@@ -175,7 +180,7 @@ impl Run<'_> {
         destination: Destination<'c>,
         digests: Option<&'c ServerDigests>,
     ) -> Outcome<(UploadSink<'c>, Vec<String>)> {
-        if self.wrong_logins.load(Ordering::Relaxed) >= MOST_WRONG_LOGINS {
+        if self.wrong_logins.load(Ordering::Relaxed) >= MAX_WRONG_LOGINS {
             let text = "not tried, since the old server has refused too many logins before";
             return Err(Failure::failed(anyhow!(text)));
         }

@@ -1,4 +1,4 @@
-//! Tells the results of `mailbox import`, and what an administrator has to decide.
+//! Prints the results of `mailbox import`, and what an administrator has to decide.
 
 use anyhow::anyhow;
 
@@ -56,7 +56,7 @@ impl<'a> Report<'a> {
         for (unique_id, why) in &summary.failed {
             print::remark(format!("{address}: message {unique_id}: {why}"));
         }
-        for line in remarks.into_iter().chain(attention(address, &summary)) {
+        for line in remarks.into_iter().chain(open_decisions(address, &summary)) {
             print::remark(format!("{address}: {line}"));
         }
         if self.args.selection.address.is_some() {
@@ -102,7 +102,7 @@ impl<'a> Report<'a> {
     }
 }
 
-/// What became of the messages that were read.
+/// A line that says how many of the messages that were read were imported, present or left out.
 fn balance(totals: Totals) -> String {
     let others = [
         (totals.present, "here already"),
@@ -119,8 +119,8 @@ fn balance(totals: Totals) -> String {
     parts.join(", ")
 }
 
-/// What an administrator has to decide about a mailbox.
-fn attention(address: &str, summary: &ImportSummary) -> Vec<String> {
+/// The lines about a mailbox that need a decision of the administrator.
+fn open_decisions(address: &str, summary: &ImportSummary) -> Vec<String> {
     let report = &summary.report;
     let mut lines = Vec::new();
     if !summary.totals.is_balanced() {

@@ -5,7 +5,7 @@ use cassmail_admin::Client;
 use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageInfo};
 use serde_json::Value;
 
-use crate::commands::api::{call, some, text};
+use crate::commands::api::{call, read_pages, text};
 use crate::commands::sizes::size;
 use crate::exit::{Failure, Outcome};
 use crate::print;
@@ -17,7 +17,7 @@ pub(super) async fn messages(client: &Client, address: &str) -> Outcome<Vec<Mess
         let page = Query(MailboxPage { after, limit });
         call(client, &mailboxes::LIST, [address], &page).await
     };
-    let found = some("id", usize::MAX, page).await?;
+    let found = read_pages("id", usize::MAX, page).await?;
     serde_json::from_value(Value::Array(found)).map_err(Failure::unavailable)
 }
 

@@ -15,15 +15,15 @@ use super::files::{FileMailbox, MessageFiles, changed_ids, source_name};
 use super::run::{SourceList, SourceMessage};
 use crate::print::messages;
 
-/// Messages that were read are in `cur`, the others in `new`.
-const PARTS: [&str; 2] = ["cur", "new"];
+/// The subfolders with messages: those that were read are in `cur`, the others in `new`.
+const MESSAGE_FOLDERS: [&str; 2] = ["cur", "new"];
 
 /// Whether files without a unique ID are imported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum NewFiles {
-    /// The old server will see them first.
+    /// Not yet: the old server still runs, and will give them their unique IDs.
     Later,
-    /// The old server is off.
+    /// Yes: the old server is off.
     Now,
 }
 
@@ -130,18 +130,21 @@ fn read(folder: &Path, source: &IdSource, new_files: NewFiles) -> anyhow::Result
     Ok(mailbox)
 }
 
-/// Archives and git leave out empty folders, so one of the two is enough.
+/// Whether a folder has `cur` or `new`. One is enough, since archives and git leave out empty
+/// folders.
 fn is_maildir(folder: &Path) -> bool {
-    PARTS.iter().any(|part| folder.join(part).is_dir())
+    MESSAGE_FOLDERS
+        .iter()
+        .any(|part| folder.join(part).is_dir())
 }
 
 /// Paths within a Maildir.
 type Paths = Vec<Box<Path>>;
 
-/// The files of all messages, and what else is among them.
+/// The files of all messages, and the ignored entries: hidden files and folders.
 fn message_files(folder: &Path) -> anyhow::Result<(Paths, Paths)> {
     let (mut files, mut ignored, mut is_found) = (Vec::new(), Vec::new(), false);
-    for part in PARTS {
+    for part in MESSAGE_FOLDERS {
         let path = folder.join(part);
         let failed = || format!("failed to read {}", path.display());
         let entries = match fs::read_dir(&path) {
@@ -179,7 +182,8 @@ fn digest_of(path: &Path) -> io::Result<MessageDigest> {
     Ok(digester.finish())
 }
 
-/// POP3 never showed the other folders.
+/// A remark about the folders besides the inbox, if there are any. They are not imported, since
+/// POP3 never showed them.
 fn other_folders(folder: &Path) -> Option<String> {
     let entries = fs::read_dir(folder).ok()?.filter_map(Result::ok);
     let folders = entries.filter(|entry| {
@@ -196,14 +200,14 @@ fn other_folders(folder: &Path) -> Option<String> {
     ))
 }
 
-/// Finds the list of the old server. If there are two, the newer one counts.
+/// Reads the list of unique IDs of Dovecot or Courier. If both exist, the newer one counts.
 fn id_source(
     folder: &Path,
     format: &UidlFormat,
     remarks: &mut Vec<String>,
 ) -> anyhow::Result<IdSource> {
-    const NAMES: [&str; 2] = ["dovecot-uidlist", "courierpop3dsizelist"];
-    let [dovecot, courier] = NAMES.map(|name| folder.join(name));
+    const LIST_FILES: [&str; 2] = ["dovecot-uidlist", "courierpop3dsizelist"];
+    let [dovecot, courier] = LIST_FILES.map(|name| folder.join(name));
     let changed = |path: &Path| fs::metadata(path).and_then(|about| about.modified()).ok();
     let times = (changed(&dovecot), changed(&courier));
     let is_dovecot = times.0 >= times.1;
@@ -213,7 +217,7 @@ fn id_source(
         _ => &courier,
     };
     if let (Some(_), Some(_)) = times {
-        let name = NAMES[usize::from(!is_dovecot)];
+        let name = LIST_FILES[usize::from(!is_dovecot)];
         remarks.push(format!(
             "unique IDs are those of {name}, which is newer than the other list"
         ));

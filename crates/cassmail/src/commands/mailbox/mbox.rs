@@ -1,4 +1,5 @@
-//! Finds the messages of a file in the format mbox, in the forms in which people have one.
+//! Finds the messages of an mbox: a plain file, one with gzip, a folder of Apple Mail, or standard
+//! input.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader};
@@ -15,7 +16,7 @@ use super::files::{FileMailbox, MboxPart, MessageFiles, changed_ids, source_name
 use super::run::{SourceList, SourceMessage};
 use crate::print::{self, messages};
 
-/// Whether messages are imported that are marked as deleted.
+/// Whether messages that are marked as deleted are imported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Deleted {
     LeaveOut,
@@ -86,7 +87,8 @@ fn open_as_it_is(path: &Path) -> anyhow::Result<File> {
     Ok(File::open(path)?)
 }
 
-/// Opens an mbox. What cannot be read twice is copied to a temporary file, which has no name.
+/// Opens an mbox. A pipe or a compressed file is copied to an unnamed temporary file, since it has
+/// to be read twice.
 fn open(path: &Path) -> anyhow::Result<File> {
     let mut file = BufReader::new(open_as_it_is(path)?);
     let is_gzip = file.fill_buf()?.starts_with(b"\x1f\x8b");
@@ -105,7 +107,7 @@ fn open(path: &Path) -> anyhow::Result<File> {
     copied.with_context(|| format!("failed to unpack it into {} (TMPDIR)", folder.display()))
 }
 
-/// What could have been read in another way.
+/// Remarks about the places where the mbox is ambiguous.
 fn remarks(index: &MboxIndex) -> Vec<String> {
     let mut remarks: Vec<_> = changed_ids(&index.changed).into_iter().collect();
     if let Some(first) = index.from_lines.first() {

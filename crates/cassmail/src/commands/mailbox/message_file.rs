@@ -14,15 +14,16 @@ use cassmail_formats::{CrLf, Digester, MessageDigest, end_of_header, mbox, recei
 use cassmail_mail::UnixTime;
 use futures_util::stream;
 
-/// The octets that are read at once.
-const PIECE: u64 = 64 * 1024;
+/// Number of bytes that are read from a file in one step.
+const READ_SIZE: u64 = 64 * 1024;
 
 /// A message in a file, of which the header is read.
 pub(super) struct MessageFile {
     /// The header, and perhaps a part of the body.
     head: Vec<u8>,
     rest: Take<SharedFile>,
-    /// For a message of an export as mbox.
+    /// Removes the quoting of `From` lines, if the message is from an mbox that cassmail has
+    /// exported.
     quoting: Option<Quoting>,
     line_ends: CrLf,
 }
@@ -41,8 +42,8 @@ impl Read for SharedFile {
     }
 }
 
-/// What files begin with that Dovecot has compressed or encrypted.
-const PACKED: [(&[u8], &str); 6] = [
+/// The first bytes of files that Dovecot has compressed or encrypted.
+const MAGIC_NUMBERS: [(&[u8], &str); 6] = [
     (b"\x1f\x8b", "compressed"),
     (b"BZh", "compressed"),
     (b"\xfd7zXZ\0", "compressed"),
@@ -69,7 +70,10 @@ impl MessageFile {
                 break;
             }
         }
-        if let Some((_, how)) = PACKED.iter().find(|(mark, _)| head.starts_with(mark)) {
+        if let Some((_, how)) = MAGIC_NUMBERS
+            .iter()
+            .find(|(mark, _)| head.starts_with(mark))
+        {
             let text =
                 format!("it is {how}; import this mailbox from the running server instead: --from");
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
@@ -82,12 +86,12 @@ impl MessageFile {
         })
     }
 
-    /// When the old server received it, if its header says so.
+    /// When the old server received the message, if its header says so.
     pub(super) fn receipt_time(&self) -> Option<UnixTime> {
         receipt_time(&self.head)
     }
 
-    /// Leaves out the fields that belong to a file in the format mbox.
+    /// Leaves out the header fields that belong to the mbox, not to the message.
     pub(super) fn without_fields_of_mbox(mut self) -> Self {
         self.head = mbox::fields_to_send(&self.head);
         self
@@ -141,20 +145,20 @@ impl MessageFile {
 
     /// The end of the last line, if that is missing.
     fn last_piece(mut self) -> Option<Bytes> {
-        let (mut held, mut last) = (Vec::new(), Vec::new());
+        let (mut buffered, mut last) = (Vec::new(), Vec::new());
         if let Some(quoting) = &mut self.quoting {
-            quoting.finish(&mut held);
+            quoting.finish(&mut buffered);
         }
-        self.line_ends.convert(&held, &mut last);
+        self.line_ends.convert(&buffered, &mut last);
         self.line_ends.finish(&mut last);
         (!last.is_empty()).then(|| last.into())
     }
 }
 
-/// Appends a piece of a file; returns its length. The room for it is there before, or it would be
-/// read in ten steps that double.
+/// Appends a piece of a file to `to`; returns its length. The space is reserved first, or the piece
+/// would be read in ten steps of doubling size.
 fn read_piece(file: &mut Take<impl Read>, to: &mut Vec<u8>) -> io::Result<usize> {
-    let length = file.limit().min(PIECE);
+    let length = file.limit().min(READ_SIZE);
     to.reserve_exact(usize::try_from(length).unwrap_or_default());
     match file.by_ref().take(length).read_to_end(to)? {
         0 if length > 0 => Err(io::Error::other("it has become shorter while it was read")),
@@ -197,7 +201,7 @@ mod tests {
         );
     }
 
-    /// Counts how often it is read.
+    /// A reader that counts the calls of `read`.
     struct CountedReader<'a>(&'a [u8], usize);
 
     impl Read for CountedReader<'_> {

@@ -24,20 +24,22 @@ use crate::print;
 use crate::wiring::outbound;
 use crate::wiring::pop3_client::run_session;
 
-/// How long the old server may take for an answer.
-const TIMEOUT: Duration = Duration::from_mins(5);
+/// Maximum time to wait for each reply of the old server.
+const REPLY_TIMEOUT: Duration = Duration::from_mins(5);
 
-/// A mailbox that is in use is tried again after this time, at most [`TRIES`] times.
-const PAUSE: Duration = Duration::from_secs(30);
-const TRIES: usize = 20;
+/// Time between two attempts to open a mailbox that is in use.
+const RETRY_DELAY: Duration = Duration::from_secs(30);
+
+/// Maximum number of attempts to open a mailbox that is in use: for about ten minutes.
+const MAX_OPEN_ATTEMPTS: usize = 20;
 
 /// An old server, with the logins there.
 pub(super) struct OldServer {
     connector: Connector,
-    /// Keeps the sessions from stopping.
+    /// Dropping this would stop the sessions.
     _shutdown: Shutdown,
     addresses: Vec<IpAddr>,
-    /// The address that the administrator has named, if the host has another one by now.
+    /// The IP address of `--at`, for a host name that already points elsewhere.
     at: Option<IpAddr>,
     url: ServerUrl,
     user: Option<String>,
@@ -50,7 +52,7 @@ enum Logins {
         name: String,
         password: Secret,
     },
-    /// The only account.
+    /// The password of the only selected account.
     Own(Secret),
     Table(PasswordTable),
 }
@@ -59,7 +61,8 @@ enum Logins {
 #[derive(Debug)]
 pub(super) struct MailboxFailure {
     pub(super) text: String,
-    /// Many of these in a row would make the old server block all logins.
+    /// Whether the login was refused. Many such failures in a row would make the old server block
+    /// all logins.
     pub(super) is_wrong_login: bool,
 }
 
@@ -108,16 +111,16 @@ impl OldServer {
         H: Handler<Session = Session>,
     {
         let login = self.login(account)?;
-        for _ in 1..TRIES {
+        for _ in 1..MAX_OPEN_ATTEMPTS {
             match self.try_to_open(&login, handler()).await {
                 Err(failure) if failure.kind == FailureKind::TryLater => {
                     print::remark(format!(
                         "{}: {}; next attempt in {} seconds",
                         account.address,
                         failure.text,
-                        PAUSE.as_secs()
+                        RETRY_DELAY.as_secs()
                     ));
-                    tokio::time::sleep(PAUSE).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
                 opened => return opened.map_err(MailboxFailure::from),
             }
@@ -126,7 +129,7 @@ impl OldServer {
         opened.map_err(MailboxFailure::from)
     }
 
-    /// The name of the mailbox of an account as a source.
+    /// The name under which the mailbox of an account is recorded as the source of its messages.
     pub(super) fn source(&self, account: &MovingAccount) -> String {
         cassmail_service::server_source(&self.url, &self.user_of(account))
     }
@@ -164,7 +167,7 @@ impl OldServer {
         let options = Options {
             tls: self.url.tls,
             login: login.clone(),
-            timeout: TIMEOUT,
+            timeout: REPLY_TIMEOUT,
         };
         let session = run_session(
             &self.connector,
@@ -201,7 +204,7 @@ impl From<SessionFailure> for MailboxFailure {
     }
 }
 
-/// TLS that accepts the certificate of `--fingerprint`, or else those that the service accepts.
+/// TLS that accepts the certificate of `--fingerprint`, or else those that the server accepts.
 fn tls(args: &OldServerArgs, settings: &Settings, clock: &ProcessClock) -> Outcome<TlsClient> {
     let trusting =
         |authorities| TlsClient::new(&authorities, clock).map_err(Failure::configuration);

@@ -12,7 +12,7 @@ use crate::commands::api::refused;
 use crate::exit::{Failure, Outcome};
 use crate::print::{self, messages};
 
-/// Lets the server read the backup, since both belong to the same user.
+/// Runs `mailbox restore`. The server reads the backup, since both belong to the same user.
 pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
     let request = Json(RestoreRequestInfo {
         address: args.address.clone(),

@@ -22,7 +22,8 @@ pub(super) struct SourceList {
     pub(super) messages: Vec<SourceMessage>,
 }
 
-/// A message of a source; see [`OldMessageInfo`].
+/// A message of a source; see [`OldMessageInfo`]. It has the file name itself, which the API needs;
+/// `cassmail_service::OldMessage` has only its digest.
 pub(super) struct SourceMessage {
     pub(super) unique_id: Uidl,
     pub(super) former_id: Option<Uidl>,
@@ -58,7 +59,7 @@ pub(super) struct Totals {
     pub(super) present: usize,
     /// Imported before, and removed here since then.
     pub(super) removed_here: usize,
-    /// Named to the administrator, each or by their reason.
+    /// Not imported, and reported to the administrator one by one or by reason.
     pub(super) left_out: usize,
 }
 
@@ -67,13 +68,13 @@ pub(super) struct ImportSummary {
     pub(super) totals: Totals,
     /// Messages that were removed, since the old server no longer has them.
     pub(super) removed: usize,
-    /// Messages that the old server does not have either, but that were not removed.
+    /// Messages that the old server no longer has, but that were not removed here.
     pub(super) doubtful: usize,
     /// The unique IDs of messages that were left out, since they may have been removed here.
     pub(super) uncertain: Vec<Uidl>,
     /// Imported messages that were here with another unique ID before.
     pub(super) replaced: usize,
-    /// The unique IDs of messages whose own belongs to another message here.
+    /// The new unique IDs of messages whose old one belongs to another message here.
     pub(super) renamed: Vec<String>,
     /// Messages that could not be imported, with the reason.
     pub(super) failed: Vec<(Uidl, String)>,
@@ -120,15 +121,15 @@ impl Totals {
         self.left_out += other.left_out;
     }
 
-    /// Whether it is known of each message what became of it.
+    /// Whether each message that was read has a result.
     pub(super) fn is_balanced(self) -> bool {
         self.read == self.imported + self.present + self.removed_here + self.left_out
     }
 }
 
 impl Destination<'_> {
-    /// Compares the mailbox with a list. With `offers_digests`, the plan may only name messages
-    /// whose digests are needed.
+    /// Compares the mailbox with a list. With `offers_digests`, the server may answer with only the
+    /// messages whose digests it needs.
     pub(super) async fn plan(
         self,
         list: &SourceList,
@@ -190,14 +191,14 @@ impl<'c> MailboxImport<'c> {
         })
     }
 
-    /// The places of the messages that have to be imported, in the order of the mailbox.
+    /// The indexes of the messages that have to be imported, in the order of the mailbox.
     pub(super) fn missing(&self) -> Vec<usize> {
         let states = self.plan.messages.iter().enumerate();
         let missing = states.filter(|(_, state)| **state == ImportStateInfo::Missing);
         missing.map(|(place, _)| place).collect()
     }
 
-    /// Imports the message at this place. Call it in the order of the mailbox.
+    /// Imports the message with this index. Call it in the order of the mailbox.
     pub(super) async fn add(
         &mut self,
         place: usize,
@@ -209,7 +210,7 @@ impl<'c> MailboxImport<'c> {
         self.uploads.send(unique_id, received_at, message).await
     }
 
-    /// Leaves out the message at this place, for this reason.
+    /// Leaves out the message with this index, for this reason.
     pub(super) fn leave_out(&mut self, place: usize, reason: String) {
         self.unreadable
             .push((self.unique_ids[place].clone(), reason));
@@ -258,7 +259,7 @@ impl<'c> MailboxImport<'c> {
     }
 }
 
-/// The time of day.
+/// The current time.
 fn now() -> UnixTime {
     let micros = jiff::Timestamp::now().as_microsecond();
     UnixTime::from_micros(u64::try_from(micros).unwrap_or_default())

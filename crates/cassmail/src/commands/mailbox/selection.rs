@@ -8,7 +8,7 @@ use cassmail_admin::api::{DomainPage, accounts};
 use serde_json::Value;
 
 use crate::cli::MailboxSelection;
-use crate::commands::api::{call, some, text};
+use crate::commands::api::{call, read_pages, text};
 use crate::exit::{Failure, Outcome};
 
 /// An account whose mail comes from elsewhere.
@@ -64,7 +64,7 @@ async fn accounts_of_domain(client: &Client, selection: &MailboxSelection) -> Ou
         });
         call(client, &accounts::LIST, [], &range).await
     };
-    let found = some("address", usize::MAX, page).await?;
+    let found = read_pages("address", usize::MAX, page).await?;
     if found.is_empty() {
         let text = format!("{domain} has no accounts; create them first: cassmail account import");
         return Err(Failure::failed(anyhow::anyhow!(text)));
@@ -91,7 +91,8 @@ pub(super) fn filled(name: &str, address: &str) -> String {
     filled
 }
 
-/// The same for a path. An address cannot lead out of it: it has no part that is `..`.
+/// Fills the variables of a path, as [`filled`] does. Fails for an address that could lead out of
+/// the path: one with `/` or a leading dot.
 pub(super) fn filled_path(path: &Path, address: &str) -> Outcome<PathBuf> {
     let Some(text) = path.to_str().filter(|text| text.contains('%')) else {
         return Ok(path.to_owned());

@@ -13,9 +13,9 @@ use tokio::task::{JoinError, JoinSet};
 use crate::commands::api::refused;
 use crate::exit::{Failure, Outcome};
 
-/// Messages that are sent at the same time, of all mailboxes together: enough for the store to make
-/// several durable at once. With more, deliveries would have to wait for them.
-const AT_ONCE: usize = 16;
+/// Maximum number of messages that are sent at the same time, of all mailboxes together: enough for
+/// the store to make several durable at once. With more, deliveries would have to wait for them.
+const MAX_CONCURRENT_UPLOADS: usize = 16;
 
 /// The connections to the server.
 pub(super) struct UploadConnections<'c> {
@@ -42,12 +42,12 @@ impl<'c> UploadConnections<'c> {
         Self {
             client,
             idle: Arc::default(),
-            permits: Arc::new(Semaphore::new(mailboxes.max(AT_ONCE))),
+            permits: Arc::new(Semaphore::new(mailboxes.max(MAX_CONCURRENT_UPLOADS))),
         }
     }
 
-    /// Waits while too many messages are on their way.
-    async fn take(&self) -> Result<Connection, ClientError> {
+    /// Returns an idle or a new connection. Waits while too many messages are being sent.
+    async fn acquire(&self) -> Result<Connection, ClientError> {
         let permit = Arc::clone(&self.permits).acquire_owned().await.ok();
         let uploads = match self.idle() {
             Some(uploads) => uploads,
@@ -69,7 +69,7 @@ impl<'c> UploadConnections<'c> {
 }
 
 impl Connection {
-    /// Keeps it for the next message.
+    /// Returns the connection to the idle ones, for the next message.
     fn keep(self) {
         let mut idle = self.idle.lock();
         idle.push(self.uploads);
@@ -110,9 +110,9 @@ impl<'c> MailboxUploads<'c> {
         message: Body,
     ) -> Outcome {
         while let Some(finished) = self.running.try_join_next() {
-            self.settle(finished)?;
+            self.record_result(finished)?;
         }
-        let mut connection = self.connections.take().await.map_err(refused)?;
+        let mut connection = self.connections.acquire().await.map_err(refused)?;
         let address = self.address.clone();
         self.running.spawn(async move {
             let at = [address.as_str(), unique_id.as_str()];
@@ -132,16 +132,16 @@ impl<'c> MailboxUploads<'c> {
     /// Waits until all messages are stored or refused.
     pub(super) async fn finish(&mut self) -> Outcome {
         while let Some(finished) = self.running.join_next().await {
-            self.settle(finished)?;
+            self.record_result(finished)?;
         }
         Ok(())
     }
 
-    fn settle(&mut self, finished: Result<FinishedUpload, JoinError>) -> Outcome {
+    fn record_result(&mut self, finished: Result<FinishedUpload, JoinError>) -> Outcome {
         let (unique_id, sent) = finished.map_err(Failure::software)?;
         match sent {
             Ok(()) => self.stored += 1,
-            // The message is the reason; others can be stored.
+            // Only this message is refused; others can be stored.
             Err(ClientError::Refused(problem)) if matches!(problem.status, 400 | 409) => {
                 self.refused.push((unique_id, problem.detail));
             }

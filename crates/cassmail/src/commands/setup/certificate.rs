@@ -1,5 +1,5 @@
-//! The first certificate of a new server: that of certbot if there is one. Otherwise a self-signed
-//! one, so that TLS works at once, until certbot has another.
+//! Installs the first certificate of a new server: that of certbot if there is one, else a
+//! self-signed one, so that TLS works until certbot has issued one.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,10 +12,10 @@ use super::service_user::ServiceUser;
 use crate::exit::{Failure, Outcome};
 
 /// Where certbot has the newest certificate of each name.
-pub(super) const OF_CERTBOT: &str = "/etc/letsencrypt/live";
+pub(super) const CERTBOT_FOLDER: &str = "/etc/letsencrypt/live";
 
-/// Copies each new certificate of certbot to the files of the service.
-pub(super) const HOOK: &str = "/etc/letsencrypt/renewal-hooks/deploy/cassmail";
+/// The deploy hook that copies each new certificate of certbot to the files of the service.
+pub(super) const CERTBOT_HOOK: &str = "/etc/letsencrypt/renewal-hooks/deploy/cassmail";
 
 /// Where the certificate comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,14 +35,14 @@ pub(super) fn files(folder: &Path) -> [PathBuf; 2] {
 pub(super) fn install(
     hostname: &Domain,
     folder: &Path,
-    of_certbot: &Path,
+    certbot_folder: &Path,
     user: ServiceUser,
 ) -> Outcome<CertificateOrigin> {
     let own = files(folder);
     if own.iter().all(|file| file.exists()) {
         return Ok(CertificateOrigin::Kept);
     }
-    let issued = files(&of_certbot.join(hostname.as_str()));
+    let issued = files(&certbot_folder.join(hostname.as_str()));
     let (texts, origin) = if issued.iter().all(|file| file.exists()) {
         let read = |file: &PathBuf| {
             let text = fs::read(file).with_context(|| format!("failed to read {}", file.display()));
@@ -68,7 +68,7 @@ pub(super) fn install(
 fn self_signed(hostname: &Domain) -> Result<[Vec<u8>; 2], rcgen::Error> {
     let name = hostname.as_str();
     let mut parameters = CertificateParams::new(vec![name.to_owned()])?;
-    // Mail programs show it when they ask whether to trust the certificate.
+    // Mail programs show the common name when they ask whether to trust the certificate.
     parameters.distinguished_name = DistinguishedName::new();
     parameters.distinguished_name.push(DnType::CommonName, name);
     let key = KeyPair::generate()?;

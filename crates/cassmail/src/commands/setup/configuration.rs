@@ -1,4 +1,4 @@
-//! The configuration file of a new server.
+//! Writes the text of a new server's configuration file.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -8,8 +8,8 @@ use cassmail_service::ADVISED_PASSWORD_LENGTH;
 
 use super::questions::NewServer;
 
-/// Where a new server has its mail.
-pub(super) const DATA: &str = "/var/lib/cassmail/cassmail-data";
+/// The data folder of a new server.
+pub(super) const DATA_FOLDER: &str = "/var/lib/cassmail/cassmail-data";
 
 /// The address families of this machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub(super) fn text(
          default_domain = \"{domain}\"\n\
          \n\
          # The mail and the accounts.\n\
-         data_dir = \"{DATA}\"\n\
+         data_dir = \"{DATA_FOLDER}\"\n\
          \n\
          [login]\n\
          # Shorter passwords are refused, also in imports and by the API.\n\
@@ -111,7 +111,7 @@ mod tests {
         let identity = &loaded.settings.identity;
         let domain = identity.default_domain.as_ref().unwrap();
         assert_eq!(domain.as_str(), "b\u{fc}cher.example");
-        assert_eq!(identity.data_dir, Path::new(DATA));
+        assert_eq!(identity.data_dir, Path::new(DATA_FOLDER));
         assert_eq!(loaded.settings.login.min_password_length, Some(8));
         let key = loaded.settings.tls.key.as_deref();
         assert_eq!(key, Some(Path::new("/etc/cassmail/b.pem")));

@@ -19,7 +19,7 @@ const MAIL_SERVERS: [&str; 7] = [
     "sendmail",
 ];
 
-/// Those of [`MAIL_SERVERS`] that bring no `sendmail`.
+/// The servers in [`MAIL_SERVERS`] that do not install a `sendmail`.
 const POP3_SERVERS: [&str; 2] = ["courier-pop", "dovecot"];
 
 /// The ports of these listeners, in ascending order.
@@ -83,9 +83,9 @@ fn install_sendmail() -> String {
     format!("apt install ./cassmail-sendmail_{version}_*.deb")
 }
 
-/// The service of a process, if it is a known mail server.
+/// The systemd service of a process, if it is a known mail server.
 fn mail_server(owner: &PortOwner) -> Option<&'static str> {
-    // Where systemd did not start it, the name of the program tells the same for most.
+    // Without systemd, most of these programs have the name of their service.
     let name = owner.service.as_deref().unwrap_or(&owner.program);
     MAIL_SERVERS.into_iter().find(|known| *known == name)
 }
@@ -166,7 +166,7 @@ mod tests {
         assert!(text.contains("--now postfix dovecot;"), "{text}");
     }
 
-    /// Stopping it would stop much more than mail.
+    /// Stopping a service such as Docker would stop much more than mail.
     #[test]
     fn there_is_no_advice_to_stop_the_service_of_another_program() {
         for used in [owner("docker-proxy", Some("docker")), PortUse::Used(None)] {

@@ -1,6 +1,6 @@
 //! `setup`: from the installed package to a running server.
 //!
-//! Everything that can fail comes before the configuration gets its name. So a setup that was
+//! Everything that can fail comes before the configuration gets its final name. So a setup that was
 //! interrupted can be repeated, and one that is complete is never overwritten.
 
 mod certificate;
@@ -37,7 +37,7 @@ use crate::settings::{self, Target};
 /// Runs `setup`.
 pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     let file = Path::new(INSTALLED_CONFIGURATION);
-    check_first(target, file)?;
+    check_preconditions(target, file)?;
     let user = ServiceUser::find()?;
     let source = PasswordSource::of(args.password_stdin);
     source.check()?;
@@ -72,8 +72,8 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     setup.show_records()
 }
 
-/// Refuses what would fail later.
-fn check_first(target: &Target, file: &Path) -> Outcome {
+/// Checks the options, that there is no configuration yet, and that the user is root.
+fn check_preconditions(target: &Target, file: &Path) -> Outcome {
     if target.config.is_some() || target.data.is_some() {
         return Err(Failure::usage(format!(
             "setup always writes {INSTALLED_CONFIGURATION}, which the service reads; omit --config \
@@ -170,7 +170,7 @@ struct Setup<'a> {
     user: ServiceUser,
     /// The configuration.
     file: &'a Path,
-    /// The configuration until all of it is known to work.
+    /// The path under which the configuration is written until it is known to work.
     draft: PathBuf,
 }
 
@@ -183,7 +183,7 @@ impl Setup<'_> {
         let folder = self.folder();
         if !folder.is_dir() {
             let created = fs::create_dir(folder);
-            // Whatever the mask of root is, the service has to enter it.
+            // The service has to enter the folder, whatever the umask of root is.
             let opened =
                 created.and_then(|()| fs::set_permissions(folder, Permissions::from_mode(0o755)));
             let failed = || format!("failed to create {}", folder.display());
@@ -199,7 +199,7 @@ impl Setup<'_> {
     /// then only the password changes.
     fn create_account(&self, source: PasswordSource) -> Outcome {
         let mut password = source.read()?;
-        let data = Path::new(configuration::DATA);
+        let data = Path::new(configuration::DATA_FOLDER);
         self.user.create_own_folder(data.parent().unwrap_or(data))?;
         let (domain, account) = (self.server.domain.as_str(), self.server.account.to_string());
         let verb = if data.exists() && self.has_account(&account)? {
@@ -248,9 +248,9 @@ impl Setup<'_> {
 
     fn install_certificate(&self) -> Outcome {
         let hostname = &self.server.hostname;
-        let certbot = Path::new(certificate::OF_CERTBOT);
+        let certbot = Path::new(certificate::CERTBOT_FOLDER);
         let origin = certificate::install(hostname, self.folder(), certbot, self.user)?;
-        let hook = certificate::HOOK;
+        let hook = certificate::CERTBOT_HOOK;
         print::remark(match origin {
             CertificateOrigin::Certbot => "certificate: the one of certbot".to_owned(),
             CertificateOrigin::Kept => "certificate: the one that was there".to_owned(),
@@ -268,8 +268,8 @@ impl Setup<'_> {
         Ok(())
     }
 
-    /// Checks the configuration as the service will, and gives it its name. Fails if another setup
-    /// was faster.
+    /// Checks the configuration as the service will, and gives it its final name. Fails if another
+    /// setup was faster.
     fn finish_configuration(&self) -> Outcome {
         self.run(&["config", "check"])?;
         let named = fs::hard_link(&self.draft, self.file);
@@ -280,8 +280,8 @@ impl Setup<'_> {
 
     /// Starts the service where systemd runs, and waits until it is ready.
     fn start(&self) -> Outcome {
-        /// Times 100 ms: half a minute.
-        const TRIES: usize = 300;
+        /// Maximum number of checks whether the server answers, 100 ms apart: half a minute.
+        const MAX_READY_CHECKS: usize = 300;
         if !machine::has_systemd() {
             let (user, file) = (service_user::NAME, self.file.display());
             print::remark(format!(
@@ -305,7 +305,7 @@ impl Setup<'_> {
             data: None,
         };
         let socket = settings::socket(&settings::load(&target)?.settings);
-        for _ in 0..TRIES {
+        for _ in 0..MAX_READY_CHECKS {
             if UnixStream::connect(&socket).is_ok() {
                 print::remark("the server runs");
                 return Ok(());
@@ -345,7 +345,7 @@ impl Setup<'_> {
     }
 }
 
-/// The command that failed has said why.
+/// The failure after a command of the setup has failed; that command has printed the reason.
 fn stopped() -> Failure {
     Failure::failed(anyhow::anyhow!(
         "setup is not complete; fix the error above, then run it again"

@@ -135,7 +135,7 @@ impl Answers {
     }
 }
 
-/// The name that the machine has, if it is a name in this domain.
+/// The default hostname: the name of the machine if that is in the domain, else `mail.DOMAIN`.
 fn likely_hostname(domain: &Domain, system: &str) -> String {
     let domain = domain.canonical();
     let system = system.to_lowercase();
@@ -154,7 +154,7 @@ fn domain_in(text: &str) -> Result<Domain, String> {
     }
 }
 
-/// A name that the DNS can have.
+/// Parses a name that is valid in the DNS.
 fn name_in(text: &str) -> Result<Domain, String> {
     let text = text.strip_suffix('.').unwrap_or(text);
     let expected = "expected a name such as clinic.example";
@@ -175,7 +175,7 @@ fn name_in(text: &str) -> Result<Domain, String> {
     Ok(name)
 }
 
-/// An account of the domain, typed with or without it.
+/// Parses the address of an account in the domain, typed with or without the domain.
 fn account_in(text: &str, domain: &Domain) -> Result<Address, String> {
     let whole = if text.contains('@') {
         text.to_owned()

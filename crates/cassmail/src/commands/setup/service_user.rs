@@ -16,10 +16,10 @@ use anyhow::Context as _;
 
 use crate::exit::{Failure, Outcome};
 
-/// Its name, as the package creates it and the unit names it.
+/// The name of the user, as the package creates it and the unit names it.
 pub(super) const NAME: &str = crate::store_owner::SERVICE_USER;
 
-/// The numbers of the user and of its group.
+/// The IDs of the user and of its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ServiceUser {
     id: u32,
@@ -27,7 +27,7 @@ pub(super) struct ServiceUser {
 }
 
 impl ServiceUser {
-    /// Looks it up in the table of users.
+    /// Looks the user up in `/etc/passwd`.
     pub(super) fn find() -> Outcome<Self> {
         let users = fs::read_to_string("/etc/passwd").context("failed to read /etc/passwd");
         let users = users.map_err(Failure::unavailable)?;
@@ -48,7 +48,7 @@ impl ServiceUser {
         }
     }
 
-    /// Writes a file of root with this mode, which is for the service if it is for the group.
+    /// Writes a file that belongs to root and to the group of the service, with this mode.
     pub(super) fn write(self, path: &Path, mode: u32, text: &[u8]) -> Outcome {
         let write = || {
             let mut file = OpenOptions::new()
@@ -78,13 +78,13 @@ impl ServiceUser {
             .map_err(Failure::unavailable)
     }
 
-    /// This program with a configuration, as the user of the service.
+    /// A command that runs cassmail with a configuration, as the user of the service.
     pub(super) fn cassmail(self, configuration: &Path, words: &[&str]) -> Outcome<Command> {
         let program = std::env::current_exe().context("failed to find this program");
         let program: PathBuf = program.map_err(Failure::software)?;
         let mut command = Command::new(program);
         command.arg("--config").arg(configuration).args(words);
-        // The folder of the caller may be closed to the service.
+        // The service may not be allowed to enter the working directory of the caller.
         command.current_dir("/").stdin(Stdio::null());
         if rustix::process::geteuid().is_root() {
             command.gid(self.group).uid(self.id);

@@ -124,7 +124,7 @@ fn what_is_left_out_is_named_and_counted() {
         0,
         "taken for text, not for the beginning of a message; the first is line 13",
     );
-    // It was read meanwhile, which changes its header.
+    // A message was read meanwhile, which changes its header.
     let second = ann.import(&["--mbox", &mbox("0001"), "--with-deleted"]);
     second.says(
         0,

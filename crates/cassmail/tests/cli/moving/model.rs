@@ -14,7 +14,7 @@ use crate::old_server::OldServer;
 use crate::run::ServerProcess;
 
 const SEEDS: std::ops::Range<u64> = 0..4;
-const STEPS: usize = 40;
+const STEP_COUNT: usize = 40;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -68,7 +68,7 @@ struct World {
 }
 
 /// The size in bytes of message 0, as POP3 sends it.
-const SMALLEST: usize = 20;
+const MIN_MESSAGE_SIZE: usize = 20;
 
 fn text(message: usize) -> String {
     format!("Subject: {message:05}\n\n{}\n", "x".repeat(message))
@@ -90,13 +90,13 @@ fn nothing_is_lost_nothing_is_there_twice_and_nothing_comes_back() {
             next_message: 0,
             history: vec![format!("seed {seed}")],
         };
-        for step in 0..STEPS {
+        for step in 0..STEP_COUNT {
             match world.random.below(12) {
                 0 | 1 => world.remove_one(),
                 2 => world.rename(step),
                 3 => world.export_and_import(step),
                 4 => world.kill_an_import(),
-                _ => world.import(step > STEPS / 2),
+                _ => world.import(step > STEP_COUNT / 2),
             }
             let (listed, history) = (world.listed(), &world.history);
             assert_eq!(listed, world.model.present, "{history:#?}");
@@ -110,7 +110,7 @@ impl World {
         let list = self.account.list();
         let sizes = list.iter().map(|one| one["octets"].as_u64().unwrap());
         let listed: Messages = sizes
-            .map(|size| usize::try_from(size).unwrap() - SMALLEST)
+            .map(|size| usize::try_from(size).unwrap() - MIN_MESSAGE_SIZE)
             .collect();
         assert_eq!(listed.len(), list.len(), "{list:?} {:#?}", self.history);
         listed
@@ -240,7 +240,7 @@ impl World {
         self.account
             .mailbox("remove", &[one["id"].as_str().unwrap()])
             .done();
-        let message = usize::try_from(one["octets"].as_u64().unwrap()).unwrap() - SMALLEST;
+        let message = usize::try_from(one["octets"].as_u64().unwrap()).unwrap() - MIN_MESSAGE_SIZE;
         self.model.present.remove(&message);
         self.model.removed_by_owner.insert(message);
         self.history.push(format!("removed {message}"));

@@ -17,9 +17,9 @@ fn bob() -> Address {
     BOB.parse().expect("an address")
 }
 
-async fn limit(node: &Node, most: u64) {
+async fn limit(node: &Node, max_messages: u64) {
     let change = QuotaChange {
-        messages: Some(Some(Bound::from(most))),
+        messages: Some(Some(Bound::from(max_messages))),
         octets: None,
     };
     let set = node.administration.set_quota(&bob(), change).await;
@@ -76,13 +76,13 @@ async fn a_mail_for_an_account_with_a_quota_costs_one_request() {
 /// With n nodes the limit is exceeded by at most n/20 of it, and one message for each session.
 #[tokio::test]
 async fn four_nodes_exceed_a_limit_by_a_bounded_number() {
-    const MOST: u64 = 100;
-    const NODES: u64 = 4;
+    const MAX_MESSAGES: u64 = 100;
+    const NODE_COUNT: u64 = 4;
     let keyspace = Keyspace::made("quota_race").await;
     let first = Node::first(&keyspace).await;
-    limit(&first, MOST).await;
+    limit(&first, MAX_MESSAGES).await;
     let mut nodes = vec![Arc::new(first)];
-    for _ in 1..NODES {
+    for _ in 1..NODE_COUNT {
         nodes.push(Arc::new(Node::further(&keyspace).await));
     }
     let mut tasks = tokio::task::JoinSet::new();
@@ -96,8 +96,11 @@ async fn four_nodes_exceed_a_limit_by_a_bounded_number() {
     }
     let (listed, _) = figures(&nodes[0]).await;
     assert_eq!(listed.messages, taken, "none is lost");
-    let bound = MOST + NODES * (MOST / 20 + 1);
-    assert!((MOST..=bound).contains(&taken), "{taken} of {MOST}");
+    let bound = MAX_MESSAGES + NODE_COUNT * (MAX_MESSAGES / 20 + 1);
+    assert!(
+        (MAX_MESSAGES..=bound).contains(&taken),
+        "{taken} of {MAX_MESSAGES}"
+    );
     for node in &nodes {
         node.quotas.flush().await;
     }

@@ -39,8 +39,8 @@ impl Node {
 
     /// A further node on the same keyspace.
     pub(crate) async fn further(keyspace: &Keyspace) -> Self {
-        static NODES: AtomicU64 = AtomicU64::new(1);
-        let number = NODES.fetch_add(1, Ordering::Relaxed);
+        static NEXT_NODE_NUMBER: AtomicU64 = AtomicU64::new(1);
+        let number = NEXT_NODE_NUMBER.fetch_add(1, Ordering::Relaxed);
         let minter = Arc::new(IdMinter::new(NodeId::from_random(number)));
         let cassandra = keyspace.store(&minter).await;
         let store: Arc<dyn Store> = Arc::new(cassandra.clone());

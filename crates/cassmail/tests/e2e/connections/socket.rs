@@ -11,8 +11,8 @@ use super::accounts::{LineConnection, add_accounts, maildrop, with_accounts};
 
 fn lmtp(server: &Server) -> LineConnection<UnixStream> {
     let stream = UnixStream::connect(server.folder().join("lmtp.sock")).expect("is there");
-    let patience = Some(Duration::from_mins(2));
-    stream.set_read_timeout(patience).expect("can be set");
+    let timeout = Some(Duration::from_mins(2));
+    stream.set_read_timeout(timeout).expect("can be set");
     let mut connection = LineConnection::over(stream);
     assert_eq!(connection.hear(1), ["220 here.example LMTP cassmail"]);
     assert!(connection.extensions("LHLO").len() > 5);

@@ -24,7 +24,7 @@ fn pop3_conversations_hold_over_real_sockets() {
     let mut failures = Vec::new();
     for (configuration, transcripts) in &plan.servers {
         let server = Server::configured(configuration);
-        settle(&server);
+        create_account(&server);
         let mut bob = ReplacedValues::default();
         let runs = Pace::ALL
             .into_iter()
@@ -69,7 +69,7 @@ fn transcript_server(settings: &[String]) -> std::result::Result<TranscriptServe
     Ok(transcript_server)
 }
 
-fn settle(server: &Server) {
+fn create_account(server: &Server) {
     server.administer(&["domain", "add", "here.example"], "");
     server.administer(
         &["account", "add", "bob@here.example", "--password-stdin"],

@@ -17,7 +17,7 @@ fn smtp_conversations_hold_over_real_sockets() {
     let mut failures = Vec::new();
     for (configuration, transcripts) in &plan.servers {
         let server = Server::configured(configuration);
-        settle(
+        create_accounts(
             &server,
             transcripts.iter().map(|(transcript, _)| transcript),
         );
@@ -61,7 +61,7 @@ fn transcript_server(settings: &[String]) -> Result<TranscriptServer, String> {
 }
 
 /// The accounts of the transcripts: bob, carol, retired, and the members that they name.
-fn settle<'a>(server: &Server, transcripts: impl Iterator<Item = &'a Transcript>) {
+fn create_accounts<'a>(server: &Server, transcripts: impl Iterator<Item = &'a Transcript>) {
     let mut accounts: BTreeSet<String> = ["bob", "carol", "retired"].map(str::to_owned).into();
     for transcript in transcripts {
         accounts.extend(members(&String::from_utf8_lossy(&transcript.input())));

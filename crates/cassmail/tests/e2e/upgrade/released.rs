@@ -90,7 +90,7 @@ fn texts(value: &Value) -> impl Iterator<Item = &str> {
 /// The signing keys and the mailbox that awaits its import are there.
 pub(crate) fn compare_sending_and_imports(server: &Server, expected: &Value) {
     for (domain, keys) in expected["keys"].as_object().expect("domains") {
-        // It fails, since other records are missing.
+        // The command fails, since other records are missing.
         let records = server.command(&["domain", "records", domain], "").stdout;
         let records = String::from_utf8_lossy(&records);
         for key in texts(keys) {
