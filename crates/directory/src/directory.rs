@@ -235,23 +235,24 @@ impl Directory {
     /// The accounts that get mail for an address.
     pub async fn resolve(&self, address: &Address) -> Result<Resolution, StoreError> {
         let now = self.clock.now();
-        let cache_age = match self.recipients.get(address, now) {
+        let generation = match self.recipients.get(address, now) {
             Ok(answer) => return Ok(answer),
-            Err(cache_age) => cache_age,
+            Err(generation) => generation,
         };
         let domain = address.domain();
-        let Err(foreign_age) = self.foreign.get(domain, now) else {
+        let Err(foreign_generation) = self.foreign.get(domain, now) else {
             return Ok(Resolution::NotLocal);
         };
         // Boxed, so that an answer from the cache needs no memory for it.
         let answer = Box::pin(self.look_up(address, AccountForwards::Follow)).await?;
         if answer == Resolution::NotLocal {
-            self.foreign.put(foreign_age, domain, &(), false, now);
+            self.foreign
+                .put(foreign_generation, domain, &(), false, now);
             return Ok(answer);
         }
         let is_found = matches!(answer, Resolution::Found(_));
         self.recipients
-            .put(cache_age, address, &answer, is_found, now);
+            .put(generation, address, &answer, is_found, now);
         Ok(answer)
     }
 
@@ -337,7 +338,7 @@ impl Directory {
 
     /// Reads one domain after the other until one has a postmaster, and caches which one it is.
     async fn search_postmaster(&self) -> Result<Option<(Address, Destinations)>, StoreError> {
-        let cache_age = self.first_postmaster.age();
+        let generation = self.first_postmaster.generation();
         let mut found = None;
         for domain in self.store.list_records::<DomainEntry>().await? {
             if let Resolution::Found(to) = Box::pin(self.resolve_postmaster_of(&domain)).await? {
@@ -348,7 +349,7 @@ impl Directory {
         let postmaster = found.as_ref().map(|(address, _)| address.clone());
         let (is_found, now) = (postmaster.is_some(), self.clock.now());
         self.first_postmaster
-            .put(cache_age, &(), &postmaster, is_found, now);
+            .put(generation, &(), &postmaster, is_found, now);
         Ok(found)
     }
 
@@ -374,16 +375,16 @@ impl Directory {
         // Stores of earlier versions may have an account for each spelling.
         let key = self.folded(address);
         let now = self.clock.now();
-        let cache_age = match self.owners.get(&key, now) {
+        let generation = match self.owners.get(&key, now) {
             Ok(answer) => return Ok(answer),
-            Err(cache_age) => cache_age,
+            Err(generation) => generation,
         };
         let answer = match self.login_entry(address).await? {
             Some((_, entry)) => self.only_account(entry).await?,
             None => None,
         };
         self.owners
-            .put(cache_age, &key, &answer, answer.is_some(), now);
+            .put(generation, &key, &answer, answer.is_some(), now);
         Ok(answer)
     }
 
@@ -439,7 +440,10 @@ impl Directory {
         if let Some(entry) = self.first_in_use(own).await? {
             return Ok(Some(entry));
         }
-        let fallbacks = [self.role_keeper(address, domain), domain.catch_all.clone()];
+        let fallbacks = [
+            self.role_fallback(address, domain),
+            domain.catch_all.clone(),
+        ];
         let mut fallback = self.first_in_use(fallbacks).await?;
         // An alias restricts only mail that names it.
         if let Some(AddressEntry::Alias { senders, .. }) = &mut fallback {
@@ -468,7 +472,7 @@ impl Directory {
         Some(address.with_local(LocalPart::from_name(mailbox).ok()?))
     }
 
-    fn role_keeper(&self, address: &Address, domain: &DomainEntry) -> Option<Address> {
+    fn role_fallback(&self, address: &Address, domain: &DomainEntry) -> Option<Address> {
         self.postmaster_target(domain)
             .filter(|_| is_role(address))
             .cloned()

@@ -18,5 +18,5 @@ pub use directory::{
     Destinations, Directory, DirectoryOptions, LocalPartCase, Resolution, is_role, postmaster_of,
 };
 pub use local_user::{is_local_user, local_user_id};
-pub use lookup_cache::{CacheAge, CacheTtl, LookupCache};
+pub use lookup_cache::{CacheGeneration, CacheTtl, LookupCache};
 pub use receiver::Receiver;

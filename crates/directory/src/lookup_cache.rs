@@ -57,13 +57,13 @@ struct State<V, K> {
     /// Each with the end of its lifetime; none if it was removed.
     answers: LruMap<K, Option<(V, Moment)>>,
     /// Goes up whenever answers are removed.
-    age: u64,
+    generation: u64,
 }
 
 /// The age of the cache when a question was asked. If it has changed since, the answer is not
 /// cached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CacheAge(u64);
+pub struct CacheGeneration(u64);
 
 impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     /// An empty cache.
@@ -72,26 +72,33 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
             ttl,
             state: Mutex::new(State {
                 answers: LruMap::with_capacity(ttl.capacity),
-                age: 0,
+                generation: 0,
             }),
         }
     }
 
     /// The cached answer, if it is still valid; else what [`LookupCache::put`] needs.
-    pub fn get(&self, key: &K, now: Moment) -> Result<V, CacheAge> {
+    pub fn get(&self, key: &K, now: Moment) -> Result<V, CacheGeneration> {
         self.with(|state| match state.answers.peek(key) {
             Some(Some((answer, until))) if now < *until => Ok(answer.clone()),
-            _ => Err(CacheAge(state.age)),
+            _ => Err(CacheGeneration(state.generation)),
         })
     }
 
     /// What [`LookupCache::put`] needs to replace an answer, taken before the store is asked.
-    pub fn age(&self) -> CacheAge {
-        self.with(|state| CacheAge(state.age))
+    pub fn generation(&self) -> CacheGeneration {
+        self.with(|state| CacheGeneration(state.generation))
     }
 
     /// Caches an answer; `is_found` decides for how long.
-    pub fn put(&self, cache_age: CacheAge, key: &K, answer: &V, is_found: bool, now: Moment) {
+    pub fn put(
+        &self,
+        generation: CacheGeneration,
+        key: &K,
+        answer: &V,
+        is_found: bool,
+        now: Moment,
+    ) {
         let ttl = if is_found {
             self.ttl.found
         } else {
@@ -101,7 +108,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
             return;
         }
         self.with(|state| {
-            if state.age == cache_age.0 {
+            if state.generation == generation.0 {
                 *state.answers.entry(key) = Some((answer.clone(), now.after(ttl)));
             }
         });
@@ -110,7 +117,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     /// Removes the answer for a key.
     pub fn remove(&self, key: &K) {
         self.with(|state| {
-            state.age += 1;
+            state.generation += 1;
             if let Some(answer) = state.answers.peek_mut(key) {
                 *answer = None;
             }
@@ -120,7 +127,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
     /// Clears the cache. Answers to questions that are still open are not cached either.
     pub fn clear(&self) {
         self.with(|state| {
-            state.age += 1;
+            state.generation += 1;
             state.answers = LruMap::with_capacity(self.ttl.capacity);
         });
     }
@@ -150,8 +157,8 @@ mod tests {
     }
 
     fn put(cache: &LookupCache<u8>, name: &str, answer: u8, is_found: bool, now: Moment) {
-        let cache_age = cache.get(&address(name), now).unwrap_err();
-        cache.put(cache_age, &address(name), &answer, is_found, now);
+        let generation = cache.get(&address(name), now).unwrap_err();
+        cache.put(generation, &address(name), &answer, is_found, now);
     }
 
     #[test]
@@ -168,9 +175,9 @@ mod tests {
     #[test]
     fn a_lookup_from_before_a_change_is_not_cached() {
         let cache = LookupCache::new(CACHE_TTL);
-        let cache_age = cache.get(&address("bob"), at(0)).unwrap_err();
+        let generation = cache.get(&address("bob"), at(0)).unwrap_err();
         cache.clear();
-        cache.put(cache_age, &address("bob"), &1, true, at(0));
+        cache.put(generation, &address("bob"), &1, true, at(0));
         assert!(cache.get(&address("bob"), at(0)).is_err());
     }
 

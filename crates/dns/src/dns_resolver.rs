@@ -361,7 +361,7 @@ impl Resolver for DnsResolver {
         Box::pin(self.find_certificates(domain, host))
     }
 
-    fn proves_answers(&self) -> ProofCheck<'_> {
+    fn check_dnssec(&self) -> ProofCheck<'_> {
         Box::pin(self.check_proofs())
     }
 

@@ -49,8 +49,8 @@ pub trait Resolver: Send + Sync {
         host: &'a Domain,
     ) -> DnsLookup<'a, HostCertificates>;
 
-    /// Whether this resolver can find such certificates, or why not.
-    fn proves_answers(&self) -> ProofCheck<'_>;
+    /// Checks that the name server validates DNSSEC. Without that, DANE is not used.
+    fn check_dnssec(&self) -> ProofCheck<'_>;
 
     /// Finds the names of an address (reverse DNS).
     fn names(&self, address: IpAddr) -> DnsLookup<'_, Vec<Domain>>;

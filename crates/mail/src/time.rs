@@ -34,6 +34,13 @@ impl UnixTime {
         self.0
     }
 
+    /// The time `delay` later.
+    #[must_use]
+    pub fn after(self, delay: Duration) -> Self {
+        let delay = u64::try_from(delay.as_micros()).unwrap_or(u64::MAX);
+        Self(self.0.saturating_add(delay))
+    }
+
     /// The time since `earlier`; zero if that is later.
     pub const fn since(self, earlier: Self) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))

@@ -15,7 +15,7 @@ use crate::context::TraceSink;
 use crate::deliver::outcome::Results;
 use crate::queue::retry::released_at;
 use crate::route::mta_sts::FetchError;
-use crate::tls_reports::{ReportError, ReportPlace};
+use crate::tls_reports::{ReportError, ReportUri};
 
 /// Where events go.
 pub(crate) struct OutboundEvents {
@@ -114,7 +114,7 @@ impl OutboundEvents {
     }
 
     /// A forwarded message that could not be delivered is in a postmaster's mailbox, with this ID.
-    pub(crate) fn kept(
+    pub(crate) fn given_to_postmaster(
         &self,
         entry: &QueueEntry,
         copy: MessageId,
@@ -175,9 +175,9 @@ impl OutboundEvents {
     }
 
     /// The DNS proves its answers from now on, or no longer.
-    pub(crate) fn dane_changed(&self, proof: Result<(), ProofError>) {
-        self.metrics.outbound_dane.set(i64::from(proof.is_ok()));
-        match proof {
+    pub(crate) fn dane_changed(&self, dnssec: Result<(), ProofError>) {
+        self.metrics.outbound_dane.set(i64::from(dnssec.is_ok()));
+        match dnssec {
             Ok(()) => tracing::info!(event = name::OUTBOUND_DANE, "DANE is on"),
             Err(reason) => tracing::info!(
                 event = name::OUTBOUND_DANE, %reason,
@@ -220,7 +220,7 @@ pub(crate) fn sts_policy_failed(domain: &Domain, error: &FetchError, is_known: b
 }
 
 /// A domain has got its report about TLS, or will get it by mail.
-pub(crate) fn tls_report_sent(domain: &Domain, to: &ReportPlace) {
+pub(crate) fn tls_report_sent(domain: &Domain, to: &ReportUri) {
     tracing::info!(event = name::OUTBOUND_TLS_REPORT, %domain, %to, "TLS report sent");
 }
 

@@ -66,37 +66,36 @@ use tls_reports::TlsReports;
 pub use context::{EndReservation, MailboxQuotas, OutboundContext, OutboundSetup, TraceSink};
 pub use control::counts::WaitingByAge;
 pub use control::queue_control::QueueAction;
-pub use control::queue_control::may_be_for;
+pub use control::queue_control::hint_may_match_domain;
 pub use control::queue_view::{DestinationState, DestinationSummary, QueueView};
 pub use cpu_work::CpuWork;
 pub use deliver::handler::OutboundHandler;
 pub use dns_check::{DnsCheck, DnsRecord, RecipientRoute, RecordState, RouteHost};
-pub use dsn::report::{HeaderCopy, Report, ReportKind, Returned};
-pub use dsn::reporting::{for_accounts, store_report};
-pub use enqueue::forwarding::{ForwardedMessage, Forwarder, mark_of};
+pub use dsn::report::{Dsn, DsnKind, HeaderCopy, ReturnedContent};
+pub use dsn::reporting::{dsn_for_accounts, store_generated_message};
+pub use enqueue::forwarding::{ForwardedMessage, Forwarder, forwarded_by_value};
 pub use enqueue::line_folder::LineFolder;
-pub use enqueue::recipient_check::{PATIENCE, RecipientCheck};
+pub use enqueue::recipient_check::{RECIPIENT_CHECK_TIMEOUT, RecipientCheck};
 pub use enqueue::remote_recipients::queue_parts;
 pub use enqueue::return_address::is_return_address;
-pub use enqueue::signing::{MailSigner, SigningOptions, TextToSign, forget_keys};
+pub use enqueue::signing::{MailSigner, SigningOptions, TextToSign, remove_domain_keys};
 pub use enqueue::text_scan::{OutgoingText, TextScan};
 pub use options::{DomainRoute, OutboundMode, OutboundOptions, Smarthost, SmarthostTls};
-pub use queue::retry::later;
 pub use route::mta_sts::{StsPolicy, StsPolicyError};
 pub use route::smarthost_login::{SmarthostLogin, TokenSource, scram_nonce};
 pub use tls_reports::{TlsReportRecord, TlsReportRecordError};
 
 /// Entries in memory, at most. Each needs about half a KiB.
-const ENTRIES: usize = 20_000;
+const MAX_LOADED_ENTRIES: usize = 20_000;
 
 /// The same of one provider.
-const ENTRIES_PER_PROVIDER: usize = 1000;
+const MAX_LOADED_PER_PROVIDER: usize = 1000;
 
 /// How often it is checked whether the DNS proves its answers.
-const CHECK_DANE: Duration = Duration::from_hours(1);
+const DNSSEC_CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Providers, destinations and servers that are remembered, each.
-const REMEMBERED: usize = 10_000;
+const CACHE_CAPACITY: usize = 10_000;
 
 /// Sends the mail in the queue of a store.
 ///
@@ -176,9 +175,9 @@ impl Outbound {
         let limits = SchedulerLimits {
             connections: options.connections.max(1),
             per_provider: options.per_provider.max(1),
-            entries: ENTRIES,
-            entries_per_provider: ENTRIES_PER_PROVIDER,
-            remembered: REMEMBERED,
+            entries: MAX_LOADED_ENTRIES,
+            entries_per_provider: MAX_LOADED_PER_PROVIDER,
+            cache_capacity: CACHE_CAPACITY,
         };
         // There are never more requests than connections.
         let (requests, requested) = mpsc::channel(limits.connections);
@@ -195,9 +194,9 @@ impl Outbound {
             },
             state: Mutex::new(State {
                 scheduler: Scheduler::new(limits),
-                hosts: HostStatusCache::new(REMEMBERED),
-                senders: SenderWatch::new(REMEMBERED),
-                unknown: UnknownRecipients::new(REMEMBERED),
+                hosts: HostStatusCache::new(CACHE_CAPACITY),
+                senders: SenderWatch::new(CACHE_CAPACITY),
+                unknown: UnknownRecipients::new(CACHE_CAPACITY),
                 new_messages: NewMessages::default(),
                 next_entries: NextEntries::new(),
                 random: Random::new(seed),
@@ -240,17 +239,17 @@ impl Outbound {
             self.run_deferrals(),
             self.count_queue(),
             self.follow_stops(),
-            self.keep_policies(),
-            self.exchange_notes(),
+            self.run_policies(),
+            self.exchange_statuses(),
             self.report_tls(),
         );
     }
 
     /// Keeps the policies of other domains up to date, until this process stops.
-    async fn keep_policies(&self) {
+    async fn run_policies(&self) {
         let policies = &self.router.policies;
         tokio::select! {
-            () = policies.keep() => {}
+            () = policies.run() => {}
             () = self.watch_dane() => {}
             () = self.stopped() => policies.save().await,
         }
@@ -263,11 +262,11 @@ impl Outbound {
         }
         let mut last = None;
         loop {
-            let proof = self.router.resolver.proves_answers().await;
-            if last.replace(proof) != Some(proof) {
-                self.events.dane_changed(proof);
+            let dnssec = self.router.resolver.check_dnssec().await;
+            if last.replace(dnssec) != Some(dnssec) {
+                self.events.dane_changed(dnssec);
             }
-            self.clock.sleep(CHECK_DANE).await;
+            self.clock.sleep(DNSSEC_CHECK_INTERVAL).await;
         }
     }
 
@@ -283,7 +282,7 @@ impl Outbound {
     /// also for a message that is being sent.
     pub fn wake(&self) {
         self.actions.fetch_add(1, Ordering::SeqCst);
-        self.state().keep_due();
+        self.state().cancel_deferrals();
         self.rescan();
         self.has_not_loaded.notify_one();
     }

@@ -27,9 +27,9 @@ impl Directory {
     /// The sending limits of an account, completed by those of its domain.
     pub async fn sending_limits(&self, account: AccountId) -> Result<SendingLimits, StoreError> {
         let now = self.clock.now();
-        let cache_age = match self.sending_limits.get(&account, now) {
+        let generation = match self.sending_limits.get(&account, now) {
             Ok(limits) => return Ok(limits),
-            Err(cache_age) => cache_age,
+            Err(generation) => generation,
         };
         let Some((profile, _)) = self.store.account(account).await? else {
             return Ok(SendingLimits::default());
@@ -37,15 +37,15 @@ impl Directory {
         let of_domain = self.rules_of(profile.address.domain()).await?;
         let limits = profile.sending_limits.over(of_domain.sending_limits);
         self.sending_limits
-            .put(cache_age, &account, &limits, true, now);
+            .put(generation, &account, &limits, true, now);
         Ok(limits)
     }
 
     async fn rules_of(&self, domain: &Domain) -> Result<DomainRules, StoreError> {
         let now = self.clock.now();
-        let cache_age = match self.domain_rules.get(domain, now) {
+        let generation = match self.domain_rules.get(domain, now) {
             Ok(rules) => return Ok(rules),
-            Err(cache_age) => cache_age,
+            Err(generation) => generation,
         };
         let entry = self.store.get_record::<DomainEntry>(domain).await?;
         let rules = entry.map_or_else(DomainRules::default, |entry| DomainRules {
@@ -53,7 +53,8 @@ impl Directory {
             sending_limits: entry.sending_limits,
         });
         // The shorter lifetime: logins end within seconds after another node disables the domain.
-        self.domain_rules.put(cache_age, domain, &rules, false, now);
+        self.domain_rules
+            .put(generation, domain, &rules, false, now);
         Ok(rules)
     }
 }

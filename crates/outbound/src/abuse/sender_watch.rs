@@ -9,18 +9,18 @@ use crate::deliver::verdict::Blame;
 
 /// Of the last recipients of an account, as many as are remembered, and how many of them may be
 /// rejected. Spammers write to lists with many dead addresses, people correct theirs.
-const RECIPIENTS: u32 = 50;
-const REJECTED: u32 = 15;
+const RECIPIENT_WINDOW_SIZE: u32 = 50;
+const REJECTION_THRESHOLD: u32 = 15;
 
 /// Messages that a provider may reject as spam without accepting one.
-const SPAM_VERDICTS: u32 = 10;
+const SPAM_THRESHOLD: u32 = 10;
 
 /// Rejected messages of an account that are remembered, so that each counts once although its
 /// recipients are in several transactions.
-const REMEMBERED_MESSAGES: usize = 16;
+const MAX_COUNTED_MESSAGES: usize = 16;
 
 /// Results that are older are forgotten.
-const REMEMBERED: Duration = Duration::from_hours(24);
+const RESULT_TTL: Duration = Duration::from_hours(24);
 
 /// The last results for the recipients of accounts.
 #[derive(Debug)]
@@ -68,11 +68,11 @@ impl Suspicion {
         match self {
             Self::RejectedRecipients => {
                 format!(
-                    "{REJECTED} of its last {RECIPIENTS} recipients at other servers were rejected"
+                    "{REJECTION_THRESHOLD} of its last {RECIPIENT_WINDOW_SIZE} recipients at other servers were rejected"
                 )
             }
             Self::PolicyRefusals => {
-                format!("a provider rejected {SPAM_VERDICTS} messages in a row as spam")
+                format!("a provider rejected {SPAM_THRESHOLD} messages in a row as spam")
             }
         }
     }
@@ -87,7 +87,7 @@ impl SenderWatch {
     }
 
     /// Notes the result for a recipient. After a suspicion, counting begins again.
-    pub(crate) fn note(
+    pub(crate) fn count(
         &mut self,
         account: AccountId,
         provider: u64,
@@ -103,8 +103,8 @@ impl SenderWatch {
             }
             Judgement::Rejected(_, Blame::None | Blame::Author) => return None,
         };
-        let is_rejected = recent.note(blame.is_some(), now);
-        let is_refused = self.refusals.entry(&(account, provider)).note(blame, now);
+        let is_rejected = recent.count(blame.is_some(), now);
+        let is_refused = self.refusals.entry(&(account, provider)).count(blame, now);
         let suspicion = if is_refused {
             Suspicion::PolicyRefusals
         } else if is_rejected {
@@ -124,27 +124,27 @@ impl RecentResults {
         let is_new = !self.messages.contains(&message);
         if is_new {
             self.messages.push_front(message);
-            self.messages.truncate(REMEMBERED_MESSAGES);
+            self.messages.truncate(MAX_COUNTED_MESSAGES);
         }
         is_new
     }
 
     /// Returns whether too many were rejected.
-    fn note(&mut self, is_rejected: bool, now: Moment) -> bool {
-        if is_over(self.last, now) {
+    fn count(&mut self, is_rejected: bool, now: Moment) -> bool {
+        if is_expired(self.last, now) {
             self.rejected = 0;
         }
         self.last = Some(now);
-        let all = (1 << RECIPIENTS) - 1;
+        let all = (1 << RECIPIENT_WINDOW_SIZE) - 1;
         self.rejected = ((self.rejected << 1) | u64::from(is_rejected)) & all;
-        self.rejected.count_ones() >= REJECTED
+        self.rejected.count_ones() >= REJECTION_THRESHOLD
     }
 }
 
 impl RecentRefusals {
     /// Returns whether there are too many.
-    fn note(&mut self, rejection: Option<Blame>, now: Moment) -> bool {
-        if is_over(self.last, now) {
+    fn count(&mut self, rejection: Option<Blame>, now: Moment) -> bool {
+        if is_expired(self.last, now) {
             self.in_a_row = 0;
         }
         self.last = Some(now);
@@ -153,12 +153,12 @@ impl RecentRefusals {
             Some(_) => self.in_a_row,
             None => 0,
         };
-        self.in_a_row >= SPAM_VERDICTS
+        self.in_a_row >= SPAM_THRESHOLD
     }
 }
 
-fn is_over(last: Option<Moment>, now: Moment) -> bool {
-    last.is_some_and(|last| now.since(last) >= REMEMBERED)
+fn is_expired(last: Option<Moment>, now: Moment) -> bool {
+    last.is_some_and(|last| now.since(last) >= RESULT_TTL)
 }
 
 #[cfg(test)]
@@ -177,7 +177,7 @@ mod tests {
     fn first(judgement: impl Fn(u8) -> Judgement) -> Option<(u8, Suspicion)> {
         let mut watch = SenderWatch::new(10);
         let now = Moment::default();
-        (1..=100).find_map(|nth| Some((nth, watch.note(spammer(), 7, judgement(nth), now)?)))
+        (1..=100).find_map(|nth| Some((nth, watch.count(spammer(), 7, judgement(nth), now)?)))
     }
 
     #[test]
@@ -213,17 +213,17 @@ mod tests {
     fn another_provider_does_not_interrupt_a_row_of_spam_verdicts() {
         let mut watch = SenderWatch::new(10);
         let now = Moment::default();
-        let mut note = |provider, judgement| watch.note(spammer(), provider, judgement, now);
+        let mut count = |provider, judgement| watch.count(spammer(), provider, judgement, now);
         for message in 0..9 {
-            assert_eq!(note(1, rejected(message, Blame::Spam)), None);
+            assert_eq!(count(1, rejected(message, Blame::Spam)), None);
         }
-        assert_eq!(note(2, Judgement::Accepted), None);
+        assert_eq!(count(2, Judgement::Accepted), None);
         assert_eq!(
-            note(1, rejected(9, Blame::Spam)),
+            count(1, rejected(9, Blame::Spam)),
             Some(Suspicion::PolicyRefusals)
         );
         assert_eq!(
-            note(1, rejected(10, Blame::Spam)),
+            count(1, rejected(10, Blame::Spam)),
             None,
             "counting begins again"
         );
@@ -235,10 +235,10 @@ mod tests {
         let mut now = Moment::default();
         for message in 0..40 {
             assert_eq!(
-                watch.note(spammer(), 1, rejected(message, Blame::Recipient), now),
+                watch.count(spammer(), 1, rejected(message, Blame::Recipient), now),
                 None
             );
-            now = now.after(REMEMBERED);
+            now = now.after(RESULT_TTL);
         }
     }
 }

@@ -21,22 +21,22 @@ use crate::control::queue_control::QueueAction;
 use crate::deliver::outcome::{AttemptFacts, Results};
 use crate::deliver::tasks::Task;
 use crate::events::{queue_failed, sender_held};
-use crate::queue::queue_reader::PAGE;
+use crate::queue::queue_reader::PAGE_SIZE;
 use crate::route::provider::first_provider;
 use crate::route::router::{Route, provider_key};
 
 /// The time between two readings of what other processes have changed.
-const EVERY: Duration = Duration::from_mins(1);
+const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
 
 /// An account that has sent a message less than this time ago was enabled then.
-const JUST_SENT: Duration = Duration::from_mins(1);
+const ACCOUNT_CHECK_DELAY: Duration = Duration::from_mins(1);
 
 impl Outbound {
     /// Follows the changes of other processes, until this one stops.
     pub(crate) async fn follow_stops(&self) {
         loop {
             tokio::select! {
-                () = self.clock.sleep(EVERY) => self.read_stops().await,
+                () = self.clock.sleep(REFRESH_INTERVAL) => self.read_stops().await,
                 () = self.stopped() => return,
             }
         }
@@ -63,7 +63,7 @@ impl Outbound {
         };
         let mut state = self.state();
         if state.scheduler.set_paused(paused, from) {
-            state.keep_due();
+            state.cancel_deferrals();
             self.has_not_loaded.notify_one();
         }
     }
@@ -131,7 +131,7 @@ impl Outbound {
                 }
                 RecipientResult::Deferred(_) | RecipientResult::Unanswered(_) => return None,
             };
-            state.senders.note(account, provider, judgement, now)
+            state.senders.count(account, provider, judgement, now)
         });
         if let Some(suspicion) = suspicion {
             let hold = Task::HoldSender(account, entry.reverse_path.clone(), suspicion);
@@ -148,7 +148,7 @@ impl Outbound {
         suspicion: Suspicion,
     ) {
         let hold = || self.try_to_hold(account, sender, suspicion);
-        if let Err(error) = self.until_certain(hold).await {
+        if let Err(error) = self.retry_store(hold).await {
             queue_failed(&error);
         }
     }
@@ -187,7 +187,7 @@ impl Outbound {
         let sender = QueueHint::new(address.domain(), Some(account)).sender_digest();
         let mut after = None;
         loop {
-            let page = self.list(after, PAGE).await?;
+            let page = self.list(after, PAGE_SIZE).await?;
             let Some(last) = page.last() else {
                 return Ok(());
             };
@@ -210,7 +210,7 @@ impl Outbound {
         if self.is_held(account) {
             return Ok(true);
         }
-        if self.time().since(entry.received_at) < JUST_SENT {
+        if self.time().since(entry.received_at) < ACCOUNT_CHECK_DELAY {
             return Ok(false);
         }
         match self.store.account(account).await? {

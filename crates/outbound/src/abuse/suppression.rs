@@ -10,23 +10,22 @@ use crate::Outbound;
 use crate::deliver::outcome::Results;
 use crate::deliver::tasks::Task;
 use crate::events::queue_failed;
-use crate::queue::retry::later;
 
 /// Rejections after which an address is suppressed ...
-const REJECTIONS: u32 = 3;
+const MIN_REJECTIONS: u32 = 3;
 
 /// ... if there is at least this time between the first and the last: its server may have had a bad
 /// day.
-const APART: Duration = Duration::from_hours(24);
+const MIN_REJECTION_SPAN: Duration = Duration::from_hours(24);
 
 /// How long it is suppressed. Then its server is asked again.
-const SUPPRESSED: Duration = Duration::from_hours(30 * 24);
+const SUPPRESSION_TTL: Duration = Duration::from_hours(30 * 24);
 
 /// Suppressed addresses, at most. The oldest ones make room.
-const MOST: usize = 1000;
+const MAX_SUPPRESSED: usize = 1000;
 
 /// Such an address does not exist, or is disabled (RFC 3463 3.2, 3.3).
-const UNKNOWN: [EnhancedStatus; 3] = [
+const UNKNOWN_ADDRESS_STATUSES: [EnhancedStatus; 3] = [
     EnhancedStatus::new(5, 1, 1),
     EnhancedStatus::new(5, 1, 6),
     EnhancedStatus::new(5, 2, 1),
@@ -43,12 +42,17 @@ struct Rejections {
 }
 
 impl UnknownRecipients {
-    pub(crate) fn new(remembered: usize) -> Self {
-        Self(LruMap::with_capacity(remembered))
+    pub(crate) fn new(capacity: usize) -> Self {
+        Self(LruMap::with_capacity(capacity))
     }
 
     /// Notes the result for an address; returns the reply if it is to be suppressed.
-    fn note(&mut self, to: &Address, result: &RecipientResult, now: Moment) -> Option<RemoteReply> {
+    fn count(
+        &mut self,
+        to: &Address,
+        result: &RecipientResult,
+        now: Moment,
+    ) -> Option<RemoteReply> {
         let reply = match result {
             RecipientResult::Sent(_) => {
                 *self.0.peek_mut(to)? = Rejections::default();
@@ -58,7 +62,7 @@ impl UnknownRecipients {
             _ => return None,
         };
         let status = reply.status()?;
-        if !UNKNOWN.contains(&status) {
+        if !UNKNOWN_ADDRESS_STATUSES.contains(&status) {
             return None;
         }
         let rejections = self.0.entry(to);
@@ -66,7 +70,8 @@ impl UnknownRecipients {
             rejections.first = now;
         }
         rejections.count += 1;
-        let is_certain = rejections.count >= REJECTIONS && now.since(rejections.first) >= APART;
+        let is_certain =
+            rejections.count >= MIN_REJECTIONS && now.since(rejections.first) >= MIN_REJECTION_SPAN;
         is_certain.then(|| reply.clone())
     }
 }
@@ -78,7 +83,7 @@ impl Outbound {
         let mut state = self.state();
         for (to, result) in results {
             let to = to.canonical();
-            if let Some(reply) = state.unknown.note(&to, result, now) {
+            if let Some(reply) = state.unknown.count(&to, result, now) {
                 state.tasks.push_back(Task::Suppress(to, reply));
                 self.has_tasks.notify_one();
             }
@@ -93,10 +98,10 @@ impl Outbound {
             all.retain(|other| other.until > now && other.address != address);
             all.push(SuppressedRecipient {
                 address,
-                until: later(now, SUPPRESSED),
+                until: now.after(SUPPRESSION_TTL),
                 reply: reply.to_string(),
             });
-            let too_many = all.len().saturating_sub(MOST);
+            let too_many = all.len().saturating_sub(MAX_SUPPRESSED);
             all.drain(..too_many);
         };
         // It is counted again if this fails.
@@ -153,19 +158,19 @@ mod tests {
         };
         let mut unknown = UnknownRecipients::new(10);
         let start = Moment::default();
-        let mut note = |result: &RecipientResult, hours: u64| {
+        let mut count = |result: &RecipientResult, hours: u64| {
             let now = start.after(Duration::from_hours(hours));
-            unknown.note(&ghost, result, now).is_some()
+            unknown.count(&ghost, result, now).is_some()
         };
         for hours in 0..5 {
-            assert!(!note(&rejected("5.1.1"), hours), "on one day");
-            assert!(!note(&rejected("5.7.1"), 100), "for another reason");
+            assert!(!count(&rejected("5.1.1"), hours), "on one day");
+            assert!(!count(&rejected("5.7.1"), 100), "for another reason");
         }
-        assert!(note(&rejected("5.2.1"), 24));
+        assert!(count(&rejected("5.2.1"), 24));
         let sent = Sent::asserted_accepted(RemoteReply::new(250, None, "OK"));
-        assert!(!note(&RecipientResult::Sent(sent), 25));
-        assert!(!note(&rejected("5.1.1"), 50), "counting begins again");
-        assert!(!note(&rejected("5.1.1"), 90));
-        assert!(note(&rejected("5.1.1"), 91));
+        assert!(!count(&RecipientResult::Sent(sent), 25));
+        assert!(!count(&rejected("5.1.1"), 50), "counting begins again");
+        assert!(!count(&rejected("5.1.1"), 90));
+        assert!(count(&rejected("5.1.1"), 91));
     }
 }

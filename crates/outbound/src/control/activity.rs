@@ -16,7 +16,7 @@ pub(crate) struct Activity {
 
 impl Outbound {
     /// Notes what a connection does for a batch, until it is ready or closed.
-    pub(crate) fn note_activity(&self, id: ConnectionId, batch: &Batch, text: String) {
+    pub(crate) fn set_activity(&self, id: ConnectionId, batch: &Batch, text: String) {
         let entries = batch.ids();
         self.state()
             .activities

@@ -8,21 +8,21 @@ use cassmail_store::{DueEntry, DuePosition, StoreResult};
 
 use crate::Outbound;
 use crate::events::queue_failed;
-use crate::queue::batch::HELD;
-use crate::queue::queue_reader::PAGE;
-use crate::queue::retry::{LONGEST_WAIT, later};
+use crate::queue::batch::HELD_HINT;
+use crate::queue::queue_reader::PAGE_SIZE;
+use crate::queue::retry::MAX_RETRY_DELAY;
 
 /// The time between two counts.
-const EVERY: Duration = Duration::from_mins(1);
+const COUNT_INTERVAL: Duration = Duration::from_mins(1);
 
 /// At most this part of the time is spent counting.
-const SHARE: u32 = 50;
+const SLEEP_FACTOR: u32 = 50;
 
 /// Destinations that are counted separately, at most.
-const DESTINATIONS: usize = 10_000;
+const MAX_DESTINATIONS: usize = 10_000;
 
 /// The ages that are told apart, in hours: younger than each of these, and older.
-const AGES: [u64; 3] = [1, 4, 24];
+const AGE_LIMIT_HOURS: [u64; 3] = [1, 4, 24];
 
 /// Waiting entries by the age of their messages: less than one hour, four hours, a day, and more.
 pub type WaitingByAge = [u64; 4];
@@ -30,7 +30,7 @@ pub type WaitingByAge = [u64; 4];
 /// All entries at one time.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct QueueCounts {
-    pub(crate) destinations: HashMap<u64, Waiting>,
+    pub(crate) destinations: HashMap<u64, DestinationCounts>,
     /// Those of all further destinations.
     pub(crate) others: WaitingByAge,
     /// When the oldest message was accepted.
@@ -42,7 +42,7 @@ pub(crate) struct QueueCounts {
 
 /// The entries of one destination.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Waiting {
+pub(crate) struct DestinationCounts {
     pub(crate) by_age: WaitingByAge,
     /// The one that is due next.
     pub(crate) next: DuePosition,
@@ -56,15 +56,21 @@ impl QueueCounts {
                 .map_or(accepted_at, |oldest| oldest.min(accepted_at)),
         );
         let hours = now.since(accepted_at).as_secs() / 3600;
-        let age = AGES.iter().take_while(|&&older| hours >= older).count();
+        let age = AGE_LIMIT_HOURS
+            .iter()
+            .take_while(|&&older| hours >= older)
+            .count();
         let destination = due.hint.destination;
         let is_known = self.destinations.contains_key(&destination);
-        let by_age = if is_known || self.destinations.len() < DESTINATIONS {
+        let by_age = if is_known || self.destinations.len() < MAX_DESTINATIONS {
             // Entries come in the order in which they are due.
-            let waiting = self.destinations.entry(destination).or_insert(Waiting {
-                by_age: WaitingByAge::default(),
-                next: due.position,
-            });
+            let waiting = self
+                .destinations
+                .entry(destination)
+                .or_insert(DestinationCounts {
+                    by_age: WaitingByAge::default(),
+                    next: due.position,
+                });
             &mut waiting.by_age
         } else {
             &mut self.others
@@ -74,7 +80,7 @@ impl QueueCounts {
 
     /// The entries that are held, by age.
     pub(crate) fn held(&self) -> WaitingByAge {
-        let held = self.destinations.get(&HELD.destination);
+        let held = self.destinations.get(&HELD_HINT.destination);
         held.map(|held| held.by_age).unwrap_or_default()
     }
 
@@ -96,7 +102,7 @@ impl Outbound {
             }
             let took = self.counts.lock().took;
             tokio::select! {
-                () = self.clock.sleep(EVERY.max(took * SHARE)) => {}
+                () = self.clock.sleep(COUNT_INTERVAL.max(took * SLEEP_FACTOR)) => {}
                 () = self.stopped() => {}
             }
         }
@@ -112,24 +118,24 @@ impl Outbound {
         let mut after = self.front();
         loop {
             let all = UnixTime::from_micros(u64::MAX);
-            let page = self.queue()?.due(after, all, PAGE).await?;
+            let page = self.queue()?.due(after, all, PAGE_SIZE).await?;
             let Some(last) = page.last() else { break };
             after = Some(last.position);
             for due in &page {
                 counts.count(due, now);
             }
-            self.correct_future(&page, now);
+            self.schedule_misdated(&page, now);
         }
         counts.took = self.now().since(began);
-        self.show(&counts, now);
+        self.set_metrics(&counts, now);
         *self.counts.lock() = counts;
         Ok(())
     }
 
     /// No entry is due later than a few hours from now: others are from a time when the clock was
     /// wrong, and are sent now.
-    fn correct_future(&self, page: &[DueEntry], now: UnixTime) {
-        let latest = later(now, LONGEST_WAIT * 2);
+    fn schedule_misdated(&self, page: &[DueEntry], now: UnixTime) {
+        let latest = now.after(MAX_RETRY_DELAY * 2);
         let misdated = page.iter().filter(|due| due.position.at > latest);
         let mut state = self.state();
         for &due in misdated {
@@ -138,7 +144,7 @@ impl Outbound {
         self.dispatch(&mut state);
     }
 
-    fn show(&self, counts: &QueueCounts, now: UnixTime) {
+    fn set_metrics(&self, counts: &QueueCounts, now: UnixTime) {
         let held = counts.held().iter().sum();
         let waiting = counts.total().saturating_sub(held);
         let oldest = counts

@@ -28,7 +28,7 @@ pub(crate) struct ProviderPause {
 
 /// Times are in microseconds since 1970.
 #[derive(Serialize, Deserialize)]
-struct NoteJson {
+struct StatusJson {
     counted_at: u64,
     #[serde(default)]
     destinations: Vec<LineJson>,
@@ -80,7 +80,7 @@ impl NodeStatus {
             until: pause.until.as_micros(),
             reason: (&pause.reason).into(),
         });
-        let json = NoteJson {
+        let json = StatusJson {
             counted_at: counted_at.as_micros(),
             destinations: destinations.iter().map(LineJson::from).collect(),
             others: *others,
@@ -91,8 +91,8 @@ impl NodeStatus {
     }
 
     /// None if it cannot be read.
-    pub(crate) fn decode(note: &[u8]) -> Option<Self> {
-        let json: NoteJson = serde_json::from_slice(note).ok()?;
+    pub(crate) fn decode(status: &[u8]) -> Option<Self> {
+        let json: StatusJson = serde_json::from_slice(status).ok()?;
         let destinations = json.destinations.into_iter().map(LineJson::read);
         let pauses = json.pauses.into_iter().map(|pause| {
             Some(ProviderPause {
@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_note_keeps_its_format() {
+    fn a_status_keeps_its_format() {
         let at = UnixTime::from_micros;
         let busy = RemoteReply::new(421, "4.7.0".parse().ok(), "busy");
         let timeout = RemoteReply::missing(EnhancedStatus::new(4, 4, 1), "timeout");
@@ -198,7 +198,7 @@ mod tests {
             next_at: at(8),
             reason,
         };
-        let note = NodeStatus {
+        let status = NodeStatus {
             view: QueueView {
                 counted_at: at(7),
                 destinations: vec![
@@ -217,7 +217,7 @@ mod tests {
                 reason: busy,
             }],
         };
-        let encoded = note.encode();
+        let encoded = status.encode();
         let expected = "{\"counted_at\":7,\"destinations\":[\
             {\"to\":\"a\",\"waiting\":[1,2,3,4],\"state\":{\"sending\":2}},\
             {\"to\":\"b\",\"waiting\":[1,2,3,4],\
@@ -228,11 +228,11 @@ mod tests {
             \"others\":[5,0,0,0],\"held\":[0,6,0,0],\
             \"pauses\":[{\"provider\":\"b\",\"until\":9,\"reason\":[421,\"4.7.0\",\"busy\"]}]}";
         assert_eq!(std::str::from_utf8(&encoded).unwrap(), expected);
-        assert_eq!(NodeStatus::decode(&encoded), Some(note));
+        assert_eq!(NodeStatus::decode(&encoded), Some(status));
     }
 
     #[test]
-    fn notes_of_other_versions_are_read_and_damaged_ones_are_not() {
+    fn statuses_of_other_versions_are_read_and_damaged_ones_are_not() {
         let later = NodeStatus::decode(b"{\"counted_at\":7,\"new\":[1]}").unwrap();
         assert_eq!(later.view.counted_at, UnixTime::from_micros(7));
         assert!(later.view.destinations.is_empty() && later.pauses.is_empty());

@@ -8,10 +8,10 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::Outbound;
 use crate::options::OutboundMode;
-use crate::queue::batch::{HELD, hint_of};
+use crate::queue::batch::{HELD_HINT, hint_of};
 
 /// Entries that are changed at once: the store writes them together.
-const AT_ONCE: usize = 64;
+const MAX_CONCURRENT_CHANGES: usize = 64;
 
 /// What an administrator does with waiting entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +55,7 @@ impl Outbound {
             self.end_pauses(&entries);
         }
         let changes: Vec<_> = entries.iter().map(|one| self.change(action, one)).collect();
-        let changes = stream::iter(changes).buffer_unordered(AT_ONCE);
+        let changes = stream::iter(changes).buffer_unordered(MAX_CONCURRENT_CHANGES);
         let changed: StoreResult<Vec<bool>> = changes.try_collect().await;
         self.wake();
         Ok(changed?
@@ -77,7 +77,7 @@ impl Outbound {
             }
         }
         let hint = match action {
-            QueueAction::Hold | QueueAction::Cancel(_) => HELD,
+            QueueAction::Hold | QueueAction::Cancel(_) => HELD_HINT,
             _ => hint_of(entry),
         };
         let position = DuePosition { at, id };
@@ -126,6 +126,6 @@ impl Outbound {
 }
 
 /// Whether an entry that is listed like this may have recipients in a domain.
-pub fn may_be_for(domain: &Domain, listed: QueueHint) -> bool {
-    listed == HELD || listed.is_for(domain)
+pub fn hint_may_match_domain(domain: &Domain, listed: QueueHint) -> bool {
+    listed == HELD_HINT || listed.is_for(domain)
 }

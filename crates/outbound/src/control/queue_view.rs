@@ -8,18 +8,17 @@ use cassmail_mail::{Address, EnhancedStatus, RemoteReply, UnixTime};
 use cassmail_store::{DuePosition, QueueEntry, StoreResult};
 
 use super::counts::{QueueCounts, WaitingByAge};
-use crate::queue::batch::HELD;
-use crate::queue::retry::later;
-use crate::queue::scheduler::paused_by_hand;
+use crate::queue::batch::HELD_HINT;
+use crate::queue::scheduler::paused_by_administrator;
 use crate::route::provider::first_provider;
 use crate::route::router::provider_key;
 use crate::{Outbound, OutboundMode};
 
 /// A queue that is counted in this time is counted again for each view.
-const QUICK: Duration = Duration::from_millis(100);
+const MAX_RECOUNT_TIME: Duration = Duration::from_millis(100);
 
 /// At most this many destinations are shown.
-const SHOWN: usize = 100;
+const MAX_DESTINATIONS: usize = 100;
 
 /// The queue by destination.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,7 +97,7 @@ impl Outbound {
     /// The store cannot be read.
     pub async fn view(&self) -> StoreResult<QueueView> {
         self.read_stops().await;
-        self.read_notes().await;
+        self.read_statuses().await;
         let own = self.view_of_node().await?;
         let mut all = self.add_other_nodes(own);
         self.show_paused(&mut all.destinations);
@@ -113,7 +112,7 @@ impl Outbound {
         for to in names {
             let state = DestinationState::Paused {
                 until: None,
-                reason: paused_by_hand(),
+                reason: paused_by_administrator(),
             };
             let is_meant = |line: &DestinationSummary| first_provider(&line.to) == to;
             for line in destinations.iter_mut().filter(|line| is_meant(line)) {
@@ -131,13 +130,13 @@ impl Outbound {
 impl Outbound {
     /// The queue of this node, without what administrators have paused.
     pub(crate) async fn view_of_node(&self) -> StoreResult<QueueView> {
-        if self.counts.lock().took <= QUICK {
+        if self.counts.lock().took <= MAX_RECOUNT_TIME {
             self.count_entries().await?;
         }
         let counts = self.counts.lock().clone();
         let mut groups = self.groups(&counts);
         groups.sort_by_key(|group| Reverse(sum(group.waiting)));
-        let rest = groups.split_off(groups.len().min(SHOWN));
+        let rest = groups.split_off(groups.len().min(MAX_DESTINATIONS));
         let others = rest.iter().map(|group| group.waiting);
         let next: HashSet<_> = groups.iter().map(|group| group.next).collect();
         let is_next = |at: &DuePosition, _: &mut NextEntry| next.contains(at);
@@ -162,7 +161,9 @@ impl Outbound {
         let mut groups: HashMap<u64, Group> = HashMap::new();
         let mut state = self.state();
         let destinations = counts.destinations.iter();
-        for (&destination, waiting) in destinations.filter(|(key, _)| **key != HELD.destination) {
+        for (&destination, waiting) in
+            destinations.filter(|(key, _)| **key != HELD_HINT.destination)
+        {
             let provider = state.scheduler.servers(destination).provider;
             let group = groups.entry(provider).or_insert_with(|| Group {
                 name: String::new(),
@@ -183,8 +184,8 @@ impl Outbound {
                 None => window.name.to_string(),
             };
             group.state = match state.scheduler.refusal(provider, now) {
-                Some((rest, reason)) => Some(DestinationState::Paused {
-                    until: Some(later(time, rest)),
+                Some((remaining, reason)) => Some(DestinationState::Paused {
+                    until: Some(time.after(remaining)),
                     reason,
                 }),
                 None => (connections > 0).then_some(DestinationState::Sending(connections)),
@@ -269,7 +270,7 @@ impl QueueView {
     pub(crate) fn shorten(&mut self) {
         self.destinations
             .sort_by_cached_key(|line| (Reverse(sum(line.waiting)), line.to.clone()));
-        let shown = self.destinations.len().min(SHOWN);
+        let shown = self.destinations.len().min(MAX_DESTINATIONS);
         let rest = self.destinations.drain(shown..);
         self.others = rest.map(|line| line.waiting).fold(self.others, add);
     }
@@ -399,11 +400,11 @@ mod tests {
 
     #[test]
     fn the_destinations_with_fewest_entries_become_others() {
-        let lines = (0..=SHOWN).map(|n| line(&n.to_string(), n as u64, waiting(1)));
+        let lines = (0..=MAX_DESTINATIONS).map(|n| line(&n.to_string(), n as u64, waiting(1)));
         let mut all = view(1, lines.collect());
         all.shorten();
-        assert_eq!(all.destinations.len(), SHOWN);
-        assert_eq!(all.destinations[0].to, SHOWN.to_string());
+        assert_eq!(all.destinations.len(), MAX_DESTINATIONS);
+        assert_eq!(all.destinations[0].to, MAX_DESTINATIONS.to_string());
         assert_eq!(all.others, [0, 1, 0, 1], "the line 0");
     }
 }

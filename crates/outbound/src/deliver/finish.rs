@@ -7,23 +7,23 @@ use std::time::Duration;
 use cassmail_mail::{Address, RecipientResult, UnixTime};
 use cassmail_store::{Attempt, DuePosition, ErrorKind, QueueEntry, Reason, StoreResult};
 
-use super::outcome::{AttemptFacts, AttemptOutcome, Results, Rules};
+use super::outcome::{AttemptFacts, AttemptOutcome, QueueRules, Results};
 use crate::Outbound;
-use crate::dsn::report::ReportKind;
+use crate::dsn::report::DsnKind;
 use crate::events::queue_failed;
 use crate::queue::batch::Batch;
 use crate::queue::retry::RetryRule;
 
 /// The first pause of an operation that the store could not do, and the longest.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const MIN_STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
+const MAX_STORE_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// How often an operation is tried when this process stops.
-const LAST_TRIES: u32 = 3;
+const MAX_TRIES_WHEN_STOPPING: u32 = 3;
 
 impl Outbound {
-    pub(crate) fn rules(&self) -> Rules {
-        Rules {
+    pub(crate) fn rules(&self) -> QueueRules {
+        QueueRules {
             retry: RetryRule {
                 lifetime: self.options.lifetime,
             },
@@ -58,7 +58,7 @@ impl Outbound {
 
     /// Records final results of an attempt that continues for other recipients. These recipients
     /// leave the batch, and so do entries that have no others.
-    pub(crate) async fn settle_part(
+    pub(crate) async fn record_partial_results(
         &self,
         batch: &mut Batch,
         mut results: Results,
@@ -72,7 +72,7 @@ impl Outbound {
                 continue;
             }
             if !own.is_empty() {
-                let Some((attempt, _)) = self.decide_outcome(&mut entry, own, facts, moment).await
+                let Some((attempt, _)) = self.record_outcome(&mut entry, own, facts, moment).await
                 else {
                     continue;
                 };
@@ -96,7 +96,7 @@ impl Outbound {
         moment: (UnixTime, u64),
     ) -> Option<DuePosition> {
         let (attempt, is_open) = self
-            .decide_outcome(&mut entry, results, facts, moment)
+            .record_outcome(&mut entry, results, facts, moment)
             .await?;
         let (id, at) = (entry.id, attempt.due);
         if is_open && at <= attempt.at {
@@ -111,7 +111,7 @@ impl Outbound {
     ///
     /// None if they could not be recorded. The entry then stays with the scheduler, so that this
     /// process does not try it again.
-    async fn decide_outcome(
+    async fn record_outcome(
         &self,
         entry: &mut QueueEntry,
         results: Results,
@@ -127,22 +127,22 @@ impl Outbound {
             self.watch_recipients(&results);
         }
         let mut outcome = AttemptOutcome::new(entry, results, facts, &self.rules(), moment);
-        if let Err(error) = self.report_failures(entry, &outcome, facts).await {
+        if let Err(error) = self.bounce_failed(entry, &outcome, facts).await {
             queue_failed(&error);
             outcome.keep_open();
         }
         let expiry = self.rules().retry.expiry(entry);
         let arrival = if facts.is_local {
-            ReportKind::Delivered
+            DsnKind::Delivered
         } else {
-            ReportKind::Relayed
+            DsnKind::Relayed
         };
         for (kind, recipients) in [
-            (ReportKind::Delayed { until: expiry }, &outcome.delayed),
+            (DsnKind::Delayed { until: expiry }, &outcome.delayed),
             (arrival, &outcome.arrived),
         ] {
             if !recipients.is_empty()
-                && let Err(error) = self.send_report(entry, kind, recipients, &outcome).await
+                && let Err(error) = self.send_dsn(entry, kind, recipients, &outcome).await
             {
                 queue_failed(&error);
             }
@@ -153,7 +153,7 @@ impl Outbound {
             let attempt = attempt.clone();
             async move { self.queue()?.record(id, attempt).await }
         };
-        let recorded = self.until_certain(record).await;
+        let recorded = self.retry_store(record).await;
         self.events.attempted(entry, &attempt, is_open);
         recorded.inspect_err(queue_failed).ok()?;
         Some((attempt, is_open))
@@ -161,34 +161,34 @@ impl Outbound {
 
     /// Repeats an operation until its outcome is certain. Fails if repeating does not help, or if
     /// this process stops.
-    pub(crate) async fn until_certain<F>(&self, mut operation: impl FnMut() -> F) -> StoreResult<()>
+    pub(crate) async fn retry_store<F>(&self, mut operation: impl FnMut() -> F) -> StoreResult<()>
     where
         F: Future<Output = StoreResult<()>>,
     {
-        let mut pause = FIRST_PAUSE;
-        let mut last_tries = LAST_TRIES;
+        let mut pause = MIN_STORE_RETRY_DELAY;
+        let mut tries_left = MAX_TRIES_WHEN_STOPPING;
         loop {
             let Err(error) = operation().await else {
                 return Ok(());
             };
             if self.is_stopping() {
-                last_tries = last_tries.saturating_sub(1);
+                tries_left = tries_left.saturating_sub(1);
             }
             // The queue works while the store is full. A report has to wait for space, but must not
             // hold up what frees it.
-            let may_pass = match error.kind() {
+            let is_transient = match error.kind() {
                 ErrorKind::Unavailable(reason) => !matches!(reason, Reason::Closing | Reason::Full),
                 ErrorKind::Indeterminate => true,
                 ErrorKind::Conflict | ErrorKind::Missing | ErrorKind::Corrupt => false,
             };
-            if !may_pass || last_tries == 0 {
+            if !is_transient || tries_left == 0 {
                 return Err(error);
             }
-            if pause == FIRST_PAUSE {
+            if pause == MIN_STORE_RETRY_DELAY {
                 queue_failed(&error);
             }
             self.clock.sleep(pause).await;
-            pause = pause.saturating_mul(2).min(LONGEST_PAUSE);
+            pause = pause.saturating_mul(2).min(MAX_STORE_RETRY_DELAY);
         }
     }
 }

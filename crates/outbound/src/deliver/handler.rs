@@ -39,7 +39,7 @@ pub struct OutboundHandler {
     route: RemoteRoute,
     /// The domain that learns from reports how TLS has worked. None if the first message does not
     /// need TLS: nothing follows from the policies of its domain then.
-    reported_to: Option<Domain>,
+    tls_report_domain: Option<Domain>,
     /// None between two messages.
     attempt: Option<OpenAttempt>,
     session: SessionState,
@@ -129,7 +129,7 @@ impl OutboundHandler {
         Self {
             outbound,
             id,
-            reported_to: recipient.map(|to| to.domain().clone()),
+            tls_report_domain: recipient.map(|to| to.domain().clone()),
             attempt: Some(OpenAttempt::new(first, route.hosts.clone())),
             route,
             session: SessionState::default(),
@@ -231,7 +231,7 @@ impl OutboundHandler {
         };
         {
             let mut state = self.outbound.state();
-            state.hosts.answer(host.address, host.to_prove());
+            state.hosts.succeed(host.address, host.required_tls_name());
             state.activities.remove(&self.id);
         }
         let need = attempt.batch.tls_need();
@@ -267,7 +267,7 @@ impl OutboundHandler {
 
     /// Waits for further entries for the same servers.
     async fn next_batch(&mut self) -> Option<Batch> {
-        while self.takes_further_messages() {
+        while self.takes_more_messages() {
             let entries = self.outbound.next_entries(self.id).await?;
             let Some(batch) = self.outbound.read_batch(entries).await else {
                 continue;
@@ -281,7 +281,7 @@ impl OutboundHandler {
         None
     }
 
-    fn takes_further_messages(&self) -> bool {
+    fn takes_more_messages(&self) -> bool {
         let session = &self.session;
         let age = self
             .outbound
@@ -320,7 +320,7 @@ impl OutboundHandler {
 
     async fn permission(&mut self) -> Permission {
         if let Some(attempt) = &self.attempt
-            && self.outbound.may_finish(&attempt.batch).await
+            && self.outbound.may_send_final_dot(&attempt.batch).await
         {
             return Permission::Granted;
         }

@@ -157,12 +157,12 @@ async fn connect<C: Handler, S: Handler>(
     client.session.tick(clock.now());
     server.session.tick(clock.now());
     loop {
-        let goes_on = client.advance(clock).await | server.advance(clock).await;
+        let continues = client.advance(clock).await | server.advance(clock).await;
         let (to_server, to_client) = (
             std::mem::take(&mut client.output),
             std::mem::take(&mut server.output),
         );
-        if to_server.is_empty() && to_client.is_empty() && !goes_on {
+        if to_server.is_empty() && to_client.is_empty() && !continues {
             break;
         }
         server.receive(&to_server, clock);

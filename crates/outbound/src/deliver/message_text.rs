@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreResult};
 
 use crate::Outbound;
-use crate::enqueue::forwarding::{FORWARDED_BY, mark_of};
+use crate::enqueue::forwarding::{FORWARDED_BY, forwarded_by_value};
 use crate::enqueue::line_folder::LineFolder;
 use crate::enqueue::signing::text_for;
 use crate::queue::batch::Batch;
@@ -13,7 +13,7 @@ use crate::route::router::Host;
 /// The text of a message, in pieces.
 pub(crate) struct MessageText {
     /// The field in front of a forwarded message, until it is read.
-    mark: Option<Bytes>,
+    forwarded_by: Option<Bytes>,
     /// None after its end.
     reader: Option<Box<dyn BodyReader>>,
     /// None if long lines stay as they are.
@@ -23,8 +23,8 @@ pub(crate) struct MessageText {
 impl MessageText {
     /// The next piece; none at the end.
     pub(crate) async fn next(&mut self) -> StoreResult<Option<Bytes>> {
-        if self.mark.is_some() {
-            return Ok(self.mark.take());
+        if self.forwarded_by.is_some() {
+            return Ok(self.forwarded_by.take());
         }
         let Some(reader) = &mut self.reader else {
             return Ok(None);
@@ -45,9 +45,9 @@ impl MessageText {
 
 impl Batch {
     /// The field by which a forwarded message is recognized if it returns (RFC 5321 6.3).
-    pub(crate) fn mark(&self) -> Option<Bytes> {
+    pub(crate) fn forwarded_by_field(&self) -> Option<Bytes> {
         let alias = &self.entries.first()?.forward()?.alias;
-        Some(format!("{FORWARDED_BY}: {}\r\n", mark_of(alias)).into())
+        Some(format!("{FORWARDED_BY}: {}\r\n", forwarded_by_value(alias)).into())
     }
 }
 
@@ -65,7 +65,7 @@ impl Outbound {
             None => self.queue()?.open_queued(entry.id.message).await?,
         };
         Ok(MessageText {
-            mark: batch.mark(),
+            forwarded_by: batch.forwarded_by_field(),
             reader: Some(text_for(host, reader)),
             // Forwarded mail may have a signature over its long lines.
             folder: entry.account.map(|_| LineFolder::default()),

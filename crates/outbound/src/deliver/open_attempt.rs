@@ -15,20 +15,20 @@ use crate::route::router::Host;
 
 /// Addresses that the first attempt tries at most, so that a dead destination does not hold its
 /// connection for long. Each later attempt tries as many more, up to [`MAX_ADDRESSES`].
-const FIRST_ADDRESSES: usize = 5;
+const INITIAL_MAX_ADDRESSES: usize = 5;
 const MAX_ADDRESSES: usize = 15;
 
 /// Hosts to which the first attempt offers the message at most; most deferrals are the same at all
 /// hosts of a domain. Each later attempt asks one more, up to [`MAX_SESSIONS`].
-const FIRST_SESSIONS: usize = 2;
+const INITIAL_MAX_SESSIONS: usize = 2;
 const MAX_SESSIONS: usize = 5;
 
 /// After this many of its addresses have failed, a host name has to wait for the other names.
-const ADDRESSES_PER_NAME: usize = 2;
+const MAX_ADDRESSES_PER_NAME: usize = 2;
 
 /// How long a rejection over IPv4 waits for an answer over IPv6, which is broken on many machines.
 /// A rejection over IPv6 waits for IPv4 until the message expires.
-const IPV6_WAIT: Duration = Duration::from_mins(15);
+const IPV6_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// The state of one attempt for a batch.
 #[derive(Debug)]
@@ -60,13 +60,15 @@ struct HostRefusal {
 /// What is known about hosts at this time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct KnownHosts<'a> {
-    pub(crate) memory: &'a HostStatusCache,
+    pub(crate) cache: &'a HostStatusCache,
     pub(crate) now: Moment,
 }
 
 impl KnownHosts<'_> {
     fn is_paused(self, host: &Host) -> bool {
-        let failure = self.memory.failure(host.address, host.to_prove(), self.now);
+        let failure = self
+            .cache
+            .failure(host.address, host.required_tls_name(), self.now);
         failure.is_some()
     }
 }
@@ -149,8 +151,8 @@ impl OpenAttempt {
     /// The position of the host that is tried next; none if the attempt is over.
     pub(crate) fn next_host(&self, known: KnownHosts<'_>) -> Option<usize> {
         let earlier = self.batch.attempts();
-        let max_addresses = FIRST_ADDRESSES.saturating_mul(earlier.saturating_add(1));
-        let max_sessions = FIRST_SESSIONS.saturating_add(earlier);
+        let max_addresses = INITIAL_MAX_ADDRESSES.saturating_mul(earlier.saturating_add(1));
+        let max_sessions = INITIAL_MAX_SESSIONS.saturating_add(earlier);
         let sessions = self.tried.iter().filter(|&&host| self.had_session(host));
         if self.tried.len() >= max_addresses.min(MAX_ADDRESSES)
             || sessions.count() >= max_sessions.min(MAX_SESSIONS)
@@ -184,7 +186,7 @@ impl OpenAttempt {
     fn has_had_its_turn(&self, host: usize) -> bool {
         let has_its_name = |&&other: &&usize| self.hosts[other].name == self.hosts[host].name;
         let namesakes = || self.tried.iter().filter(has_its_name);
-        namesakes().count() >= ADDRESSES_PER_NAME
+        namesakes().count() >= MAX_ADDRESSES_PER_NAME
             || namesakes().any(|&one| self.had_session(one))
             || self.batch.has_lost_connection_to(&self.hosts[host])
     }
@@ -204,7 +206,7 @@ impl OpenAttempt {
         let is_host_paused = self
             .untried()
             .any(|host| known.is_paused(&self.hosts[host]));
-        let waits_for_ipv6 = known.memory.has_ipv6(known.now) && self.batch.age(time) < IPV6_WAIT;
+        let waits_for_ipv6 = known.cache.has_ipv6(known.now) && self.batch.age(time) < IPV6_TIMEOUT;
         for to in &self.open {
             let Some(refusal) = to.decisive_refusal() else {
                 let reason = "the connection ended before this recipient was tried";
@@ -216,7 +218,7 @@ impl OpenAttempt {
                 Action::OtherFamily => {
                     !to.awaits_other_family(refusal, &self.hosts, waits_for_ipv6)
                 }
-                Action::NextHostOrReturn => !is_host_paused,
+                Action::NextHostOrBounce => !is_host_paused,
                 _ => false,
             };
             // The caller has named the current host.
@@ -260,11 +262,11 @@ impl OpenRecipient {
             let weight = match refusal.verdict.action {
                 Action::Defer => 3,
                 Action::OtherFamily => 2,
-                Action::NextHostOrReturn => 0,
+                Action::NextHostOrBounce => 0,
                 Action::NextHost
                 | Action::Reconnect
                 | Action::ReconnectInClear
-                | Action::Return => 1,
+                | Action::Bounce => 1,
             };
             (weight, refusal.stage)
         })

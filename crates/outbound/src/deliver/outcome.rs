@@ -12,20 +12,20 @@ use cassmail_smtp::client::{Capabilities, Extension};
 use cassmail_store::{Attempt, DueEntry, DuePosition, EntryState, Notify, QueueEntry};
 
 use super::verdict::Blame;
-use crate::queue::retry::{FIRST_WAIT, LONGEST_WAIT, RetryRule, later, released_at};
+use crate::queue::retry::{FIRST_RETRY_DELAY, MAX_RETRY_DELAY, RetryRule, released_at};
 
 /// The results of an attempt, for the recipients that were tried.
 pub(crate) type Results = Vec<(Address, RecipientResult)>;
 
 /// The rules for entries whose attempts fail.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Rules {
+pub(crate) struct QueueRules {
     pub(crate) retry: RetryRule,
     /// The sender of a message that waits for longer is told so.
     pub(crate) delay_notice: Option<Duration>,
 }
 
-impl Rules {
+impl QueueRules {
     /// When an entry is due again that was listed but not read, since its servers do not answer.
     /// None if it has to be read: its sender may have to be told before, or it is new, and its
     /// trace has to say why it waits.
@@ -37,13 +37,13 @@ impl Rules {
         random: u64,
     ) -> Option<DueEntry> {
         let accepted_at = listed.position.id.message.minted_at();
-        if now.since(accepted_at) < FIRST_WAIT {
+        if now.since(accepted_at) < FIRST_RETRY_DELAY {
             return None;
         }
         let may_need_notice = self.delay_notice.is_some_and(|delay| {
             // The first attempt after this time, which is due a few hours later at most.
-            let notice_at = later(accepted_at, delay);
-            now >= notice_at && listed.position.at <= later(notice_at, LONGEST_WAIT)
+            let notice_at = accepted_at.after(delay);
+            now >= notice_at && listed.position.at <= notice_at.after(MAX_RETRY_DELAY)
         });
         let at = self.retry.next_unread(accepted_at, now, pause, random)?;
         let position = DuePosition {
@@ -97,14 +97,23 @@ impl AttemptOutcome {
         entry: &QueueEntry,
         results: Results,
         facts: &AttemptFacts,
-        rules: &Rules,
+        rules: &QueueRules,
         (now, random): (UnixTime, u64),
     ) -> Self {
-        let is_over = now >= rules.retry.expiry(entry);
+        let is_expired = now >= rules.retry.expiry(entry);
         let untried = entry.waiting().count() > results.len();
         let results: Results = results
             .into_iter()
-            .map(|(to, result)| (to, if is_over { given_up(result) } else { result }))
+            .map(|(to, result)| {
+                (
+                    to,
+                    if is_expired {
+                        after_expiry(result)
+                    } else {
+                        result
+                    },
+                )
+            })
             .collect();
         let mut outcome = Self {
             failed: Vec::new(),
@@ -120,26 +129,26 @@ impl AttemptOutcome {
                     now
                 } else if entry.attempts == 0 && !facts.pause.is_zero() {
                     // No server has refused it, so it goes first when the pause ends.
-                    later(now, facts.pause).min(rules.retry.expiry(entry))
+                    now.after(facts.pause).min(rules.retry.expiry(entry))
                 } else {
                     rules.retry.next(entry, now, facts.pause, random)
                 },
                 hint: entry.hint,
             },
         };
-        outcome.tell(entry, facts, rules);
+        outcome.choose_dsns(entry, facts, rules);
         outcome
     }
 
     /// Decides what the sender is told, by what they want to know (RFC 3461 5.2.5, RFC 3461 5.2.6).
-    fn tell(&mut self, entry: &QueueEntry, facts: &AttemptFacts, rules: &Rules) {
+    fn choose_dsns(&mut self, entry: &QueueEntry, facts: &AttemptFacts, rules: &QueueRules) {
         if entry.state == EntryState::Cancelled(Notify::None) {
             return;
         }
         // The sender of what was forwarded may be forged, above all of spam. They hear only of what
         // is certainly lost.
         let is_forwarded = entry.account.is_none();
-        let is_delayed = !is_forwarded && is_notice_due(entry, rules, self.attempt.at);
+        let is_delayed = !is_forwarded && is_delay_dsn_due(entry, rules, self.attempt.at);
         for (to, result) in &self.attempt.results {
             let notify = entry.options.notify(to);
             match result {
@@ -156,7 +165,7 @@ impl AttemptOutcome {
                 {
                     self.delayed.push((to.clone(), reply.clone()));
                 }
-                RecipientResult::Sent(sent) if is_arrival_reported(entry, notify, facts) => {
+                RecipientResult::Sent(sent) if is_success_dsn_due(entry, notify, facts) => {
                     self.arrived.push((to.clone(), sent.reply().clone()));
                 }
                 _ => {}
@@ -178,7 +187,7 @@ impl AttemptOutcome {
 }
 
 /// The result at the end of the lifetime.
-fn given_up(result: RecipientResult) -> RecipientResult {
+fn after_expiry(result: RecipientResult) -> RecipientResult {
     match result {
         RecipientResult::Deferred(reply) => RecipientResult::Rejected(reply),
         RecipientResult::Unanswered(reply) => {
@@ -192,7 +201,7 @@ fn given_up(result: RecipientResult) -> RecipientResult {
 
 /// Whether the sender hears that another server has the message: if they want to know, and that
 /// server does not tell them (RFC 3461 5.2.2), or if it does not know their deadline (RFC 2852).
-fn is_arrival_reported(entry: &QueueEntry, notify: NotifyOn, facts: &AttemptFacts) -> bool {
+fn is_success_dsn_due(entry: &QueueEntry, notify: NotifyOn, facts: &AttemptFacts) -> bool {
     let offers = |extension| facts.capabilities.offers(extension);
     let is_deadline_reported = entry.options.message.deliver_by.is_some_and(|by| {
         by.is_traced || (by.late == LateMail::Notify && !offers(Extension::DeliverBy))
@@ -203,14 +212,14 @@ fn is_arrival_reported(entry: &QueueEntry, notify: NotifyOn, facts: &AttemptFact
 
 /// Whether this is the first attempt after the time for the notice. Senders can set an earlier one
 /// (RFC 2852).
-fn is_notice_due(entry: &QueueEntry, rules: &Rules, now: UnixTime) -> bool {
+fn is_delay_dsn_due(entry: &QueueEntry, rules: &QueueRules, now: UnixTime) -> bool {
     let by = entry.options.message.deliver_by;
     let by = by.filter(|by| by.late == LateMail::Notify);
     let delays = [rules.delay_notice, by.map(DeliverBy::left)];
     let Some(delay) = delays.into_iter().flatten().min() else {
         return false;
     };
-    let at = later(released_at(entry), delay);
+    let at = released_at(entry).after(delay);
     let last = entry.history.last();
     now >= at && last.is_none_or(|last| last.at < at)
 }
@@ -223,7 +232,7 @@ mod tests {
     use super::*;
     use crate::testing::{ACCEPTED_AT, entry};
 
-    const RULES: Rules = Rules {
+    const RULES: QueueRules = QueueRules {
         retry: RetryRule {
             lifetime: Duration::from_hours(120),
         },
@@ -234,7 +243,7 @@ mod tests {
     const BOTH: &str = "a@far.example b@far.example";
 
     fn hours(hours: u64) -> UnixTime {
-        later(ACCEPTED_AT, Duration::from_hours(hours))
+        ACCEPTED_AT.after(Duration::from_hours(hours))
     }
 
     fn deferred() -> RecipientResult {

@@ -21,7 +21,7 @@ use crate::queue::scheduler::Servers;
 use crate::route::router::{Host, NoRoute, RemoteRoute, Route};
 
 /// Tasks at the same time, at most. Most wait for the DNS or the store.
-const AT_ONCE: usize = 64;
+const MAX_CONCURRENT_TASKS: usize = 64;
 
 /// Work that needs no open connection.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ impl Outbound {
     pub(crate) async fn run_tasks(self: &Arc<Self>, local: &impl LocalServer) {
         let mut running = FuturesUnordered::new();
         loop {
-            while running.len() < AT_ONCE && !self.is_stopping() {
+            while running.len() < MAX_CONCURRENT_TASKS && !self.is_stopping() {
                 let next = self.state().tasks.pop_front();
                 let Some(task) = next else { break };
                 running.push(self.run_task(task, local));
@@ -80,7 +80,7 @@ impl Outbound {
         let random = self.random();
         let domain = to.domain().clone();
         let activity = format!("looking up the servers and the policy of {domain}");
-        self.note_activity(id, &batch, activity);
+        self.set_activity(id, &batch, activity);
         let found = self
             .router
             .find(&to, batch.tls_need(), &self.options, random);
@@ -109,7 +109,7 @@ impl Outbound {
 
     /// Ends an attempt for which there is no server.
     async fn refuse(&self, id: ConnectionId, batch: Batch, reply: &RemoteReply) {
-        self.defer_rest(&batch, reply);
+        self.defer_for_destinations(&batch, reply);
         let results = batch.all(|| RecipientResult::refused(reply.clone()));
         self.finish_attempt(batch, results, &AttemptFacts::default())
             .await;
@@ -134,7 +134,7 @@ impl Outbound {
             return self.close(id);
         };
         if let Some((pause, reply)) = self.pause_of_all(&route.hosts) {
-            self.defer_others(servers, pause, &reply);
+            self.defer_for_servers(servers, pause, &reply);
             self.defer(batch, pause, &reply).await;
             return self.close(id);
         }
@@ -145,7 +145,11 @@ impl Outbound {
     /// If all of these hosts have failed recently: for how long none is tried, and why.
     fn pause_of_all(&self, hosts: &[Host]) -> Option<(Duration, RemoteReply)> {
         let (now, state) = (self.now(), self.state());
-        let failure = |host: &Host| state.hosts.failure(host.address, host.to_prove(), now);
+        let failure = |host: &Host| {
+            state
+                .hosts
+                .failure(host.address, host.required_tls_name(), now)
+        };
         let failures: Vec<_> = hosts.iter().map(failure).collect::<Option<_>>()?;
         let (pause, reply) = failures.into_iter().min_by_key(|(pause, _)| *pause)?;
         Some((pause, reply.clone()))
@@ -161,7 +165,7 @@ impl Outbound {
     ) -> bool {
         let mut state = self.state();
         if let Some(first) = batch.entries.first() {
-            state.scheduler.learn(first.hint.destination, servers);
+            state.scheduler.set_servers(first.hint.destination, servers);
         }
         state.scheduler.window(servers.provider).name = provider.into();
         state.scheduler.may_connect(id, servers, self.now())

@@ -45,13 +45,13 @@ pub(crate) enum Action {
     /// Try the next host; without one, defer.
     NextHost,
     /// Try the next host; return the message if all hosts refuse it like this.
-    NextHostOrReturn,
+    NextHostOrBounce,
     /// Try the other address family of this host; return the message if that refuses it, too.
     OtherFamily,
     /// Defer without trying another host.
     Defer,
     /// Return the message to its sender.
-    Return,
+    Bounce,
 }
 
 /// Which other mail a refusal slows down.
@@ -88,25 +88,25 @@ impl Blame {
 }
 
 /// The code of a server that closes the connection, mostly because of its load (RFC 5321 3.8).
-const CLOSING: u16 = 421;
+const CLOSING_CODE: u16 = 421;
 
 /// The code of a server that never accepts mail (RFC 7504 3).
-const NO_MAIL_HOST: u16 = 521;
+const NO_MAIL_HOST_CODE: u16 = 521;
 
 /// The code of a server that requires TLS or a login (RFC 3207 4, RFC 4954 6).
-const NOT_SECURE: u16 = 530;
+const NOT_SECURE_CODE: u16 = 530;
 
 /// The code for a message that is too large, or a mailbox that is full (RFC 5321 4.2.3).
-const NO_STORAGE: u16 = 552;
+const NO_STORAGE_CODE: u16 = 552;
 
 /// The subject of the statuses about security and policy (RFC 3463 3.8).
-const POLICY: u16 = 7;
+const POLICY_SUBJECT: u16 = 7;
 
 impl Refusal<'_> {
     /// Looks the refusal up in the table.
     pub(crate) fn judge(self) -> Verdict {
         let action = self.action();
-        let is_rejection = matches!(action, Action::OtherFamily | Action::Return);
+        let is_rejection = matches!(action, Action::OtherFamily | Action::Bounce);
         Verdict {
             action,
             pause: match action {
@@ -124,11 +124,11 @@ impl Refusal<'_> {
     fn action(self) -> Action {
         let (code, is_permanent) = (self.reply.code(), self.reply.is_permanent());
         let may_need_tls =
-            self.is_policy() || code == Some(NOT_SECURE) || self.stage == Stage::Mail;
+            self.is_policy() || code == Some(NOT_SECURE_CODE) || self.stage == Stage::Mail;
         match (self.stage, code) {
             // A host that refuses a session has not judged the message (RFC 5321 3.1).
-            (stage, None | Some(NO_MAIL_HOST)) if stage <= Stage::Login && is_permanent => {
-                Action::NextHostOrReturn
+            (stage, None | Some(NO_MAIL_HOST_CODE)) if stage <= Stage::Login && is_permanent => {
+                Action::NextHostOrBounce
             }
             (stage, _) if stage <= Stage::Login => Action::NextHost,
             // The host may have the message, so another one would deliver a second copy.
@@ -142,7 +142,7 @@ impl Refusal<'_> {
             _ if self.connection.is_tls_fallback && may_need_tls => Action::NextHost,
             // It may be about the address of this server, mostly one without reverse DNS.
             _ if self.is_policy() => Action::OtherFamily,
-            _ => Action::Return,
+            _ => Action::Bounce,
         }
     }
 
@@ -153,7 +153,7 @@ impl Refusal<'_> {
             Pause::Provider
         };
         match (self.stage, self.reply.code()) {
-            (_, Some(CLOSING)) | (Stage::Greeting | Stage::Hello, Some(400..500)) => provider,
+            (_, Some(CLOSING_CODE)) | (Stage::Greeting | Stage::Hello, Some(400..500)) => provider,
             // Later replies concern one recipient or message: greylisting has this status, too.
             (Stage::Mail, Some(400..500)) if self.is_policy() => provider,
             (Stage::Connect | Stage::Greeting | Stage::Hello | Stage::Login, _) => Pause::Host,
@@ -165,13 +165,13 @@ impl Refusal<'_> {
         let status = self.reply.status();
         let status = status.map(|status| (status.subject(), status.detail()));
         match (self.stage, status) {
-            _ if self.reply.code() == Some(NO_STORAGE) => Blame::None,
+            _ if self.reply.code() == Some(NO_STORAGE_CODE) => Blame::None,
             // 5.1.7 and 5.1.8 are about the sender. Microsoft says 5.4.1 and 5.5.0.
             (Stage::Rcpt, Some((1, ..7 | 10) | (2 | 4, 1) | (5, 0))) => Blame::Recipient,
             (Stage::Rcpt | Stage::FinalDot, None) => Blame::Message,
-            (Stage::FinalDot, Some((POLICY, 0 | 1))) => Blame::Spam,
+            (Stage::FinalDot, Some((POLICY_SUBJECT, 0 | 1))) => Blame::Spam,
             // The last two are those of Microsoft for DMARC.
-            (Stage::FinalDot, Some((POLICY, 20..30 | 509 | 515))) => Blame::Author,
+            (Stage::FinalDot, Some((POLICY_SUBJECT, 20..30 | 509 | 515))) => Blame::Author,
             _ => Blame::None,
         }
     }
@@ -179,7 +179,7 @@ impl Refusal<'_> {
     /// Whether a server has refused because of its rules.
     fn is_policy(self) -> bool {
         let status = self.reply.status().filter(|_| self.reply.code().is_some());
-        status.is_some_and(|status| status.subject() == POLICY)
+        status.is_some_and(|status| status.subject() == POLICY_SUBJECT)
     }
 }
 
@@ -195,17 +195,17 @@ mod tests {
         Greeting   | 450         |          | NextHost Provider None
         Greeting   | 421         | backup   | NextHost None None
         Greeting   | 554 5.7.1   |          | NextHost Host None
-        Greeting   | 521 5.3.2   |          | NextHostOrReturn Host None
+        Greeting   | 521 5.3.2   |          | NextHostOrBounce Host None
         Greeting   | 4.4.2       |          | NextHost Host None
         Hello      | 451         |          | NextHost Provider None
         Hello      | 550         |          | NextHost Host None
         StartTls   | 4.7.5       |          | NextHost None None
-        StartTls   | 5.7.30      |          | NextHostOrReturn None None
+        StartTls   | 5.7.30      |          | NextHostOrBounce None None
         Login      | 535 5.7.8   |          | NextHost Host None
         Login      | 454 4.7.0   |          | NextHost Host None
-        Extensions | 5.6.7       |          | Return None None
-        Extensions | 5.6.7       | waited   | Return None None
-        Extensions | 5.3.4       |          | Return None None
+        Extensions | 5.6.7       |          | Bounce None None
+        Extensions | 5.6.7       | waited   | Bounce None None
+        Extensions | 5.3.4       |          | Bounce None None
         Mail       | 4.4.2       |          | NextHost None None
         Mail       | 4.4.2       | waited   | ReconnectInClear None None
         Mail       | 421         | waited   | NextHost Provider None
@@ -215,36 +215,36 @@ mod tests {
         Mail       | 452 4.7.0   | reused   | Reconnect None None
         Mail       | 554         | reused   | Reconnect None None
         Mail       | 550 5.7.1   |          | OtherFamily None None
-        Mail       | 553 5.1.8   |          | Return None None
+        Mail       | 553 5.1.8   |          | Bounce None None
         Mail       | 550         | fallback | NextHost None None
         Rcpt       | 451 4.3.5   |          | NextHost None None
         Rcpt       | 450 4.7.1   |          | NextHost None None
         Rcpt       | 421 4.7.28  |          | NextHost Provider None
-        Rcpt       | 550 5.1.1   |          | Return None Recipient
-        Rcpt       | 550 5.1.1   | reused   | Return None Recipient
-        Rcpt       | 550 5.1.1   | fallback | Return None Recipient
-        Rcpt       | 550 5.2.1   |          | Return None Recipient
-        Rcpt       | 550 5.4.1   |          | Return None Recipient
-        Rcpt       | 550 5.1.8   |          | Return None None
-        Rcpt       | 550 5.2.2   |          | Return None None
-        Rcpt       | 552         |          | Return None None
-        Rcpt       | 550         |          | Return None Message
+        Rcpt       | 550 5.1.1   |          | Bounce None Recipient
+        Rcpt       | 550 5.1.1   | reused   | Bounce None Recipient
+        Rcpt       | 550 5.1.1   | fallback | Bounce None Recipient
+        Rcpt       | 550 5.2.1   |          | Bounce None Recipient
+        Rcpt       | 550 5.4.1   |          | Bounce None Recipient
+        Rcpt       | 550 5.1.8   |          | Bounce None None
+        Rcpt       | 550 5.2.2   |          | Bounce None None
+        Rcpt       | 552         |          | Bounce None None
+        Rcpt       | 550         |          | Bounce None Message
         Rcpt       | 554 5.7.1   |          | OtherFamily None None
         Rcpt       | 530         | fallback | NextHost None None
         Rcpt       | 550 5.7.0   | fallback | NextHost None None
         Data       | 451         |          | NextHost None None
-        Data       | 550 5.4.5   |          | Return None None
+        Data       | 550 5.4.5   |          | Bounce None None
         Text       | 4.4.2       |          | NextHost None None
         Text       | 4.4.2       | waited   | ReconnectInClear None None
-        Text       | 552 5.3.4   |          | Return None None
+        Text       | 552 5.3.4   |          | Bounce None None
         FinalDot   | 4.4.2       |          | Defer None None
         FinalDot   | 4.4.2       | waited   | Defer None None
         FinalDot   | 354         |          | Defer None None
         FinalDot   | 452 4.3.1   |          | NextHost None None
         FinalDot   | 451 4.7.1   |          | NextHost None None
-        FinalDot   | 552 5.3.4   |          | Return None None
-        FinalDot   | 554 5.6.0   |          | Return None None
-        FinalDot   | 554         |          | Return None Message
+        FinalDot   | 552 5.3.4   |          | Bounce None None
+        FinalDot   | 554 5.6.0   |          | Bounce None None
+        FinalDot   | 554         |          | Bounce None Message
         FinalDot   | 550 5.7.1   |          | OtherFamily None Spam
         FinalDot   | 550 5.7.26  |          | OtherFamily None Author
         FinalDot   | 550 5.7.509 |          | OtherFamily None Author

@@ -13,13 +13,13 @@ use super::{DnsCheck, DnsRecord, RecordState, spf};
 use crate::enqueue::signing::{DomainKey, DomainKeys, MailSigner, UnreadableKey};
 
 /// A key that was replaced is needed for this time, since mail is verified where it arrives.
-const KEPT_AFTER_CHANGE: Duration = Duration::from_hours(7 * 24);
+const REPLACED_KEY_TTL: Duration = Duration::from_hours(7 * 24);
 
 /// Domains above are asked for their DMARC record up to this depth.
-const LEVELS: usize = 8;
+const MAX_DMARC_LEVELS: usize = 8;
 
 /// The record that asks for nothing, but shows that there is a rule: large providers want one.
-const DMARC: &str = "v=DMARC1; p=none";
+const MINIMAL_DMARC_RECORD: &str = "v=DMARC1; p=none";
 
 impl DnsCheck {
     /// The records that a domain needs. Without mail to other servers, that is where its mail goes.
@@ -252,7 +252,10 @@ impl DnsCheck {
     async fn dmarc(&self, domain: &Domain) -> DnsRecord {
         let name = format!("_dmarc.{domain}");
         let levels = successors(Some(domain.as_str()), |name| Some(name.split_once('.')?.1));
-        for level in levels.take(LEVELS).filter(|level| level.contains('.')) {
+        for level in levels
+            .take(MAX_DMARC_LEVELS)
+            .filter(|level| level.contains('.'))
+        {
             let Ok(asked) = format!("_dmarc.{level}").parse() else {
                 break;
             };
@@ -268,7 +271,7 @@ impl DnsCheck {
                     .with_found(vec![text]);
             }
         }
-        DnsRecord::new("TXT", &name, RecordState::Missing).with_value(DMARC)
+        DnsRecord::new("TXT", &name, RecordState::Missing).with_value(MINIMAL_DMARC_RECORD)
     }
 }
 
@@ -321,7 +324,7 @@ fn record_of(key: &DomainKey, replaced_at: Option<UnixTime>, now: UnixTime) -> D
         None => Vec::new(),
     };
     let record = |state| DnsRecord::new("TXT", &key.name, state).with_found(found);
-    if replaced_at.is_some_and(|at| now.since(at) >= KEPT_AFTER_CHANGE) {
+    if replaced_at.is_some_and(|at| now.since(at) >= REPLACED_KEY_TTL) {
         let note = "a newer key signs, remove this record";
         return record(RecordState::Obsolete).with_note(&note);
     }

@@ -216,7 +216,7 @@ impl DnsCheck {
             address: host.address,
             policy: match host.tls.source {
                 RuleSource::Dane | RuleSource::MtaSts => Some(host.tls.source.as_str()),
-                RuleSource::Configuration | RuleSource::Opportunity => None,
+                RuleSource::Configuration | RuleSource::Opportunistic => None,
             },
             tls: match host.tls.usage {
                 TlsUse::Immediate | TlsUse::Required => "always",

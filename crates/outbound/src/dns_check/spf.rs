@@ -10,7 +10,7 @@ use cassmail_mail::{Domain, Network};
 
 /// At most this many terms of a record and of those that it includes may need the DNS (RFC 7208
 /// 4.6.4).
-const LOOKUPS: u32 = 10;
+const MAX_LOOKUPS: u32 = 10;
 
 /// Why it cannot be said whether a record lets an address send.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -20,7 +20,7 @@ pub(super) enum SpfError {
     Invalid(String),
     #[error("{0} has no SPF record, or more than one")]
     NoRecord(Domain),
-    #[error("the SPF record needs more than {LOOKUPS} look-ups, so other servers ignore it")]
+    #[error("the SPF record needs more than {MAX_LOOKUPS} look-ups, so other servers ignore it")]
     TooManyLookups,
     /// The record may be right.
     #[error("cassmail does not evaluate {0}")]
@@ -238,7 +238,7 @@ impl Evaluation<'_> {
 
 fn count_lookup(lookups: &mut u32) -> Result<(), SpfError> {
     *lookups += 1;
-    if *lookups > LOOKUPS {
+    if *lookups > MAX_LOOKUPS {
         return Err(SpfError::TooManyLookups);
     }
     Ok(())

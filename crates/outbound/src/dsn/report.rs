@@ -14,12 +14,12 @@ use cassmail_mail::{
 };
 use cassmail_store::QueueEntry;
 
-use advice::{Way, advice};
+use advice::{Transport, advice};
 pub use header_copy::HeaderCopy;
 
 /// What a report is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReportKind {
+pub enum DsnKind {
     /// The message will not be delivered.
     Failed,
     /// It still waits, and is tried until this time.
@@ -37,9 +37,9 @@ pub enum ReportKind {
 
 /// The contents of a report.
 #[derive(Debug)]
-pub struct Report<'a> {
+pub struct Dsn<'a> {
     /// What the DSN reports.
-    pub kind: ReportKind,
+    pub kind: DsnKind,
     /// The ID of the report itself.
     pub id: MessageId,
     /// The name of this server.
@@ -61,12 +61,12 @@ pub struct Report<'a> {
     /// When the attempt ended.
     pub at: UnixTime,
     /// What the report returns of the message.
-    pub returned: Returned<'a>,
+    pub returned: ReturnedContent<'a>,
 }
 
 /// A part of the message that a report returns; empty if it cannot be read.
 #[derive(Debug, Clone, Copy)]
-pub enum Returned<'a> {
+pub enum ReturnedContent<'a> {
     /// Only its header.
     Header(&'a [u8]),
     /// The whole message.
@@ -75,9 +75,9 @@ pub enum Returned<'a> {
 
 /// The ID of a report. It follows from the entry, its due time and the recipients: if the same
 /// attempt is repeated after a crash, the store already has the report.
-pub(crate) fn id(
+pub(crate) fn dsn_id(
     entry: &QueueEntry,
-    kind: ReportKind,
+    kind: DsnKind,
     recipients: &[(Address, RemoteReply)],
 ) -> MessageId {
     let mut origin = vec![format!("report {} {}", kind.action(), entry.id)];
@@ -87,7 +87,7 @@ pub(crate) fn id(
     MessageId::of_origin(entry.due, &origin)
 }
 
-impl ReportKind {
+impl DsnKind {
     /// Its word for programs (RFC 3464 2).
     fn action(self) -> &'static str {
         match self {
@@ -129,7 +129,7 @@ impl ReportKind {
     }
 }
 
-impl Report<'_> {
+impl Dsn<'_> {
     /// Writes the whole message, as it is stored.
     pub(crate) fn compose(&self) -> Vec<u8> {
         let mut text = String::with_capacity(4096);
@@ -137,10 +137,10 @@ impl Report<'_> {
         let _ = self.write(&mut text);
         let mut message = text.into_bytes();
         let (kind, returned) = match (self.returned, self.is_international()) {
-            (Returned::Header(header), true) => ("message/global-headers", header),
-            (Returned::Header(header), false) => ("text/rfc822-headers", header),
-            (Returned::Message(text), true) => ("message/global", text),
-            (Returned::Message(text), false) => ("message/rfc822", text),
+            (ReturnedContent::Header(header), true) => ("message/global-headers", header),
+            (ReturnedContent::Header(header), false) => ("text/rfc822-headers", header),
+            (ReturnedContent::Message(text), true) => ("message/global", text),
+            (ReturnedContent::Message(text), false) => ("message/rfc822", text),
         };
         if !returned.is_empty() {
             let boundary = self.boundary();
@@ -205,7 +205,7 @@ impl Report<'_> {
             self.hostname,
         )?;
         let mut scan = HeaderScan::default();
-        let (Returned::Header(header) | Returned::Message(header)) = self.returned;
+        let (ReturnedContent::Header(header) | ReturnedContent::Message(header)) = self.returned;
         scan.feed(header);
         scan.feed(b"\r\n");
         if let Some(about) = scan.message_id() {
@@ -236,18 +236,18 @@ impl Report<'_> {
             if !cause.is_empty() {
                 text.push_str(&wrapped(&cause));
             }
-            if self.kind != ReportKind::Failed {
+            if self.kind != DsnKind::Failed {
                 continue;
             }
             if !reply.is_permanent() {
                 text.push_str(&wrapped(&self.tried()));
             }
-            let way = match alias {
-                Some(_) => Way::Forwarded,
-                None if self.is_smarthost => Way::Smarthost,
-                None => Way::Direct,
+            let transport = match alias {
+                Some(_) => Transport::Forwarded,
+                None if self.is_smarthost => Transport::Smarthost,
+                None => Transport::Direct,
             };
-            text.push_str(&advice(reply, way).map(wrapped).unwrap_or_default());
+            text.push_str(&advice(reply, transport).map(wrapped).unwrap_or_default());
         }
         text.push_str("\r\n");
         text
@@ -303,7 +303,7 @@ impl Report<'_> {
                 write!(text, "Diagnostic-Code: smtp; {reply}\r\n")?;
             }
             write!(text, "Last-Attempt-Date: {}\r\n", date(self.at))?;
-            if let ReportKind::Delayed { until } = self.kind {
+            if let DsnKind::Delayed { until } = self.kind {
                 write!(text, "Will-Retry-Until: {}\r\n", date(until))?;
             }
         }
@@ -314,9 +314,9 @@ impl Report<'_> {
     /// The status of the last reply (RFC 3463 2), which servers may leave out.
     fn status(&self, reply: &RemoteReply) -> EnhancedStatus {
         let class = match self.kind {
-            ReportKind::Failed if reply.is_permanent() => 5,
-            ReportKind::Failed | ReportKind::Delayed { .. } => 4,
-            ReportKind::Delivered | ReportKind::Expanded | ReportKind::Relayed => 2,
+            DsnKind::Failed if reply.is_permanent() => 5,
+            DsnKind::Failed | DsnKind::Delayed { .. } => 4,
+            DsnKind::Delivered | DsnKind::Expanded | DsnKind::Relayed => 2,
         };
         reply.status().unwrap_or(EnhancedStatus::new(class, 0, 0))
     }
@@ -349,7 +349,7 @@ fn transfer_encoding(is_ascii: bool) -> &'static str {
 }
 
 /// The columns of a line for people.
-const COLUMNS: usize = 76;
+const MAX_COLUMNS: usize = 76;
 
 /// Indented lines of a paragraph.
 fn wrapped(text: &str) -> String {
@@ -360,7 +360,7 @@ fn wrapped(text: &str) -> String {
         if column == 0 {
             lines.push_str("    ");
             column = 4;
-        } else if column + 1 + length > COLUMNS {
+        } else if column + 1 + length > MAX_COLUMNS {
             lines.push_str("\r\n    ");
             column = 4;
         } else {

@@ -14,7 +14,7 @@ use cassmail_store::{
     Timeout,
 };
 
-use super::report::{self, HeaderCopy, Report, ReportKind, Returned};
+use super::report::{self, Dsn, DsnKind, HeaderCopy, ReturnedContent};
 use crate::Outbound;
 use crate::deliver::outcome::AttemptOutcome;
 use crate::enqueue::line_folder::LineFolder;
@@ -24,18 +24,18 @@ use crate::enqueue::text_scan::{OutgoingText, TextScan};
 use crate::queue::retry::begun_at;
 
 /// How long storing a report may take.
-pub(crate) const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+pub(crate) const STORE_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
 /// The ID of a report has the time at which its entry was due. If that was longer ago, the entry is
 /// made due now before, or the report would look old.
-const RECENT: Duration = Duration::from_hours(1);
+const MAX_DUE_AGE: Duration = Duration::from_hours(1);
 
 /// Reports return a whole message up to this size, if its sender has asked for that. Of a larger
 /// one, they return the header.
-const LARGEST_RETURNED: u64 = 50 * 1024;
+const MAX_RETURNED_SIZE: u64 = 50 * 1024;
 
 /// The sender of a message, and where a report for them goes.
-struct ReportRecipient {
+struct DsnRecipient {
     address: Address,
     accounts: Vec<AccountId>,
     /// At other servers.
@@ -45,34 +45,34 @@ struct ReportRecipient {
 impl Outbound {
     /// Sends a report to the sender of a message. Returns whether there is one: there is never a
     /// report about a report (RFC 5321 4.5.5).
-    pub(crate) async fn send_report(
+    pub(crate) async fn send_dsn(
         &self,
         entry: &mut QueueEntry,
-        kind: ReportKind,
+        kind: DsnKind,
         recipients: &[(Address, RemoteReply)],
         outcome: &AttemptOutcome,
     ) -> StoreResult<bool> {
-        let Some(to) = self.report_recipient(entry).await? else {
+        let Some(to) = self.dsn_recipient(entry).await? else {
             return Ok(false);
         };
         let header = self.header(entry.id.message).await;
-        let is_delayed = matches!(kind, ReportKind::Delayed { .. });
+        let is_delayed = matches!(kind, DsnKind::Delayed { .. });
         if is_delayed && report::is_automatic(&header) {
             return Ok(true);
         }
         let message = match kind {
-            ReportKind::Failed => self.returned_message(entry).await,
+            DsnKind::Failed => self.returned_message(entry).await,
             _ => None,
         };
-        self.make_recent(entry).await?;
-        let id = report::id(entry, kind, recipients);
-        let domain = self.report_domain(entry).await?;
+        self.refresh_due_time(entry).await?;
+        let id = report::dsn_id(entry, kind, recipients);
+        let domain = self.dsn_domain(entry).await?;
         // Without an attempt of its own, an entry has the reply that its servers gave last.
         let earlier = entry.history.iter().rev().map(|attempt| &attempt.server);
         let mut servers = std::iter::once(&outcome.attempt.server).chain(earlier);
         let has_reply = recipients.iter().any(|(_, reply)| reply.code().is_some());
         let server = servers.find(|server| !has_reply || !server.is_empty());
-        let report = Report {
+        let dsn = Dsn {
             kind,
             id,
             hostname: self.options.hostname.as_str(),
@@ -87,21 +87,33 @@ impl Outbound {
                 .any(|(to, _)| !self.options.is_direct(to.domain())),
             at: outcome.attempt.at,
             returned: match &message {
-                Some(message) => Returned::Message(message),
-                None => Returned::Header(&header),
+                Some(message) => ReturnedContent::Message(message),
+                None => ReturnedContent::Header(&header),
             },
         };
-        let (body, delivery) = for_accounts(&report, &to.accounts, self.clock.wall());
-        let mut remote = remote_report(&to.remote, &body, entry.needs.tls).map(Box::new);
+        let (body, delivery) = dsn_for_accounts(&dsn, &to.accounts, self.clock.wall());
+        let mut remote =
+            generated_remote_delivery(&to.remote, &body, entry.needs.tls).map(Box::new);
         if let (Some(remote), Some(domain)) = (&mut remote, &domain) {
-            remote.prepended = self.sign_report(domain, &body).await.unwrap_or_default();
+            remote.prepended = self
+                .sign_generated_message(domain, &body)
+                .await
+                .unwrap_or_default();
         }
         let delivery = Delivery {
             remote: remote.clone(),
             ..delivery
         };
-        let store = || store_report(&*self.store, id, body.clone(), delivery.clone(), TIMEOUT);
-        let stored = self.until_certain(store).await;
+        let store = || {
+            store_generated_message(
+                &*self.store,
+                id,
+                body.clone(),
+                delivery.clone(),
+                STORE_TIMEOUT,
+            )
+        };
+        let stored = self.retry_store(store).await;
         match stored.map_err(|error| (error.kind(), error)) {
             // An earlier attempt has stored it, and its result was not recorded.
             Ok(()) | Err((ErrorKind::Conflict, _)) => {}
@@ -117,11 +129,15 @@ impl Outbound {
     }
 
     /// The signature of a report. Without one, large providers refuse mail with an empty sender.
-    pub(crate) async fn sign_report(&self, domain: &Domain, report: &Bytes) -> Option<Box<[u8]>> {
+    pub(crate) async fn sign_generated_message(
+        &self,
+        domain: &Domain,
+        dsn: &Bytes,
+    ) -> Option<Box<[u8]>> {
         // `Return-Path` is not sent, and not signed.
         let text = TextToSign {
             signer: Box::default(),
-            rest: report.clone(),
+            rest: dsn.clone(),
         };
         let signature = self.signer.as_ref()?.sign(domain, text).await;
         signature.map(Box::from)
@@ -129,15 +145,15 @@ impl Outbound {
 
     /// The recipient of a report: the account that has sent the message, or the original sender of
     /// forwarded mail. None if there is no address for it.
-    async fn report_recipient(&self, entry: &QueueEntry) -> StoreResult<Option<ReportRecipient>> {
+    async fn dsn_recipient(&self, entry: &QueueEntry) -> StoreResult<Option<DsnRecipient>> {
         let ReversePath::Mailbox(sender) = &entry.reverse_path else {
             return Ok(None);
         };
         if let Some(account) = entry.account {
             if is_local_user(account, sender) {
-                return self.report_recipient_for_local_user(sender).await;
+                return self.dsn_recipient_for_local_user(sender).await;
             }
-            return Ok(Some(ReportRecipient {
+            return Ok(Some(DsnRecipient {
                 address: sender.clone(),
                 accounts: vec![account],
                 remote: Vec::new(),
@@ -148,12 +164,12 @@ impl Outbound {
         Ok(match self.router.directory.resolve(&address).await? {
             // Anyone can name a list as the sender of a message that is forwarded.
             Resolution::Found(to) if to.senders == AliasSenders::LoggedIn => None,
-            Resolution::Found(to) => Some(ReportRecipient {
+            Resolution::Found(to) => Some(DsnRecipient {
                 address,
                 accounts: to.accounts.iter().map(|to| to.account).collect(),
                 remote: to.remote,
             }),
-            Resolution::NotLocal => Some(ReportRecipient {
+            Resolution::NotLocal => Some(DsnRecipient {
                 remote: vec![address.clone()],
                 address,
                 accounts: Vec::new(),
@@ -163,16 +179,16 @@ impl Outbound {
     }
 
     /// The mailbox with the address of a local user, or else the postmaster.
-    async fn report_recipient_for_local_user(
+    async fn dsn_recipient_for_local_user(
         &self,
         user: &Address,
-    ) -> StoreResult<Option<ReportRecipient>> {
+    ) -> StoreResult<Option<DsnRecipient>> {
         let directory = &self.router.directory;
         let to = match directory.resolve(user).await? {
             Resolution::Found(to) => Some(to),
             _ => directory.find_postmaster().await?.map(|(_, to)| to),
         };
-        Ok(to.map(|to| ReportRecipient {
+        Ok(to.map(|to| DsnRecipient {
             address: user.clone(),
             accounts: to.accounts.iter().map(|to| to.account).collect(),
             remote: to.remote,
@@ -181,7 +197,7 @@ impl Outbound {
 
     /// The domain whose postmaster sends the report: the one that has sent or forwarded the
     /// message. None if that is not served here.
-    async fn report_domain(&self, entry: &QueueEntry) -> StoreResult<Option<Domain>> {
+    async fn dsn_domain(&self, entry: &QueueEntry) -> StoreResult<Option<Domain>> {
         let domain = match (entry.forward(), &entry.reverse_path) {
             (Some(forward), _) => forward.alias.domain(),
             (None, ReversePath::Mailbox(sender)) => sender.domain(),
@@ -192,9 +208,9 @@ impl Outbound {
     }
 
     /// Makes sure that the entry was due lately.
-    pub(crate) async fn make_recent(&self, entry: &mut QueueEntry) -> StoreResult<()> {
+    pub(crate) async fn refresh_due_time(&self, entry: &mut QueueEntry) -> StoreResult<()> {
         let now = self.time();
-        if entry.due <= now && now.since(entry.due) <= RECENT {
+        if entry.due <= now && now.since(entry.due) <= MAX_DUE_AGE {
             return Ok(());
         }
         let position = DuePosition {
@@ -205,7 +221,7 @@ impl Outbound {
             position,
             hint: entry.hint,
         };
-        self.until_certain(|| async { self.queue()?.postpone(vec![due]).await })
+        self.retry_store(|| async { self.queue()?.postpone(vec![due]).await })
             .await?;
         entry.due = now;
         Ok(())
@@ -228,7 +244,7 @@ impl Outbound {
     async fn returned_message(&self, entry: &QueueEntry) -> Option<Vec<u8>> {
         let is_wanted = entry.options.message.returned == Some(ReturnedPart::Full);
         let is_protected = entry.needs.tls == TlsNeed::Required;
-        if !is_wanted || is_protected || entry.size > LARGEST_RETURNED {
+        if !is_wanted || is_protected || entry.size > MAX_RETURNED_SIZE {
             return None;
         }
         let mut body = self.open_message(entry.id.message).await.ok()?;
@@ -245,16 +261,16 @@ impl Outbound {
 }
 
 /// A report as it is stored for accounts of this server.
-pub fn for_accounts(
-    report: &Report<'_>,
+pub fn dsn_for_accounts(
+    dsn: &Dsn<'_>,
     accounts: &[AccountId],
     received_at: UnixTime,
 ) -> (Bytes, Delivery) {
-    let body = LineFolder::fold(report.compose().into());
-    let surrogate_size = report.is_international().then(|| surrogate_size(&body));
+    let body = LineFolder::fold(dsn.compose().into());
+    let surrogate_size = dsn.is_international().then(|| surrogate_size(&body));
     let owner = |&account| Owner {
         account,
-        recipient: Some(report.sender.clone()),
+        recipient: Some(dsn.sender.clone()),
         uidl: None,
     };
     let delivery = Delivery {
@@ -268,7 +284,7 @@ pub fn for_accounts(
 }
 
 /// Quotas do not apply: a full mailbox must not hide that mail was lost.
-pub async fn store_report(
+pub async fn store_generated_message(
     store: &dyn Store,
     id: MessageId,
     body: Bytes,
@@ -282,14 +298,14 @@ pub async fn store_report(
 
 /// What other servers get of a report; none if no one there gets it. It is protected like the
 /// message that it is about, whose header it contains (RFC 8689 5).
-pub(crate) fn remote_report(
+pub(crate) fn generated_remote_delivery(
     recipients: &[Address],
-    report: &[u8],
+    dsn: &[u8],
     need: TlsNeed,
 ) -> Option<RemoteDelivery> {
     let parts = queue_parts(recipients.iter(), None, need);
     let mut text = TextScan::default();
-    text.feed(report);
+    text.feed(dsn);
     let OutgoingText { skipped, needs, .. } = text.finish();
     // Only the addresses of a report need SMTPUTF8.
     let needs = Needs {

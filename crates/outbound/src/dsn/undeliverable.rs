@@ -7,8 +7,8 @@ use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{Address, Delivery, MessageId, Owner, RemoteReply, ReversePath};
 use cassmail_store::{ErrorKind, QueueEntry, StoreResult, delivered_size};
 
-use super::report::ReportKind;
-use super::reporting::TIMEOUT;
+use super::report::DsnKind;
+use super::reporting::STORE_TIMEOUT;
 use crate::Outbound;
 use crate::deliver::outcome::{AttemptFacts, AttemptOutcome};
 use crate::deliver::verdict::Blame;
@@ -22,7 +22,7 @@ impl Outbound {
     ///
     /// # Errors
     /// The store has failed. The recipients must not count as failed then.
-    pub(crate) async fn report_failures(
+    pub(crate) async fn bounce_failed(
         &self,
         entry: &mut QueueEntry,
         outcome: &AttemptOutcome,
@@ -39,17 +39,17 @@ impl Outbound {
         };
         let to_keep = suspect.iter().chain(failed.iter().filter(is_at_risk));
         let to_keep: Vec<_> = to_keep.cloned().collect();
-        let is_kept = self.keep_forward(entry, &to_keep).await?;
+        let is_kept = self.give_to_postmaster(entry, &to_keep).await?;
         let mut failed = failed.clone();
         if !is_kept {
             failed.extend_from_slice(suspect);
         }
         let is_known = failed.is_empty()
             || self
-                .send_report(entry, ReportKind::Failed, &failed, outcome)
+                .send_dsn(entry, DsnKind::Failed, &failed, outcome)
                 .await?
             || is_kept
-            || self.keep_forward(entry, &failed).await?;
+            || self.give_to_postmaster(entry, &failed).await?;
         if !is_known {
             self.events.given_up(entry, &failed);
         }
@@ -58,7 +58,11 @@ impl Outbound {
 
     /// Gives a forwarded message to the postmaster of its alias's domain, unless the alias has
     /// delivered it to a mailbox. Returns whether a mailbox here has it.
-    async fn keep_forward(&self, entry: &mut QueueEntry, failed: &Failures) -> StoreResult<bool> {
+    async fn give_to_postmaster(
+        &self,
+        entry: &mut QueueEntry,
+        failed: &Failures,
+    ) -> StoreResult<bool> {
         let Some(failure) = failed.first() else {
             return Ok(false);
         };
@@ -71,16 +75,16 @@ impl Outbound {
         let receivers = self.postmasters(entry).await?;
         let fields = fields_for(entry, failure);
         let alias = entry.forward().map(|forward| forward.alias.clone());
-        let octets = delivered_size(entry.size + fields.len() as u64, alias.as_ref());
+        let size = delivered_size(entry.size + fields.len() as u64, alias.as_ref());
         if receivers.is_empty() {
             return Ok(false);
         }
         // Unlike a report, it needs room: strangers decide how much of it there is.
-        let reservation = self.quotas.clone().reserve_room(&receivers, octets);
+        let reservation = self.quotas.clone().reserve_room(&receivers, size);
         let Some(end_reservation) = reservation.await else {
             return Ok(false);
         };
-        self.make_recent(entry).await?;
+        self.refresh_due_time(entry).await?;
         // Entries of one alias that fail in their first attempt have one ID, and so one copy.
         let named = alias.as_ref().map(Address::to_string).unwrap_or_default();
         let origin = format!("undeliverable {} {named}", entry.id.message);
@@ -99,11 +103,11 @@ impl Outbound {
         };
         let entry = &*entry;
         let store = || self.store_copy(entry, id, fields.clone(), delivery.clone());
-        let stored = self.until_certain(store).await;
+        let stored = self.retry_store(store).await;
         end_reservation(&stored);
         match stored.map_err(|error| (error.kind(), error)) {
             Ok(()) | Err((ErrorKind::Conflict, _)) => {
-                self.events.kept(entry, id, failed);
+                self.events.given_to_postmaster(entry, id, failed);
                 Ok(true)
             }
             // The account or the text does not exist any more.
@@ -153,7 +157,7 @@ impl Outbound {
             surrogate_size: sizer.and_then(SurrogateSizer::finish),
             ..delivery
         };
-        writer.commit(delivery, TIMEOUT).await.map(drop)
+        writer.commit(delivery, STORE_TIMEOUT).await.map(drop)
     }
 }
 

@@ -16,7 +16,7 @@ use super::return_address::{restore, rewrite};
 use crate::route::provider::organization;
 
 /// Keys are read again after this time: another node may have created one.
-const KEPT: Duration = Duration::from_mins(1);
+const KEY_CACHE_TTL: Duration = Duration::from_mins(1);
 
 /// Chooses the senders of forwarded mail, and recognizes them again.
 pub struct Forwarder {
@@ -60,7 +60,7 @@ impl ForwardedMessage<'_> {
 pub(crate) const FORWARDED_BY: &str = "X-Forwarded-By";
 
 /// The value of that field, in ASCII.
-pub fn mark_of(alias: &Address) -> String {
+pub fn forwarded_by_value(alias: &Address) -> String {
     alias
         .canonical()
         .to_string()
@@ -96,7 +96,7 @@ impl Forwarder {
             Ok(message.reverse_path.clone())
         };
         let ReversePath::Mailbox(sender) = message.reverse_path else {
-            return self.sender_of_report(&message).await;
+            return self.sender_of_dsn(&message).await;
         };
         let is_own_sender = self.is_own(sender.domain(), message.hostname).await?;
         if (is_own_sender && message.is_trusted)
@@ -117,7 +117,7 @@ impl Forwarder {
     /// The sender of a message that has come without one. It stays empty, unless SPF for the name
     /// of this server would then prove the author. A report of a neighbour, such as the smarthost,
     /// leaves in the name of that neighbour instead.
-    async fn sender_of_report(
+    async fn sender_of_dsn(
         &self,
         message: &ForwardedMessage<'_>,
     ) -> StoreResult<Result<ReversePath, AuthorRefusal>> {
@@ -151,7 +151,7 @@ impl Forwarder {
     async fn keys(&self) -> StoreResult<Vec<ForwardingKey>> {
         let now = self.clock.now();
         let known = self.keys.lock().clone();
-        if let Some((_, keys)) = known.filter(|(read_at, _)| now.since(*read_at) < KEPT) {
+        if let Some((_, keys)) = known.filter(|(read_at, _)| now.since(*read_at) < KEY_CACHE_TTL) {
             return Ok(keys);
         }
         let keys = forwarding_keys(&*self.store).await?;

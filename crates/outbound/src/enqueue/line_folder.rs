@@ -8,13 +8,13 @@
 use bytes::Bytes;
 
 /// Maximum bytes of a line without its end.
-const MAX_LINE: usize = 998;
+const MAX_LINE_SIZE: usize = 998;
 
 /// Reads a message in pieces. The result does not depend on where they are cut.
 #[derive(Debug, Default)]
 pub struct LineFolder {
     /// The beginning of a line that has not ended yet.
-    held: Vec<u8>,
+    buffered: Vec<u8>,
 }
 
 impl LineFolder {
@@ -29,25 +29,25 @@ impl LineFolder {
 
     /// Takes the next piece; returns the lines that are complete.
     pub fn feed(&mut self, mut piece: Bytes) -> Bytes {
-        if !self.held.is_empty() {
-            piece = [&self.held[..], &piece].concat().into();
+        if !self.buffered.is_empty() {
+            piece = [&self.buffered[..], &piece].concat().into();
         }
         let mut text = Self::fold(piece);
         let complete = memchr::memrchr(b'\n', &text).map_or(0, |end| end + 1);
-        self.held = text.split_off(complete).to_vec();
+        self.buffered = text.split_off(complete).to_vec();
         text
     }
 
     /// The rest of a message that ends without a line end.
     pub fn finish(self) -> Bytes {
-        self.held.into()
+        self.buffered.into()
     }
 }
 
 /// A quick check, which looks at about one line in each thousand bytes.
 fn may_have_long_line(mut text: &[u8]) -> bool {
-    while text.len() > MAX_LINE {
-        match memchr::memrchr(b'\n', &text[..=MAX_LINE]) {
+    while text.len() > MAX_LINE_SIZE {
+        match memchr::memrchr(b'\n', &text[..=MAX_LINE_SIZE]) {
             Some(end) => text = &text[end + 1..],
             None => return true,
         }
@@ -58,14 +58,14 @@ fn may_have_long_line(mut text: &[u8]) -> bool {
 fn broken(text: &[u8]) -> Vec<u8> {
     let mut broken = Vec::with_capacity(text.len() + text.len() / 100);
     for mut line in text.split_inclusive(|&byte| byte == b'\n') {
-        let mut room = MAX_LINE;
+        let mut room = MAX_LINE_SIZE;
         while length(line) > room {
             let (front, rest) = line.split_at(break_point(&line[..=room]));
             let indent: &[u8] = if is_space(rest[0]) { b"" } else { b" " };
             for part in [front, b"\r\n", indent] {
                 broken.extend_from_slice(part);
             }
-            (line, room) = (rest, MAX_LINE - indent.len());
+            (line, room) = (rest, MAX_LINE_SIZE - indent.len());
         }
         broken.extend_from_slice(line);
     }
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn a_line_is_broken_only_if_it_is_too_long_and_at_a_space_if_it_has_one() {
-        let word = "x".repeat(MAX_LINE);
+        let word = "x".repeat(MAX_LINE_SIZE);
         assert_eq!(folded(format!("{word}\r\n")), format!("{word}\r\n"));
         assert_eq!(folded(format!("{word}y\r\n")), format!("{word}\r\n y\r\n"));
         let escaped = folded(format!("x{}", "=C3".repeat(400)));
@@ -126,11 +126,11 @@ mod tests {
             let mut text = String::new();
             for _ in 0..random.below_u64(12) {
                 let part = ["x", "\u{20ac}", " ", "a b", "\r\n"][random.below(5)];
-                let most = if part == "\r\n" { 3 } else { 1100 };
-                text.push_str(&part.repeat(random.below(most)));
+                let max_repeats = if part == "\r\n" { 3 } else { 1100 };
+                text.push_str(&part.repeat(random.below(max_repeats)));
             }
             let whole = folded(text.clone());
-            assert!(whole.lines().all(|line| line.len() <= MAX_LINE));
+            assert!(whole.lines().all(|line| line.len() <= MAX_LINE_SIZE));
             let words = |text: &str| text.split_whitespace().collect::<String>();
             let empty_lines = |text: &str| text.lines().filter(|line| line.is_empty()).count();
             assert_eq!(

@@ -10,7 +10,7 @@ use cassmail_smtp::server::RemoteRefusal;
 
 /// How long the recipients of one message may wait for the DNS, all together: users look at their
 /// mail client meanwhile. What is not known by then is found out when the message is sent.
-pub const PATIENCE: Duration = Duration::from_secs(2);
+pub const RECIPIENT_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Looks up whether a domain receives mail.
 #[derive(Clone)]
@@ -37,20 +37,20 @@ impl RecipientCheck {
     pub async fn check(
         &self,
         domain: &Domain,
-        patience: Duration,
+        timeout: Duration,
         clock: &dyn Clock,
     ) -> Result<(), RemoteRefusal> {
         if domain.is_literal() {
             return Err(RemoteRefusal::AddressLiteral);
         }
-        if patience.is_zero() || !(self.is_direct)(domain) {
+        if timeout.is_zero() || !(self.is_direct)(domain) {
             return Ok(());
         }
         // Both may be dropped. The order of equal hosts does not matter here.
         let found = tokio::select! {
             biased;
             found = self.resolver.mail_hosts(domain, 0) => found.result,
-            () = clock.sleep(patience) => return Ok(()),
+            () = clock.sleep(timeout) => return Ok(()),
         };
         match found {
             Err(LookupError::NoSuchDomain | LookupError::NoRecords) => {

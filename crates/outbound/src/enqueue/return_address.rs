@@ -16,10 +16,10 @@ use ring::hmac;
 use subtle::ConstantTimeEq as _;
 
 /// Bounces are accepted for this time. Most servers give up after five days.
-const VALID: u64 = 10;
+const MAX_AGE_DAYS: u64 = 10;
 
 /// The octets of a signature. An attacker has to guess it with one message for each trial.
-const SIGNATURE: usize = 5;
+const SIGNATURE_SIZE: usize = 5;
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -28,17 +28,17 @@ pub fn is_return_address(address: &Address) -> bool {
     let local = address.local().as_str();
     [SRS0, SRS1]
         .iter()
-        .any(|kind| without(local, kind).is_some())
+        .any(|kind| strip_tag(local, kind).is_some())
 }
 
 /// What return addresses begin with. Some servers change it to lower case.
 const SRS0: &str = "SRS0";
 const SRS1: &str = "SRS1";
 
-fn without<'t>(text: &'t str, beginning: &str) -> Option<&'t str> {
-    let (first, rest) = text.split_at_checked(beginning.len())?;
+fn strip_tag<'t>(text: &'t str, tag: &str) -> Option<&'t str> {
+    let (first, rest) = text.split_at_checked(tag.len())?;
     let is_separated = rest.starts_with(['=', '+', '-']);
-    (first.eq_ignore_ascii_case(beginning) && is_separated).then_some(rest)
+    (first.eq_ignore_ascii_case(tag) && is_separated).then_some(rest)
 }
 
 /// The return address in `domain` for a sender; none if it would be no valid address.
@@ -50,8 +50,8 @@ pub(crate) fn rewrite(
 ) -> Option<Address> {
     let local = sender.local().as_str();
     // Of an SRS1 of another server, only its signature is replaced.
-    let further = without(local, SRS1).and_then(|rest| rest[1..].split_once('='));
-    let (kind, content) = match (further, without(local, SRS0)) {
+    let srs1_parts = strip_tag(local, SRS1).and_then(|rest| rest[1..].split_once('='));
+    let (kind, content) = match (srs1_parts, strip_tag(local, SRS0)) {
         (Some((_, content)), _) => (SRS1, content.to_owned()),
         (None, Some(rest)) => (SRS1, format!("{}={rest}", sender.domain())),
         (None, None) => (SRS0, format!("{}={}={local}", day(now), sender.domain())),
@@ -67,13 +67,13 @@ pub(crate) fn rewrite(
 /// The address for bounces to a return address; none if no key has signed it lately.
 pub(crate) fn restore(address: &Address, keys: &[ForwardingKey], now: UnixTime) -> Option<Address> {
     let local = address.local().as_str();
-    let (kind, rest) = match without(local, SRS0) {
+    let (kind, rest) = match strip_tag(local, SRS0) {
         Some(rest) => (SRS0, rest),
-        None => (SRS1, without(local, SRS1)?),
+        None => (SRS1, strip_tag(local, SRS1)?),
     };
     let (signature, content) = rest[1..].split_once('=')?;
     let signature = signature.to_ascii_lowercase();
-    let days = (day(now).saturating_sub(VALID)..=day(now) + 1).filter(|_| kind == SRS1);
+    let days = (day(now).saturating_sub(MAX_AGE_DAYS)..=day(now) + 1).filter(|_| kind == SRS1);
     // Without a day: SRS0, and the SRS1 of earlier versions.
     let is_signed = days.map(Some).chain([None]).any(|signed_on| {
         keys.iter().any(|key| {
@@ -93,7 +93,7 @@ pub(crate) fn restore(address: &Address, keys: &[ForwardingKey], now: UnixTime) 
     let age = day(now).saturating_sub(signed_on.parse().ok()?);
     let (domain, local) = original.split_once('=')?;
     let local = LocalPart::from_name(local).ok()?;
-    (age <= VALID).then_some(Address::new(local, domain.parse().ok()?))
+    (age <= MAX_AGE_DAYS).then_some(Address::new(local, domain.parse().ok()?))
 }
 
 /// Days since 1970.
@@ -107,7 +107,7 @@ fn sign(kind: &str, content: &str, day: Option<u64>, key: &ForwardingKey) -> Str
     let day = day.map(|day| format!("/{day}")).unwrap_or_default();
     let signed = format!("{kind}{day}={}", content.to_lowercase());
     let tag = hmac::sign(&key, signed.as_bytes());
-    let octets = tag.as_ref().iter().take(SIGNATURE);
+    let octets = tag.as_ref().iter().take(SIGNATURE_SIZE);
     octets.fold(String::new(), |mut text, octet| {
         // Writing to a string cannot fail.
         let _ = write!(text, "{octet:02x}");
@@ -130,7 +130,7 @@ mod tests {
         UnixTime::from_micros(1_700_000_000_000_000)
     }
 
-    fn later(days: u64) -> UnixTime {
+    fn days_later(days: u64) -> UnixTime {
         let micros = u64::try_from(DAY.as_micros()).unwrap();
         UnixTime::from_micros(now().as_micros() + days * micros)
     }
@@ -151,10 +151,10 @@ mod tests {
             assert!(text.contains("=19675=far.example="), "{text}");
             assert!(is_return_address(&rewritten) && text.ends_with("@here.example"));
             for keys in [&[KEY][..], &[OTHER, KEY]] {
-                let restored = restore(&rewritten, keys, later(10));
+                let restored = restore(&rewritten, keys, days_later(10));
                 assert_eq!(restored, Some(address(sender)));
             }
-            assert_eq!(restore(&rewritten, &[KEY], later(11)), None);
+            assert_eq!(restore(&rewritten, &[KEY], days_later(11)), None);
             assert_eq!(restore(&rewritten, &[OTHER], now()), None);
         }
     }
@@ -182,7 +182,10 @@ mod tests {
             "{text}"
         );
         assert_eq!(text.matches('@').count(), 1);
-        assert_eq!(restore(&third, &[KEY], later(VALID)), Some(first));
+        assert_eq!(
+            restore(&third, &[KEY], days_later(MAX_AGE_DAYS)),
+            Some(first)
+        );
     }
 
     #[test]
@@ -211,7 +214,7 @@ mod tests {
         let (key, here) = (ForwardingKey::default(), "here.example".parse().unwrap());
         let first: Address = "SRS0=ab=cd=x.example=ann@y.example".parse().unwrap();
         let second = rewrite(&first, &here, &key, on(0)).unwrap();
-        assert_eq!(restore(&second, &[key], on(VALID)), Some(first));
-        assert_eq!(restore(&second, &[key], on(VALID + 1)), None);
+        assert_eq!(restore(&second, &[key], on(MAX_AGE_DAYS)), Some(first));
+        assert_eq!(restore(&second, &[key], on(MAX_AGE_DAYS + 1)), None);
     }
 }

@@ -7,7 +7,7 @@ use memchr::memmem;
 use super::forwarding::FORWARDED_BY;
 
 /// At most this many octets of a header are read. Most servers accept less.
-const LONGEST_HEADER: usize = 128 * 1024;
+const MAX_HEADER_SIZE: usize = 128 * 1024;
 
 /// The fields besides `From` in which a sender names themselves (RFC 5322 3.6.2, 3.6.6).
 const AGENT_FIELDS: [&[u8]; 3] = [b"Sender", b"Resent-From", b"Resent-Sender"];
@@ -61,16 +61,16 @@ impl TextScan {
 
     /// Scans the next piece of the message.
     pub fn feed(&mut self, piece: &[u8]) {
-        let body = self.take_header(piece);
+        let body = self.feed_header(piece);
         self.text.needs.eight_bit = self.text.needs.eight_bit || !body.is_ascii();
     }
 
     /// Takes what belongs to the header; returns the rest.
-    fn take_header<'p>(&mut self, piece: &'p [u8]) -> &'p [u8] {
+    fn feed_header<'p>(&mut self, piece: &'p [u8]) -> &'p [u8] {
         let HeaderPart::Open(header) = &mut self.header else {
             return piece;
         };
-        let room = LONGEST_HEADER.saturating_sub(header.len());
+        let room = MAX_HEADER_SIZE.saturating_sub(header.len());
         let fitting = &piece[..piece.len().min(room)];
         if let Some(end) = header_end(header, fitting) {
             let (last, body) = piece.split_at(end);
@@ -329,13 +329,13 @@ mod tests {
 
     #[test]
     fn the_authors_of_an_endless_header_are_unknown() {
-        let long = "X: y\r\n".repeat(LONGEST_HEADER / 6);
+        let long = "X: y\r\n".repeat(MAX_HEADER_SIZE / 6);
         let message = format!("From: a@x.example\r\n{long}From: b@x.example\r\n\r\nbody\r\n");
         for pieces in [message.len(), 1000] {
             let mut scan = TextScan::default();
             for piece in message.as_bytes().chunks(pieces) {
                 scan.feed(piece);
-                assert!(scan.buffered() <= LONGEST_HEADER);
+                assert!(scan.buffered() <= MAX_HEADER_SIZE);
             }
             assert_eq!((scan.buffered(), scan.finish().authors), (0, None));
         }

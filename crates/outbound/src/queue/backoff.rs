@@ -5,10 +5,11 @@ use std::time::Duration;
 use cassmail_mail::Moment;
 
 /// The pauses in minutes. The last one is repeated.
-const PAUSES: [u64; 6] = [1, 2, 5, 10, 20, 30];
+const PAUSE_MINUTES: [u64; 6] = [1, 2, 5, 10, 20, 30];
 
 /// No pause is longer.
-pub(crate) const LONGEST_PAUSE: Duration = Duration::from_mins(PAUSES[PAUSES.len() - 1]);
+pub(crate) const MAX_BACKOFF: Duration =
+    Duration::from_mins(PAUSE_MINUTES[PAUSE_MINUTES.len() - 1]);
 
 /// Counts the failures since something last worked, and says how long to wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -23,8 +24,8 @@ impl Backoff {
         if self.is_pausing(now) {
             return;
         }
-        let last = PAUSES.len() - 1;
-        let minutes = PAUSES[self.failures.min(last)];
+        let last = PAUSE_MINUTES.len() - 1;
+        let minutes = PAUSE_MINUTES[self.failures.min(last)];
         self.failures = self.failures.saturating_add(1);
         self.until = now.after(Duration::from_mins(minutes));
     }
@@ -40,7 +41,7 @@ impl Backoff {
     }
 
     /// How long it still has to wait.
-    pub(crate) fn rest(&self, now: Moment) -> Duration {
+    pub(crate) fn remaining(&self, now: Moment) -> Duration {
         self.until.since(now)
     }
 }
@@ -56,9 +57,9 @@ mod tests {
         assert!(!backoff.is_pausing(now) && !backoff.has_failed());
         for minutes in [1, 2, 5, 10, 20, 30, 30, 30] {
             backoff.fail(now);
-            assert_eq!(backoff.rest(now), Duration::from_mins(minutes));
+            assert_eq!(backoff.remaining(now), Duration::from_mins(minutes));
             backoff.fail(now);
-            assert_eq!(backoff.rest(now), Duration::from_mins(minutes), "once");
+            assert_eq!(backoff.remaining(now), Duration::from_mins(minutes), "once");
             now = now.after(Duration::from_mins(minutes));
             assert!(!backoff.is_pausing(now) && backoff.has_failed());
         }

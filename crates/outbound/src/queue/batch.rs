@@ -10,7 +10,7 @@ use cassmail_mail::{
 use cassmail_smtp::client::{BAD_CONNECTION, Transaction};
 use cassmail_store::{DueEntry, DuePosition, EntryState, Queue, QueueEntry, StoreResult};
 
-use super::retry::{FIRST_WAIT, LONGEST_WAIT, begun_at, is_late, later, released_at};
+use super::retry::{FIRST_RETRY_DELAY, MAX_RETRY_DELAY, begun_at, is_late, released_at};
 use super::scheduler::Servers;
 use crate::Outbound;
 use crate::deliver::outcome::{AttemptFacts, Results};
@@ -19,7 +19,7 @@ use crate::route::router::{Host, NoRoute};
 
 /// The hint of entries that are not sent, since they are held or cancelled. So they can be counted
 /// without reading them, and do not wait for the servers of their recipients.
-pub(crate) const HELD: QueueHint = QueueHint {
+pub(crate) const HELD_HINT: QueueHint = QueueHint {
     destination: 0,
     sender: 0,
 };
@@ -81,7 +81,10 @@ impl Batch {
         Some(Transaction {
             sender: first.reverse_path.clone(),
             recipients,
-            size: first.size + self.mark().map_or(0, |mark| mark.len() as u64),
+            size: first.size
+                + self
+                    .forwarded_by_field()
+                    .map_or(0, |field| field.len() as u64),
             needs: first.needs,
             options,
         })
@@ -107,7 +110,7 @@ impl Batch {
     /// Whether an earlier attempt has failed at a host, or the message has waited as long.
     pub(crate) fn has_waited(&self, now: UnixTime) -> bool {
         let mut history = self.entries.iter().flat_map(|entry| &entry.history);
-        history.any(|attempt| !attempt.server.is_empty()) || self.age(now) >= FIRST_WAIT
+        history.any(|attempt| !attempt.server.is_empty()) || self.age(now) >= FIRST_RETRY_DELAY
     }
 
     /// Whether an earlier attempt has ended since its connection to this host broke or timed out.
@@ -196,18 +199,18 @@ impl Outbound {
             return Ok(None);
         }
         let now = self.time();
-        let is_over = now >= self.rules().retry.expiry(&entry);
+        let is_expired = now >= self.rules().retry.expiry(&entry);
         match entry.state {
             // An attempt was recorded since the entry was listed.
             EntryState::Active if listed.position.at != entry.due && entry.due > now => {
                 self.finish(id);
             }
             EntryState::Active if entry.options.is_held_back(now) => {
-                self.put_aside(&entry, released_at(&entry)).await?;
+                self.postpone_until(&entry, released_at(&entry)).await?;
                 self.finish(id);
             }
             // It was released.
-            EntryState::Active if listed.hint == HELD => {
+            EntryState::Active if listed.hint == HELD_HINT => {
                 let mut state = self.state();
                 state.scheduler.put_back_as(id, hint_of(&entry));
                 self.dispatch(&mut state);
@@ -215,7 +218,7 @@ impl Outbound {
             EntryState::Active if is_late(&entry, now) => {
                 let status = EnhancedStatus::new(5, 4, 7);
                 let why = "it could not be delivered in the time that the sender has set";
-                self.give_up(entry, status, why).await;
+                self.bounce_entry(entry, status, why).await;
             }
             EntryState::Active => {
                 if self.must_hold(&entry).await? {
@@ -226,7 +229,7 @@ impl Outbound {
                 entry.hint = listed.hint;
                 return Ok(Some(entry));
             }
-            EntryState::Held if !is_over => {
+            EntryState::Held if !is_expired => {
                 self.hold(&entry).await?;
                 self.finish(id);
             }
@@ -234,11 +237,11 @@ impl Outbound {
                 // A restored backup does not know what was sent after it.
                 let why = "held until it was too old; if this server was restored from a backup, \
                            the message may have been delivered before";
-                self.give_up(entry, NO_STATUS, why).await;
+                self.bounce_entry(entry, NO_STATUS, why).await;
             }
             EntryState::Cancelled(_) => {
                 let why = "cancelled by an administrator";
-                self.give_up(entry, NO_STATUS, why).await;
+                self.bounce_entry(entry, NO_STATUS, why).await;
             }
         }
         Ok(None)
@@ -251,22 +254,22 @@ impl Outbound {
 
     /// Lets a held entry wait further, at most until the end of its lifetime.
     pub(crate) async fn hold(&self, entry: &QueueEntry) -> StoreResult<()> {
-        self.put_aside(entry, self.rules().retry.expiry(entry))
+        self.postpone_until(entry, self.rules().retry.expiry(entry))
             .await
     }
 
     /// Lets an entry wait until this time. It is read again before, as no entry is due much later.
-    async fn put_aside(&self, entry: &QueueEntry, until: UnixTime) -> StoreResult<()> {
-        let at = later(self.time(), LONGEST_WAIT).min(until);
+    async fn postpone_until(&self, entry: &QueueEntry, until: UnixTime) -> StoreResult<()> {
+        let at = self.time().after(MAX_RETRY_DELAY).min(until);
         let position = DuePosition { at, id: entry.id };
         let held = DueEntry {
             position,
-            hint: HELD,
+            hint: HELD_HINT,
         };
         self.queue()?.postpone(vec![held]).await
     }
 
-    async fn give_up(&self, entry: QueueEntry, status: EnhancedStatus, why: &str) {
+    async fn bounce_entry(&self, entry: QueueEntry, status: EnhancedStatus, why: &str) {
         let batch = Batch::of_entry(entry);
         let reply = RemoteReply::missing(status, why);
         let results = batch.all(|| RecipientResult::Rejected(reply.clone()));
@@ -276,7 +279,7 @@ impl Outbound {
 
     /// Whether the batch may still be sent: no administrator has stopped it, and no other process
     /// may do the work of this one. Asked before the final dot.
-    pub(crate) async fn may_finish(&self, batch: &Batch) -> bool {
+    pub(crate) async fn may_send_final_dot(&self, batch: &Batch) -> bool {
         let is_own = |queue: &dyn Queue| {
             !queue.is_fenced() && batch.entries.iter().all(|entry| queue.is_own(entry.id))
         };
@@ -319,7 +322,9 @@ impl Outbound {
                 kept.push(entry);
                 continue;
             }
-            self.state().scheduler.unlearn(entry.hint.destination);
+            self.state()
+                .scheduler
+                .forget_servers(entry.hint.destination);
             self.put_back(&[entry.id]);
         }
         (!kept.is_empty()).then_some(Batch {

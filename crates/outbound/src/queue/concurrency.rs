@@ -8,15 +8,15 @@ use cassmail_store::DuePosition;
 use super::backoff::Backoff;
 
 /// Connections to a provider that has not accepted anything yet.
-const FIRST: usize = 2;
+const INITIAL_CONNECTIONS: usize = 2;
 
 /// After this many refusals in a row, the provider gets no mail for a while. A single busy host
 /// looks the same, so it has to be several.
-const REFUSALS: usize = 5;
+const MAX_REFUSALS: usize = 5;
 
 /// After this time without a reply of its own, a node no longer avoids a provider because of the
 /// failures of others: it may dislike only their addresses.
-const TRUSTED: Duration = Duration::from_hours(1);
+const MAX_AVOIDANCE_TIME: Duration = Duration::from_hours(1);
 
 /// How much mail a provider takes at the moment.
 #[derive(Debug)]
@@ -72,7 +72,7 @@ pub(crate) enum NotLoadedReason {
 impl Default for ProviderWindow {
     fn default() -> Self {
         Self {
-            window: FIRST,
+            window: INITIAL_CONNECTIONS,
             accepted: 0,
             refused: 0,
             pause: Backoff::default(),
@@ -88,24 +88,24 @@ impl Default for ProviderWindow {
 }
 
 impl ProviderWindow {
-    /// The connections that the provider may have now, of at most `most`. After a pause, a single
+    /// The connections that the provider may have now, of at most `max_connections`. After a pause, a single
     /// one finds out whether it accepts mail again.
-    pub(crate) fn connections(&self, most: usize) -> usize {
+    pub(crate) fn connections(&self, max_connections: usize) -> usize {
         if self.pause.has_failed() {
             1
         } else {
-            self.window.min(most)
+            self.window.min(max_connections)
         }
     }
 
     /// It has accepted a message. After as many as it has connections, it gets one more.
-    pub(crate) fn accept(&mut self, most: usize) {
+    pub(crate) fn accept(&mut self, max_connections: usize) {
         self.end_pause();
         self.accepts = true;
         self.accepted = self.accepted.saturating_add(1);
         if self.accepted >= self.window {
             self.accepted = 0;
-            self.window = self.window.saturating_add(1).min(most.max(1));
+            self.window = self.window.saturating_add(1).min(max_connections.max(1));
         }
         self.answer_again();
     }
@@ -124,7 +124,7 @@ impl ProviderWindow {
         self.avoided_since = None;
         self.accepted = 0;
         self.window = self.window.saturating_sub(1).max(1);
-        if self.refused >= REFUSALS || self.pause.has_failed() {
+        if self.refused >= MAX_REFUSALS || self.pause.has_failed() {
             self.pause.fail(now);
             self.reason = Some(reply.clone());
         }
@@ -182,15 +182,15 @@ impl ProviderWindow {
     /// The same, as far as this node has tried it.
     pub(crate) fn paused_here(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
         let reason = self.reason.as_ref()?;
-        let rest = self.pause.rest(now);
-        self.pause.is_pausing(now).then_some((rest, reason))
+        let remaining = self.pause.remaining(now);
+        self.pause.is_pausing(now).then_some((remaining, reason))
     }
 
     /// The same because of the failures of others.
     fn avoided(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
         let PauseElsewhere { until, reason } = self.elsewhere.as_ref()?;
         let since = self.avoided_since.unwrap_or(now);
-        let is_avoided = !self.accepts && now.since(since) < TRUSTED && now < *until;
+        let is_avoided = !self.accepts && now.since(since) < MAX_AVOIDANCE_TIME && now < *until;
         is_avoided.then(|| (until.since(now), reason))
     }
 
@@ -278,14 +278,14 @@ mod tests {
     fn a_provider_that_refuses_everything_pauses_and_is_then_tried_once() {
         let mut window = ProviderWindow::default();
         let mut now = Moment::default();
-        for _ in 0..REFUSALS {
+        for _ in 0..MAX_REFUSALS {
             assert_eq!(window.paused(now), None);
             window.refuse(&busy(), now);
         }
         for minutes in [1, 2, 5] {
-            let rest = Duration::from_mins(minutes);
-            assert_eq!(window.paused(now), Some((rest, &busy())));
-            now = now.after(rest);
+            let remaining = Duration::from_mins(minutes);
+            assert_eq!(window.paused(now), Some((remaining, &busy())));
+            now = now.after(remaining);
             assert_eq!((window.paused(now), window.connections(10)), (None, 1));
             window.refuse(&busy(), now);
         }

@@ -12,7 +12,7 @@ use cassmail_mail::{EntryId, Moment, RecipientResult, RemoteReply};
 use cassmail_store::DueEntry;
 use futures_util::{StreamExt as _, stream};
 
-use super::batch::{Batch, HELD};
+use super::batch::{Batch, HELD_HINT};
 use super::concurrency::NotLoadedReason;
 use super::dispatch;
 use super::scheduler::Servers;
@@ -21,14 +21,14 @@ use crate::events::queue_failed;
 use crate::{Outbound, State};
 
 /// Entries that are put off in one step, at most: new mail has to wait for that.
-const TOGETHER: usize = 100;
+const MAX_BATCH_SIZE: usize = 100;
 
 /// After a step, nothing is put off for this many times as long as it took. So it slows local
 /// deliveries by a twentieth at most.
-const REST: u32 = 19;
+const SLEEP_FACTOR: u32 = 19;
 
 /// The same after a step that had to wait for the store.
-const LONGEST_REST: Duration = Duration::from_secs(10);
+const MAX_SLEEP: Duration = Duration::from_secs(10);
 
 /// An entry that has to be put off. The scheduler knows it until that is done.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ pub(crate) struct Deferral {
 
 impl State {
     /// Lets those entries be tried that were to be put off, since the reason may have ended.
-    pub(crate) fn keep_due(&mut self) {
+    pub(crate) fn cancel_deferrals(&mut self) {
         let entries: Vec<_> = self.deferrals.drain(..).map(|entry| entry.id).collect();
         dispatch::put_back(self, &entries);
     }
@@ -67,7 +67,12 @@ impl Outbound {
     }
 
     /// The same for all that wait for servers which do not answer.
-    pub(crate) fn defer_others(&self, servers: Servers, pause: Duration, reason: &RemoteReply) {
+    pub(crate) fn defer_for_servers(
+        &self,
+        servers: Servers,
+        pause: Duration,
+        reason: &RemoteReply,
+    ) {
         let mut state = self.state();
         state.scheduler.window(servers.provider).fail(reason);
         let others = state.scheduler.take_waiting(servers);
@@ -75,7 +80,7 @@ impl Outbound {
     }
 
     /// The same for all that wait for the destinations of a batch, unless it failed for good.
-    pub(crate) fn defer_rest(&self, batch: &Batch, reason: &RemoteReply) {
+    pub(crate) fn defer_for_destinations(&self, batch: &Batch, reason: &RemoteReply) {
         if reason.is_permanent() {
             return;
         }
@@ -89,7 +94,7 @@ impl Outbound {
     /// Puts entries off until this process stops. The others are still due at the next start.
     pub(crate) async fn run_deferrals(&self) {
         while !self.is_stopping() {
-            let next = self.next_deferral();
+            let next = self.next_deferrals();
             if next.is_empty() {
                 tokio::select! {
                     () = self.has_deferrals.notified() => {}
@@ -98,23 +103,23 @@ impl Outbound {
                 continue;
             }
             let began = self.now();
-            self.change_together(next).await;
+            self.defer_together(next).await;
             let took = self.now().since(began);
             tokio::select! {
-                () = self.clock.sleep(took.saturating_mul(REST).min(LONGEST_REST)) => {}
+                () = self.clock.sleep(took.saturating_mul(SLEEP_FACTOR).min(MAX_SLEEP)) => {}
                 () = self.stopped() => {}
             }
         }
     }
 
-    fn next_deferral(&self) -> Vec<Deferral> {
+    fn next_deferrals(&self) -> Vec<Deferral> {
         let mut state = self.state();
-        let most = state.deferrals.len().min(TOGETHER);
-        state.deferrals.drain(..most).collect()
+        let count = state.deferrals.len().min(MAX_BATCH_SIZE);
+        state.deferrals.drain(..count).collect()
     }
 
     /// Changes entries without reading them, unless their senders may have to be told.
-    async fn change_together(&self, entries: Vec<Deferral>) {
+    async fn defer_together(&self, entries: Vec<Deferral>) {
         let (rules, random) = (self.rules(), self.random());
         let (now, time) = (self.now(), self.time());
         let (mut postponed, mut others) = (Vec::new(), Vec::new());
@@ -122,7 +127,7 @@ impl Outbound {
             let pause = entry.until.since(now);
             let listed = self.state().scheduler.listed(entry.id);
             // One that is held may have been released.
-            let listed = listed.filter(|due| due.hint != HELD);
+            let listed = listed.filter(|due| due.hint != HELD_HINT);
             match listed.and_then(|due| rules.next_unread(due, time, pause, random)) {
                 Some(next) => postponed.push(next),
                 None => others.push(entry),
@@ -138,7 +143,7 @@ impl Outbound {
             return;
         }
         let postpone = || async { self.queue()?.postpone(entries.clone()).await };
-        let postponed = self.until_certain(postpone).await;
+        let postponed = self.retry_store(postpone).await;
         let ids: Vec<_> = entries.iter().map(|entry| entry.position.id).collect();
         if let Err(error) = postponed {
             queue_failed(&error);
@@ -164,7 +169,7 @@ impl Outbound {
                 self.defer(batch, pause, &reason).await;
             }
         };
-        messages.for_each_concurrent(TOGETHER, defer).await;
+        messages.for_each_concurrent(MAX_BATCH_SIZE, defer).await;
     }
 
     /// Puts a batch off that was not tried, and records why.

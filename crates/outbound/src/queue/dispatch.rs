@@ -15,7 +15,7 @@ use crate::{Outbound, State};
 
 /// How long a connection waits for the next message. Longer ones would take the places of others,
 /// and a new connection costs little.
-const IDLE: Duration = Duration::from_secs(5);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Outbound {
     /// Sends a message to its recipients at other servers, now that the store has it. Call it after
@@ -30,7 +30,9 @@ impl Outbound {
             let need = delivery.needs.tls;
             let servers = domain.and_then(|domain| configured_servers(&self.options, domain, need));
             if let Some(servers) = servers {
-                state.scheduler.learn(queued.hint.destination, servers);
+                state
+                    .scheduler
+                    .set_servers(queued.hint.destination, servers);
             }
             let id = EntryId { message, part };
             let position = DuePosition {
@@ -82,24 +84,28 @@ impl Outbound {
                 return None;
             }
             state.idle.insert(id, idle);
-            state.scheduler.rest(id);
+            state.scheduler.set_idle(id);
             self.dispatch(&mut state);
         }
         tokio::select! {
             biased;
             entries = &mut entries => return entries.ok(),
-            () = self.clock.sleep(IDLE) => {}
+            () = self.clock.sleep(IDLE_TIMEOUT) => {}
         }
-        let may_leave = {
+        let may_close_idle = {
             let mut state = self.state();
-            let may_leave = state.scheduler.may_leave(id);
-            if may_leave {
+            let may_close_idle = state.scheduler.may_close_idle(id);
+            if may_close_idle {
                 state.idle.remove(&id);
             }
-            may_leave
+            may_close_idle
         };
         // It got entries at the last moment.
-        if may_leave { None } else { entries.await.ok() }
+        if may_close_idle {
+            None
+        } else {
+            entries.await.ok()
+        }
     }
 
     /// A connection has ended, or was not opened.

@@ -63,11 +63,11 @@ impl FairQueue {
     }
 
     /// Takes this entry, with others of the same message that can share its transaction, at most
-    /// `most`. Then it is the turn of the next sender.
+    /// `max_entries`. Then it is the turn of the next sender.
     pub(crate) fn take(
         &mut self,
         first: WaitingEntry,
-        most: usize,
+        max_entries: usize,
         shares: impl Fn(u64) -> bool,
     ) -> Vec<EntryId> {
         let Some(of_sender) = self.senders.get_mut(&first.sender) else {
@@ -78,16 +78,16 @@ impl FairQueue {
             .range(first.rank..)
             .take_while(|(rank, _)| key(rank) == key(&first.rank));
         let taken = of_message.filter(|(_, destination)| shares(**destination));
-        let taken: Vec<Rank> = taken.take(most).map(|(rank, _)| *rank).collect();
+        let taken: Vec<Rank> = taken.take(max_entries).map(|(rank, _)| *rank).collect();
         for rank in &taken {
             of_sender.remove(rank);
         }
-        let is_over = of_sender.is_empty();
+        let is_empty = of_sender.is_empty();
         // Mostly the first one.
         if let Some(turn) = self.turns.iter().position(|&sender| sender == first.sender) {
             self.turns.remove(turn);
         }
-        if is_over {
+        if is_empty {
             self.senders.remove(&first.sender);
         } else {
             self.turns.push_back(first.sender);

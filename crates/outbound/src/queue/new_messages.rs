@@ -12,16 +12,16 @@ use crate::Outbound;
 use crate::options::OutboundMode;
 
 /// The octets of all messages, at most.
-const ALL: usize = 32 * 1024 * 1024;
+const MAX_TOTAL_SIZE: usize = 32 * 1024 * 1024;
 
 /// Entries that are older are read from the store: another process may have taken them over.
-const YOUNG: Duration = Duration::from_secs(30);
+const MESSAGE_TTL: Duration = Duration::from_secs(30);
 
 /// New messages.
 #[derive(Debug, Default)]
 pub(crate) struct NewMessages {
     messages: HashMap<MessageId, NewMessage>,
-    octets: usize,
+    size: usize,
 }
 
 #[derive(Debug)]
@@ -42,16 +42,16 @@ struct NewMessage {
 pub(crate) struct TextPieces(VecDeque<Bytes>);
 
 impl NewMessage {
-    fn octets(&self) -> usize {
+    fn size(&self) -> usize {
         self.text.iter().map(Bytes::len).sum()
     }
 }
 
 impl NewMessages {
     fn add(&mut self, id: MessageId, message: NewMessage) {
-        let octets = self.octets + message.octets();
-        if octets <= ALL {
-            self.octets = octets;
+        let size = self.size + message.size();
+        if size <= MAX_TOTAL_SIZE {
+            self.size = size;
             self.messages.insert(id, message);
         }
     }
@@ -66,7 +66,7 @@ impl NewMessages {
         let message = self.messages.get_mut(&id.message)?;
         let place = message.entries.iter().position(|entry| entry.id == id)?;
         let entry = message.entries.swap_remove(place);
-        let is_young = now.since(message.accepted_at) < YOUNG;
+        let is_young = now.since(message.accepted_at) < MESSAGE_TTL;
         (is_young && message.seen_actions == actions).then_some(entry)
     }
 
@@ -89,7 +89,7 @@ impl NewMessages {
 
     /// Forgets messages that wait for too long.
     pub(crate) fn forget_old(&mut self, now: Moment) {
-        let is_old = |message: &NewMessage| now.since(message.accepted_at) >= YOUNG;
+        let is_old = |message: &NewMessage| now.since(message.accepted_at) >= MESSAGE_TTL;
         let all = self.messages.iter();
         let old = all
             .filter(|(_, message)| is_old(message))
@@ -101,7 +101,7 @@ impl NewMessages {
 
     fn forget(&mut self, id: MessageId) {
         if let Some(message) = self.messages.remove(&id) {
-            self.octets = self.octets.saturating_sub(message.octets());
+            self.size = self.size.saturating_sub(message.size());
         }
     }
 }
@@ -116,7 +116,7 @@ impl BodyReader for TextPieces {
 impl Outbound {
     /// Keeps a message for its first attempt. `text` is all that was stored. Call it before
     /// [`Outbound::accepted`].
-    pub fn keep(&self, id: MessageId, delivery: &Delivery, text: &Bytes) {
+    pub fn cache_new_message(&self, id: MessageId, delivery: &Delivery, text: &Bytes) {
         let Some(remote) = &delivery.remote else {
             return;
         };
@@ -143,12 +143,12 @@ mod tests {
     use crate::testing::entry;
 
     /// A message with this number that has as many octets.
-    fn message(number: u8, octets: usize) -> (EntryId, NewMessage) {
+    fn message(number: u8, size: usize) -> (EntryId, NewMessage) {
         let mut entry = entry("a@far.example");
         entry.id.message = MessageId::from_key([number; 16]);
         let message = NewMessage {
             open: 1,
-            text: [Bytes::new(), vec![b'x'; octets].into()],
+            text: [Bytes::new(), vec![b'x'; size].into()],
             accepted_at: Moment::default(),
             seen_actions: 7,
             entries: vec![entry.clone()],
@@ -168,7 +168,7 @@ mod tests {
         };
         assert!(taken(7, now));
         assert!(!taken(8, now));
-        assert!(!taken(7, now.after(YOUNG)));
+        assert!(!taken(7, now.after(MESSAGE_TTL)));
     }
 
     #[test]
@@ -176,7 +176,7 @@ mod tests {
         let mut messages = NewMessages::default();
         let mut ids = Vec::new();
         for number in 0..3 {
-            let (id, message) = message(number, ALL / 2);
+            let (id, message) = message(number, MAX_TOTAL_SIZE / 2);
             messages.add(id.message, message);
             ids.push(id);
         }
@@ -187,10 +187,10 @@ mod tests {
         assert_eq!(has(&messages), [true, true, false]);
         messages.finish(ids[0]);
         assert_eq!(
-            (has(&messages), messages.octets),
-            (vec![false, true, false], ALL / 2)
+            (has(&messages), messages.size),
+            (vec![false, true, false], MAX_TOTAL_SIZE / 2)
         );
-        messages.forget_old(Moment::default().after(YOUNG));
-        assert_eq!((messages.messages.len(), messages.octets), (0, 0));
+        messages.forget_old(Moment::default().after(MESSAGE_TTL));
+        assert_eq!((messages.messages.len(), messages.size), (0, 0));
     }
 }

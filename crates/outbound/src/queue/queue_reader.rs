@@ -8,28 +8,28 @@ use cassmail_mail::{EntryId, MessageId, Moment, UnixTime};
 use cassmail_store::{DueEntry, DuePosition, StoreResult};
 
 use super::concurrency::{NotLoaded, NotLoadedReason};
-use super::retry::{LONGEST_WAIT, later};
+use super::retry::MAX_RETRY_DELAY;
 use super::scheduler::Admission;
 use crate::Outbound;
 use crate::events::queue_failed;
 
 /// The time between two readings. New mail does not wait for them.
-const EVERY: Duration = Duration::from_secs(10);
+const SCAN_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The time between two readings from the beginning. They find entries that other processes have
 /// left, and those that a wrong clock has put in front of the others.
-const FROM_THE_BEGINNING: Duration = Duration::from_mins(10);
+const FULL_SCAN_INTERVAL: Duration = Duration::from_mins(10);
 
 /// New entries may be due this much earlier than those that were there before.
-const SLACK: Duration = Duration::from_hours(1);
+const FRONT_MARGIN: Duration = Duration::from_hours(1);
 
 /// Entries that are read at once.
-pub(crate) const PAGE: usize = 1000;
+pub(crate) const PAGE_SIZE: usize = 1000;
 
 /// Where the next reading continues. The entries before have been seen, and most have left traces
 /// that slow a reading down.
 #[derive(Debug, Default)]
-struct Place {
+struct ScanCursor {
     after: Option<DuePosition>,
     began: Option<Moment>,
 }
@@ -37,9 +37,9 @@ struct Place {
 impl Outbound {
     /// Reads the queue until this process stops.
     pub(crate) async fn read_queue(&self) {
-        let mut place = Place::default();
+        let mut cursor = ScanCursor::default();
         while !self.is_stopping() {
-            if let Err(error) = self.read_all(&mut place).await {
+            if let Err(error) = self.read_all(&mut cursor).await {
                 queue_failed(&error);
             }
             let now = self.now();
@@ -47,16 +47,16 @@ impl Outbound {
             let is_cut_off = self.state().hosts.is_cut_off(now);
             self.events.unreachable(is_cut_off);
             tokio::select! {
-                () = self.clock.sleep(EVERY) => {}
+                () = self.clock.sleep(SCAN_INTERVAL) => {}
                 () = self.has_not_loaded.notified() => {}
                 () = self.stopped() => {}
             }
         }
     }
 
-    async fn read_all(&self, place: &mut Place) -> StoreResult<()> {
+    async fn read_all(&self, cursor: &mut ScanCursor) -> StoreResult<()> {
         if self.may_send() {
-            self.read_due(place).await?;
+            self.read_due(cursor).await?;
             self.read_not_loaded().await?;
         }
         // A fenced process may be allowed to send again.
@@ -65,27 +65,27 @@ impl Outbound {
     }
 
     /// Reads all entries that are due and were not read before.
-    async fn read_due(&self, place: &mut Place) -> StoreResult<()> {
+    async fn read_due(&self, cursor: &mut ScanCursor) -> StoreResult<()> {
         let (now, until) = (self.now(), self.time());
-        let is_old = place
+        let is_old = cursor
             .began
-            .is_none_or(|began| now.since(began) >= FROM_THE_BEGINNING);
-        let is_ahead = place.after.is_some_and(|after| after.at > until);
+            .is_none_or(|began| now.since(began) >= FULL_SCAN_INTERVAL);
+        let is_ahead = cursor.after.is_some_and(|after| after.at > until);
         if self.is_rescan_due.swap(false, Ordering::SeqCst) || is_old || is_ahead {
-            *place = Place {
+            *cursor = ScanCursor {
                 after: None,
                 began: Some(now),
             };
         }
         loop {
-            let page = self.queue()?.due(place.after, until, PAGE).await?;
-            if place.after.is_none() {
-                self.note_front(page.first().map_or(until, |first| first.position.at));
+            let page = self.queue()?.due(cursor.after, until, PAGE_SIZE).await?;
+            if cursor.after.is_none() {
+                self.set_front(page.first().map_or(until, |first| first.position.at));
             }
             let Some(last) = page.last() else {
                 return Ok(());
             };
-            place.after = Some(last.position);
+            cursor.after = Some(last.position);
             let mut state = self.state();
             for &due in &page {
                 // One without room is read again when there is some.
@@ -95,7 +95,7 @@ impl Outbound {
         }
     }
 
-    fn note_front(&self, at: UnixTime) {
+    fn set_front(&self, at: UnixTime) {
         let mut front = self.front.lock();
         *front = Some(at);
     }
@@ -105,10 +105,10 @@ impl Outbound {
     /// next reading from the beginning.
     pub(crate) fn front(&self) -> Option<DuePosition> {
         let front = *self.front.lock();
-        let slack = u64::try_from(SLACK.as_micros()).unwrap_or(u64::MAX);
+        let margin = u64::try_from(FRONT_MARGIN.as_micros()).unwrap_or(u64::MAX);
         let message = MessageId::from_key([0; 16]);
         Some(DuePosition {
-            at: UnixTime::from_micros(front?.as_micros().saturating_sub(slack)),
+            at: UnixTime::from_micros(front?.as_micros().saturating_sub(margin)),
             id: EntryId { message, part: 0 },
         })
     }
@@ -139,7 +139,10 @@ impl Outbound {
         let first = places.map(|not_loaded| not_loaded.from).min();
         let mut after = first.and_then(before);
         while !wanted.is_empty() && !self.state().scheduler.is_full() {
-            let page = self.queue()?.due(after, until.unwrap_or(now), PAGE).await?;
+            let page = self
+                .queue()?
+                .due(after, until.unwrap_or(now), PAGE_SIZE)
+                .await?;
             let Some(last) = page.last().map(|last| last.position) else {
                 wanted.clear();
                 break;
@@ -180,7 +183,7 @@ impl NotLoaded {
     fn until(&self, now: UnixTime) -> UnixTime {
         match self.why {
             NotLoadedReason::NoRoom => now,
-            NotLoadedReason::AnswersAgain | NotLoadedReason::NoAnswer => later(now, LONGEST_WAIT),
+            NotLoadedReason::AnswersAgain | NotLoadedReason::NoAnswer => now.after(MAX_RETRY_DELAY),
         }
     }
 }

@@ -9,20 +9,20 @@ use cassmail_store::QueueEntry;
 ///
 /// The first ones are for greylisting, the next for short outages (RFC 5321 4.5.4.1: two attempts
 /// in the first hour), and then each attempt costs little.
-const WAITS: [u64; 7] = [5, 10, 20, 40, 60, 120, 240];
+const RETRY_MINUTES: [u64; 7] = [5, 10, 20, 40, 60, 120, 240];
 
 /// The wait after the first attempt.
-pub(crate) const FIRST_WAIT: Duration = Duration::from_mins(WAITS[0]);
+pub(crate) const FIRST_RETRY_DELAY: Duration = Duration::from_mins(RETRY_MINUTES[0]);
 
 /// No entry is due later than this from now on.
-pub(crate) const LONGEST_WAIT: Duration = Duration::from_hours(4);
+pub(crate) const MAX_RETRY_DELAY: Duration = Duration::from_hours(4);
 
 /// Reports are tried for this time: they are of no use later.
-const REPORT_LIFETIME: Duration = Duration::from_hours(24);
+const MAX_DSN_LIFETIME: Duration = Duration::from_hours(24);
 
 /// No entry is tried for longer than this after its acceptance: stores remove what has been left in
 /// a queue for nine days.
-const LONGEST_STAY: Duration = Duration::from_hours(8 * 24);
+const MAX_QUEUE_TIME: Duration = Duration::from_hours(8 * 24);
 
 /// How long entries are tried.
 #[derive(Debug, Clone, Copy)]
@@ -35,11 +35,11 @@ impl RetryRule {
     /// When an entry fails for good if its servers have not accepted it.
     pub(crate) fn expiry(self, entry: &QueueEntry) -> UnixTime {
         let lifetime = match entry.reverse_path {
-            ReversePath::Null => self.lifetime.min(REPORT_LIFETIME),
+            ReversePath::Null => self.lifetime.min(MAX_DSN_LIFETIME),
             ReversePath::Mailbox(_) => self.lifetime,
         };
-        let last = later(begun_at(entry), LONGEST_STAY);
-        let expiry = later(released_at(entry), lifetime).min(last);
+        let last = begun_at(entry).after(MAX_QUEUE_TIME);
+        let expiry = released_at(entry).after(lifetime).min(last);
         deadline(entry).map_or(expiry, |deadline| deadline.min(expiry))
     }
 
@@ -53,7 +53,7 @@ impl RetryRule {
         random: u64,
     ) -> UnixTime {
         let wait = wait(now.since(begun_at(entry)), entry.attempts);
-        let due = later(now, spread(wait, pause, random));
+        let due = now.after(with_jitter(wait, pause, random));
         let expiry = self.expiry(entry);
         // The last attempt is made at the end of the lifetime.
         if expiry > now { due.min(expiry) } else { due }
@@ -69,18 +69,18 @@ impl RetryRule {
         random: u64,
     ) -> Option<UnixTime> {
         let age = now.since(accepted_at);
-        let lifetime = self.lifetime.min(REPORT_LIFETIME);
-        let is_young = age.saturating_add(LONGEST_WAIT) < lifetime;
-        is_young.then(|| later(now, spread(wait(age, u32::MAX), pause, random)))
+        let lifetime = self.lifetime.min(MAX_DSN_LIFETIME);
+        let is_young = age.saturating_add(MAX_RETRY_DELAY) < lifetime;
+        is_young.then(|| now.after(with_jitter(wait(age, u32::MAX), pause, random)))
     }
 }
 
 /// The time until the next attempt. `random` adds up to a tenth of the wait, and never shortens it:
 /// most servers greylist for five minutes.
-fn spread(wait: Duration, pause: Duration, random: u64) -> Duration {
+fn with_jitter(wait: Duration, pause: Duration, random: u64) -> Duration {
     let tenth = u64::try_from(wait.as_micros() / 10).unwrap_or(u64::MAX);
-    let spread = Duration::from_micros(random % tenth.max(1));
-    wait.max(pause).saturating_add(spread).min(LONGEST_WAIT)
+    let jitter = Duration::from_micros(random % tenth.max(1));
+    wait.max(pause).saturating_add(jitter).min(MAX_RETRY_DELAY)
 }
 
 /// When the first attempt could be made: senders can hold their messages back (RFC 4865).
@@ -98,7 +98,7 @@ pub(crate) fn is_late(entry: &QueueEntry, now: UnixTime) -> bool {
 fn deadline(entry: &QueueEntry) -> Option<UnixTime> {
     let by = entry.options.message.deliver_by?;
     let is_returned = by.late == LateMail::Return;
-    is_returned.then(|| later(begun_at(entry), by.left()))
+    is_returned.then(|| begun_at(entry).after(by.left()))
 }
 
 /// When a message was accepted. Its ID has the time by what the store knows, so a clock that is set
@@ -110,25 +110,24 @@ pub(crate) fn begun_at(entry: &QueueEntry) -> UnixTime {
     first.map_or(accepted, |first| accepted.min(first.at))
 }
 
-/// The time `by` later.
-pub fn later(time: UnixTime, by: Duration) -> UnixTime {
-    let by = u64::try_from(by.as_micros()).unwrap_or(u64::MAX);
-    UnixTime::from_micros(time.as_micros().saturating_add(by))
-}
-
 /// The wait after an attempt, by the age of the message or the number of attempts before, whichever
 /// is shorter. Servers that take few recipients at once need many attempts in a minute, and an
 /// entry that had to wait for its first attempt may meet greylisting.
 fn wait(age: Duration, attempts: u32) -> Duration {
-    let last = WAITS.len() - 1;
+    let last = RETRY_MINUTES.len() - 1;
     let by_attempts = usize::try_from(attempts).unwrap_or(last).min(last);
     let mut sum = Duration::ZERO;
     let is_over = |minutes: &u64| {
         sum += Duration::from_mins(*minutes);
         age >= sum
     };
-    let by_age = WAITS.iter().copied().take_while(is_over).count().min(last);
-    Duration::from_mins(WAITS[by_attempts.min(by_age)])
+    let by_age = RETRY_MINUTES
+        .iter()
+        .copied()
+        .take_while(is_over)
+        .count()
+        .min(last);
+    Duration::from_mins(RETRY_MINUTES[by_attempts.min(by_age)])
 }
 
 #[cfg(test)]
@@ -173,7 +172,7 @@ mod tests {
     fn many_attempts_in_the_first_minute_do_not_delay_the_next_one() {
         let mut entry = entry("a@far.example");
         entry.attempts = 99;
-        let now = later(begun_at(&entry), Duration::from_secs(50));
+        let now = begun_at(&entry).after(Duration::from_secs(50));
         let due = RULE.next(&entry, now, Duration::ZERO, 0);
         assert_eq!(due.since(now), Duration::from_mins(5));
     }
@@ -181,7 +180,7 @@ mod tests {
     #[test]
     fn the_first_refusal_of_an_old_entry_may_be_greylisting() {
         let entry = entry("a@far.example");
-        let now = later(begun_at(&entry), Duration::from_hours(3));
+        let now = begun_at(&entry).after(Duration::from_hours(3));
         let due = RULE.next(&entry, now, Duration::ZERO, 0);
         assert_eq!(due.since(now), Duration::from_mins(5));
     }
@@ -200,20 +199,20 @@ mod tests {
         let accepted = begun_at(&entry);
         for hours in [0, 1, 3, 19] {
             entry.attempts = 99;
-            let now = later(accepted, Duration::from_hours(hours));
+            let now = accepted.after(Duration::from_hours(hours));
             let pause = Duration::from_mins(20);
             let due = RULE.next_unread(accepted, now, pause, 77);
             assert_eq!(due, Some(RULE.next(&entry, now, pause, 77)), "{hours}");
         }
-        let now = later(accepted, Duration::from_hours(20));
+        let now = accepted.after(Duration::from_hours(20));
         assert_eq!(RULE.next_unread(accepted, now, Duration::ZERO, 0), None);
     }
 
     #[test]
     fn a_report_is_given_up_after_a_day() {
-        let mut report = entry("a@far.example");
-        report.reverse_path = ReversePath::Null;
-        let lifetime = RULE.expiry(&report).since(begun_at(&report));
+        let mut dsn = entry("a@far.example");
+        dsn.reverse_path = ReversePath::Null;
+        let lifetime = RULE.expiry(&dsn).since(begun_at(&dsn));
         assert_eq!(lifetime, Duration::from_hours(24));
     }
 
@@ -221,7 +220,7 @@ mod tests {
     #[test]
     fn a_message_with_a_deadline_is_returned_then_and_not_delivered() {
         let mut entry = entry("a@far.example");
-        let at = |minutes| later(ACCEPTED_AT, Duration::from_mins(minutes));
+        let at = |minutes| ACCEPTED_AT.after(Duration::from_mins(minutes));
         for (by, expiry) in [
             ("3600;R", at(60)),
             ("3600;N", at(120 * 60)),
@@ -238,7 +237,7 @@ mod tests {
     #[test]
     fn the_lifetime_of_a_message_that_was_held_back_begins_with_its_release() {
         let mut entry = entry("a@far.example");
-        let at = |hours| later(ACCEPTED_AT, Duration::from_hours(hours));
+        let at = |hours| ACCEPTED_AT.after(Duration::from_hours(hours));
         entry.options.release_at = Some(at(48));
         assert_eq!(RULE.expiry(&entry), at(48 + 120));
         let longer = RetryRule {

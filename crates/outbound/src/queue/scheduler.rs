@@ -14,7 +14,7 @@ use std::time::Duration;
 use cassmail_mail::{EnhancedStatus, EntryId, LruMap, Moment, QueueHint, QueuePart, RemoteReply};
 use cassmail_store::{DueEntry, DuePosition};
 
-use super::batch::HELD;
+use super::batch::HELD_HINT;
 use super::concurrency::{NotLoaded, NotLoadedReason, PauseElsewhere, ProviderWindow};
 use super::connections::{ConnectionId, ConnectionState, Connections};
 use super::fair_queue::{FairQueue, Rank, WaitingEntry};
@@ -22,14 +22,14 @@ use crate::route::provider::first_provider;
 use crate::route::router::provider_key;
 
 /// An entry that is due this long after its message was accepted has failed before.
-const RETRIED: Duration = Duration::from_mins(4);
+const MIN_RETRY_AGE: Duration = Duration::from_mins(4);
 
 /// Entries for a provider that an administrator has paused are put off for this time, at least.
-const PAUSE: Duration = Duration::from_mins(30);
+const PAUSED_PROVIDER_DELAY: Duration = Duration::from_mins(30);
 
 /// Entries are read from the store if a provider has room for this part of all entries: reading is
 /// cheaper for many.
-const READ: usize = 200;
+const REFILL_DIVISOR: usize = 200;
 
 /// The limits of the scheduler.
 #[derive(Debug, Clone, Copy)]
@@ -43,7 +43,7 @@ pub(crate) struct SchedulerLimits {
     /// The same of one provider.
     pub(crate) entries_per_provider: usize,
     /// Providers and destinations that are remembered, each.
-    pub(crate) remembered: usize,
+    pub(crate) cache_capacity: usize,
 }
 
 /// The servers of a destination, as digests.
@@ -136,9 +136,9 @@ impl Scheduler {
             providers: HashMap::new(),
             turns: VecDeque::new(),
             new_entries: 0,
-            windows: LruMap::with_capacity(limits.remembered),
+            windows: LruMap::with_capacity(limits.cache_capacity),
             paused: HashSet::new(),
-            routes: LruMap::with_capacity(limits.remembered),
+            routes: LruMap::with_capacity(limits.cache_capacity),
             connections: Connections::default(),
         }
     }
@@ -271,11 +271,11 @@ impl Scheduler {
     }
 
     fn next_of(&mut self, key: u64, now: Moment) -> Option<Dispatch> {
-        if let Some((rest, reason)) = self.pause(key, now) {
+        if let Some((remaining, reason)) = self.pause(key, now) {
             let entries = self.take_each(key, |_, _| true);
-            return Some(Dispatch::Defer(entries, rest, reason));
+            return Some(Dispatch::Defer(entries, remaining, reason));
         }
-        let most = self
+        let max_connections = self
             .windows
             .entry(&key)
             .connections(self.limits.per_provider);
@@ -286,12 +286,12 @@ impl Scheduler {
         };
         let open = self.connections.of_provider(key);
         let idle = self.connections.idle(|other| other == servers);
-        if let Some(id) = idle.filter(|_| open <= most) {
+        if let Some(id) = idle.filter(|_| open <= max_connections) {
             self.connections.set_state(id, state);
             return Some(Dispatch::Send(id, self.take(key, first)));
         }
         // Connections that others need are closed first.
-        if open >= most {
+        if open >= max_connections {
             let idle = self.connections.close_idle(|other| other.provider == key);
             return idle.map(Dispatch::Close);
         }
@@ -305,7 +305,7 @@ impl Scheduler {
     /// How long a provider gets no mail, and why; none if it gets some.
     pub(crate) fn pause(&self, provider: u64, now: Moment) -> Option<(Duration, RemoteReply)> {
         if self.is_stopped(provider) {
-            return Some((PAUSE, paused_by_hand()));
+            return Some((PAUSED_PROVIDER_DELAY, paused_by_administrator()));
         }
         self.refusal(provider, now)
     }
@@ -313,7 +313,7 @@ impl Scheduler {
     /// The same without what administrators have paused.
     pub(crate) fn refusal(&self, provider: u64, now: Moment) -> Option<(Duration, RemoteReply)> {
         let paused = self.windows.peek(&provider)?.paused(now);
-        paused.map(|(rest, reason)| (rest, reason.clone()))
+        paused.map(|(remaining, reason)| (remaining, reason.clone()))
     }
 
     /// The providers that have refused mail of this node, and pause.
@@ -322,8 +322,8 @@ impl Scheduler {
         now: Moment,
     ) -> impl Iterator<Item = (&str, Duration, &RemoteReply)> {
         self.windows.iter().filter_map(move |(_, window)| {
-            let (rest, reason) = window.paused_here(now)?;
-            Some((&*window.name, rest, reason))
+            let (remaining, reason) = window.paused_here(now)?;
+            Some((&*window.name, remaining, reason))
         })
     }
 
@@ -414,10 +414,11 @@ impl Scheduler {
         if before == Some(servers) {
             return true;
         }
-        let most = self.windows.entry(&servers.provider);
-        let most = most.connections(self.limits.per_provider);
+        let max_connections = self.windows.entry(&servers.provider);
+        let max_connections = max_connections.connections(self.limits.per_provider);
         let is_counted = before.is_some_and(|before| before.provider == servers.provider);
-        let has_place = is_counted || self.connections.of_provider(servers.provider) < most;
+        let has_place =
+            is_counted || self.connections.of_provider(servers.provider) < max_connections;
         let has_idle = self.connections.idle(|other| other == servers).is_some();
         if has_place && !has_idle {
             self.connections.redirect(id, servers);
@@ -426,13 +427,13 @@ impl Scheduler {
     }
 
     /// The connection can take another message.
-    pub(crate) fn rest(&mut self, id: ConnectionId) {
+    pub(crate) fn set_idle(&mut self, id: ConnectionId) {
         self.connections.set_state(id, ConnectionState::Idle);
     }
 
     /// The connection wants to end since it was idle for long. Not possible if it has got entries
     /// just now.
-    pub(crate) fn may_leave(&mut self, id: ConnectionId) -> bool {
+    pub(crate) fn may_close_idle(&mut self, id: ConnectionId) -> bool {
         let state = self.connections.get(id).map(|connection| connection.state);
         let is_busy = matches!(state, Some(ConnectionState::Busy { .. }));
         if !is_busy {
@@ -460,7 +461,7 @@ impl Scheduler {
     }
 
     /// Notes the servers of a destination. Its entries count for their provider from now on.
-    pub(crate) fn learn(&mut self, destination: u64, servers: Servers) {
+    pub(crate) fn set_servers(&mut self, destination: u64, servers: Servers) {
         *self.routes.entry(&destination) = Some(servers);
         if servers.provider == destination {
             return;
@@ -485,7 +486,7 @@ impl Scheduler {
     }
 
     /// The servers of a destination have changed: its next entry finds the new ones.
-    pub(crate) fn unlearn(&mut self, destination: u64) {
+    pub(crate) fn forget_servers(&mut self, destination: u64) {
         *self.routes.entry(&destination) = None;
     }
 
@@ -495,9 +496,9 @@ impl Scheduler {
     }
 
     /// A provider has accepted a message.
-    pub(crate) fn accepted(&mut self, provider: u64) {
-        let most = self.limits.per_provider;
-        self.window(provider).accept(most);
+    pub(crate) fn count_accepted(&mut self, provider: u64) {
+        let max_connections = self.limits.per_provider;
+        self.window(provider).accept(max_connections);
     }
 
     /// Pauses these providers and no others. Returns whether some get mail again: what was put off
@@ -564,7 +565,7 @@ impl Scheduler {
         let known = self.providers.get(&provider);
         let used = known.map_or(0, |provider| provider.entries);
         let share = self.share(used);
-        share >= (self.limits.entries / READ).max(1) && used <= share / 4
+        share >= (self.limits.entries / REFILL_DIVISOR).max(1) && used <= share / 4
     }
 
     fn is_paused(&self, provider: u64, now: Moment) -> bool {
@@ -575,7 +576,7 @@ impl Scheduler {
     /// Whether an administrator lets no mail be sent: that of a provider, or what is held.
     fn is_stopped(&self, provider: u64) -> bool {
         let is_first_paused = |window: &ProviderWindow| self.paused.contains(&first_key(window));
-        provider == HELD.destination
+        provider == HELD_HINT.destination
             || self.paused.contains(&provider)
             || (!self.paused.is_empty()
                 && self.windows.peek(&provider).is_some_and(is_first_paused))
@@ -588,7 +589,7 @@ impl Scheduler {
 }
 
 /// Why a provider gets no mail that an administrator has paused.
-pub(crate) fn paused_by_hand() -> RemoteReply {
+pub(crate) fn paused_by_administrator() -> RemoteReply {
     RemoteReply::missing(EnhancedStatus::new(4, 3, 2), "paused by an administrator")
 }
 
@@ -604,7 +605,7 @@ fn servers(routes: &LruMap<u64, Option<Servers>>, destination: u64) -> Servers {
 
 /// Retries are due minutes after the message was accepted, new mail is due at once.
 fn has_failed(position: DuePosition) -> bool {
-    position.at.since(position.id.message.minted_at()) >= RETRIED
+    position.at.since(position.id.message.minted_at()) >= MIN_RETRY_AGE
 }
 
 #[cfg(test)]

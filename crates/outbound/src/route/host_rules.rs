@@ -34,17 +34,17 @@ impl HostRules {
 
     /// What two connections have in common if they can carry the same mail: the hosts, and the rule
     /// for each of them.
-    pub(crate) fn marks(&self) -> Vec<String> {
+    pub(crate) fn connection_keys(&self) -> Vec<String> {
         let rules = self.rules.iter().map(|(host, rule)| match rule {
-            Ok(rule) => format!("{host} {}", rule.mark()),
+            Ok(rule) => format!("{host} {}", rule.connection_key()),
             Err(_) => format!("{host} none"),
         });
-        rules.chain([need_mark(self.need).to_owned()]).collect()
+        rules.chain([need_key(self.need).to_owned()]).collect()
     }
 }
 
 /// Only some servers take mail with REQUIRETLS, so it has connections of its own.
-pub(crate) fn need_mark(need: TlsNeed) -> &'static str {
+pub(crate) fn need_key(need: TlsNeed) -> &'static str {
     match need {
         TlsNeed::Required => "REQUIRETLS",
         TlsNeed::Usual | TlsNeed::Optional => "",
@@ -89,27 +89,27 @@ impl Router {
                 None => Err(self.policies.fault(domain).await),
             }
         };
-        let published = hosts.iter().map(|host| async move {
+        let dane = hosts.iter().map(|host| async move {
             if options.dane {
-                self.published(domain, &host.name).await
+                self.dane_trust(domain, &host.name).await
             } else {
                 None
             }
         });
-        let (policy, published) = tokio::join!(policy, join_all(published));
+        let (policy, dane) = tokio::join!(policy, join_all(dane));
         let by_policy = |host: &MailHost| match &policy {
             Ok(policy) => policy.trust(&host.name),
-            Err(Some(fault)) => ServerTrust::HiddenPolicy(*fault),
+            Err(Some(fault)) => ServerTrust::UnusablePolicy(*fault),
             Err(None) => ServerTrust::Unknown,
         };
-        let trusts = hosts.iter().zip(published);
+        let trusts = hosts.iter().zip(dane);
         trusts
-            .map(|(host, published)| published.unwrap_or_else(|| by_policy(host)))
+            .map(|(host, dane)| dane.unwrap_or_else(|| by_policy(host)))
             .collect()
     }
 
     /// What the DNS proves about a host; none if it proves nothing.
-    async fn published(&self, domain: &Domain, host: &Domain) -> Option<ServerTrust> {
+    async fn dane_trust(&self, domain: &Domain, host: &Domain) -> Option<ServerTrust> {
         let found = self.resolver.certificates(domain, host).await;
         match found.result {
             Ok(found) if found.records.is_empty() => {
@@ -119,7 +119,7 @@ impl Router {
                 records: found.records.into(),
                 names: found.names.into(),
             })),
-            Err(LookupError::Failed(failure)) => Some(ServerTrust::Forged(failure)),
+            Err(LookupError::Failed(failure)) => Some(ServerTrust::DnssecFailed(failure)),
             Err(_) => None,
         }
     }

@@ -10,16 +10,16 @@ use cassmail_wire::ConnectFailure;
 use crate::queue::backoff::Backoff;
 
 /// After this time, IPv6 is tried again on a machine without it.
-const WITHOUT_IPV6: Duration = Duration::from_hours(1);
+const IPV6_RETRY_DELAY: Duration = Duration::from_hours(1);
 
 /// The port for mail between servers. Many hosting companies block it.
 const SMTP_PORT: u16 = 25;
 
 /// No server can be reached if as many in different networks have failed ...
-const UNREACHABLE_NETWORKS: usize = 5;
+const MIN_UNREACHABLE_NETWORKS: usize = 5;
 
 /// ... and none has answered for this time.
-const UNREACHABLE_FOR: Duration = Duration::from_mins(10);
+const MIN_UNREACHABLE_TIME: Duration = Duration::from_mins(10);
 
 /// What is known about the addresses of other servers.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub(crate) struct HostStatusCache {
     /// The servers that do not have the TLS that some mail needs, by the name under which they have
     /// to prove it. A domain that names a certificate wrongly must not delay the mail of others on
     /// the same server.
-    unproved: LruMap<(SocketAddr, String), Pause>,
+    tls_failures: LruMap<(SocketAddr, String), Pause>,
     /// The networks whose servers have failed since one has last answered.
     failed: BTreeSet<IpAddr>,
     failing_since: Moment,
@@ -44,10 +44,10 @@ struct Pause {
 }
 
 impl HostStatusCache {
-    pub(crate) fn new(remembered: usize) -> Self {
+    pub(crate) fn new(capacity: usize) -> Self {
         Self {
-            hosts: LruMap::with_capacity(remembered),
-            unproved: LruMap::with_capacity(remembered),
+            hosts: LruMap::with_capacity(capacity),
+            tls_failures: LruMap::with_capacity(capacity),
             failed: BTreeSet::new(),
             failing_since: Moment::default(),
             without_ipv6_until: Moment::default(),
@@ -64,7 +64,7 @@ impl HostStatusCache {
         match cause {
             ConnectFailure::Local => return,
             ConnectFailure::NoRoute if address.is_ipv6() => {
-                self.without_ipv6_until = now.after(WITHOUT_IPV6);
+                self.without_ipv6_until = now.after(IPV6_RETRY_DELAY);
             }
             ConnectFailure::NoRoute => {}
             ConnectFailure::Refused | ConnectFailure::TimedOut => {
@@ -81,7 +81,7 @@ impl HostStatusCache {
         if self.failed.is_empty() {
             self.failing_since = now;
         }
-        if self.failed.len() < UNREACHABLE_NETWORKS {
+        if self.failed.len() < MIN_UNREACHABLE_NETWORKS {
             self.failed.insert(network(address.ip()));
         }
     }
@@ -92,7 +92,7 @@ impl HostStatusCache {
     }
 
     /// A server does not have the TLS that it needs under this name. It still gets other mail.
-    pub(crate) fn fail_to_prove(
+    pub(crate) fn fail_tls(
         &mut self,
         address: SocketAddr,
         name: &str,
@@ -100,7 +100,7 @@ impl HostStatusCache {
         now: Moment,
     ) {
         let server = (address, name.to_owned());
-        self.unproved.entry(&server).begin(reply, now);
+        self.tls_failures.entry(&server).begin(reply, now);
     }
 
     /// Whether this machine seems to have IPv6.
@@ -109,12 +109,12 @@ impl HostStatusCache {
     }
 
     /// A server takes mail, and has proved its TLS under this name if there is one.
-    pub(crate) fn answer(&mut self, address: SocketAddr, proved: Option<&str>) {
+    pub(crate) fn succeed(&mut self, address: SocketAddr, verified_name: Option<&str>) {
         if let Some(pause) = self.hosts.peek_mut(&address) {
             *pause = Pause::default();
         }
-        let server = proved.map(|name| (address, name.to_owned()));
-        if let Some(pause) = server.and_then(|server| self.unproved.peek_mut(&server)) {
+        let server = verified_name.map(|name| (address, name.to_owned()));
+        if let Some(pause) = server.and_then(|server| self.tls_failures.peek_mut(&server)) {
             *pause = Pause::default();
         }
         if address.port() == SMTP_PORT {
@@ -127,7 +127,7 @@ impl HostStatusCache {
         for (_, pause) in self.hosts.iter_mut() {
             *pause = Pause::default();
         }
-        for (_, pause) in self.unproved.iter_mut() {
+        for (_, pause) in self.tls_failures.iter_mut() {
             *pause = Pause::default();
         }
     }
@@ -136,21 +136,22 @@ impl HostStatusCache {
     pub(crate) fn failure(
         &self,
         address: SocketAddr,
-        to_prove: Option<&str>,
+        required_tls_name: Option<&str>,
         now: Moment,
     ) -> Option<(Duration, &RemoteReply)> {
         let host = self.hosts.peek(&address);
-        let unproved = || {
-            let server = (address, to_prove?.to_owned());
-            self.unproved.peek(&server)?.rest(now)
+        let tls_failures = || {
+            let server = (address, required_tls_name?.to_owned());
+            self.tls_failures.peek(&server)?.remaining(now)
         };
-        host.and_then(|pause| pause.rest(now)).or_else(unproved)
+        host.and_then(|pause| pause.remaining(now))
+            .or_else(tls_failures)
     }
 
     /// Whether this machine can reach no other server, mostly since its port 25 is blocked.
     pub(crate) fn is_cut_off(&self, now: Moment) -> bool {
-        let is_long = now.since(self.failing_since) >= UNREACHABLE_FOR;
-        self.failed.len() >= UNREACHABLE_NETWORKS && is_long
+        let is_long = now.since(self.failing_since) >= MIN_UNREACHABLE_TIME;
+        self.failed.len() >= MIN_UNREACHABLE_NETWORKS && is_long
     }
 }
 
@@ -160,10 +161,10 @@ impl Pause {
         self.failure = Some(reply.clone());
     }
 
-    fn rest(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
+    fn remaining(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
         let failure = self.failure.as_ref()?;
-        let rest = self.backoff.rest(now);
-        self.backoff.is_pausing(now).then_some((rest, failure))
+        let remaining = self.backoff.remaining(now);
+        self.backoff.is_pausing(now).then_some((remaining, failure))
     }
 }
 
@@ -191,67 +192,67 @@ mod tests {
 
     #[test]
     fn a_silent_server_is_tried_again_after_a_pause() {
-        let mut memory = HostStatusCache::new(10);
+        let mut cache = HostStatusCache::new(10);
         let now = Moment::default();
-        memory.fail(address(0), &timeout(), now);
+        cache.fail(address(0), &timeout(), now);
         let minute = Duration::from_mins(1);
-        let failure = memory.failure(address(0), None, now);
+        let failure = cache.failure(address(0), None, now);
         assert_eq!(failure, Some((minute, &timeout())));
-        assert_eq!(memory.failure(address(1), None, now), None);
-        assert_eq!(memory.failure(address(0), None, now.after(minute)), None);
-        memory.fail(address(0), &timeout(), now.after(minute));
-        memory.answer(address(0), None);
-        assert_eq!(memory.failure(address(0), None, now.after(minute)), None);
+        assert_eq!(cache.failure(address(1), None, now), None);
+        assert_eq!(cache.failure(address(0), None, now.after(minute)), None);
+        cache.fail(address(0), &timeout(), now.after(minute));
+        cache.succeed(address(0), None);
+        assert_eq!(cache.failure(address(0), None, now.after(minute)), None);
     }
 
     #[test]
     fn a_server_without_the_required_tls_still_gets_other_mail() {
-        let mut memory = HostStatusCache::new(10);
+        let mut cache = HostStatusCache::new(10);
         let now = Moment::default();
         let (wrong, other) = (Some("mx.wrong.example"), Some("mx.other.example"));
-        memory.fail_to_prove(address(0), "mx.wrong.example", &timeout(), now);
-        memory.answer(address(0), None);
-        memory.answer(address(0), other);
-        assert!(memory.failure(address(0), wrong, now).is_some());
-        assert_eq!(memory.failure(address(0), other, now), None);
-        assert_eq!(memory.failure(address(0), None, now), None);
-        memory.answer(address(0), wrong);
-        assert_eq!(memory.failure(address(0), wrong, now), None);
+        cache.fail_tls(address(0), "mx.wrong.example", &timeout(), now);
+        cache.succeed(address(0), None);
+        cache.succeed(address(0), other);
+        assert!(cache.failure(address(0), wrong, now).is_some());
+        assert_eq!(cache.failure(address(0), other, now), None);
+        assert_eq!(cache.failure(address(0), None, now), None);
+        cache.succeed(address(0), wrong);
+        assert_eq!(cache.failure(address(0), wrong, now), None);
     }
 
     #[test]
     fn a_machine_is_cut_off_if_no_server_of_several_networks_answers_for_long() {
-        let mut memory = HostStatusCache::new(10);
-        let now = Moment::default().after(UNREACHABLE_FOR);
-        let later = now.after(UNREACHABLE_FOR);
+        let mut cache = HostStatusCache::new(10);
+        let now = Moment::default().after(MIN_UNREACHABLE_TIME);
+        let later = now.after(MIN_UNREACHABLE_TIME);
         let failure = (ConnectFailure::TimedOut, &timeout());
         for _ in 0..9 {
-            memory.fail_to_connect(address(1), failure, now);
+            cache.fail_to_connect(address(1), failure, now);
         }
         assert!(
-            !memory.is_cut_off(later),
+            !cache.is_cut_off(later),
             "it may be the fault of one network"
         );
         for network in 2..9 {
-            memory.fail_to_connect(address(network), failure, now);
+            cache.fail_to_connect(address(network), failure, now);
         }
-        assert!(!memory.is_cut_off(now));
-        assert!(memory.is_cut_off(later));
-        memory.answer(address(3), None);
-        assert!(!memory.is_cut_off(later));
+        assert!(!cache.is_cut_off(now));
+        assert!(cache.is_cut_off(later));
+        cache.succeed(address(3), None);
+        assert!(!cache.is_cut_off(later));
     }
 
     #[test]
     fn a_machine_without_ipv6_is_not_cut_off() {
-        let mut memory = HostStatusCache::new(10);
+        let mut cache = HostStatusCache::new(10);
         let now = Moment::default();
         for network in 0..9 {
             let address = SocketAddr::from(([0x2a00, network, 0, 0, 0, 0, 0, 1], 25));
             let failure = (ConnectFailure::NoRoute, &timeout());
-            memory.fail_to_connect(address, failure, now);
+            cache.fail_to_connect(address, failure, now);
         }
-        assert!(!memory.is_cut_off(now.after(UNREACHABLE_FOR)));
-        assert!(!memory.has_ipv6(now));
-        assert!(memory.has_ipv6(now.after(WITHOUT_IPV6)));
+        assert!(!cache.is_cut_off(now.after(MIN_UNREACHABLE_TIME)));
+        assert!(!cache.has_ipv6(now));
+        assert!(cache.has_ipv6(now.after(IPV6_RETRY_DELAY)));
     }
 }

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 /// Separates the organizations in the name of a route. No host name has it.
-const AND: char = '+';
+const SEPARATOR: char = '+';
 
 /// The provider of these hosts, which are given with their preferences. It is the name of the best
 /// one, without its first label if it has four or more. So all customers of a large provider count
@@ -21,7 +21,7 @@ pub(crate) fn provider_name(hosts: &[(u16, &str)]) -> String {
     let own = organization(best);
     let all = hosts.iter().map(|(_, name)| organization(name));
     for other in all.filter(|&one| one != own).collect::<BTreeSet<_>>() {
-        name.push(AND);
+        name.push(SEPARATOR);
         name.push_str(other);
     }
     name
@@ -30,7 +30,7 @@ pub(crate) fn provider_name(hosts: &[(u16, &str)]) -> String {
 /// The provider of the best host alone. Administrators pause that, with all routes that begin
 /// there.
 pub(crate) fn first_provider(name: &str) -> &str {
-    name.split_once(AND).map_or(name, |(first, _)| first)
+    name.split_once(SEPARATOR).map_or(name, |(first, _)| first)
 }
 
 /// The part of a name that its owner has registered (RFC 7489 3.2).

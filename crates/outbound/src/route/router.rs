@@ -15,7 +15,7 @@ use cassmail_store::StoreError;
 use cassmail_wire::{CertificateCheck, ServerIdentity};
 use sha2::{Digest as _, Sha256};
 
-use super::host_rules::{HostRules, need_mark};
+use super::host_rules::{HostRules, need_key};
 use super::mta_sts::StsPolicies;
 use super::provider::provider_name;
 use super::smarthost_login::SmarthostLogin;
@@ -26,9 +26,9 @@ use crate::queue::scheduler::Servers;
 
 /// The ports of mail servers, and those for submission with TLS from the first byte (RFC 8314 3.3)
 /// and with STARTTLS (RFC 6409 3.1).
-const SMTP: u16 = 25;
-const SUBMISSIONS: u16 = 465;
-const SUBMISSION: u16 = 587;
+const SMTP_PORT: u16 = 25;
+const SUBMISSIONS_PORT: u16 = 465;
+const SUBMISSION_PORT: u16 = 587;
 
 /// Where the mail for a domain goes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -108,7 +108,7 @@ impl Host {
                 usage: TlsUse::Never,
                 certificate: CertificateCheck::None,
                 source: RuleSource::Configuration,
-                idle_policy: None,
+                unenforced_policy: None,
             },
             kind: HostKind::Local,
         }
@@ -125,7 +125,7 @@ impl Host {
     }
 
     /// The name under which it has to prove its TLS, if it gets nothing without.
-    pub(crate) fn to_prove(&self) -> Option<&str> {
+    pub(crate) fn required_tls_name(&self) -> Option<&str> {
         self.tls.is_strict().then_some(&self.name)
     }
 
@@ -290,7 +290,7 @@ impl Router {
         Ok(RemoteRoute {
             servers: Servers {
                 provider: provider_key(&provider),
-                hosts: digest("hosts", &rules.marks()),
+                hosts: digest("hosts", &rules.connection_keys()),
                 is_smarthost: false,
             },
             provider,
@@ -314,7 +314,7 @@ fn servers_of(server: &Smarthost, need: TlsNeed) -> Servers {
     let port = server.port.unwrap_or_default().to_string();
     let dkim = if server.dkim { "" } else { "unsigned" };
     // Mail with another login, or without a signature, needs a connection of its own.
-    let parts: [&str; 5] = [&server.host, &port, login, dkim, need_mark(need)];
+    let parts: [&str; 5] = [&server.host, &port, login, dkim, need_key(need)];
     Servers {
         provider: provider_key(&server.host),
         hosts: digest("smarthost", &parts),
@@ -339,13 +339,17 @@ pub(crate) fn looped(domain: &Domain) -> RemoteReply {
 
 fn ports(server: &Smarthost) -> Vec<(u16, TlsUse)> {
     match (server.tls, server.port) {
-        (SmarthostTls::Off, port) => vec![(port.unwrap_or(SMTP), TlsUse::Never)],
-        (SmarthostTls::Implicit, port) => vec![(port.unwrap_or(SUBMISSIONS), TlsUse::Immediate)],
+        (SmarthostTls::Off, port) => vec![(port.unwrap_or(SMTP_PORT), TlsUse::Never)],
+        (SmarthostTls::Implicit, port) => {
+            vec![(port.unwrap_or(SUBMISSIONS_PORT), TlsUse::Immediate)]
+        }
         (SmarthostTls::Required, None) => vec![
-            (SUBMISSIONS, TlsUse::Immediate),
-            (SUBMISSION, TlsUse::Required),
+            (SUBMISSIONS_PORT, TlsUse::Immediate),
+            (SUBMISSION_PORT, TlsUse::Required),
         ],
-        (SmarthostTls::Required, Some(SUBMISSIONS)) => vec![(SUBMISSIONS, TlsUse::Immediate)],
+        (SmarthostTls::Required, Some(SUBMISSIONS_PORT)) => {
+            vec![(SUBMISSIONS_PORT, TlsUse::Immediate)]
+        }
         (SmarthostTls::Required, Some(port)) => vec![(port, TlsUse::Required)],
     }
 }
@@ -393,7 +397,7 @@ fn in_order(hosts: &[MailHost], rules: &HostRules) -> Vec<Host> {
         let addresses = trusted.flat_map(|(host, tls)| {
             let host_at = move |address: &IpAddr| Host {
                 name: host.name.to_string(),
-                address: SocketAddr::new(*address, SMTP),
+                address: SocketAddr::new(*address, SMTP_PORT),
                 tls: tls.clone(),
                 kind: HostKind::MailHost,
             };
@@ -419,7 +423,7 @@ fn alternate(first: Vec<Host>, second: Vec<Host>) -> Vec<Host> {
 }
 
 /// The address to connect from; none leaves it to the system.
-pub(crate) fn source(sources: &[IpAddr], to: SocketAddr) -> Option<IpAddr> {
+pub(crate) fn source_address(sources: &[IpAddr], to: SocketAddr) -> Option<IpAddr> {
     let is_same = |source: &&IpAddr| source.is_ipv4() == to.is_ipv4();
     sources.iter().find(is_same).copied()
 }
@@ -429,7 +433,7 @@ fn with_source(hosts: Arc<[Host]>, sources: &[IpAddr]) -> Arc<[Host]> {
     if sources.is_empty() {
         return hosts;
     }
-    let has_source = |host: &&Host| source(sources, host.address).is_some();
+    let has_source = |host: &&Host| source_address(sources, host.address).is_some();
     hosts.iter().filter(has_source).cloned().collect()
 }
 
@@ -767,7 +771,7 @@ mod tests {
         options.source_addresses = vec!["2a00::7".parse().unwrap()];
         let route = remote("far.example", &options).await;
         assert_eq!(addresses(&route.hosts), ["[2a00::1]:25"]);
-        let from = source(&options.source_addresses, route.hosts[0].address);
+        let from = source_address(&options.source_addresses, route.hosts[0].address);
         assert_eq!(from, Some(options.source_addresses[0]));
         assert!(matches!(
             find("plain.example", &options).await,

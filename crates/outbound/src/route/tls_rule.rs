@@ -33,11 +33,11 @@ pub(crate) enum ServerTrust {
     /// The DNS proves that the domain has named it, and how its certificate is verified.
     Dane(CertificateCheck),
     /// The DNS would have to prove something, but does not.
-    Forged(DnsFailure),
+    DnssecFailed(DnsFailure),
     /// The MTA-STS policy of the domain may name it.
     MtaSts { is_enforced: bool, is_listed: bool },
     /// The same as unknown: the domain has such a policy, but does not show it.
-    HiddenPolicy(PolicyFault),
+    UnusablePolicy(PolicyFault),
     /// Only the DNS names it, where anyone on the way can forge answers.
     Unknown,
 }
@@ -49,16 +49,16 @@ pub(crate) struct TlsRule {
     pub(crate) certificate: CertificateCheck,
     pub(crate) source: RuleSource,
     /// A policy from which nothing follows, except for the report to the domain.
-    pub(crate) idle_policy: Option<IdlePolicy>,
+    pub(crate) unenforced_policy: Option<UnenforcedPolicy>,
 }
 
 /// Why nothing follows from a policy (RFC 8461 6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum IdlePolicy {
+pub(crate) enum UnenforcedPolicy {
     /// The domain tries it out. It may list the server.
-    Tested { is_listed: bool },
+    Testing { is_listed: bool },
     /// It cannot be fetched.
-    Hidden(PolicyFault),
+    Unusable(PolicyFault),
 }
 
 /// Where a rule comes from.
@@ -71,29 +71,29 @@ pub(crate) enum RuleSource {
     /// From the policy of the domain.
     MtaSts,
     /// There is none: TLS is better than cleartext, and cleartext is better than no mail.
-    Opportunity,
+    Opportunistic,
 }
 
 /// Why a server must not get a message, whatever TLS it has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Distrust {
     /// Someone may have forged what the DNS says about it.
-    Forged(DnsFailure),
+    DnssecFailed(DnsFailure),
     /// The policy of the domain does not list it.
     Unlisted,
     /// The sender requires TLS, and nothing proves that this is the right server.
-    Unproved,
+    Unverified,
     /// The sender requires TLS, and the server is configured without.
     Cleartext,
 }
 
 impl TlsRule {
     /// TLS if the server offers it, with any certificate (RFC 7435 3).
-    pub(crate) const OPPORTUNITY: Self = Self {
+    pub(crate) const OPPORTUNISTIC: Self = Self {
         usage: TlsUse::IfOffered,
         certificate: CertificateCheck::None,
-        source: RuleSource::Opportunity,
-        idle_policy: None,
+        source: RuleSource::Opportunistic,
+        unenforced_policy: None,
     };
 
     /// Looks up the table.
@@ -104,10 +104,10 @@ impl TlsRule {
                 usage,
                 certificate: CertificateCheck::Authorities,
                 source: RuleSource::Configuration,
-                idle_policy: None,
+                unenforced_policy: None,
             }),
             (_, TlsNeed::Optional) | (ServerTrust::Unknown, TlsNeed::Usual) => {
-                Ok(Self::OPPORTUNITY)
+                Ok(Self::OPPORTUNISTIC)
             }
             (
                 ServerTrust::MtaSts {
@@ -117,14 +117,14 @@ impl TlsRule {
                 TlsNeed::Usual,
             ) => Ok(Self {
                 certificate: CertificateCheck::Observed,
-                idle_policy: Some(IdlePolicy::Tested { is_listed }),
-                ..Self::OPPORTUNITY
+                unenforced_policy: Some(UnenforcedPolicy::Testing { is_listed }),
+                ..Self::OPPORTUNISTIC
             }),
-            (ServerTrust::HiddenPolicy(fault), TlsNeed::Usual) => Ok(Self {
-                idle_policy: Some(IdlePolicy::Hidden(fault)),
-                ..Self::OPPORTUNITY
+            (ServerTrust::UnusablePolicy(fault), TlsNeed::Usual) => Ok(Self {
+                unenforced_policy: Some(UnenforcedPolicy::Unusable(fault)),
+                ..Self::OPPORTUNISTIC
             }),
-            (ServerTrust::Forged(failure), _) => Err(Distrust::Forged(failure)),
+            (ServerTrust::DnssecFailed(failure), _) => Err(Distrust::DnssecFailed(failure)),
             (
                 ServerTrust::MtaSts {
                     is_listed: true, ..
@@ -134,18 +134,18 @@ impl TlsRule {
                 usage: TlsUse::Required,
                 certificate: CertificateCheck::Authorities,
                 source: RuleSource::MtaSts,
-                idle_policy: None,
+                unenforced_policy: None,
             }),
             (ServerTrust::MtaSts { .. }, _) => Err(Distrust::Unlisted),
-            (ServerTrust::Unknown | ServerTrust::HiddenPolicy(_), _)
+            (ServerTrust::Unknown | ServerTrust::UnusablePolicy(_), _)
             | (ServerTrust::Dane(CertificateCheck::None), TlsNeed::Required) => {
-                Err(Distrust::Unproved)
+                Err(Distrust::Unverified)
             }
             (ServerTrust::Dane(certificate), _) => Ok(Self {
                 usage: TlsUse::Required,
                 certificate,
                 source: RuleSource::Dane,
-                idle_policy: None,
+                unenforced_policy: None,
             }),
         }
     }
@@ -157,7 +157,7 @@ impl TlsRule {
 
     /// Tells connections apart that must not carry the same mail. A certificate of a published
     /// authority may be for one domain alone.
-    pub(crate) fn mark(&self) -> String {
+    pub(crate) fn connection_key(&self) -> String {
         let source = self.source.as_str();
         match &self.certificate {
             CertificateCheck::Records { records, names }
@@ -180,7 +180,7 @@ impl TlsRule {
                 "{failure}; the domain requires TLS with a valid certificate (MTA-STS, see \
                  outbound.mta_sts)"
             ),
-            RuleSource::Configuration | RuleSource::Opportunity => failure.to_owned(),
+            RuleSource::Configuration | RuleSource::Opportunistic => failure.to_owned(),
         }
     }
 }
@@ -191,7 +191,7 @@ impl RuleSource {
             Self::Configuration => "configuration",
             Self::Dane => "DANE",
             Self::MtaSts => "MTA-STS",
-            Self::Opportunity => "",
+            Self::Opportunistic => "",
         }
     }
 }
@@ -200,8 +200,8 @@ impl Distrust {
     /// The status of mail that waits or fails because of it.
     pub(crate) fn status(self, need: TlsNeed) -> EnhancedStatus {
         match self {
-            Self::Forged(_) => unprotected(TlsNeed::Usual),
-            Self::Unlisted | Self::Unproved | Self::Cleartext => unprotected(need),
+            Self::DnssecFailed(_) => unprotected(TlsNeed::Usual),
+            Self::Unlisted | Self::Unverified | Self::Cleartext => unprotected(need),
         }
     }
 }
@@ -209,7 +209,7 @@ impl Distrust {
 impl fmt::Display for Distrust {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Forged(failure) => {
+            Self::DnssecFailed(failure) => {
                 return write!(
                     f,
                     "the DNS does not prove the certificates of its mail servers (DANE, see \
@@ -217,7 +217,7 @@ impl fmt::Display for Distrust {
                 );
             }
             Self::Unlisted => "its MTA-STS policy lists none of its mail servers",
-            Self::Unproved => {
+            Self::Unverified => {
                 "the sender requires TLS (REQUIRETLS), but the domain has published nothing by \
                  which its mail servers can be verified (MTA-STS or DANE)"
             }
@@ -252,8 +252,8 @@ mod tests {
     /// RFC 7672 2.2, RFC 8461 2, RFC 8461 5, RFC 8689 3, RFC 8689 4.2.
     #[test]
     fn the_table_has_a_row_for_every_case() {
-        use Distrust::{Cleartext, Forged, Unlisted, Unproved};
-        use RuleSource::{Configuration, Dane, MtaSts, Opportunity};
+        use Distrust::{Cleartext, DnssecFailed, Unlisted, Unverified};
+        use RuleSource::{Configuration, Dane, MtaSts, Opportunistic};
         let certificate = CertificateCheck::Records {
             records: Vec::new().into(),
             names: Vec::new().into(),
@@ -277,50 +277,55 @@ mod tests {
                 ServerTrust::Dane(certificate),
                 Ok(Dane),
                 Ok(Dane),
-                Ok(Opportunity),
+                Ok(Opportunistic),
             ),
             (
                 ServerTrust::Dane(CertificateCheck::None),
                 Ok(Dane),
-                Err(Unproved),
-                Ok(Opportunity),
+                Err(Unverified),
+                Ok(Opportunistic),
             ),
             (
-                ServerTrust::Forged(failure),
-                Err(Forged(failure)),
-                Err(Forged(failure)),
-                Ok(Opportunity),
+                ServerTrust::DnssecFailed(failure),
+                Err(DnssecFailed(failure)),
+                Err(DnssecFailed(failure)),
+                Ok(Opportunistic),
             ),
-            (policy(true, true), Ok(MtaSts), Ok(MtaSts), Ok(Opportunity)),
+            (
+                policy(true, true),
+                Ok(MtaSts),
+                Ok(MtaSts),
+                Ok(Opportunistic),
+            ),
             (
                 policy(true, false),
                 Err(Unlisted),
                 Err(Unlisted),
-                Ok(Opportunity),
+                Ok(Opportunistic),
             ),
             (
                 policy(false, true),
-                Ok(Opportunity),
+                Ok(Opportunistic),
                 Ok(MtaSts),
-                Ok(Opportunity),
+                Ok(Opportunistic),
             ),
             (
                 policy(false, false),
-                Ok(Opportunity),
+                Ok(Opportunistic),
                 Err(Unlisted),
-                Ok(Opportunity),
+                Ok(Opportunistic),
             ),
             (
                 ServerTrust::Unknown,
-                Ok(Opportunity),
-                Err(Unproved),
-                Ok(Opportunity),
+                Ok(Opportunistic),
+                Err(Unverified),
+                Ok(Opportunistic),
             ),
             (
-                ServerTrust::HiddenPolicy(PolicyFault::NotFetched),
-                Ok(Opportunity),
-                Err(Unproved),
-                Ok(Opportunity),
+                ServerTrust::UnusablePolicy(PolicyFault::NotFetched),
+                Ok(Opportunistic),
+                Err(Unverified),
+                Ok(Opportunistic),
             ),
         ] {
             for (need, expected) in [
@@ -348,9 +353,12 @@ mod tests {
         let rule = TlsRule::of(policy(false, true), TlsNeed::Usual).unwrap();
         assert_eq!(rule.usage, TlsUse::IfOffered);
         assert_eq!(rule.certificate, CertificateCheck::Observed);
-        let tested = IdlePolicy::Tested { is_listed: true };
-        assert_eq!(rule.idle_policy, Some(tested));
-        assert_eq!(rule.mark(), TlsRule::OPPORTUNITY.mark());
+        let tested = UnenforcedPolicy::Testing { is_listed: true };
+        assert_eq!(rule.unenforced_policy, Some(tested));
+        assert_eq!(
+            rule.connection_key(),
+            TlsRule::OPPORTUNISTIC.connection_key()
+        );
     }
 
     #[test]
@@ -362,6 +370,6 @@ mod tests {
             rule.explain("expired")
                 .starts_with("expired; the domain requires TLS")
         );
-        assert_eq!(TlsRule::OPPORTUNITY.explain("expired"), "expired");
+        assert_eq!(TlsRule::OPPORTUNISTIC.explain("expired"), "expired");
     }
 }

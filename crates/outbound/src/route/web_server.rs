@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use cassmail_dns::{LookupError, Resolver};
 use cassmail_mail::Domain;
 
-const HTTPS: u16 = 443;
+const HTTPS_PORT: u16 = 443;
 
 /// The addresses of a web server at the usual port, as far as cassmail may connect to them.
 pub(crate) async fn web_addresses(
@@ -14,6 +14,6 @@ pub(crate) async fn web_addresses(
 ) -> Result<Vec<SocketAddr>, LookupError> {
     let addresses = resolver.allowed_addresses(host).await.result?.into_iter();
     Ok(addresses
-        .map(|address| SocketAddr::new(address, HTTPS))
+        .map(|address| SocketAddr::new(address, HTTPS_PORT))
         .collect())
 }

@@ -26,27 +26,26 @@ use futures_util::{StreamExt as _, stream};
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
-use self::sessions::{NewSessions, beginning, day_of};
+use self::sessions::{NewSessions, day_of, start_of_day};
 use crate::events::queue_failed;
 use crate::queue::backoff::Backoff;
-use crate::queue::retry::later;
 
-pub(crate) use self::record::ReportPlace;
+pub(crate) use self::record::ReportUri;
 pub use self::record::{TlsReportRecord, TlsReportRecordError};
 pub(crate) use self::sending::ReportError;
 pub(crate) use self::sessions::{PolicyKind, ResultType, SessionFailure};
 
 /// Reports are sent within this time (RFC 8460 4.1), so that not all servers send them at once.
-const SPREAD: Duration = Duration::from_hours(4);
+const MAX_JITTER: Duration = Duration::from_hours(4);
 
 /// The first ones are sent as long after midnight. Until then, all nodes have stored their counts.
-const FIRST: Duration = Duration::from_mins(30);
+const MIN_REPORT_DELAY: Duration = Duration::from_mins(30);
 
 /// Domains of which is remembered for a day whether they want reports.
-const REMEMBERED: usize = 20_000;
+const CACHE_CAPACITY: usize = 20_000;
 
 /// Domains that are asked for their records at the same time.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_LOOKUPS: usize = 8;
 
 /// Counts how TLS works, and knows which reports are due.
 pub(crate) struct TlsReports {
@@ -78,8 +77,8 @@ impl TlsReports {
             hostname,
             new: Mutex::default(),
             writer: tokio::sync::Mutex::default(),
-            asked: Mutex::new(LruMap::with_capacity(REMEMBERED)),
-            failed: Mutex::new(LruMap::with_capacity(REMEMBERED)),
+            asked: Mutex::new(LruMap::with_capacity(CACHE_CAPACITY)),
+            failed: Mutex::new(LruMap::with_capacity(CACHE_CAPACITY)),
         }
     }
 
@@ -141,7 +140,7 @@ impl TlsReports {
             }
         };
         stream::iter(domains)
-            .for_each_concurrent(AT_ONCE, ask)
+            .for_each_concurrent(MAX_CONCURRENT_LOOKUPS, ask)
             .await;
     }
 
@@ -222,8 +221,8 @@ fn due_at(day: &TlsDay) -> UnixTime {
     let digest = Sha256::digest(day.domain.as_str());
     let random = digest.iter().take(4);
     let random = random.fold(0, |sum, &octet| (sum << 8) | u64::from(octet));
-    let wait = Duration::from_secs(random % SPREAD.as_secs());
-    later(beginning(day.day + 1), FIRST + wait)
+    let wait = Duration::from_secs(random % MAX_JITTER.as_secs());
+    start_of_day(day.day + 1).after(MIN_REPORT_DELAY + wait)
 }
 
 #[cfg(test)]

@@ -10,12 +10,12 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsReportRecord {
     /// At least one place, in the order of the record. A report goes to one of them.
-    pub(super) places: Vec<ReportPlace>,
+    pub(super) uris: Vec<ReportUri>,
 }
 
 /// A place for reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum ReportPlace {
+pub(crate) enum ReportUri {
     /// A mailbox.
     Mailbox(Address),
     /// A web server, at the usual port.
@@ -30,17 +30,17 @@ pub enum TlsReportRecordError {
     Version,
     /// It has no mailto or https URI that can be used.
     #[error("the field rua is missing, or has no usable URI")]
-    Places,
+    NoUri,
 }
 
 /// At most this many places are tried.
-const MOST: usize = 4;
+const MAX_URIS: usize = 4;
 
 /// Octets of a path, at most.
-const LONGEST_PATH: usize = 1000;
+const MAX_PATH_SIZE: usize = 1000;
 
 /// What is not encoded in the address of a `mailto` URI.
-const ADDRESS: &AsciiSet = &NON_ALPHANUMERIC
+const MAILTO_ENCODE_SET: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'@')
     .remove(b'.')
     .remove(b'-')
@@ -72,42 +72,42 @@ impl FromStr for TlsReportRecord {
         let fields = fields(text).ok_or(TlsReportRecordError::Version)?;
         let mut fields = fields.split(';').map(str::trim);
         let uris = fields.find_map(|field| field.strip_prefix("rua="));
-        let uris = uris.ok_or(TlsReportRecordError::Places)?;
-        let places = uris.split(',').filter_map(|uri| uri.trim().parse().ok());
-        let places: Vec<_> = places.take(MOST).collect();
-        if places.is_empty() {
-            return Err(TlsReportRecordError::Places);
+        let uris = uris.ok_or(TlsReportRecordError::NoUri)?;
+        let uris = uris.split(',').filter_map(|uri| uri.trim().parse().ok());
+        let uris: Vec<_> = uris.take(MAX_URIS).collect();
+        if uris.is_empty() {
+            return Err(TlsReportRecordError::NoUri);
         }
-        Ok(Self { places })
+        Ok(Self { uris })
     }
 }
 
-impl FromStr for ReportPlace {
+impl FromStr for ReportUri {
     type Err = TlsReportRecordError;
 
     fn from_str(uri: &str) -> Result<Self, TlsReportRecordError> {
-        let place =
+        let uri =
             uri.split_once(':')
                 .and_then(|(scheme, rest)| match &scheme.to_ascii_lowercase()[..] {
                     "mailto" => mailbox(rest),
                     "https" => web(rest),
                     _ => None,
                 });
-        place.ok_or(TlsReportRecordError::Places)
+        uri.ok_or(TlsReportRecordError::NoUri)
     }
 }
 
 /// Reads the address of a `mailto` URI. Its header fields are ignored.
-fn mailbox(rest: &str) -> Option<ReportPlace> {
+fn mailbox(rest: &str) -> Option<ReportUri> {
     let encoded = rest.split('?').next()?;
     let address = percent_decode_str(encoded).decode_utf8().ok()?;
     let address: Address = address.parse().ok()?;
-    (!address.domain().is_literal()).then_some(ReportPlace::Mailbox(address))
+    (!address.domain().is_literal()).then_some(ReportUri::Mailbox(address))
 }
 
 /// Reads an `https` URI. Other ports than the usual one could be those of servers that do not
 /// expect reports.
-fn web(rest: &str) -> Option<ReportPlace> {
+fn web(rest: &str) -> Option<ReportUri> {
     let rest = rest.strip_prefix("//")?;
     let rest = rest.split('#').next()?;
     let end = rest.find(['/', '?']).unwrap_or(rest.len());
@@ -120,8 +120,8 @@ fn web(rest: &str) -> Option<ReportPlace> {
     } else {
         format!("/{path}")
     };
-    let is_path = path.len() <= LONGEST_PATH && path.bytes().all(|octet| octet.is_ascii_graphic());
-    is_path.then(|| ReportPlace::Web {
+    let is_path = path.len() <= MAX_PATH_SIZE && path.bytes().all(|octet| octet.is_ascii_graphic());
+    is_path.then(|| ReportUri::Web {
         host: host.canonical(),
         path,
     })
@@ -131,20 +131,24 @@ impl fmt::Display for TlsReportRecord {
     /// Writes the record as a domain would publish it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("v=TLSRPTv1; rua=")?;
-        for (number, place) in self.places.iter().enumerate() {
+        for (number, uri) in self.uris.iter().enumerate() {
             let comma = if number == 0 { "" } else { "," };
-            write!(f, "{comma}{place}")?;
+            write!(f, "{comma}{uri}")?;
         }
         Ok(())
     }
 }
 
-impl fmt::Display for ReportPlace {
+impl fmt::Display for ReportUri {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Mailbox(address) => {
                 let address = address.to_string();
-                write!(f, "mailto:{}", utf8_percent_encode(&address, ADDRESS))
+                write!(
+                    f,
+                    "mailto:{}",
+                    utf8_percent_encode(&address, MAILTO_ENCODE_SET)
+                )
             }
             Self::Web { host, path } => write!(f, "https://{host}{path}"),
         }
@@ -156,11 +160,11 @@ mod tests {
     use super::*;
 
     /// The places that a record names, as URIs.
-    fn places(texts: &[&str]) -> Vec<String> {
+    fn uris(texts: &[&str]) -> Vec<String> {
         let texts: Vec<String> = texts.iter().map(|&text| text.to_owned()).collect();
         let record = TlsReportRecord::among(&texts);
-        let places = record.iter().flat_map(|record| &record.places);
-        places.map(ToString::to_string).collect()
+        let uris = record.iter().flat_map(|record| &record.uris);
+        uris.map(ToString::to_string).collect()
     }
 
     /// RFC 8460 3.
@@ -184,7 +188,7 @@ mod tests {
                 vec!["https://far.example/?x"],
             ),
         ] {
-            assert_eq!(places(&[record, "v=spf1 -all"]), expected, "{record}");
+            assert_eq!(uris(&[record, "v=spf1 -all"]), expected, "{record}");
             let read: TlsReportRecord = record.parse().unwrap();
             assert_eq!(read.to_string().parse(), Ok(read));
         }
@@ -194,7 +198,7 @@ mod tests {
     #[test]
     fn a_domain_without_exactly_one_usable_record_gets_no_reports() {
         let good = "v=TLSRPTv1; rua=mailto:reports@far.example";
-        assert_eq!(places(&[good]).len(), 1);
+        assert_eq!(uris(&[good]).len(), 1);
         for none in [
             &[][..],
             &[good, good],
@@ -212,9 +216,9 @@ mod tests {
             &["v=TLSRPTv1; rua=https:far.example"],
             &["v=TLSRPTv1; rua=https://far.example/a b"],
         ] {
-            assert_eq!(places(none), [""; 0], "{none:?}");
+            assert_eq!(uris(none), [""; 0], "{none:?}");
         }
         let many = format!("{good}{}", ",mailto:x@far.example".repeat(9));
-        assert_eq!(places(&[&many]).len(), MOST);
+        assert_eq!(uris(&[&many]).len(), MAX_URIS);
     }
 }

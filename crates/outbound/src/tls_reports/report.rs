@@ -14,13 +14,13 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::due_at;
-use super::sessions::{SECONDS, beginning};
+use super::sessions::{SECONDS_PER_DAY, start_of_day};
 
 /// The media type of a compressed report.
 pub(super) const MEDIA_TYPE: &str = "application/tlsrpt+gzip";
 
 /// The columns of encoded lines (RFC 2045 6.8).
-const COLUMNS: usize = 76;
+const MAX_COLUMNS: usize = 76;
 
 /// The report to a domain about one day.
 #[derive(Debug)]
@@ -109,7 +109,7 @@ impl<'a> TlsReport<'a> {
 
     /// The day that it is about, as in `2026-12-24`.
     fn date(&self) -> String {
-        let mut date = rfc3339(beginning(self.day.day));
+        let mut date = rfc3339(start_of_day(self.day.day));
         date.truncate(date.find('T').unwrap_or(date.len()));
         date
     }
@@ -132,8 +132,8 @@ impl<'a> TlsReport<'a> {
     }
 
     fn json(&self) -> Vec<u8> {
-        let start = beginning(self.day.day);
-        let last = UnixTime::from_micros(start.as_micros() + (SECONDS - 1) * 1_000_000);
+        let start = start_of_day(self.day.day);
+        let last = UnixTime::from_micros(start.as_micros() + (SECONDS_PER_DAY - 1) * 1_000_000);
         let json = ReportJson {
             organization_name: self.submitter.as_str(),
             date_range: RangeJson {
@@ -167,11 +167,11 @@ impl<'a> TlsReport<'a> {
 
     /// The name of the file (RFC 8460 5.1).
     fn file_name(&self) -> String {
-        let start = beginning(self.day.day).as_secs();
+        let start = start_of_day(self.day.day).as_secs();
         let (submitter, domain) = (self.submitter, &self.day.domain);
         format!(
             "{submitter}!{domain}!{start}!{}.json.gz",
-            start + SECONDS - 1
+            start + SECONDS_PER_DAY - 1
         )
     }
 
@@ -196,7 +196,7 @@ impl<'a> TlsReport<'a> {
         let encoded = STANDARD.encode(self.file()?);
         let mut rest = encoded.as_str();
         while !rest.is_empty() {
-            let (line, others) = rest.split_at(rest.len().min(COLUMNS));
+            let (line, others) = rest.split_at(rest.len().min(MAX_COLUMNS));
             text.extend([line, "\r\n"]);
             rest = others;
         }
@@ -332,7 +332,7 @@ mod tests {
         let message = String::from_utf8(message).unwrap();
         let (front, attached) = message.rsplit_once("\r\n\r\n").unwrap();
         let (encoded, end) = attached.split_once("--=_").unwrap();
-        assert!(encoded.lines().all(|line| line.len() <= COLUMNS));
+        assert!(encoded.lines().all(|line| line.len() <= MAX_COLUMNS));
         let packed = STANDARD.decode(encoded.replace("\r\n", "")).unwrap();
         assert_eq!(packed, file());
         let lines = format!("{front}\r\n\r\n...\r\n--=_{end}").replace("\r\n", "\n");

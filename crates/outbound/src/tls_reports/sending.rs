@@ -10,26 +10,26 @@ use cassmail_store::{
 };
 use cassmail_wire::{HttpsError, HttpsFile, HttpsRequest};
 
-use super::record::ReportPlace;
+use super::record::ReportUri;
 use super::report::{MEDIA_TYPE, PublishedPolicy, TlsReport};
 use super::sessions::PolicyKind;
 use crate::Outbound;
-use crate::dsn::reporting::{remote_report, store_report};
+use crate::dsn::reporting::{generated_remote_delivery, store_generated_message};
 use crate::events::{queue_failed, tls_report_failed, tls_report_sent};
 use crate::options::OutboundMode;
 use crate::route::web_server::web_addresses;
 
 /// The time between two visits.
-const EVERY: Duration = Duration::from_mins(10);
+const CHECK_INTERVAL: Duration = Duration::from_mins(10);
 
 /// Nodes that have started together visit the store at different times, within this span.
-const SPREAD: u64 = 60;
+const MAX_JITTER_SECONDS: u64 = 60;
 
 /// How long it may take to store a message, or to send a file.
-const TIMEOUT: Duration = Duration::from_mins(1);
+const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The answer of a web server is not read any further.
-const LARGEST_ANSWER: usize = 64 * 1024;
+const MAX_RESPONSE_SIZE: usize = 64 * 1024;
 
 /// Why a report was not sent to a place.
 #[derive(Debug, thiserror::Error)]
@@ -57,7 +57,7 @@ impl Outbound {
             return;
         }
         while !self.is_stopping() {
-            let wait = EVERY + Duration::from_secs(self.random() % SPREAD);
+            let wait = CHECK_INTERVAL + Duration::from_secs(self.random() % MAX_JITTER_SECONDS);
             let wait = async {
                 self.clock.sleep(wait).await;
                 self.tls_reports.complete().await;
@@ -120,15 +120,15 @@ impl Outbound {
             policies: &policies,
         };
         let mut failure = None;
-        for place in &record.places {
-            let sent = match place {
-                ReportPlace::Mailbox(_) if submitter.is_none() => Err(ReportError::NoSubmitter),
-                ReportPlace::Mailbox(address) => self.mail_report(&report, address).await,
-                ReportPlace::Web { host, path } => self.post_report(&report, host, path).await,
+        for uri in &record.uris {
+            let sent = match uri {
+                ReportUri::Mailbox(_) if submitter.is_none() => Err(ReportError::NoSubmitter),
+                ReportUri::Mailbox(address) => self.mail_report(&report, address).await,
+                ReportUri::Web { host, path } => self.post_report(&report, host, path).await,
             };
             match sent {
                 Ok(()) => {
-                    tls_report_sent(&day.domain, place);
+                    tls_report_sent(&day.domain, uri);
                     return Ok(());
                 }
                 Err(error) => failure = failure.or(Some(error)),
@@ -164,11 +164,12 @@ impl Outbound {
         }
         let body = report.message(to, &self.options.hostname)?;
         let recipients = std::slice::from_ref(to);
-        let Some(mut remote) = remote_report(recipients, &body, TlsNeed::Optional) else {
+        let Some(mut remote) = generated_remote_delivery(recipients, &body, TlsNeed::Optional)
+        else {
             return Ok(());
         };
         let body = Bytes::from(body);
-        let signature = self.sign_report(report.submitter, &body).await;
+        let signature = self.sign_generated_message(report.submitter, &body).await;
         remote.prepended = signature.ok_or(ReportError::Unsigned)?;
         let received_at = self.clock.wall();
         let delivery = Delivery {
@@ -179,7 +180,8 @@ impl Outbound {
             remote: Some(Box::new(remote.clone())),
         };
         let id = report.message_id();
-        let stored = store_report(&*self.store, id, body, delivery, Timeout(TIMEOUT));
+        let stored =
+            store_generated_message(&*self.store, id, body, delivery, Timeout(SEND_TIMEOUT));
         match stored.await {
             Ok(()) => self.accepted(id, received_at, &remote),
             // It was stored before, and that was not noted.
@@ -204,8 +206,8 @@ impl Outbound {
             to: web_addresses(&*self.router.resolver, host).await?,
             host: host.to_string(),
             path: path.to_owned(),
-            max_size: LARGEST_ANSWER,
-            timeout: TIMEOUT,
+            max_size: MAX_RESPONSE_SIZE,
+            timeout: SEND_TIMEOUT,
         };
         let file = HttpsFile {
             media_type: MEDIA_TYPE.to_owned(),

@@ -10,13 +10,13 @@ use cassmail_wire::TlsFailure;
 use crate::route::mta_sts::PolicyFault;
 
 /// Domains with new connections, at most. Those of further ones are not counted.
-const DOMAINS: usize = 10_000;
+const MAX_DOMAINS: usize = 10_000;
 
 /// Failures of which more than the number is known, for all domains, before the store has them.
-const EXPLAINED: usize = 20_000;
+const MAX_FAILURE_DETAILS: usize = 20_000;
 
 /// Octets of a reason.
-const LONGEST_REASON: usize = 200;
+const MAX_REASON_SIZE: usize = 200;
 
 /// The policy that applied to a connection (RFC 8460 4.4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub(crate) enum ResultType {
     NoStartTls,
     Certificate(TlsFailure),
     /// The DNS does not prove what it says.
-    ForgedDns,
+    DnssecInvalid,
     /// The policy does not list the server.
     Unlisted,
     /// The policy cannot be used.
@@ -82,9 +82,9 @@ impl ResultType {
             Self::Certificate(TlsFailure::Expired) => "certificate-expired",
             Self::Certificate(TlsFailure::Untrusted) => "certificate-not-trusted",
             Self::Certificate(TlsFailure::Handshake) | Self::Unlisted => "validation-failure",
-            Self::ForgedDns => "dnssec-invalid",
+            Self::DnssecInvalid => "dnssec-invalid",
             Self::Policy(PolicyFault::NotFetched) => "sts-policy-fetch-error",
-            Self::Policy(PolicyFault::Unproved) => "sts-webpki-invalid",
+            Self::Policy(PolicyFault::BadCertificate) => "sts-webpki-invalid",
             Self::Policy(PolicyFault::Invalid) => "sts-policy-invalid",
         }
     }
@@ -100,7 +100,7 @@ impl ResultType {
 
 impl SessionFailure {
     fn counted(self) -> TlsFailures {
-        let end = self.reason.floor_char_boundary(LONGEST_REASON);
+        let end = self.reason.floor_char_boundary(MAX_REASON_SIZE);
         let reason = self.reason.get(..end).unwrap_or_default();
         let reason = if self.result.needs_reason() {
             reason
@@ -128,12 +128,12 @@ impl NewSessions {
         failure: Option<SessionFailure>,
     ) {
         let key = (day, domain.canonical());
-        if self.days.len() >= DOMAINS && !self.days.contains_key(&key) {
+        if self.days.len() >= MAX_DOMAINS && !self.days.contains_key(&key) {
             return;
         }
         let has_failed = failure.is_some();
         self.failed += usize::from(has_failed);
-        let explained = failure.filter(|_| self.failed <= EXPLAINED);
+        let explained = failure.filter(|_| self.failed <= MAX_FAILURE_DETAILS);
         let sessions = TlsSessions {
             policy: policy.as_str().to_owned(),
             successful: u64::from(!has_failed),
@@ -195,13 +195,13 @@ impl NewSessions {
 
 /// The day of a time, counted from 1970-01-01 (UTC).
 pub(super) fn day_of(time: UnixTime) -> u64 {
-    time.as_secs() / SECONDS
+    time.as_secs() / SECONDS_PER_DAY
 }
 
 /// When a day begins.
-pub(super) fn beginning(day: u64) -> UnixTime {
-    UnixTime::from_micros(day.saturating_mul(SECONDS * 1_000_000))
+pub(super) fn start_of_day(day: u64) -> UnixTime {
+    UnixTime::from_micros(day.saturating_mul(SECONDS_PER_DAY * 1_000_000))
 }
 
 /// Those of a day.
-pub(super) const SECONDS: u64 = 24 * 60 * 60;
+pub(super) const SECONDS_PER_DAY: u64 = 24 * 60 * 60;

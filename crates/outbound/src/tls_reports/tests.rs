@@ -18,7 +18,7 @@ const DNS: &str = "
 const DAY: u64 = 20_811;
 
 fn new_clock() -> Arc<ManualClock> {
-    Arc::new(ManualClock::starting_at(beginning(DAY)))
+    Arc::new(ManualClock::starting_at(start_of_day(DAY)))
 }
 
 fn reports(store: Arc<dyn Store>, clock: &Arc<ManualClock>) -> TlsReports {

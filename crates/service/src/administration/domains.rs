@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cassmail_directory::{Receiver, Resolution};
 use cassmail_mail::{Address, Domain};
-use cassmail_outbound::forget_keys;
+use cassmail_outbound::remove_domain_keys;
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{
     AddressEntry, AddressFilter, Administrator, DomainAccess, DomainEntry, Quota, Records as _,
@@ -154,7 +154,7 @@ impl Administration {
         })
         .await?;
         self.changed(self.store.remove_record::<DomainEntry>(&name).await)?;
-        forget_keys(&*self.store, &name).await;
+        remove_domain_keys(&*self.store, &name).await;
         Ok(())
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Address, Domain, EntryId, MessageId, ReversePath, UnixTime};
-use cassmail_outbound::{Outbound, QueueAction, QueueView, may_be_for};
+use cassmail_outbound::{Outbound, QueueAction, QueueView, hint_may_match_domain};
 use cassmail_store::{
     DomainAccess, DueEntry, DuePosition, EntryState, HeldSender, QueueEntry, StoreResult,
     SuppressedRecipient,
@@ -268,7 +268,7 @@ impl QueueFilter {
         let to = self.to.as_ref().map(AddressPattern::domain);
         self.message.is_none_or(|wanted| wanted == message)
             && self.older_than.is_none_or(|least| age >= least)
-            && to.is_none_or(|domain| may_be_for(domain, due.hint))
+            && to.is_none_or(|domain| hint_may_match_domain(domain, due.hint))
     }
 
     fn matches(&self, entry: &QueueEntry) -> bool {

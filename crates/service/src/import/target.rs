@@ -43,9 +43,9 @@ impl Importer {
         let administration = &self.administration;
         let targets = &administration.import_targets;
         let now = administration.clock.now();
-        let cache_age = match targets.get(address, now) {
+        let generation = match targets.get(address, now) {
             Ok(target) => return Ok(target),
-            Err(cache_age) => cache_age,
+            Err(generation) => generation,
         };
         let (account, profile, _) = administration.account(address).await?;
         let of_domain = self.retention_of_domain(&profile).await?;
@@ -54,7 +54,7 @@ impl Importer {
             rule: self.retention_worker.rule(of_domain, profile.retention),
             withdrawals: import_withdrawals(&*administration.store, account).await?,
         };
-        targets.put(cache_age, address, &target, true, now);
+        targets.put(generation, address, &target, true, now);
         Ok(target)
     }
 }

@@ -156,15 +156,15 @@ impl Relays {
 
     async fn table(&self) -> StoreResult<RelayTable> {
         let now = self.clock.now();
-        let cache_age = match self.cache.get(&(), now) {
+        let generation = match self.cache.get(&(), now) {
             Ok(table) => return Ok(table),
-            Err(cache_age) => cache_age,
+            Err(generation) => generation,
         };
         let read = self.read().await;
         let mut last_read = self.last_read.lock();
         match read {
             Ok(table) => {
-                self.cache.put(cache_age, &(), &table, true, now);
+                self.cache.put(generation, &(), &table, true, now);
                 Ok(last_read.insert(table).clone())
             }
             Err(error) => last_read.clone().ok_or(error),

@@ -10,7 +10,7 @@ use std::time::Duration;
 use cassmail_mail::{
     Address, EnhancedStatus, NotifyOn, RcptOptions, RemoteReply, ReversePath, SenderOptions,
 };
-use cassmail_outbound::{Report, ReportKind, Returned, for_accounts, store_report};
+use cassmail_outbound::{Dsn, DsnKind, ReturnedContent, dsn_for_accounts, store_generated_message};
 use cassmail_store::{SenderNotice, StoreResult, Timeout};
 
 use super::SmtpService;
@@ -24,13 +24,13 @@ const TIMEOUT: Timeout = Timeout(Duration::from_secs(10));
 impl AcceptedRecipient {
     /// What the sender is told when the message is stored; none if they have not asked for it, or
     /// if another server gets the message, whose reply decides.
-    fn arrival(&self) -> Option<ReportKind> {
+    fn arrival(&self) -> Option<DsnKind> {
         let notify = self.options.notify.unwrap_or_default();
         match (self.to.accounts.len(), self.to.remote.len()) {
             _ if !notify.success => None,
-            (_, 0) => Some(ReportKind::Delivered),
+            (_, 0) => Some(DsnKind::Delivered),
             (0, 1) => None,
-            _ => Some(ReportKind::Expanded),
+            _ => Some(DsnKind::Expanded),
         }
     }
 
@@ -77,7 +77,7 @@ impl Transaction {
     }
 
     /// The recipients of a report of this kind.
-    fn arrived(&self, kind: ReportKind, hostname: &str) -> Vec<(Address, RemoteReply)> {
+    fn arrived(&self, kind: DsnKind, hostname: &str) -> Vec<(Address, RemoteReply)> {
         let stored = RemoteReply::missing(EnhancedStatus::new(2, 0, 0), "");
         let postmaster = || format!("postmaster@{hostname}").parse().ok();
         let recipients = self.recipients.iter();
@@ -91,7 +91,7 @@ impl SmtpHandler {
     /// Tells the sender of a message that was just stored where it has arrived. `header` is that of
     /// the message.
     pub(super) async fn report_arrival(&mut self, transaction: &Transaction, header: &[u8]) {
-        for kind in [ReportKind::Delivered, ReportKind::Expanded] {
+        for kind in [DsnKind::Delivered, DsnKind::Expanded] {
             match self.service.report_arrival(transaction, kind, header).await {
                 Ok(Some(notice)) => self.emit(Event::SenderNotified(Box::new(notice))),
                 Ok(None) => {}
@@ -106,7 +106,7 @@ impl SmtpService {
     async fn report_arrival(
         &self,
         transaction: &Transaction,
-        kind: ReportKind,
+        kind: DsnKind,
         header: &[u8],
     ) -> StoreResult<Option<SenderNotice>> {
         let hostname = &self.options.hostname;
@@ -131,7 +131,7 @@ impl SmtpService {
             recipients: transaction.recipients.iter().filter_map(named).collect(),
             ..SenderOptions::default()
         };
-        let report = Report {
+        let report = Dsn {
             kind,
             id,
             hostname,
@@ -143,10 +143,10 @@ impl SmtpService {
             server: "",
             is_smarthost: false,
             at: now,
-            returned: Returned::Header(header),
+            returned: ReturnedContent::Header(header),
         };
-        let (body, delivery) = for_accounts(&report, &[account], now);
-        store_report(&*self.store, id, body, delivery, TIMEOUT).await?;
+        let (body, delivery) = dsn_for_accounts(&report, &[account], now);
+        store_generated_message(&*self.store, id, body, delivery, TIMEOUT).await?;
         Ok(Some(SenderNotice {
             message: transaction.id,
             report: id,

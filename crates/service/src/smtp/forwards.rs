@@ -7,7 +7,9 @@ use cassmail_directory::{Destinations, Resolution};
 use cassmail_mail::{
     AccountId, Address, Forward, QueuePart, RemoteDelivery, ReversePath, SenderOptions,
 };
-use cassmail_outbound::{ForwardedMessage, OutgoingText, is_return_address, mark_of, queue_parts};
+use cassmail_outbound::{
+    ForwardedMessage, OutgoingText, forwarded_by_value, is_return_address, queue_parts,
+};
 use cassmail_smtp::server::{CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal};
 use cassmail_store::{AliasSenders, Queue, StoreResult};
 
@@ -28,7 +30,7 @@ impl AcceptedRecipient {
     /// Whether it is an alias that has forwarded this message before (RFC 5321 6.3). The limit of
     /// hops alone would let a loop with two targets double a message fifty times.
     pub(super) fn is_loop(&self, text: &OutgoingText) -> bool {
-        self.alias().map(mark_of).is_some_and(|own| {
+        self.alias().map(forwarded_by_value).is_some_and(|own| {
             let mut marks = text.forwarded_by.iter();
             marks.any(|mark| mark.trim_ascii() == own.as_bytes())
         })

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use cassmail_directory::Destinations;
 use cassmail_mail::{Address, LateMail, UnixTime};
-use cassmail_outbound::later;
 use cassmail_smtp::server::{
     FutureRelease, Hold, Recipient, RecipientRefusal, Sender, SenderRefusal,
 };
@@ -22,7 +21,7 @@ impl SmtpService {
     /// What is offered to users who send now; none if there is no queue for mail to other servers.
     pub fn future_release(&self) -> Option<FutureRelease> {
         self.recipient_check()?;
-        let latest = later(self.clock.wall(), LONGEST).as_secs();
+        let latest = self.clock.wall().after(LONGEST).as_secs();
         let latest = Timestamp::from_second(i64::try_from(latest).ok()?).ok()?;
         Some(FutureRelease {
             max_interval: LONGEST,
@@ -35,12 +34,12 @@ impl SmtpService {
         let now = self.clock.wall();
         let release_at = match &sender.hold {
             None => return Ok(None),
-            Some(Hold::For(time)) => later(now, *time),
+            Some(Hold::For(time)) => now.after(*time),
             Some(Hold::Until(time)) => parse(time).ok_or(SenderRefusal::BadRelease)?,
         };
         let by = sender.options.deliver_by;
         let deadline = by.filter(|by| by.late == LateMail::Return);
-        let is_late = deadline.is_some_and(|by| later(now, by.left()) <= release_at);
+        let is_late = deadline.is_some_and(|by| now.after(by.left()) <= release_at);
         if release_at.since(now) > LONGEST || is_late {
             return Err(SenderRefusal::BadRelease);
         }

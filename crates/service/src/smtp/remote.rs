@@ -8,7 +8,9 @@ use cassmail_mail::{
     AccountId, Address, Delivery, Domain, MessageId, Moment, RemoteDelivery, SenderOptions, Stored,
     UnixTime,
 };
-use cassmail_outbound::{Outbound, OutgoingText, PATIENCE, RecipientCheck, TextToSign};
+use cassmail_outbound::{
+    Outbound, OutgoingText, RECIPIENT_CHECK_TIMEOUT, RecipientCheck, TextToSign,
+};
 use cassmail_smtp::server::{
     AuthorRefusal, CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal, Sender,
 };
@@ -154,8 +156,8 @@ impl SmtpHandler {
         }
         let clock = &*self.service.clock;
         let begun_at = clock.now();
-        let patience = PATIENCE.saturating_sub(open.waited_for_dns);
-        let checked = check.check(domain, patience, clock).await;
+        let timeout = RECIPIENT_CHECK_TIMEOUT.saturating_sub(open.waited_for_dns);
+        let checked = check.check(domain, timeout, clock).await;
         open.waited_for_dns += clock.now().since(begun_at);
         checked
     }
@@ -232,7 +234,7 @@ fn send(
         remote: Some(outgoing.remote),
     };
     if let Some(text) = text {
-        outbound.keep(id, &delivery, &text);
+        outbound.cache_new_message(id, &delivery, &text);
     }
     if let Some(remote) = &delivery.remote {
         outbound.accepted(id, received_at, remote);

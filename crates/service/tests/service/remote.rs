@@ -213,7 +213,7 @@ impl Resolver for SilentDns {
         Box::pin(pending())
     }
 
-    fn proves_answers(&self) -> ProofCheck<'_> {
+    fn check_dnssec(&self) -> ProofCheck<'_> {
         Box::pin(pending())
     }
 

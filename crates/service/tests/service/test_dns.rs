@@ -76,7 +76,7 @@ impl Resolver for TestDns {
         Box::pin(self.ask(async move |dns| dns.certificates(domain, host).await))
     }
 
-    fn proves_answers(&self) -> ProofCheck<'_> {
+    fn check_dnssec(&self) -> ProofCheck<'_> {
         Box::pin(std::future::ready(Err(ProofError::NotValidating)))
     }
 

@@ -520,7 +520,7 @@ async fn certificates_need_a_name_server_that_validates_signatures() {
         });
         let server = server.await;
         let resolver = resolver(&[&server]);
-        let (proves, own) = (resolver.proves_answers().await, domain("a.example"));
+        let (proves, own) = (resolver.check_dnssec().await, domain("a.example"));
         assert_eq!(proves.is_ok(), validates);
         let found = resolver.certificates(&own, &own).await.result;
         assert_eq!(found.map(|found| found.records.len()), expected);
@@ -544,7 +544,7 @@ async fn a_name_server_that_fails_proves_as_much_as_before() {
         });
         let server = server.await;
         let resolver = resolver(&[&server]);
-        assert_eq!(resolver.proves_answers().await.is_ok(), could_prove);
+        assert_eq!(resolver.check_dnssec().await.is_ok(), could_prove);
         is_failing.store(true, Ordering::Relaxed);
         let own = domain("a.example");
         let found = resolver.certificates(&own, &own).await.result;
@@ -572,7 +572,7 @@ async fn proved_answers_count_although_the_question_for_the_root_fails() {
     .await;
     let (resolver, own) = (resolver(&[&server]), domain("a.example"));
     let failed = ProofError::Failed(DnsFailure::ServerFailure);
-    assert_eq!(resolver.proves_answers().await, Err(failed));
+    assert_eq!(resolver.check_dnssec().await, Err(failed));
     let found = resolver.certificates(&own, &own).await.result;
     assert_eq!(found.unwrap().records.len(), 1);
 }
@@ -582,5 +582,5 @@ async fn the_answers_of_another_machine_prove_nothing() {
     let far = SocketAddr::from(([192, 0, 2, 1], 53));
     let resolver = DnsResolver::new(vec![far], AllowedNetworks::default(), LIMITS);
     let expected = Err(ProofError::NotLocal(far.ip()));
-    assert_eq!(resolver.proves_answers().await, expected);
+    assert_eq!(resolver.check_dnssec().await, expected);
 }

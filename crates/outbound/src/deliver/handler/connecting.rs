@@ -8,7 +8,7 @@ use cassmail_wire::{CloseReason, ConnectionEnd, ConnectionRequest};
 use super::{Ending, OutboundHandler};
 use crate::deliver::open_attempt::OpenAttempt;
 use crate::events::{host_skipped, tls_failed};
-use crate::route::router::{Host, HostKind, source};
+use crate::route::router::{Host, HostKind, source_address};
 use crate::route::smarthost_login::SmarthostLogin;
 use crate::route::tls_rule::{RuleSource, unprotected};
 
@@ -44,7 +44,7 @@ impl OutboundHandler {
         };
         let outbound = self.outbound.clone();
         let activity = format!("waiting for an answer of {}", host.label());
-        outbound.note_activity(self.id, &attempt.batch, activity);
+        outbound.set_activity(self.id, &attempt.batch, activity);
         let options = Options {
             hostname: outbound.options.hostname.clone(),
             tls: host.tls.usage,
@@ -53,7 +53,7 @@ impl OutboundHandler {
         };
         let request = ConnectionRequest {
             to: host.address,
-            from: source(&outbound.options.source_addresses, host.address),
+            from: source_address(&outbound.options.source_addresses, host.address),
             tls: host.identity(),
             session: Session::new(options),
             handler: self,
@@ -187,7 +187,7 @@ impl OutboundHandler {
             let of_others = reply(TlsNeed::Usual, &reason);
             return state
                 .hosts
-                .fail_to_prove(host.address, &host.name, &of_others, now);
+                .fail_tls(host.address, &host.name, &of_others, now);
         }
         let falls_back = self.may_send_in_clear();
         tls_failed(&host.label(), reason, falls_back);

@@ -31,7 +31,7 @@ impl OutboundHandler {
         }
         if let Some(attempt) = self.attempt.as_mut().filter(|_| !results.is_empty()) {
             self.outbound
-                .settle_part(&mut attempt.batch, results, &facts)
+                .record_partial_results(&mut attempt.batch, results, &facts)
                 .await;
             attempt.follow_batch();
         }
@@ -57,7 +57,7 @@ impl OutboundHandler {
                 pause = Some((verdict.pause, reply.clone()));
             }
             match (verdict.action, &mut self.attempt) {
-                (Action::Return, _) => {
+                (Action::Bounce, _) => {
                     facts.blames.insert(to.clone(), verdict.blame);
                     results.push((to, RecipientResult::Rejected(reply)));
                 }
@@ -76,7 +76,7 @@ impl OutboundHandler {
             self.pause(pause, &reply);
         } else if takes_mail {
             let provider = self.route.servers.provider;
-            self.outbound.state().scheduler.accepted(provider);
+            self.outbound.state().scheduler.count_accepted(provider);
         }
         if let Some(attempt) = &mut self.attempt {
             for (to, _) in &results {
@@ -129,8 +129,8 @@ impl OutboundHandler {
     /// The position of the host at which the attempt continues; none if it is over.
     pub(super) fn next_host(&self) -> Option<usize> {
         let (now, state) = (self.outbound.now(), self.outbound.state());
-        let memory = &state.hosts;
-        self.attempt.as_ref()?.next_host(KnownHosts { memory, now })
+        let cache = &state.hosts;
+        self.attempt.as_ref()?.next_host(KnownHosts { cache, now })
     }
 
     /// Records what the refusals of all hosts amount to.
@@ -148,7 +148,7 @@ impl OutboundHandler {
         let batch = {
             let state = self.outbound.state();
             let known = KnownHosts {
-                memory: &state.hosts,
+                cache: &state.hosts,
                 now,
             };
             attempt.finish(&mut results, &mut facts, known, time)

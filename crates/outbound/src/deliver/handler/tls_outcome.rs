@@ -6,8 +6,8 @@ use cassmail_wire::ConnectionEnd;
 
 use super::OutboundHandler;
 use crate::Outbound;
-use crate::route::router::{Host, HostKind, source};
-use crate::route::tls_rule::{Distrust, IdlePolicy, RuleSource};
+use crate::route::router::{Host, HostKind, source_address};
+use crate::route::tls_rule::{Distrust, RuleSource, UnenforcedPolicy};
 use crate::tls_reports::{PolicyKind, ResultType, SessionFailure};
 
 /// Whether the TLS is what the policy asks for, or what is wrong with it.
@@ -16,7 +16,7 @@ type TlsOutcome = Result<(), (ResultType, String)>;
 impl OutboundHandler {
     /// Counts a connection that has ended.
     pub(super) fn count_tls(&self, session: &Session, end: &ConnectionEnd) {
-        let (Some(domain), Some(host)) = (&self.reported_to, &self.session.host) else {
+        let (Some(domain), Some(host)) = (&self.tls_report_domain, &self.session.host) else {
             return;
         };
         let Some(policy) = policy_of(host) else {
@@ -28,7 +28,7 @@ impl OutboundHandler {
         let failure = outcome.err().map(|(result, reason)| SessionFailure {
             result,
             reason,
-            from: source(&self.outbound.options.source_addresses, host.address),
+            from: source_address(&self.outbound.options.source_addresses, host.address),
             host: host.name.clone(),
             to: Some(host.address.ip()),
         });
@@ -52,9 +52,11 @@ impl OutboundHandler {
             let has_none = is_refused || is_clear;
             return has_none.then(|| Err((ResultType::NoStartTls, String::new())));
         };
-        Some(match (host.tls.idle_policy, &tls.flaw) {
-            (Some(IdlePolicy::Hidden(fault)), _) => Err((ResultType::Policy(fault), String::new())),
-            (Some(IdlePolicy::Tested { is_listed: false }), _) => Err(unlisted()),
+        Some(match (host.tls.unenforced_policy, &tls.flaw) {
+            (Some(UnenforcedPolicy::Unusable(fault)), _) => {
+                Err((ResultType::Policy(fault), String::new()))
+            }
+            (Some(UnenforcedPolicy::Testing { is_listed: false }), _) => Err(unlisted()),
             (_, Some((failure, reason))) => {
                 Err((ResultType::Certificate(*failure), reason.clone()))
             }
@@ -68,10 +70,12 @@ impl Outbound {
     /// trusted.
     pub(crate) fn count_distrust(&self, domain: &Domain, host: &Domain, distrust: Distrust) {
         let (policy, (result, reason)) = match distrust {
-            Distrust::Forged(_) => (PolicyKind::Tlsa, (ResultType::ForgedDns, String::new())),
+            Distrust::DnssecFailed(_) => {
+                (PolicyKind::Tlsa, (ResultType::DnssecInvalid, String::new()))
+            }
             Distrust::Unlisted => (PolicyKind::Sts, unlisted()),
             // The sender wants more than the domain has published.
-            Distrust::Unproved | Distrust::Cleartext => return,
+            Distrust::Unverified | Distrust::Cleartext => return,
         };
         let failure = SessionFailure {
             result,
@@ -103,8 +107,8 @@ fn policy_of(host: &Host) -> Option<PolicyKind> {
     match host.tls.source {
         RuleSource::Dane => Some(PolicyKind::Tlsa),
         RuleSource::MtaSts => Some(PolicyKind::Sts),
-        RuleSource::Opportunity if host.tls.idle_policy.is_some() => Some(PolicyKind::Sts),
-        RuleSource::Opportunity => Some(PolicyKind::None),
+        RuleSource::Opportunistic if host.tls.unenforced_policy.is_some() => Some(PolicyKind::Sts),
+        RuleSource::Opportunistic => Some(PolicyKind::None),
         RuleSource::Configuration => None,
     }
 }

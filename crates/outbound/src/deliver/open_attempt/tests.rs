@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::deliver::verdict::{ConnectionFacts, Refusal};
-use crate::queue::retry::later;
 use crate::route::router::HostKind;
 use crate::route::tls_rule::TlsRule;
 use crate::testing::{ACCEPTED_AT, entry, reply};
@@ -23,7 +22,7 @@ fn walk(refusers: &[Refuser], attempts: u32) -> String {
             "4" => format!("11.0.0.{at}:25").parse().unwrap(),
             _ => format!("[2a00::{at}]:25").parse().unwrap(),
         },
-        tls: TlsRule::OPPORTUNITY,
+        tls: TlsRule::OPPORTUNISTIC,
         kind: HostKind::MailHost,
     };
     let mut entry = entry("a@far.example");
@@ -32,7 +31,7 @@ fn walk(refusers: &[Refuser], attempts: u32) -> String {
     let hosts = refusers.iter().enumerate().map(host).collect();
     let mut attempt = OpenAttempt::new(Batch::of_entry(entry), hosts);
     let known = KnownHosts {
-        memory: &HostStatusCache::new(10),
+        cache: &HostStatusCache::new(10),
         now: Moment::default(),
     };
     let mut words = Vec::new();
@@ -51,7 +50,7 @@ fn walk(refusers: &[Refuser], attempts: u32) -> String {
     }
     let (mut results, mut facts) = (Results::new(), AttemptFacts::default());
     facts.server = words[words.len() - 1].to_owned();
-    let time = later(ACCEPTED_AT, Duration::from_mins(5) * attempts);
+    let time = ACCEPTED_AT.after(Duration::from_mins(5) * attempts);
     attempt.finish(&mut results, &mut facts, known, time);
     words.push(match results[0].1 {
         RecipientResult::Rejected(_) => "returned by",

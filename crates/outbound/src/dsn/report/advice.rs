@@ -4,7 +4,7 @@ use cassmail_mail::RemoteReply;
 
 /// How a message was to reach its recipient, which says who has replied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Way {
+pub(super) enum Transport {
     /// At the servers of the recipient's domain.
     Direct,
     /// Through a server that the configuration names.
@@ -14,19 +14,19 @@ pub(super) enum Way {
 }
 
 /// Advice for the usual reasons (RFC 3463 3); none if the reply has to speak for itself.
-pub(super) fn advice(reply: &RemoteReply, way: Way) -> Option<&'static str> {
+pub(super) fn advice(reply: &RemoteReply, transport: Transport) -> Option<&'static str> {
     let status = reply.status();
     let status = status.map(|status| (status.subject(), status.detail()));
     let is_about_message = matches!(
         status,
         Some((1, ..7 | 10) | (2 | 6, _) | (3, 4) | (4, 6 | 7) | (7, 30))
     );
-    match way {
-        Way::Forwarded if !matches!(status, Some((2, 3) | (3, 4))) => Some(
+    match transport {
+        Transport::Forwarded if !matches!(status, Some((2, 3) | (3, 4))) => Some(
             "This address forwards its mail to another one, which did not get the message. Reach \
              the recipient in another way, and tell them.",
         ),
-        Way::Smarthost if !is_about_message => Some(
+        Transport::Smarthost if !is_about_message => Some(
             "The server that passes your mail on did not take the message. Tell your \
              administrator.",
         ),
@@ -84,21 +84,21 @@ mod tests {
 
     #[test]
     fn the_advice_depends_on_who_has_replied() {
-        for (text, way, expected) in [
-            ("550 5.1.1", Way::Direct, "Check its spelling"),
-            ("550 5.1.1", Way::Smarthost, "Check its spelling"),
-            ("550 5.1.1", Way::Forwarded, "forwards its mail"),
-            ("552 5.3.4", Way::Forwarded, "too large"),
-            ("550 5.4.5", Way::Smarthost, "passes your mail on"),
-            ("535 5.7.8", Way::Smarthost, "passes your mail on"),
-            ("4.4.1", Way::Smarthost, "passes your mail on"),
-            ("4.4.1", Way::Direct, "could not be reached"),
+        for (text, transport, expected) in [
+            ("550 5.1.1", Transport::Direct, "Check its spelling"),
+            ("550 5.1.1", Transport::Smarthost, "Check its spelling"),
+            ("550 5.1.1", Transport::Forwarded, "forwards its mail"),
+            ("552 5.3.4", Transport::Forwarded, "too large"),
+            ("550 5.4.5", Transport::Smarthost, "passes your mail on"),
+            ("535 5.7.8", Transport::Smarthost, "passes your mail on"),
+            ("4.4.1", Transport::Smarthost, "passes your mail on"),
+            ("4.4.1", Transport::Direct, "could not be reached"),
         ] {
             assert!(
-                advice(&reply(text), way).unwrap().contains(expected),
-                "{text} {way:?}"
+                advice(&reply(text), transport).unwrap().contains(expected),
+                "{text} {transport:?}"
             );
         }
-        assert_eq!(advice(&reply("550 5.4.1"), Way::Direct), None);
+        assert_eq!(advice(&reply("550 5.4.1"), Transport::Direct), None);
     }
 }

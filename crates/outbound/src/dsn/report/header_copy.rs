@@ -1,13 +1,13 @@
 //! Copies the header of a message while the message passes, so that a report can return it.
 
 /// Octets of a header that are kept, at most.
-const LONGEST: usize = 32 * 1024;
+const MAX_HEADER_SIZE: usize = 32 * 1024;
 
 /// The header of a message that comes in pieces, without the empty line behind it. Of a longer one,
 /// the first lines are kept.
 #[derive(Debug, Default)]
 pub struct HeaderCopy {
-    octets: Vec<u8>,
+    buffered: Vec<u8>,
     is_complete: bool,
 }
 
@@ -17,9 +17,9 @@ impl HeaderCopy {
         if self.is_complete {
             return false;
         }
-        self.octets.extend_from_slice(piece);
-        let end = header_end(&self.octets);
-        if end.is_some() || self.octets.len() >= LONGEST {
+        self.buffered.extend_from_slice(piece);
+        let end = header_end(&self.buffered);
+        if end.is_some() || self.buffered.len() >= MAX_HEADER_SIZE {
             self.end(end);
         }
         !self.is_complete
@@ -27,7 +27,7 @@ impl HeaderCopy {
 
     /// The octets in memory.
     pub fn buffered(&self) -> usize {
-        self.octets.len()
+        self.buffered.len()
     }
 
     /// The header, as far as it has come.
@@ -35,13 +35,13 @@ impl HeaderCopy {
         if !self.is_complete {
             self.end(None);
         }
-        self.octets
+        self.buffered
     }
 
     fn end(&mut self, end: Option<usize>) {
-        let end = end.filter(|end| *end <= LONGEST);
-        let end = end.unwrap_or_else(|| last_line(&self.octets));
-        self.octets.truncate(end);
+        let end = end.filter(|end| *end <= MAX_HEADER_SIZE);
+        let end = end.unwrap_or_else(|| last_line(&self.buffered));
+        self.buffered.truncate(end);
         self.is_complete = true;
     }
 }
@@ -57,7 +57,7 @@ fn header_end(message: &[u8]) -> Option<usize> {
 
 /// Where the last whole line ends that is kept.
 fn last_line(header: &[u8]) -> usize {
-    let kept = &header[..header.len().min(LONGEST)];
+    let kept = &header[..header.len().min(MAX_HEADER_SIZE)];
     memchr::memrchr(b'\n', kept).map_or(0, |end| end + 1)
 }
 
@@ -90,10 +90,13 @@ mod tests {
         assert_eq!(copy(&[b"A: b\r\nC: d"]), b"A: b\r\n");
         let line = [&b"A: "[..], &[b'x'; 997], b"\r\n"].concat();
         let lines = vec![&line[..]; 50];
-        assert_eq!(copy(&lines).len(), LONGEST / line.len() * line.len());
+        assert_eq!(
+            copy(&lines).len(),
+            MAX_HEADER_SIZE / line.len() * line.len()
+        );
         let mut endless = HeaderCopy::default();
         assert!(endless.feed(b"A"));
-        assert!(!endless.feed(&vec![b'x'; LONGEST]));
+        assert!(!endless.feed(&vec![b'x'; MAX_HEADER_SIZE]));
         assert!(endless.finish().is_empty());
     }
 }

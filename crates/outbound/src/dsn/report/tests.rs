@@ -3,7 +3,6 @@
 use cassmail_mail::RcptOptions;
 
 use super::*;
-use crate::queue::retry::later;
 use crate::testing::{ACCEPTED_AT, entry};
 
 const HEADER: &[u8] = b"Received: from pc.here.example ([192.0.2.7])\r\n\
@@ -12,8 +11,8 @@ const HEADER: &[u8] = b"Received: from pc.here.example ([192.0.2.7])\r\n\
     Message-ID: <m1@pc.here.example>\r\n";
 
 /// Compares a report with the file that shows it.
-fn check(report: &Report<'_>, expected: &str) {
-    let written = String::from_utf8(report.compose()).unwrap();
+fn check(dsn: &Dsn<'_>, expected: &str) {
+    let written = String::from_utf8(dsn.compose()).unwrap();
     for line in written.split("\r\n") {
         assert!(
             line.len() <= 998 && !line.contains(['\r', '\n']),
@@ -42,9 +41,9 @@ fn a_failure_names_the_recipients_the_reasons_and_what_to_do() {
         recipient("ghost@far.example", unknown),
         recipient("full@far.example", full),
     ];
-    let report = Report {
-        kind: ReportKind::Failed,
-        id: id(&entry, ReportKind::Failed, &recipients),
+    let dsn = Dsn {
+        kind: DsnKind::Failed,
+        id: dsn_id(&entry, DsnKind::Failed, &recipients),
         hostname: "mx.here.example",
         sender: &"bob@here.example".parse().unwrap(),
         domain: &"here.example".parse().unwrap(),
@@ -53,10 +52,10 @@ fn a_failure_names_the_recipients_the_reasons_and_what_to_do() {
         recipients: &recipients,
         server: "mx.far.example [192.0.2.1]",
         is_smarthost: false,
-        at: later(ACCEPTED_AT, std::time::Duration::from_secs(3)),
-        returned: Returned::Header(HEADER),
+        at: ACCEPTED_AT.after(std::time::Duration::from_secs(3)),
+        returned: ReturnedContent::Header(HEADER),
     };
-    check(&report, include_str!("failed.txt"));
+    check(&dsn, include_str!("failed.txt"));
 }
 
 #[test]
@@ -65,11 +64,11 @@ fn a_notice_says_until_when_the_message_is_tried() {
     let reason = "mx.far.example [192.0.2.1]: connection timed out";
     let timeout = RemoteReply::missing(status("4.4.1"), reason);
     let recipients = [recipient("ann@far.example", timeout)];
-    let hours = |hours| later(ACCEPTED_AT, std::time::Duration::from_hours(hours));
-    let kind = ReportKind::Delayed { until: hours(120) };
-    let report = Report {
+    let hours = |hours| ACCEPTED_AT.after(std::time::Duration::from_hours(hours));
+    let kind = DsnKind::Delayed { until: hours(120) };
+    let dsn = Dsn {
         kind,
-        id: id(&entry, kind, &recipients),
+        id: dsn_id(&entry, kind, &recipients),
         hostname: "mx.here.example",
         sender: &"bob@here.example".parse().unwrap(),
         domain: &"here.example".parse().unwrap(),
@@ -79,9 +78,9 @@ fn a_notice_says_until_when_the_message_is_tried() {
         server: "mx.far.example [192.0.2.1]",
         is_smarthost: false,
         at: hours(4),
-        returned: Returned::Header(HEADER),
+        returned: ReturnedContent::Header(HEADER),
     };
-    check(&report, include_str!("delayed.txt"));
+    check(&dsn, include_str!("delayed.txt"));
 }
 
 #[test]
@@ -89,9 +88,9 @@ fn a_message_that_was_given_up_says_how_long_it_was_tried() {
     let entry = entry("ann@far.example");
     let busy = RemoteReply::new(451, Some(status("4.7.500")), "Server busy");
     let recipients = [recipient("ann@far.example", busy)];
-    let report = Report {
-        kind: ReportKind::Failed,
-        id: id(&entry, ReportKind::Failed, &recipients),
+    let dsn = Dsn {
+        kind: DsnKind::Failed,
+        id: dsn_id(&entry, DsnKind::Failed, &recipients),
         hostname: "mx.here.example",
         sender: &"bob@here.example".parse().unwrap(),
         domain: &"here.example".parse().unwrap(),
@@ -100,10 +99,10 @@ fn a_message_that_was_given_up_says_how_long_it_was_tried() {
         recipients: &recipients,
         server: "mx.far.example [192.0.2.1]",
         is_smarthost: false,
-        at: later(ACCEPTED_AT, std::time::Duration::from_hours(120)),
-        returned: Returned::Header(b""),
+        at: ACCEPTED_AT.after(std::time::Duration::from_hours(120)),
+        returned: ReturnedContent::Header(b""),
     };
-    check(&report, include_str!("given-up.txt"));
+    check(&dsn, include_str!("given-up.txt"));
 }
 
 /// RFC 6533 3, 4.
@@ -114,9 +113,9 @@ fn a_report_about_an_international_address_has_the_international_forms() {
     let reason = "the message needs SMTPUTF8, which the server does not offer";
     let refused = RemoteReply::missing(status("5.6.7"), reason);
     let recipients = [recipient(address, refused)];
-    let report = Report {
-        kind: ReportKind::Failed,
-        id: id(&entry, ReportKind::Failed, &recipients),
+    let dsn = Dsn {
+        kind: DsnKind::Failed,
+        id: dsn_id(&entry, DsnKind::Failed, &recipients),
         hostname: "mx.here.example",
         sender: &"b\u{fc}ro@here.example".parse().unwrap(),
         domain: &"here.example".parse().unwrap(),
@@ -126,9 +125,9 @@ fn a_report_about_an_international_address_has_the_international_forms() {
         server: "mx.far.example [192.0.2.1]",
         is_smarthost: false,
         at: ACCEPTED_AT,
-        returned: Returned::Header("Subject: Gr\u{fc}\u{df}e\r\n".as_bytes()),
+        returned: ReturnedContent::Header("Subject: Gr\u{fc}\u{df}e\r\n".as_bytes()),
     };
-    check(&report, include_str!("international.txt"));
+    check(&dsn, include_str!("international.txt"));
 }
 
 #[test]
@@ -136,11 +135,11 @@ fn the_id_follows_from_what_is_reported() {
     let entry = entry("a@far.example b@far.example");
     let reply = |text| RemoteReply::new(550, None, text);
     let [a, b] = ["a@far.example", "b@far.example"];
-    let first = id(&entry, ReportKind::Failed, &[recipient(a, reply("x"))]);
-    let again = id(&entry, ReportKind::Failed, &[recipient(a, reply("y"))]);
+    let first = dsn_id(&entry, DsnKind::Failed, &[recipient(a, reply("x"))]);
+    let again = dsn_id(&entry, DsnKind::Failed, &[recipient(a, reply("y"))]);
     assert_eq!(first, again);
     assert_eq!(first.minted_at(), entry.due);
-    let other = id(&entry, ReportKind::Failed, &[recipient(b, reply("x"))]);
+    let other = dsn_id(&entry, DsnKind::Failed, &[recipient(b, reply("x"))]);
     assert_ne!(first, other);
 }
 
@@ -174,9 +173,9 @@ fn a_relayed_message_is_reported_with_what_the_sender_has_given() {
     let to = recipients[0].0.clone();
     entry.options.recipients.insert(to, options);
     entry.options.message.envelope_id = "order+207".parse().ok();
-    let report = Report {
-        kind: ReportKind::Relayed,
-        id: id(&entry, ReportKind::Relayed, &recipients),
+    let dsn = Dsn {
+        kind: DsnKind::Relayed,
+        id: dsn_id(&entry, DsnKind::Relayed, &recipients),
         hostname: "mx.here.example",
         sender: &"bob@here.example".parse().unwrap(),
         domain: &"here.example".parse().unwrap(),
@@ -185,10 +184,10 @@ fn a_relayed_message_is_reported_with_what_the_sender_has_given() {
         recipients: &recipients,
         server: "mx.far.example [192.0.2.1]",
         is_smarthost: false,
-        at: later(ACCEPTED_AT, std::time::Duration::from_secs(3)),
-        returned: Returned::Header(HEADER),
+        at: ACCEPTED_AT.after(std::time::Duration::from_secs(3)),
+        returned: ReturnedContent::Header(HEADER),
     };
-    check(&report, include_str!("relayed.txt"));
+    check(&dsn, include_str!("relayed.txt"));
 }
 
 /// RFC 3461 5.2.3.
@@ -197,9 +196,9 @@ fn a_delivered_message_is_reported_without_a_server() {
     let entry = entry("carol@here.example");
     let stored = RemoteReply::missing(status("2.0.0"), "");
     let recipients = [recipient("carol@here.example", stored)];
-    let report = Report {
-        kind: ReportKind::Delivered,
-        id: id(&entry, ReportKind::Delivered, &recipients),
+    let dsn = Dsn {
+        kind: DsnKind::Delivered,
+        id: dsn_id(&entry, DsnKind::Delivered, &recipients),
         hostname: "mx.here.example",
         sender: &"bob@here.example".parse().unwrap(),
         domain: &"here.example".parse().unwrap(),
@@ -209,7 +208,7 @@ fn a_delivered_message_is_reported_without_a_server() {
         server: "",
         is_smarthost: false,
         at: ACCEPTED_AT,
-        returned: Returned::Header(HEADER),
+        returned: ReturnedContent::Header(HEADER),
     };
-    check(&report, include_str!("delivered.txt"));
+    check(&dsn, include_str!("delivered.txt"));
 }

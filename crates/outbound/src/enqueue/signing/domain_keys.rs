@@ -10,7 +10,7 @@ use cassmail_store::{SealingError, StoreSecret, StoredKey, seal, unseal};
 use cassmail_telemetry::{chain, event};
 
 /// The next key is due when the record of the latest one has been in the DNS for this time.
-const ROTATED_AFTER: Duration = Duration::from_hours(180 * 24);
+const ROTATION_INTERVAL: Duration = Duration::from_hours(180 * 24);
 
 /// A key that can be used.
 #[derive(Debug, Clone)]
@@ -173,7 +173,7 @@ impl DomainKeys {
         }
         self.usable.first().is_none_or(|latest| {
             let published_at = latest.published_at();
-            published_at.is_some_and(|at| latest.is_absent() || now.since(at) >= ROTATED_AFTER)
+            published_at.is_some_and(|at| latest.is_absent() || now.since(at) >= ROTATION_INTERVAL)
         })
     }
 

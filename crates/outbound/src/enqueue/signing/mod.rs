@@ -34,23 +34,23 @@ pub(crate) use domain_keys::{DomainKey, DomainKeys, UnreadableKey, UnusableKey};
 pub(crate) use unsigned_text::text_for;
 
 /// How often the DNS is asked which keys of a domain are published.
-const CHECKED_EVERY: Duration = Duration::from_hours(1);
+const CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The same for a domain without a published key that sends mail: its administrator has perhaps
 /// just published the record, and tries it.
-const RETRIED_EVERY: Duration = Duration::from_mins(1);
+const UNPUBLISHED_CHECK_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A message waits for the DNS for this time, at most.
-const PATIENCE: Duration = Duration::from_secs(2);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The log says this often what is missing in the DNS, for each domain.
-const ADVISED_EVERY: Duration = Duration::from_hours(24);
+const ADVICE_INTERVAL: Duration = Duration::from_hours(24);
 
 /// Domains that are remembered. Each needs some 5 KiB.
-const REMEMBERED: usize = 2000;
+const CACHE_CAPACITY: usize = 2000;
 
 /// Domains that are checked at the same time.
-const CHECKED_AT_ONCE: usize = 8;
+const MAX_CONCURRENT_CHECKS: usize = 8;
 
 /// How messages are signed.
 #[derive(Clone)]
@@ -92,7 +92,7 @@ pub struct MailSigner {
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,
     options: SigningOptions,
-    domains: Mutex<LruMap<Domain, KnownDomain>>,
+    domains: Mutex<LruMap<Domain, CachedDomain>>,
     /// A domain is to be checked now.
     has_work: Notify,
     /// Held while a key is created: that takes all of a processor.
@@ -101,7 +101,7 @@ pub struct MailSigner {
 
 /// A domain that has sent mail.
 #[derive(Debug, Clone, Default)]
-struct KnownDomain {
+struct CachedDomain {
     signing: Option<DomainKey>,
     /// None if it is to be checked now.
     checked_at: Option<Moment>,
@@ -148,7 +148,7 @@ impl MailSigner {
             clock,
             metrics,
             options,
-            domains: Mutex::new(LruMap::with_capacity(REMEMBERED)),
+            domains: Mutex::new(LruMap::with_capacity(CACHE_CAPACITY)),
             has_work: Notify::new(),
             creation: tokio::sync::Mutex::default(),
         }
@@ -188,7 +188,7 @@ impl MailSigner {
         let known = self.domains.lock().entry(domain).clone();
         let was_checked = known
             .checked_at
-            .is_some_and(|at| now.since(at) < RETRIED_EVERY);
+            .is_some_and(|at| now.since(at) < UNPUBLISHED_CHECK_INTERVAL);
         if known.signing.is_some() || was_checked {
             return Ok(known.signing);
         }
@@ -212,7 +212,7 @@ impl MailSigner {
         tokio::select! {
             biased;
             found = look_up => found,
-            () = self.clock.sleep(PATIENCE) => Ok(None),
+            () = self.clock.sleep(LOOKUP_TIMEOUT) => Ok(None),
         }
     }
 
@@ -222,7 +222,7 @@ impl MailSigner {
         loop {
             tokio::select! {
                 () = self.has_work.notified() => {}
-                () = self.clock.sleep(RETRIED_EVERY) => {}
+                () = self.clock.sleep(UNPUBLISHED_CHECK_INTERVAL) => {}
             }
             self.check_due().await;
         }
@@ -231,9 +231,9 @@ impl MailSigner {
     /// Checks all domains for which it is time.
     pub async fn check_due(&self) {
         let now = self.clock.now();
-        let is_due = |known: &KnownDomain| {
+        let is_due = |known: &CachedDomain| {
             let checked_at = known.checked_at;
-            checked_at.is_none_or(|at| now.since(at) >= CHECKED_EVERY)
+            checked_at.is_none_or(|at| now.since(at) >= CHECK_INTERVAL)
         };
         let due: Vec<Domain> = {
             let domains = self.domains.lock();
@@ -245,7 +245,7 @@ impl MailSigner {
             Err(error) => log_failure(&domain, &error),
         };
         stream::iter(due)
-            .for_each_concurrent(CHECKED_AT_ONCE, check)
+            .for_each_concurrent(MAX_CONCURRENT_CHECKS, check)
             .await;
         let domains = self.domains.lock();
         let unreadable = domains.iter().filter(|(_, known)| known.is_unreadable);
@@ -332,7 +332,7 @@ impl MailSigner {
             unreadable.found = Some(self.texts(&unreadable.name).await);
         }
         if keys.usable.iter().any(DomainKey::has_appeared) {
-            self.note_appeared(domain, &mut keys).await?;
+            self.record_publication(domain, &mut keys).await?;
         }
         keys.keep_one_for_each_name();
         if let Some(known) = self.domains.lock().peek_mut(domain) {
@@ -351,7 +351,7 @@ impl MailSigner {
     }
 
     /// Lets the store know since when a record is in the DNS.
-    async fn note_appeared(&self, domain: &Domain, keys: &mut DomainKeys) -> StoreResult<()> {
+    async fn record_publication(&self, domain: &Domain, keys: &mut DomainKeys) -> StoreResult<()> {
         let now = self.clock.wall().as_micros();
         // Read again, since another node may have noted or removed a key while the DNS was asked.
         let stored = signing_keys(&*self.store, domain).await?;
@@ -378,7 +378,7 @@ impl MailSigner {
         let now = self.clock.now();
         let mut domains = self.domains.lock();
         let advised_at = &mut domains.entry(domain).advised_at;
-        if advised_at.is_some_and(|at| now.since(at) < ADVISED_EVERY) {
+        if advised_at.is_some_and(|at| now.since(at) < ADVICE_INTERVAL) {
             return;
         }
         *advised_at = Some(now);
@@ -397,7 +397,7 @@ impl MailSigner {
 
 /// Removes the keys of a domain that was removed: another server may sign for it from now on. If
 /// that fails, they stay without an effect, since only domains that are served here are signed.
-pub async fn forget_keys(store: &dyn Store, domain: &Domain) {
+pub async fn remove_domain_keys(store: &dyn Store, domain: &Domain) {
     let _ = ItemSet::SigningKeys(domain.canonical()).clear(store).await;
 }
 

@@ -11,7 +11,7 @@ const LIMITS: SchedulerLimits = SchedulerLimits {
     per_provider: 4,
     entries: 100,
     entries_per_provider: 40,
-    remembered: 1000,
+    cache_capacity: 1000,
 };
 
 /// The destinations of the tests, from one on; each provider has three, of which two have the same
@@ -107,7 +107,7 @@ impl World {
                     self.hand_out(&entries);
                     let destination = self.stored[&entries[0]].hint.destination;
                     let servers = servers_of(destination);
-                    self.scheduler.learn(destination, servers);
+                    self.scheduler.set_servers(destination, servers);
                     if self.scheduler.may_connect(id, servers, self.now) {
                         self.busy.insert(id, entries);
                     } else {
@@ -173,14 +173,14 @@ impl World {
             self.put_back(&entries);
             self.scheduler.close(id);
         } else {
-            self.scheduler.accepted(provider);
+            self.scheduler.count_accepted(provider);
             for id in entries {
                 self.on_their_way.remove(&id);
                 let due = self.stored.remove(&id).unwrap();
                 self.due.remove(&due.position);
                 self.scheduler.finish(id, self.now);
             }
-            self.scheduler.rest(id);
+            self.scheduler.set_idle(id);
             self.idle.insert(id);
         }
         self.read_not_loaded();
@@ -256,7 +256,9 @@ fn no_sender_waits_behind_more_than_one_message_of_each_other() {
     for seed in 0..5 {
         let mut world = World::new(seed);
         for destination in 1..4 {
-            world.scheduler.learn(destination, servers_of(destination));
+            world
+                .scheduler
+                .set_servers(destination, servers_of(destination));
         }
         // For each waiting sender, the others that were served meanwhile.
         let mut served: BTreeMap<u64, BTreeSet<u64>> = BTreeMap::new();
@@ -304,7 +306,9 @@ fn no_sender_waits_behind_more_than_one_message_of_each_other() {
 fn a_newsletter_leaves_room_for_others() {
     let mut world = World::new(1);
     for destination in 1..=DESTINATIONS {
-        world.scheduler.learn(destination, servers_of(destination));
+        world
+            .scheduler
+            .set_servers(destination, servers_of(destination));
     }
     for _ in 0..50 {
         for destination in 1..=DESTINATIONS {
@@ -349,7 +353,7 @@ fn retries_leave_half_of_the_connections_to_new_mail() {
 #[test]
 fn held_entries_need_no_connection() {
     let mut world = World::new(1);
-    world.accept(0, &[HELD.destination]);
+    world.accept(0, &[HELD_HINT.destination]);
     let next = world.scheduler.next(world.now);
     assert!(matches!(next, Some(Dispatch::Defer(entries, ..)) if entries.len() == 1));
 }
@@ -359,7 +363,9 @@ fn entries_in_the_store_are_read_for_all_providers_together() {
     let mut world = World::new(1);
     for sender in 0..40 {
         for destination in (1..=DESTINATIONS).step_by(3) {
-            world.scheduler.learn(destination, servers_of(destination));
+            world
+                .scheduler
+                .set_servers(destination, servers_of(destination));
             world.accept(sender, &[destination]);
         }
     }

@@ -25,37 +25,36 @@ use cassmail_mail::{Clock, LruMap};
 use super::tls_rule::ServerTrust;
 use super::web_server::web_addresses;
 use crate::events::{queue_failed, sts_policy_failed};
-use crate::queue::retry::later;
 
 /// The DNS is asked this often whether a domain has another policy.
-const CHECK: Duration = Duration::from_hours(1);
+const CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
 /// After a failure, the domain is asked again after this time (RFC 8461 3.3: five minutes or more).
-const RETRY: Duration = Duration::from_mins(15);
+const RETRY_DELAY: Duration = Duration::from_mins(15);
 
 /// After this time, a policy is fetched again although the DNS names no new one, so that it does
 /// not expire (RFC 8461 3.3).
-const RENEWAL: Duration = Duration::from_hours(24);
+const RENEWAL_INTERVAL: Duration = Duration::from_hours(24);
 
 /// A policy holds at least for this time, whatever its `max_age` says: it has to outlive the
 /// attempt that has fetched it, and must not be fetched for each message.
-const MIN_AGE: Duration = Duration::from_mins(1);
+const MIN_POLICY_TTL: Duration = Duration::from_mins(1);
 
 /// Policies of domains that got no mail for this time are not renewed.
-const UNUSED: Duration = Duration::from_hours(30 * 24);
+const MAX_UNUSED_TIME: Duration = Duration::from_hours(30 * 24);
 
 /// The time between two visits of the renewal, and between two of the store.
-const EVERY: Duration = Duration::from_mins(10);
+const SYNC_INTERVAL: Duration = Duration::from_mins(10);
 
 /// The limits for fetching a policy (RFC 8461 3.3).
-const TIMEOUT: Duration = Duration::from_mins(1);
-const LARGEST: usize = 64 * 1024;
+const FETCH_TIMEOUT: Duration = Duration::from_mins(1);
+const MAX_POLICY_SIZE: usize = 64 * 1024;
 
 /// Domains that are remembered with a policy, and as many others.
-const REMEMBERED: usize = 10_000;
+const CACHE_CAPACITY: usize = 10_000;
 
 /// The octets of all policies in the store, at most. The latest ones are kept.
-const STORED: usize = 256 * 1024;
+const MAX_STORED_SIZE: usize = 256 * 1024;
 
 /// The policies of other domains.
 pub(crate) struct StsPolicies {
@@ -64,7 +63,7 @@ pub(crate) struct StsPolicies {
     /// Without it, only what the store has is known.
     web: Option<Arc<dyn HttpsClient>>,
     clock: Arc<dyn Clock>,
-    domains: Mutex<KnownDomains>,
+    domains: Mutex<DomainCache>,
     /// Whether the policies of the store were read.
     loaded: OnceCell<()>,
     /// Whether a policy was fetched that the store does not have.
@@ -72,17 +71,17 @@ pub(crate) struct StsPolicies {
 }
 
 /// The domains that are remembered.
-struct KnownDomains {
+struct DomainCache {
     /// Separate from the others, so that mail to many domains displaces no policy.
     with_policy: LruMap<Domain, SharedDomain>,
     recent: LruMap<Domain, SharedDomain>,
 }
 
 /// Each domain has a lock, so that its policy is fetched once.
-type SharedDomain = Arc<tokio::sync::Mutex<KnownDomain>>;
+type SharedDomain = Arc<tokio::sync::Mutex<CachedDomain>>;
 
 #[derive(Debug, Default)]
-struct KnownDomain {
+struct CachedDomain {
     fetched: Option<FetchedPolicy>,
     /// What is wrong with the policy that the domain has now.
     fault: Option<PolicyFault>,
@@ -92,7 +91,7 @@ struct KnownDomain {
     was_valid: bool,
 }
 
-impl KnownDomain {
+impl CachedDomain {
     fn is_valid(&self, now: UnixTime) -> bool {
         self.fetched.as_ref().is_some_and(|one| one.is_valid(now))
     }
@@ -112,7 +111,7 @@ pub(crate) enum PolicyFault {
     /// Its web server does not have it.
     NotFetched,
     /// Its web server has another certificate.
-    Unproved,
+    BadCertificate,
     /// It is malformed.
     Invalid,
 }
@@ -133,7 +132,7 @@ pub(crate) enum FetchError {
 impl From<&FetchError> for PolicyFault {
     fn from(error: &FetchError) -> Self {
         match error {
-            FetchError::Https(HttpsError::Certificate(_)) => Self::Unproved,
+            FetchError::Https(HttpsError::Certificate(_)) => Self::BadCertificate,
             FetchError::Lookup(_) | FetchError::Https(_) => Self::NotFetched,
             FetchError::NotText | FetchError::Malformed(_) => Self::Invalid,
         }
@@ -157,12 +156,14 @@ impl StsPolicy {
 
 impl FetchedPolicy {
     fn is_valid(&self, now: UnixTime) -> bool {
-        now < later(self.fetched_at, self.policy.max_age.max(MIN_AGE))
+        now < self
+            .fetched_at
+            .after(self.policy.max_age.max(MIN_POLICY_TTL))
     }
 
     /// Policies with a short life are renewed in the middle of it.
     fn is_old(&self, now: UnixTime) -> bool {
-        now.since(self.fetched_at) >= RENEWAL.min(self.policy.max_age / 2)
+        now.since(self.fetched_at) >= RENEWAL_INTERVAL.min(self.policy.max_age / 2)
     }
 
     fn stored(&self, domain: &Domain) -> StoredStsPolicy {
@@ -199,9 +200,9 @@ impl StsPolicies {
             resolver,
             web,
             clock,
-            domains: Mutex::new(KnownDomains {
-                with_policy: LruMap::with_capacity(REMEMBERED),
-                recent: LruMap::with_capacity(REMEMBERED),
+            domains: Mutex::new(DomainCache {
+                with_policy: LruMap::with_capacity(CACHE_CAPACITY),
+                recent: LruMap::with_capacity(CACHE_CAPACITY),
             }),
             loaded: OnceCell::new(),
             is_changed: AtomicBool::new(false),
@@ -219,7 +220,7 @@ impl StsPolicies {
         let now = self.clock.wall();
         let fetched = known.fetched.as_mut().filter(|one| one.is_valid(now))?;
         fetched.used_at = now;
-        self.keep_policy(&domain, &shared);
+        self.cache_policy(&domain, &shared);
         Some(Arc::clone(&fetched.policy))
     }
 
@@ -238,12 +239,12 @@ impl StsPolicies {
     }
 
     /// Remembers a domain among those that have a policy.
-    fn keep_policy(&self, domain: &Domain, known: &SharedDomain) {
+    fn cache_policy(&self, domain: &Domain, known: &SharedDomain) {
         *self.domains.lock().with_policy.entry(domain) = Arc::clone(known);
     }
 
     /// Asks the domain for its policy if that may have changed, or has expired (RFC 8461 5.1).
-    async fn check(&self, domain: &Domain, known: &mut KnownDomain) {
+    async fn check(&self, domain: &Domain, known: &mut CachedDomain) {
         let Some(web) = self.web.as_deref() else {
             return;
         };
@@ -259,7 +260,11 @@ impl StsPolicies {
             Ok(Some(id)) if valid.is_none_or(|one| one.id != *id) => Some(id.clone()),
             _ => None,
         };
-        let mut pause = if published.is_ok() { CHECK } else { RETRY };
+        let mut pause = if published.is_ok() {
+            CHECK_INTERVAL
+        } else {
+            RETRY_DELAY
+        };
         if published.is_ok() {
             known.fault = None;
         }
@@ -279,7 +284,7 @@ impl StsPolicies {
                 Err(error) => {
                     sts_policy_failed(domain, &error, valid.is_some());
                     known.fault = Some(PolicyFault::from(&error));
-                    pause = RETRY;
+                    pause = RETRY_DELAY;
                 }
             }
         }
@@ -306,8 +311,8 @@ impl StsPolicies {
             to: web_addresses(&*self.resolver, &name).await?,
             host,
             path: "/.well-known/mta-sts.txt".to_owned(),
-            max_size: LARGEST,
-            timeout: TIMEOUT,
+            max_size: MAX_POLICY_SIZE,
+            timeout: FETCH_TIMEOUT,
         });
         let file = file.await?;
         // Others may be able to publish files there, but no plain texts.
@@ -350,16 +355,16 @@ impl StsPolicies {
                 && let Some(newer) = FetchedPolicy::of_stored(stored)
             {
                 known.fetched = Some(newer);
-                self.keep_policy(&domain, &shared);
+                self.cache_policy(&domain, &shared);
             }
         }
         Ok(())
     }
 
     /// Renews policies and shares them through the store, until it is dropped.
-    pub(crate) async fn keep(&self) {
+    pub(crate) async fn run(&self) {
         loop {
-            self.clock.sleep(EVERY).await;
+            self.clock.sleep(SYNC_INTERVAL).await;
             self.reload().await;
             self.renew().await;
             self.save().await;
@@ -373,7 +378,7 @@ impl StsPolicies {
             let mut known = known.lock().await;
             let now = self.clock.wall();
             let is_due = known.fetched.as_ref().is_some_and(|one| {
-                one.is_valid(now) && one.is_old(now) && now.since(one.used_at) < UNUSED
+                one.is_valid(now) && one.is_old(now) && now.since(one.used_at) < MAX_UNUSED_TIME
             });
             if is_due {
                 self.check(&domain, &mut known).await;
@@ -420,10 +425,10 @@ fn latest(mut all: Vec<StoredStsPolicy>, now: UnixTime) -> Vec<StoredStsPolicy> 
     };
     all.retain(is_valid);
     all.sort_unstable_by_key(|one| Reverse(one.used_at));
-    let mut octets = 0;
+    let mut size = 0;
     let fits = |one: &&StoredStsPolicy| {
-        octets += one.domain.as_str().len() + one.id.len() + one.text.len();
-        octets <= STORED
+        size += one.domain.as_str().len() + one.id.len() + one.text.len();
+        size <= MAX_STORED_SIZE
     };
     let kept = all.iter().take_while(fits).count();
     all.truncate(kept);

@@ -46,10 +46,10 @@ pub enum StsPolicyError {
 }
 
 /// A policy names at most this many patterns, which is ten times as many as large providers need.
-const MOST_HOSTS: usize = 50;
+const MAX_HOSTS: usize = 50;
 
 /// A policy is valid for a year at most, with a quarter of a leap day.
-const LONGEST: Duration = Duration::from_hours(8766);
+const MAX_POLICY_TTL: Duration = Duration::from_hours(8766);
 
 impl StsPolicy {
     /// Whether the policy lists a mail server (RFC 8461 4.1).
@@ -87,7 +87,7 @@ impl FromStr for StsPolicy {
                 "version" => keep_first(&mut version, value),
                 "mode" => keep_first(&mut mode, value),
                 "max_age" => keep_first(&mut max_age, value),
-                "mx" if hosts.len() < MOST_HOSTS => hosts.push(value.parse()?),
+                "mx" if hosts.len() < MAX_HOSTS => hosts.push(value.parse()?),
                 "mx" => return Err(StsPolicyError::Field("mx")),
                 _ => {}
             }
@@ -120,7 +120,7 @@ fn keep_first<'t>(field: &mut Option<&'t str>, value: &'t str) {
 fn seconds(value: &str) -> Option<Duration> {
     let is_number = value.bytes().all(|octet| octet.is_ascii_digit());
     let seconds = value.parse().ok().filter(|_| is_number)?;
-    Some(Duration::from_secs(seconds).min(LONGEST))
+    Some(Duration::from_secs(seconds).min(MAX_POLICY_TTL))
 }
 
 impl FromStr for HostPattern {
@@ -215,7 +215,10 @@ mod tests {
         assert_eq!(policy.mode, StsMode::Testing);
         let none = "version: STSv1\nmode: none\nmax_age: 99999999999\n";
         let policy: StsPolicy = none.parse().unwrap();
-        assert_eq!((policy.mode, policy.max_age), (StsMode::None, LONGEST));
+        assert_eq!(
+            (policy.mode, policy.max_age),
+            (StsMode::None, MAX_POLICY_TTL)
+        );
     }
 
     #[test]
@@ -236,7 +239,7 @@ mod tests {
         assert_eq!(page, Err(StsPolicyError::Line(1)));
         let no_hosts = "version: STSv1\nmode: testing\nmax_age: 1\n";
         assert!(no_hosts.parse::<StsPolicy>().is_err());
-        let many = GOOD.to_owned() + &"mx: a.example\n".repeat(MOST_HOSTS);
+        let many = GOOD.to_owned() + &"mx: a.example\n".repeat(MAX_HOSTS);
         assert!(many.parse::<StsPolicy>().is_err());
     }
 

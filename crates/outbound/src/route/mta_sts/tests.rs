@@ -130,7 +130,7 @@ async fn a_failed_request_is_not_repeated_for_each_message() {
     let far = "far.example".parse().unwrap();
     assert_eq!(policies.fault(&far).await, Some(PolicyFault::Invalid));
     outside.publish("text/plain", ENFORCE);
-    outside.pass(RETRY);
+    outside.pass(RETRY_DELAY);
     assert!(has_policy(&policies, "far.example").await);
     assert_eq!(policies.fault(&far).await, None);
 }
@@ -167,7 +167,7 @@ async fn policies_are_known_after_a_restart_and_shared_by_all_nodes() {
     assert!(has_policy(&second, "far.example").await);
     assert!(has_policy(&second, "other.example").await);
     outside.publish("text/plain", ENFORCE);
-    outside.pass(RENEWAL);
+    outside.pass(RENEWAL_INTERVAL);
     second.renew().await;
     second.save().await;
     assert_eq!(sts_policies(&*store).await.unwrap().len(), 2);
@@ -178,7 +178,7 @@ async fn domains_without_a_policy_displace_none() {
     let (_, outside, policies) = new();
     assert!(has_policy(&policies, "far.example").await);
     outside.publish("text/html", "<html>");
-    for number in 0..=REMEMBERED {
+    for number in 0..=CACHE_CAPACITY {
         assert!(!has_policy(&policies, &format!("d{number}.example")).await);
     }
     assert!(has_policy(&policies, "far.example").await);
@@ -198,7 +198,7 @@ async fn a_running_node_learns_the_policies_of_others() {
 
 #[test]
 fn the_store_keeps_the_latest_policies_that_are_valid() {
-    let hour = |hours| later(UnixTime::from_micros(0), Duration::from_hours(hours));
+    let hour = |hours| UnixTime::from_micros(0).after(Duration::from_hours(hours));
     let stored = |domain: &str, fetched: u64, text: &str| StoredStsPolicy {
         domain: domain.parse().unwrap(),
         id: String::new(),
