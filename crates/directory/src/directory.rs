@@ -25,7 +25,8 @@ use rules::DomainRules;
 pub struct DirectoryOptions {
     /// Whether `Bob@` and `bob@` are the same mailbox.
     pub local_part_case: LocalPartCase,
-    /// What separates a mailbox from a tag, as in `bob+lists@`; none switches tags off.
+    /// The character that separates a mailbox from a tag, as in `bob+lists@`; none switches tags
+    /// off.
     pub tag_separator: Option<char>,
     /// Gets mail for postmaster and abuse in domains that have no postmaster of their own.
     pub postmaster: Option<Address>,
@@ -36,9 +37,9 @@ pub struct DirectoryOptions {
 /// Whether the case of local parts matters (RFC 5321 2.4 leaves it to the host that receives).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LocalPartCase {
-    /// It does not matter.
+    /// `Bob@` and `bob@` are the same mailbox.
     Insensitive,
-    /// It does.
+    /// `Bob@` and `bob@` are different mailboxes.
     Sensitive,
 }
 
@@ -51,29 +52,31 @@ pub enum Resolution {
     Unknown,
     /// The domain is not served here.
     NotLocal,
-    /// Only accounts or domains that are disabled.
+    /// The address leads only to accounts or domains that are disabled.
     Disabled,
 }
 
 /// Where the mail for a recipient goes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Destinations {
-    /// These accounts, each once, with those that get a copy as deputies.
+    /// The accounts that get the mail, each once, including deputies.
     pub accounts: Vec<Receiver>,
-    /// These addresses at other servers, to which an alias forwards. Others only a user may name.
+    /// The addresses at other servers: the targets of forwards, or the recipient that a user has
+    /// named.
     pub remote: Vec<Address>,
     /// Who may write to the recipient.
     pub senders: AliasSenders,
-    /// If an account forwards the mail: the accounts that the address leads to before that.
+    /// If an account forwards the mail: the accounts that the address leads to before forwards are
+    /// followed.
     pub forwarded_by: Option<Vec<AccountId>>,
 }
 
-/// Everything to which an address leads.
+/// Everything to which an address leads through aliases.
 #[derive(Default)]
 struct Reached {
-    /// These accounts, each once, whether they are enabled or not.
+    /// The accounts, each once, whether they are enabled or not.
     accounts: Vec<AccountId>,
-    /// These addresses at other servers.
+    /// The addresses at other servers.
     remote: Vec<Address>,
     /// Whether a target is in a disabled domain.
     has_disabled_domain: bool,
@@ -88,8 +91,8 @@ impl Destinations {
         }
     }
 
-    /// Whether the mail belongs to this account. Who only gets a copy or a forward may not write as
-    /// the owner.
+    /// Whether this account owns the address. An account that only gets a copy or a forward may not
+    /// send as the owner.
     pub fn include(&self, account: AccountId) -> bool {
         if let Some(owners) = &self.forwarded_by {
             return owners.contains(&account);
@@ -108,7 +111,7 @@ pub fn is_role(address: &Address) -> bool {
     ROLES.iter().any(|role| name.eq_ignore_ascii_case(role))
 }
 
-/// Aliases may lead to other aliases, at most this many levels deep: more is a mistake.
+/// Maximum depth of nested aliases, and of chained forwards: more is a mistake.
 const MAX_ALIAS_DEPTH: usize = 10;
 
 /// How long the result of a search for a domain with a postmaster is cached. The search may read
@@ -129,7 +132,7 @@ pub struct Directory {
     sending_limits: Arc<LookupCache<SendingLimits, AccountId>>,
     /// The postmaster of the first domain that has one.
     first_postmaster: Arc<LookupCache<Option<Address>, ()>>,
-    /// Held during the search for that postmaster, so that clients share one search.
+    /// Locked during the search for `first_postmaster`, so that clients share one search.
     postmaster_search: Arc<Mutex<()>>,
     can_forward: bool,
 }
@@ -161,8 +164,8 @@ impl Directory {
         Self::new(store, self.clock.clone(), self.options.clone()).forwarding(self.can_forward)
     }
 
-    /// Lets aliases forward to other servers, if this one can send there. Otherwise such targets
-    /// get nothing.
+    /// Allows aliases to forward to other servers, if this one can send there. Otherwise such
+    /// targets get nothing.
     #[must_use]
     pub fn forwarding(self, can_forward: bool) -> Self {
         Self {
@@ -187,12 +190,13 @@ impl Directory {
         self.first_postmaster.clear();
     }
 
-    /// The form in which addresses are compared; they are kept as [`Directory::entry`] finds them.
+    /// The form in which addresses are compared. They are stored in the spelling that
+    /// [`Directory::entry`] returns.
     pub fn canonical(&self, address: &Address) -> Address {
         self.folded(address).canonical()
     }
 
-    /// The form in which a new address is kept.
+    /// The form in which a new address is stored.
     pub fn new_name(&self, address: &Address) -> Address {
         let folded = self.folded(address);
         folded.with_local(folded.local().composed())
@@ -215,7 +219,7 @@ impl Directory {
         Ok(None)
     }
 
-    /// The entry of this very address, with its stored spelling. An entry that is in use comes
+    /// The entry of exactly this address, with its stored spelling. An entry that is in use comes
     /// first, else one that was removed.
     pub async fn entry(
         &self,
@@ -243,7 +247,7 @@ impl Directory {
         let Err(foreign_generation) = self.foreign.get(domain, now) else {
             return Ok(Resolution::NotLocal);
         };
-        // Boxed, so that an answer from the cache needs no memory for it.
+        // Boxed, so that a cache hit does not pay for the size of this future.
         let answer = Box::pin(self.look_up(address, AccountForwards::Follow)).await?;
         if answer == Resolution::NotLocal {
             self.foreign
@@ -256,8 +260,8 @@ impl Directory {
         Ok(answer)
     }
 
-    /// [`Directory::resolve`] for mail that the queue releases: accounts have forwarded it when it
-    /// was accepted.
+    /// Resolves an address for mail that the queue delivers here, without the cache and without the
+    /// forwards of accounts: those were applied when the mail was accepted.
     pub async fn resolve_without_forwards(
         &self,
         address: &Address,
@@ -304,7 +308,8 @@ impl Directory {
             return Ok(Some((address.clone(), domain)));
         };
         let original = self.domain(name).await?;
-        // Another data center may not have its record yet, but always has its addresses.
+        // Another data center may not have the record of that domain yet, but always has its
+        // addresses.
         let original = original.unwrap_or_else(|| DomainEntry::new(name.clone()));
         let address = address.with_domain(original.name.clone());
         Ok(Some((address, original)))
@@ -368,9 +373,8 @@ impl Directory {
             .await
     }
 
-    /// The ID of the account that a user's name at login means: the account at this address, or the
-    /// only one to which an alias delivers. So a device keeps working when its account gets another
-    /// address.
+    /// The account for a login name: the account at this address, or the only one to which an alias
+    /// delivers. So a device keeps working when its account gets another address.
     pub async fn account(&self, address: &Address) -> Result<Option<AccountId>, StoreError> {
         // Stores of earlier versions may have an account for each spelling.
         let key = self.folded(address);
@@ -388,7 +392,7 @@ impl Directory {
         Ok(answer)
     }
 
-    /// The same without the cache, when a cached answer has proved wrong.
+    /// Like [`Directory::account`], but asks the store. For when a cached answer has proved wrong.
     pub async fn account_uncached(
         &self,
         address: &Address,
@@ -397,8 +401,8 @@ impl Directory {
         self.account(address).await
     }
 
-    /// The entry of a name at a login. The domain is read for every name, so that the time of an
-    /// answer does not tell which names exist.
+    /// The entry of a login name. The domain is read for every name, so that the time of an answer
+    /// does not tell which names exist.
     async fn login_entry(
         &self,
         address: &Address,
@@ -411,9 +415,9 @@ impl Directory {
         }
     }
 
-    /// The ID of the account at this very address, read from the store. Changes need this one: what
-    /// an administrator may do depends on the domain of the address, and an alias may deliver to
-    /// another domain.
+    /// The account at exactly this address, read from the store, without following aliases. Changes
+    /// use this lookup: what an administrator may do depends on the domain of the address, and an
+    /// alias may deliver to another domain.
     pub async fn account_at(&self, address: &Address) -> Result<Option<AccountId>, StoreError> {
         Ok(match self.entry(address).await? {
             Some((_, AddressEntry::Account { id, .. })) => Some(id),
@@ -429,8 +433,9 @@ impl Directory {
         })
     }
 
-    /// The entry that serves an address: its own, that of the address without the tag, for
-    /// postmaster and abuse that of the postmaster, that of the catch-all; in this order.
+    /// The entry that serves an address. The first of these that exists: its own, that of the
+    /// address without the tag, that of the postmaster (for postmaster and abuse), that of the
+    /// catch-all.
     async fn find(
         &self,
         address: &Address,

@@ -1,8 +1,8 @@
-//! A cache of address lookups, so that a busy node does not ask the store the same again and again.
+//! A cache of address lookups, so that a busy node does not repeat its requests to the store.
 //!
 //! A change of the directory in this process clears the cache. Changes of other nodes are seen
-//! late, at most by the lifetime of an answer. This does no harm: a login reads the account itself
-//! each time, and the store refuses or drops mail for an account that was removed.
+//! late, by one TTL at most. This does no harm: a login reads the account itself each time, and the
+//! store refuses or drops mail for an account that was removed.
 
 use std::hash::Hash;
 use std::time::Duration;
@@ -13,13 +13,14 @@ use parking_lot::Mutex;
 /// How long answers are cached, and how many.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CacheTtl {
-    /// For addresses that exist. Zero: they are not cached.
+    /// The TTL for addresses that exist. Zero: they are not cached.
     pub found: Duration,
-    /// For addresses that do not exist. It is shorter, since a new account is often tried at once.
+    /// The TTL for addresses that do not exist. It is shorter, since a new account is often tried
+    /// immediately.
     pub unknown: Duration,
-    /// For domains that are not served here.
+    /// The TTL for domains that are not served here.
     pub foreign: Duration,
-    /// How many answers are kept, the latest ones.
+    /// Maximum number of cached answers. The oldest ones make room.
     pub capacity: usize,
 }
 
@@ -32,7 +33,7 @@ impl CacheTtl {
         capacity: 0,
     };
 
-    /// One lifetime for all answers, unless there is no cache.
+    /// One TTL for all answers, unless there is no cache.
     #[must_use]
     pub fn all(self, ttl: Duration) -> Self {
         if self == Self::NONE {
@@ -54,14 +55,14 @@ pub struct LookupCache<V, K = Address> {
 }
 
 struct State<V, K> {
-    /// Each with the end of its lifetime; none if it was removed.
+    /// Each answer with its expiry; none if it was removed.
     answers: LruMap<K, Option<(V, Moment)>>,
-    /// Goes up whenever answers are removed.
+    /// Increases whenever answers are removed.
     generation: u64,
 }
 
-/// The age of the cache when a question was asked. If it has changed since, the answer is not
-/// cached.
+/// The generation of the cache before the store was asked. If it has changed since, the answer may
+/// be stale, and is not cached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CacheGeneration(u64);
 
@@ -77,7 +78,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
         }
     }
 
-    /// The cached answer, if it is still valid; else what [`LookupCache::put`] needs.
+    /// The cached answer, if it is still valid; otherwise the generation for [`LookupCache::put`].
     pub fn get(&self, key: &K, now: Moment) -> Result<V, CacheGeneration> {
         self.with(|state| match state.answers.peek(key) {
             Some(Some((answer, until))) if now < *until => Ok(answer.clone()),
@@ -85,7 +86,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
         })
     }
 
-    /// What [`LookupCache::put`] needs to replace an answer, taken before the store is asked.
+    /// The generation for [`LookupCache::put`]. Get it before the store is asked.
     pub fn generation(&self) -> CacheGeneration {
         self.with(|state| CacheGeneration(state.generation))
     }
@@ -124,7 +125,7 @@ impl<V: Clone, K: Eq + Hash + Clone> LookupCache<V, K> {
         });
     }
 
-    /// Clears the cache. Answers to questions that are still open are not cached either.
+    /// Clears the cache. Answers of lookups that are still running are not cached either.
     pub fn clear(&self) {
         self.with(|state| {
             state.generation += 1;

@@ -8,9 +8,10 @@ use cassmail_store::Quota;
 pub struct Receiver {
     /// The account.
     pub account: AccountId,
-    /// The account's own rule, completed by that of its domain.
+    /// The quota of the account, with the defaults of its domain.
     pub quota: Quota,
-    /// Whether it only gets a copy, as the deputy of another receiver. Its quota refuses nothing.
+    /// Whether the account only gets a copy, as the deputy of another receiver. Then its quota
+    /// refuses nothing.
     pub is_deputy: bool,
 }
 

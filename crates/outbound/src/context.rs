@@ -15,13 +15,13 @@ use crate::enqueue::forwarding::Forwarder;
 use crate::enqueue::signing::MailSigner;
 use crate::options::OutboundOptions;
 
-/// How other servers are found and reached.
+/// The resolver, the HTTPS client and the options with which mail is sent.
 #[derive(Clone)]
 pub struct OutboundSetup {
     /// Looks up MX, address, TLSA and TXT records.
     pub resolver: Arc<dyn Resolver>,
-    /// Fetches MTA-STS policies and posts TLS reports. Without it, only the policies in the store
-    /// are known.
+    /// Fetches MTA-STS policies and posts TLS reports. Without a client, only the policies in the
+    /// store are known.
     pub web: Option<Arc<dyn HttpsClient>>,
     /// How mail is sent.
     pub options: OutboundOptions,
@@ -62,7 +62,7 @@ pub struct OutboundContext {
 /// Records an event in the message trace.
 pub type TraceSink = Box<dyn Fn(EventKind) + Send + Sync>;
 
-/// Ends the reservation of room in mailboxes, with the result of storing the message.
+/// Ends a quota reservation. Its argument is the result of storing the message.
 pub type EndReservation = Box<dyn FnOnce(&StoreResult<()>) + Send + Sync>;
 
 /// The quotas of the mailboxes of this server.

@@ -1,5 +1,4 @@
-//! Reports what happens with mail to other servers. Each event is counted, logged and recorded in
-//! the message trace here, and nowhere else.
+//! Counts, logs and traces the events of mail to other servers.
 
 use std::sync::Arc;
 
@@ -17,14 +16,14 @@ use crate::queue::retry::released_at;
 use crate::route::mta_sts::FetchError;
 use crate::tls_reports::{ReportError, ReportUri};
 
-/// Where events go.
+/// The metrics and the message trace that events go to.
 pub(crate) struct OutboundEvents {
     pub(crate) metrics: Arc<Metrics>,
     /// None if no message trace is kept.
     pub(crate) trace: Option<TraceSink>,
 }
 
-/// The kinds of results, in the order in which they are reported.
+/// The kinds of delivery results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ResultKind {
     Sent,
@@ -33,8 +32,8 @@ enum ResultKind {
 }
 
 impl OutboundEvents {
-    /// Counts the results of an attempt, as the other server gave them. Without a server, there was
-    /// none, but the message may have failed for good.
+    /// Counts the results of an attempt, as the other server gave them. An empty `server` means
+    /// that none was asked; then only permanent failures are counted.
     pub(crate) fn count_results(&self, results: &Results, server: &str) {
         for (_, result) in results {
             let outcome = match result {
@@ -51,7 +50,7 @@ impl OutboundEvents {
         }
     }
 
-    /// An attempt has ended: one line and one record for each different reply.
+    /// Logs and traces a finished attempt, once for each distinct reply.
     pub(crate) fn attempted(&self, entry: &QueueEntry, attempt: &Attempt, is_open: bool) {
         let mut groups: Vec<(ResultKind, &RemoteReply, Vec<Address>)> = Vec::new();
         for (to, result) in &attempt.results {
@@ -89,7 +88,7 @@ impl OutboundEvents {
         }
     }
 
-    /// The sender of a message was told about these recipients.
+    /// Logs and traces that a DSN about these recipients was stored for the sender.
     pub(crate) fn notified(
         &self,
         entry: &QueueEntry,
@@ -113,7 +112,8 @@ impl OutboundEvents {
         });
     }
 
-    /// A forwarded message that could not be delivered is in a postmaster's mailbox, with this ID.
+    /// Logs and traces that an undeliverable forwarded message was stored for a postmaster, under
+    /// the ID `copy`.
     pub(crate) fn given_to_postmaster(
         &self,
         entry: &QueueEntry,
@@ -128,7 +128,7 @@ impl OutboundEvents {
         self.record_end(entry, failed, &format!("the postmaster has it as {copy}"));
     }
 
-    /// A message has failed, and there is no one to tell.
+    /// Counts, logs and traces a failed message for which no one can get a DSN.
     pub(crate) fn given_up(&self, entry: &QueueEntry, failed: &[(Address, RemoteReply)]) {
         self.metrics.outbound_given_up_total.inc();
         let reason = "given up, since there is no sender to report it to";
@@ -140,7 +140,7 @@ impl OutboundEvents {
         self.record_end(entry, failed, reason);
     }
 
-    /// Adds to the trace what has become of a failed message without a report.
+    /// Traces what has become of a failed message that got no DSN.
     fn record_end(&self, entry: &QueueEntry, failed: &[(Address, RemoteReply)], end: &str) {
         self.record(|| {
             EventKind::Failed(Box::new(RemoteAttempt {
@@ -154,7 +154,7 @@ impl OutboundEvents {
         });
     }
 
-    /// Whether no other server can be reached.
+    /// Sets the gauge that says that no other server can be reached, and logs each change.
     pub(crate) fn unreachable(&self, is_unreachable: bool) {
         let before = self
             .metrics
@@ -174,7 +174,7 @@ impl OutboundEvents {
         }
     }
 
-    /// The DNS proves its answers from now on, or no longer.
+    /// Logs that DANE is now on or off, which depends on whether the name server validates DNSSEC.
     pub(crate) fn dane_changed(&self, dnssec: Result<(), ProofError>) {
         self.metrics.outbound_dane.set(i64::from(dnssec.is_ok()));
         match dnssec {
@@ -194,7 +194,7 @@ impl OutboundEvents {
     }
 }
 
-/// An account may not send any more.
+/// Logs that an account may not send any more.
 pub(crate) fn sender_held(held: &HeldSender) {
     tracing::error!(
         event = name::OUTBOUND_SENDER_HELD, mail.user = %held.address, reason = held.reason,
@@ -203,13 +203,13 @@ pub(crate) fn sender_held(held: &HeldSender) {
     );
 }
 
-/// The queue could not be read or changed.
+/// Logs that the queue could not be read or changed.
 pub(crate) fn queue_failed(error: &StoreError) {
     tracing::warn!(event = name::OUTBOUND_QUEUE_FAILED, error = %chain(error));
 }
 
-/// A domain has an MTA-STS policy that cannot be fetched. `is_known` says whether an earlier one
-/// still holds.
+/// Logs that the MTA-STS policy of a domain cannot be fetched. `is_known` says whether an earlier
+/// policy is still valid.
 pub(crate) fn sts_policy_failed(domain: &Domain, error: &FetchError, is_known: bool) {
     let text = if is_known {
         "MTA-STS policy not renewed, the known one stays in force"
@@ -219,12 +219,12 @@ pub(crate) fn sts_policy_failed(domain: &Domain, error: &FetchError, is_known: b
     tracing::info!(event = name::OUTBOUND_POLICY_FAILED, %domain, error = %chain(error), "{text}");
 }
 
-/// A domain has got its report about TLS, or will get it by mail.
+/// Logs that the TLS report for a domain was posted, or queued as mail.
 pub(crate) fn tls_report_sent(domain: &Domain, to: &ReportUri) {
     tracing::info!(event = name::OUTBOUND_TLS_REPORT, %domain, %to, "TLS report sent");
 }
 
-/// A domain wants reports about TLS, and could not get one.
+/// Logs that the TLS report for a domain could not be sent.
 pub(crate) fn tls_report_failed(domain: &Domain, error: &ReportError) {
     tracing::info!(
         event = name::OUTBOUND_TLS_REPORT, %domain, error = %chain(error),
@@ -232,17 +232,17 @@ pub(crate) fn tls_report_failed(domain: &Domain, error: &ReportError) {
     );
 }
 
-/// A connection did not go as usual.
+/// Logs an unusual event of an SMTP client session.
 pub(crate) fn connection_note(server: &str, note: &Note) {
     tracing::info!(event = name::OUTBOUND_CONNECTION, server, note = %note);
 }
 
-/// A host has not taken a message, and the next one is tried.
+/// Logs that a host has not accepted a message, and that the next MX is tried.
 pub(crate) fn host_skipped(server: &str, reply: &RemoteReply) {
     tracing::info!(event = name::OUTBOUND_CONNECTION, server, %reply, "the next host is tried");
 }
 
-/// A host offers TLS that has not worked, and nothing requires it.
+/// Logs that opportunistic TLS with a host has failed.
 pub(crate) fn tls_failed(server: &str, reason: &str, falls_back: bool) {
     let text = if falls_back {
         "TLS failed, the message is sent in clear"

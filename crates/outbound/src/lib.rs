@@ -1,20 +1,49 @@
-//! Sends mail to other servers: when, where, on which connection, and what the sender is told.
+//! Sends the mail in the queue to other servers: schedules, routes, delivers, defers and bounces.
 //!
-//! ```text
-//!  accepted() --+                                                +--> settle: report, record
-//!               v                                                |
-//!  queue --> Scheduler --> tasks: entry, route --> OutboundHandler <--> smtp::client::Session
-//! ```
+//! # From the 250 to the result
+//!
+//! 1. **Enqueue** (`enqueue/`). While the SMTP service receives a message, [`queue_parts`] groups
+//!    its remote recipients into queue entries, and [`MailSigner::sign`] adds DKIM. The service
+//!    commits message and entries, calls [`Outbound::accepted`], and answers 250.
+//! 2. **Schedule** (`queue/`). `Outbound::accepted` gives new entries to the scheduler;
+//!    `Outbound::read_queue` loads those that become due later. `Scheduler::next` chooses entries
+//!    and a connection, and `Outbound::dispatch` hands them to an idle connection or to a task.
+//! 3. **Route** (`route/`). The task, `Outbound::open` in `deliver/`, reads the entries.
+//!    `Router::find` returns the MX hosts or the smarthost, each with its `TlsRule`.
+//! 4. **Deliver** (`deliver/`). `OutboundHandler::connect_next` requests a connection, and the
+//!    [`OutboundHandler`] gives the SMTP client session its envelope and text. `Refusal::judge`
+//! says
+//!    what a refusal means, and `OpenAttempt::next_host` chooses the next MX.
+//! 5. **Decide** (`deliver/`). `Outbound::finish_attempt` ends the attempt. `AttemptOutcome::new`
+//!    says for each recipient whether it is sent, deferred or bounced.
+//! 6. **Bounce** (`dsn/`). `Outbound::bounce_failed` handles what was rejected or has expired.
+//!    `Outbound::send_dsn` stores the DSN for the sender, also one about a delay or a success.
+//! 7. **Record or defer** (`deliver/`, `queue/`). `Outbound::record_outcome` writes the results. A
+//!    deferred entry returns to step 2 at the time that `RetryRule::next` gives. Mail for paused or
+//!    dead servers is deferred without an attempt, by `Outbound::run_deferrals`.
+//!
+//! # What keeps the promise of the 250
 //!
 //! A message is in the store's queue from its acceptance on. So all that is in memory here can be
-//! lost: the queue is read again. These rules keep the promise of a 250:
+//! lost: the queue is read again.
 //!
-//! 1. An entry is with at most one connection at a time ([`Scheduler`](scheduler::Scheduler)).
-//! 2. The final dot needs a permission, which a process that may have been replaced does not get.
+//! 1. An entry is with at most one connection at a time (`Scheduler`).
+//! 2. The final dot needs a permission, which a process that may have been replaced does not get
+//!    (`Outbound::may_send_final_dot`).
 //! 3. A result is recorded before the next transaction. Until the store has confirmed it, the entry
 //!    is not tried again: that would be a duplicate.
-//! 4. A report is in the sender's mailbox before the failure is recorded. Its ID follows from entry
-//!    and attempt, so a repetition adds nothing.
+//! 4. A DSN is in the sender's mailbox before the failure is recorded. Its ID follows from entry
+//!    and attempt, so a repetition adds nothing (`dsn_id`).
+//!
+//! Next to this path, `abuse/` holds senders and suppresses dead addresses, `control/` and
+//! `dns_check/` serve administrators, and `tls_reports/` sends TLS reports.
+//!
+//! Not here, on purpose: the SMTP dialogue (`cassmail-smtp`), sockets and TLS (`cassmail-net`), who
+//! may send (`cassmail-service`), and how the queue is stored and taken over from a dead node
+//! (`cassmail-store` and its engines).
+//!
+//! Read first: [`Outbound::run`] in `outbound.rs`, then `queue/scheduler.rs` and
+//! `deliver/verdict.rs`.
 
 mod abuse;
 mod context;
@@ -85,22 +114,23 @@ pub use route::mta_sts::{StsPolicy, StsPolicyError};
 pub use route::smarthost_login::{SmarthostLogin, TokenSource, scram_nonce};
 pub use tls_reports::{TlsReportRecord, TlsReportRecordError};
 
-/// Entries in memory, at most. Each needs about half a KiB.
+/// Maximum number of queue entries in memory. Each needs about half a KiB.
 const MAX_LOADED_ENTRIES: usize = 20_000;
 
-/// The same of one provider.
+/// Maximum number of queue entries in memory for one provider.
 const MAX_LOADED_PER_PROVIDER: usize = 1000;
 
-/// How often it is checked whether the DNS proves its answers.
+/// How often it is checked whether the name server validates DNSSEC.
 const DNSSEC_CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
-/// Providers, destinations and servers that are remembered, each.
+/// Maximum number of entries in each cache of providers, destinations, hosts, senders and unknown
+/// recipients.
 const CACHE_CAPACITY: usize = 10_000;
 
 /// Sends the mail in the queue of a store.
 ///
-/// [`Outbound::run`] decides, and the driver of these [`ConnectionRequests`] opens the connections.
-/// Both have to run.
+/// [`Outbound::run`] schedules the deliveries, and the driver of these [`ConnectionRequests`] opens
+/// the connections. Both have to run.
 pub struct Outbound {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
@@ -111,29 +141,29 @@ pub struct Outbound {
     options: OutboundOptions,
     events: OutboundEvents,
     state: Mutex<State>,
-    /// There are tasks.
+    /// Wakes the loop that runs `State::tasks`.
     has_tasks: Notify,
-    /// There are entries to put off.
+    /// Wakes the loop that writes `State::deferrals`.
     has_deferrals: Notify,
-    /// The queue has to be read now.
+    /// Wakes the queue reader: the store has entries that have to be loaded now.
     has_not_loaded: Notify,
-    /// The queue has to be read from its beginning.
+    /// Whether the next scan has to begin at the front of the queue.
     is_rescan_due: AtomicBool,
     /// How often an administrator has changed the queue.
     actions: AtomicU64,
     counts: Mutex<QueueCounts>,
-    /// When the first entry was due at the last reading from the beginning.
+    /// When the first entry was due at the last full scan.
     front: Mutex<Option<UnixTime>>,
-    /// What may not be sent, as the store had it lately.
+    /// Held senders, paused providers and suppressed addresses, cached from the store.
     stops: Mutex<SendingStops>,
-    /// Held while it is changed.
+    /// Locked while `stops` is changed.
     changing_stops: tokio::sync::Mutex<()>,
-    /// What the other nodes have said lately.
+    /// The latest statuses of the other nodes.
     other_nodes: Mutex<OtherNodes>,
     tls_reports: TlsReports,
-    /// Signs the reports; none if nothing is signed.
+    /// Signs DSNs and TLS reports; none if nothing is signed.
     signer: Option<Arc<MailSigner>>,
-    /// Sends them to web servers.
+    /// Posts TLS reports.
     web: Option<Arc<dyn HttpsClient>>,
     requests: mpsc::Sender<OutboundRequest>,
     requested: tokio::sync::Mutex<mpsc::Receiver<OutboundRequest>>,
@@ -143,7 +173,7 @@ pub struct Outbound {
 /// A connection to open.
 type OutboundRequest = ConnectionRequest<Session, OutboundHandler>;
 
-/// What changes with each decision.
+/// The mutable state of sending. One lock guards all of it, so that no entry is sent twice.
 struct State {
     scheduler: Scheduler,
     hosts: HostStatusCache,
@@ -151,11 +181,11 @@ struct State {
     unknown: UnknownRecipients,
     new_messages: NewMessages,
     next_entries: NextEntries,
-    /// Spreads retries, and chooses between equal servers.
+    /// Adds jitter to retries, and chooses between MX hosts of equal preference.
     random: Random,
     tasks: VecDeque<Task>,
     deferrals: VecDeque<Deferral>,
-    /// What the connections wait for that are not ready for a transaction.
+    /// What each connection waits for until it is ready for a transaction.
     activities: HashMap<ConnectionId, Activity>,
     /// Idle connections that wait for entries.
     idle: HashMap<ConnectionId, oneshot::Sender<Vec<EntryId>>>,
@@ -225,7 +255,7 @@ impl Outbound {
         }
     }
 
-    /// Reads the queue and decides about its entries. Mail for domains that have been added to this
+    /// Reads the queue and delivers its entries. Mail for domains that have been added to this
     /// server goes to a server session whose handler `local` creates. Ends after
     /// [`Outbound::stop`], when nothing is left to record.
     pub async fn run<H>(self: &Arc<Self>, local: impl Fn(Peer) -> H)
@@ -245,7 +275,7 @@ impl Outbound {
         );
     }
 
-    /// Keeps the policies of other domains up to date, until this process stops.
+    /// Keeps the MTA-STS policies and the state of DANE up to date, until this process stops.
     async fn run_policies(&self) {
         let policies = &self.router.policies;
         tokio::select! {
@@ -255,7 +285,7 @@ impl Outbound {
         }
     }
 
-    /// Tells administrators whether DANE works, until it is dropped.
+    /// Checks regularly whether DANE can be used, and logs each change. Runs until it is dropped.
     async fn watch_dane(&self) {
         if !self.options.dane {
             return std::future::pending().await;
@@ -270,16 +300,16 @@ impl Outbound {
         }
     }
 
-    /// Begins no further transaction. Those that have begun are finished.
+    /// Stops sending: no new transaction begins, and those in progress are finished.
     pub fn stop(&self) {
         self.is_stopping.send_replace(true);
         let mut state = self.state();
-        // The connections say goodbye.
+        // Dropping its channel makes an idle connection send QUIT.
         state.idle.clear();
     }
 
-    /// Call it after an administrator has changed entries of the queue: it takes effect at once,
-    /// also for a message that is being sent.
+    /// Call this after an administrator has changed queue entries. The change then takes effect
+    /// immediately, also for a message that is being sent.
     pub fn wake(&self) {
         self.actions.fetch_add(1, Ordering::SeqCst);
         self.state().cancel_deferrals();
@@ -298,7 +328,8 @@ impl Outbound {
         self.options.uses_dkim()
     }
 
-    /// The number of actions of administrators so far.
+    /// The number of changes by administrators so far. An entry that was read at a lower number may
+    /// be stale.
     fn seen_actions(&self) -> u64 {
         self.actions.load(Ordering::SeqCst)
     }
@@ -316,11 +347,11 @@ impl Outbound {
     /// Resolves after [`Outbound::stop`].
     async fn stopped(&self) {
         let mut is_stopping = self.is_stopping.subscribe();
-        // The sender lives as long as this value.
+        // Cannot fail: `self` owns the sending half of the channel.
         let _ = is_stopping.wait_for(|is_stopping| *is_stopping).await;
     }
 
-    /// Lets the next scan begin with the oldest entry.
+    /// Makes the next scan begin with the oldest entry.
     fn rescan(&self) {
         self.is_rescan_due.store(true, Ordering::SeqCst);
     }
@@ -343,7 +374,7 @@ impl Outbound {
         self.clock.now()
     }
 
-    /// The time by which entries age. It goes on steadily while the clock contradicts the store.
+    /// The time by which entries age. It continues steadily while the clock contradicts the store.
     pub fn time(&self) -> UnixTime {
         (self.trusted_time)()
     }
@@ -355,7 +386,7 @@ impl ConnectionRequests for Outbound {
 
     async fn next(&self) -> Option<OutboundRequest> {
         let mut requested = self.requested.lock().await;
-        // A request that is left is for an entry that stays in the queue.
+        // Remaining requests can be dropped: their entries stay in the queue.
         tokio::select! {
             biased;
             () = self.stopped() => None,

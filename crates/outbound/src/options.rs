@@ -10,70 +10,71 @@ use crate::route::smarthost_login::SmarthostLogin;
 /// How mail is sent to other servers.
 #[derive(Debug, Clone)]
 pub struct OutboundOptions {
-    /// Whether it is sent.
+    /// Whether mail is sent, held or refused.
     pub mode: OutboundMode,
-    /// The name of this server in EHLO. Mail servers with this name are this server.
+    /// The name of this server in EHLO. An MX host with this name is this server.
     pub hostname: Domain,
-    /// The addresses of this server. Mail servers with one of them are this server, too.
+    /// The addresses of this server. An MX host with one of them is this server, too.
     pub own_addresses: Vec<IpAddr>,
-    /// The addresses to connect from, at most one of each family. A family without one is not used;
-    /// without any, the system chooses.
+    /// The addresses to connect from, at most one of each address family. A family without an
+    /// address is not used. If the list is empty, the system chooses.
     pub source_addresses: Vec<IpAddr>,
-    /// How long a message is tried before its sender is told that it failed.
+    /// How long a message is tried before it is bounced.
     pub lifetime: Duration,
-    /// After this time, the sender of a message that still waits is told so, once.
+    /// When a message has waited this long, its sender gets one DSN about the delay.
     pub delay_notice: Option<Duration>,
-    /// Connections to other servers, at most.
+    /// Maximum number of connections to other servers.
     pub connections: usize,
-    /// The same to all servers of one provider.
+    /// Maximum number of connections to the servers of one provider.
     pub per_provider: usize,
-    /// Maximum time for each wait for another server, where RFC 5321 allows more.
+    /// Upper limit for each of the SMTP timeouts of RFC 5321.
     pub smtp_timeout: Duration,
-    /// Servers for some domains; the first route that fits is used.
+    /// Smarthosts for some domains; the first matching route is used.
     pub routes: Vec<DomainRoute>,
-    /// The server for all other domains. Without one, their own servers get the mail.
+    /// The smarthost for all other domains. Without one, their MX hosts get the mail.
     pub smarthost: Option<Smarthost>,
-    /// Whether domains can require TLS and name their servers with a policy (MTA-STS).
+    /// Whether the MTA-STS policies of other domains are applied.
     pub mta_sts: bool,
-    /// Whether they can do so in the DNS (DANE), as far as that can be verified here.
+    /// Whether the TLSA records of other domains are applied (DANE), if DNSSEC can be validated
+    /// here.
     pub dane: bool,
-    /// Whether domains that ask for it get reports about TLS with their servers (TLSRPT).
+    /// Whether domains that ask for TLS reports get them (TLSRPT).
     pub tls_reports: bool,
 }
 
 /// Whether mail is sent to other servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum OutboundMode {
-    /// It is.
+    /// Mail is sent.
     On,
-    /// It is accepted, and waits.
+    /// Mail is accepted, and waits in the queue.
     Hold,
-    /// It is refused. What is in the queue waits.
+    /// New mail is refused. Mail in the queue waits.
     Off,
 }
 
-/// The server for some domains.
+/// The smarthost for some domains.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DomainRoute {
-    /// The domains. One that begins with a dot stands for all domains below it.
+    /// The domains. A name that begins with a dot stands for all of its subdomains.
     pub domains: Vec<String>,
-    /// Their server.
+    /// The smarthost that gets their mail.
     pub server: Smarthost,
 }
 
 /// A server that takes mail for other domains and delivers it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Smarthost {
-    /// Its name or address.
+    /// The host name or IP address.
     pub host: String,
-    /// Its port. Without one, 465 and then 587 are tried; with implicit TLS 465, without TLS 25.
+    /// The port. Without one, 465 and then 587 are tried; with implicit TLS 465, without TLS 25.
     pub port: Option<u16>,
     /// How the connection is protected.
     pub tls: SmarthostTls,
-    /// The login, if it wants one.
+    /// The login, if the server requires one.
     pub login: Option<SmarthostLogin>,
-    /// Whether it gets messages with their DKIM signature. Some servers change signed fields, and
-    /// sign the messages themselves.
+    /// Whether the server gets messages with their DKIM signature. Some servers change signed
+    /// fields, and sign the messages themselves.
     pub dkim: bool,
 }
 
@@ -110,7 +111,7 @@ impl OutboundOptions {
         }
     }
 
-    /// Whether the own servers of a domain get its mail, and no configured one.
+    /// Whether mail for a domain goes to its MX hosts, and not to a smarthost.
     pub fn is_direct(&self, domain: &Domain) -> bool {
         self.server_for(domain).is_none()
     }
@@ -121,7 +122,7 @@ impl OutboundOptions {
         routes.any(|route| route.server.dkim) || self.smarthost.as_ref().is_none_or(|all| all.dkim)
     }
 
-    /// The configured server for a domain; none if its own servers get the mail.
+    /// The smarthost for a domain; none if its MX hosts get the mail.
     pub(crate) fn server_for(&self, domain: &Domain) -> Option<&Smarthost> {
         let domain = domain.canonical();
         let is_meant = |pattern: &String| match pattern.strip_prefix('.') {

@@ -33,7 +33,7 @@ pub(crate) fn reply(text: &str) -> RemoteReply {
     }
 }
 
-/// An entry for some recipients, separated by spaces, that was not tried yet.
+/// An untried entry for these recipients, which are separated by spaces.
 pub(crate) fn entry(recipients: &str) -> QueueEntry {
     let bob: Address = "bob@here.example".parse().unwrap();
     let account = AccountId::of(&bob, 1);

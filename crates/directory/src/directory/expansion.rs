@@ -22,7 +22,7 @@ pub(super) enum AccountForwards {
 /// The state of one expansion.
 pub(super) struct Expansion<'a> {
     directory: &'a Directory,
-    /// The domain of the requested address; those of other accounts are looked up.
+    /// The domain of the requested address. The domains of other accounts are looked up.
     domain: &'a DomainEntry,
     forwards: AccountForwards,
     to: Destinations,
@@ -64,7 +64,7 @@ impl<'a> Expansion<'a> {
         }
         self.to.forwarded_by = (!self.forwarding.is_empty()).then_some(owners);
         if !self.deputies.is_empty() {
-            // Boxed, so that other mail needs no memory for it.
+            // Boxed, so that mail without deputies does not pay for the size of this future.
             Box::pin(self.add_deputies()).await?;
         }
         let is_nowhere = self.to.accounts.is_empty() && self.to.remote.is_empty();
@@ -123,7 +123,7 @@ impl<'a> Expansion<'a> {
         })
     }
 
-    /// Adds those who get copies now. Their own deputies and forwards get none.
+    /// Adds the deputies that get copies now. Their own deputies and forwards get none.
     async fn add_deputies(&mut self) -> StoreResult<()> {
         let now = self.directory.clock.wall();
         let deputies = std::mem::take(&mut self.deputies).into_iter();
@@ -152,7 +152,7 @@ impl<'a> Expansion<'a> {
         self.to.accounts.iter().any(|known| known.account == id)
     }
 
-    /// The profile of an account, and its quota completed by that of its domain; none if the
+    /// The profile of an account, and its quota with the defaults of its domain; none if the
     /// account or its domain is disabled.
     async fn in_service(&self, id: AccountId) -> StoreResult<Option<(Profile, Quota)>> {
         let store = &self.directory.store;

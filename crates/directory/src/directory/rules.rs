@@ -24,7 +24,7 @@ impl Directory {
             && !self.is_disabled(profile.address.domain()).await?)
     }
 
-    /// The sending limits of an account, completed by those of its domain.
+    /// The sending limits of an account, with the defaults of its domain.
     pub async fn sending_limits(&self, account: AccountId) -> Result<SendingLimits, StoreError> {
         let now = self.clock.now();
         let generation = match self.sending_limits.get(&account, now) {
@@ -52,7 +52,8 @@ impl Directory {
             is_disabled: entry.is_disabled,
             sending_limits: entry.sending_limits,
         });
-        // The shorter lifetime: logins end within seconds after another node disables the domain.
+        // Cached with the shorter TTL: logins end within seconds after another node disables the
+        // domain.
         self.domain_rules
             .put(generation, domain, &rules, false, now);
         Ok(rules)

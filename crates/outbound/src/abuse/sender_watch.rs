@@ -1,4 +1,4 @@
-//! Notices accounts whose mail other servers do not want, since their password was probably stolen.
+//! Detects accounts whose mail other servers reject, since their password was probably stolen.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -7,30 +7,30 @@ use cassmail_mail::{AccountId, LruMap, MessageId, Moment};
 
 use crate::deliver::verdict::Blame;
 
-/// Of the last recipients of an account, as many as are remembered, and how many of them may be
-/// rejected. Spammers write to lists with many dead addresses, people correct theirs.
+/// An account is suspicious if [`REJECTION_THRESHOLD`] of this many last recipients were rejected.
+/// Spammers write to lists with many dead addresses, people correct theirs.
 const RECIPIENT_WINDOW_SIZE: u32 = 50;
 const REJECTION_THRESHOLD: u32 = 15;
 
-/// Messages that a provider may reject as spam without accepting one.
+/// An account is suspicious if a provider rejects this many of its messages in a row as spam.
 const SPAM_THRESHOLD: u32 = 10;
 
-/// Rejected messages of an account that are remembered, so that each counts once although its
-/// recipients are in several transactions.
+/// Maximum number of rejected messages that are remembered for an account, so that each counts once
+/// although its recipients are in several transactions.
 const MAX_COUNTED_MESSAGES: usize = 16;
 
-/// Results that are older are forgotten.
+/// The results of an account are forgotten when it has had none for this time.
 const RESULT_TTL: Duration = Duration::from_hours(24);
 
 /// The last results for the recipients of accounts.
 #[derive(Debug)]
 pub(crate) struct SenderWatch {
     accounts: LruMap<AccountId, RecentResults>,
-    /// By account and provider.
+    /// The rejections as spam, by account and provider.
     refusals: LruMap<(AccountId, u64), RecentRefusals>,
 }
 
-/// One bit for each recipient, the last one in front: whether it was rejected.
+/// One bit for each recipient, the lowest for the last one: whether it was rejected.
 #[derive(Debug, Default)]
 struct RecentResults {
     rejected: u64,
@@ -56,9 +56,9 @@ struct RecentRefusals {
 /// Why an account is suspicious.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Suspicion {
-    /// Too many of its recipients were rejected.
+    /// Too many recipients of the account were rejected.
     RejectedRecipients,
-    /// A provider refuses all of its mail.
+    /// A provider rejects all mail of the account as spam.
     PolicyRefusals,
 }
 
@@ -86,7 +86,7 @@ impl SenderWatch {
         }
     }
 
-    /// Notes the result for a recipient. After a suspicion, counting begins again.
+    /// Counts the result for a recipient. After a suspicion, counting begins again.
     pub(crate) fn count(
         &mut self,
         account: AccountId,
@@ -129,7 +129,7 @@ impl RecentResults {
         is_new
     }
 
-    /// Returns whether too many were rejected.
+    /// Counts a recipient; returns whether too many were rejected.
     fn count(&mut self, is_rejected: bool, now: Moment) -> bool {
         if is_expired(self.last, now) {
             self.rejected = 0;
@@ -142,7 +142,7 @@ impl RecentResults {
 }
 
 impl RecentRefusals {
-    /// Returns whether there are too many.
+    /// Counts a result; returns whether too many messages in a row were rejected as spam.
     fn count(&mut self, rejection: Option<Blame>, now: Moment) -> bool {
         if is_expired(self.last, now) {
             self.in_a_row = 0;

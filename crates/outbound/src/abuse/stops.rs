@@ -1,8 +1,8 @@
-//! What is not sent until an administrator allows it again: the mail of accounts whose password was
-//! probably stolen, and all mail to paused providers.
+//! Holds the mail of accounts whose password was probably stolen, and pauses providers, until an
+//! administrator releases them.
 //!
-//! The store has it, and each process reads it once a minute. So it holds on all nodes, and
-//! decisions about a message need no request.
+//! These stops are in the store, and each process reads them once a minute. So they apply on all
+//! nodes, and decisions about a message need no request.
 
 use std::time::Duration;
 
@@ -25,14 +25,14 @@ use crate::queue::queue_reader::PAGE_SIZE;
 use crate::route::provider::first_provider;
 use crate::route::router::{Route, provider_key};
 
-/// The time between two readings of what other processes have changed.
+/// How often the stops are read, to see the changes of other processes.
 const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
 
-/// An account that has sent a message less than this time ago was enabled then.
+/// The account of a message is checked again only after this time: it was enabled when it sent.
 const ACCOUNT_CHECK_DELAY: Duration = Duration::from_mins(1);
 
 impl Outbound {
-    /// Follows the changes of other processes, until this one stops.
+    /// Reads the stops regularly, until this process stops.
     pub(crate) async fn follow_stops(&self) {
         loop {
             tokio::select! {
@@ -42,7 +42,7 @@ impl Outbound {
         }
     }
 
-    /// Without an answer of the store, the last known ones hold.
+    /// Reads the stops from the store. If that fails, the cached ones stay in effect.
     pub(crate) async fn read_stops(&self) {
         match sending_stops(&*self.store).await {
             Ok(stops) => self.apply_stops(stops),
@@ -68,7 +68,7 @@ impl Outbound {
         }
     }
 
-    /// Changes it here and in the store.
+    /// Changes the stops in the store and in this process.
     pub(crate) async fn change_stops(
         &self,
         change: impl FnOnce(&mut SendingStops),
@@ -82,18 +82,18 @@ impl Outbound {
 
 /// Accounts.
 impl Outbound {
-    /// Whether this account may not send.
+    /// Whether this account is held, and so may not send.
     pub fn is_held(&self, account: AccountId) -> bool {
         self.stops.lock().holds(account)
     }
 
-    /// The accounts that may not send, as the store has them.
+    /// The held accounts, read from the store.
     pub async fn held_senders(&self) -> StoreResult<Vec<HeldSender>> {
         Ok(sending_stops(&*self.store).await?.held_senders)
     }
 
-    /// Lets an account send again; returns whether it could not. What is held of its mail stays
-    /// held, since it may be spam.
+    /// Allows an account to send again; returns whether it was held. Its held mail stays held,
+    /// since it may be spam.
     pub async fn release_sender(&self, address: &Address) -> StoreResult<bool> {
         let directory = &self.router.directory;
         let account = directory.account_at(address).await?;
@@ -112,7 +112,8 @@ impl Outbound {
         Ok(was_held)
     }
 
-    /// Notes how other servers judge the mail of an account, and holds it if they want none.
+    /// Counts how other servers judge the mail of an account, and holds the account if it is
+    /// suspicious.
     pub(crate) fn watch_sender(
         &self,
         account: AccountId,
@@ -140,7 +141,7 @@ impl Outbound {
         }
     }
 
-    /// Lets a suspicious account send nothing further, and holds what waits.
+    /// Holds a suspicious account, and its mail in the queue.
     pub(crate) async fn hold_sender(
         &self,
         account: AccountId,
@@ -229,8 +230,8 @@ impl Outbound {
 
 /// Providers.
 impl Outbound {
-    /// Lets a provider get no mail, or mail again; returns its name. Also the name of a domain can
-    /// be given whose mail it gets.
+    /// Pauses or resumes a provider; returns its name. `name` may also be a domain whose mail the
+    /// provider gets.
     pub async fn set_paused(&self, name: &str, is_paused: bool) -> StoreResult<String> {
         let known = sending_stops(&*self.store).await?.paused_providers;
         let provider = first_provider(&self.provider_named(name, known).await).to_owned();
@@ -244,7 +245,8 @@ impl Outbound {
         Ok(provider)
     }
 
-    /// Names that administrators can see go before those of the DNS.
+    /// The provider that an administrator means. Names that the queue shows take precedence over a
+    /// DNS lookup.
     async fn provider_named(&self, name: &str, paused: Vec<String>) -> String {
         let is_meant = |other: &str| other.eq_ignore_ascii_case(name);
         let shown = paused.into_iter().find(|other| is_meant(other));

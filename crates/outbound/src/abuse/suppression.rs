@@ -1,4 +1,4 @@
-//! Suppresses addresses at other servers that do not exist: who writes to many of them looks like a
+//! Suppresses remote addresses that do not exist: a server that writes to many of them looks like a
 //! spammer.
 
 use std::time::Duration;
@@ -11,20 +11,20 @@ use crate::deliver::outcome::Results;
 use crate::deliver::tasks::Task;
 use crate::events::queue_failed;
 
-/// Rejections after which an address is suppressed ...
+/// The number of rejections after which an address is suppressed.
 const MIN_REJECTIONS: u32 = 3;
 
-/// ... if there is at least this time between the first and the last: its server may have had a bad
-/// day.
+/// Minimum time between the first and the last of these rejections: the server may have been
+/// misconfigured for a day.
 const MIN_REJECTION_SPAN: Duration = Duration::from_hours(24);
 
-/// How long it is suppressed. Then its server is asked again.
+/// How long an address is suppressed. Then its server is asked again.
 const SUPPRESSION_TTL: Duration = Duration::from_hours(30 * 24);
 
-/// Suppressed addresses, at most. The oldest ones make room.
+/// Maximum number of suppressed addresses. The oldest ones make room.
 const MAX_SUPPRESSED: usize = 1000;
 
-/// Such an address does not exist, or is disabled (RFC 3463 3.2, 3.3).
+/// The statuses for an address that does not exist, or is disabled (RFC 3463 3.2, 3.3).
 const UNKNOWN_ADDRESS_STATUSES: [EnhancedStatus; 3] = [
     EnhancedStatus::new(5, 1, 1),
     EnhancedStatus::new(5, 1, 6),
@@ -46,7 +46,7 @@ impl UnknownRecipients {
         Self(LruMap::with_capacity(capacity))
     }
 
-    /// Notes the result for an address; returns the reply if it is to be suppressed.
+    /// Counts the result for an address; returns the reply if the address is to be suppressed.
     fn count(
         &mut self,
         to: &Address,
@@ -77,7 +77,7 @@ impl UnknownRecipients {
 }
 
 impl Outbound {
-    /// Notes which addresses do not exist.
+    /// Counts which addresses do not exist, and schedules their suppression.
     pub(crate) fn watch_recipients(&self, results: &Results) {
         let now = self.now();
         let mut state = self.state();
@@ -90,7 +90,7 @@ impl Outbound {
         }
     }
 
-    /// Lets users write to an address no more.
+    /// Suppresses an address, so that users cannot write to it.
     pub(crate) async fn suppress(&self, address: Address, reply: RemoteReply) {
         let now = self.time();
         let suppress = |stops: &mut SendingStops| {
@@ -104,7 +104,7 @@ impl Outbound {
             let too_many = all.len().saturating_sub(MAX_SUPPRESSED);
             all.drain(..too_many);
         };
-        // It is counted again if this fails.
+        // If this fails, the next rejection tries again.
         if let Err(error) = self.change_stops(suppress).await {
             queue_failed(&error);
         }
@@ -121,7 +121,7 @@ impl Outbound {
         all.any(|one| one.address == address && one.until > now)
     }
 
-    /// The suppressed addresses, as the store has them.
+    /// The suppressed addresses, read from the store.
     pub async fn suppressed(&self) -> StoreResult<Vec<SuppressedRecipient>> {
         let now = self.time();
         let mut all = sending_stops(&*self.store).await?.suppressed_recipients;
@@ -129,7 +129,7 @@ impl Outbound {
         Ok(all)
     }
 
-    /// Lets users write to an address again; returns whether they could not.
+    /// Allows users to write to an address again; returns whether it was suppressed.
     pub async fn end_suppression(&self, address: &Address) -> StoreResult<bool> {
         let address = address.canonical();
         let mut was_suppressed = false;

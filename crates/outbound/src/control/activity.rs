@@ -15,7 +15,7 @@ pub(crate) struct Activity {
 }
 
 impl Outbound {
-    /// Notes what a connection does for a batch, until it is ready or closed.
+    /// Sets what a connection does for a batch, until it is ready or closed.
     pub(crate) fn set_activity(&self, id: ConnectionId, batch: &Batch, text: String) {
         let entries = batch.ids();
         self.state()

@@ -1,4 +1,4 @@
-//! Counts the entries of the queue by destination and age, without reading them.
+//! The numbers of queue entries by destination and age.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -15,28 +15,29 @@ use crate::queue::retry::MAX_RETRY_DELAY;
 /// The time between two counts.
 const COUNT_INTERVAL: Duration = Duration::from_mins(1);
 
-/// At most this part of the time is spent counting.
+/// Sleeps at least 50 times as long as the last count took, so counting uses at most 2 % of the
+/// time.
 const SLEEP_FACTOR: u32 = 50;
 
-/// Destinations that are counted separately, at most.
+/// Maximum number of destinations that are counted separately.
 const MAX_DESTINATIONS: usize = 10_000;
 
-/// The ages that are told apart, in hours: younger than each of these, and older.
+/// The limits between the age classes of [`WaitingByAge`], in hours.
 const AGE_LIMIT_HOURS: [u64; 3] = [1, 4, 24];
 
 /// Waiting entries by the age of their messages: less than one hour, four hours, a day, and more.
 pub type WaitingByAge = [u64; 4];
 
-/// All entries at one time.
+/// The result of one count of the queue.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct QueueCounts {
     pub(crate) destinations: HashMap<u64, DestinationCounts>,
-    /// Those of all further destinations.
+    /// The entries of all destinations beyond [`MAX_DESTINATIONS`].
     pub(crate) others: WaitingByAge,
     /// When the oldest message was accepted.
     pub(crate) oldest: Option<UnixTime>,
     pub(crate) counted_at: UnixTime,
-    /// How long it took.
+    /// How long the count took.
     pub(crate) took: Duration,
 }
 
@@ -44,7 +45,7 @@ pub(crate) struct QueueCounts {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct DestinationCounts {
     pub(crate) by_age: WaitingByAge,
-    /// The one that is due next.
+    /// The entry that is due next.
     pub(crate) next: DuePosition,
 }
 
@@ -94,7 +95,7 @@ impl QueueCounts {
 }
 
 impl Outbound {
-    /// Counts the queue now and then, until this process stops.
+    /// Counts the queue regularly, until this process stops.
     pub(crate) async fn count_queue(&self) {
         while !self.is_stopping() {
             if let Err(error) = self.count_entries().await {
@@ -132,8 +133,8 @@ impl Outbound {
         Ok(())
     }
 
-    /// No entry is due later than a few hours from now: others are from a time when the clock was
-    /// wrong, and are sent now.
+    /// Schedules entries now that are due much later than any retry can be: they are from a time
+    /// when the clock was wrong.
     fn schedule_misdated(&self, page: &[DueEntry], now: UnixTime) {
         let latest = now.after(MAX_RETRY_DELAY * 2);
         let misdated = page.iter().filter(|due| due.position.at > latest);

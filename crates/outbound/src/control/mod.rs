@@ -1,4 +1,7 @@
-//! Shows the queue to administrators, and applies their changes.
+//! Shows the queue to administrators, and applies their changes: hold, release, retry, cancel.
+//!
+//! Read first: `queue_control.rs` for the changes, and `viewing.rs` for the overview by
+//! destination. `other_nodes.rs` exchanges that overview between nodes.
 
 pub(crate) mod activity;
 pub(crate) mod counts;

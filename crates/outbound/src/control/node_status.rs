@@ -1,7 +1,7 @@
-//! The format of what a node tells the others about its queue.
+//! The status that a node publishes about its queue, and its stored format.
 //!
-//! Nodes of different versions read each other's notes: what one does not know is ignored, and what
-//! is missing has a default.
+//! Nodes of different versions read each other's statuses: unknown fields are ignored, and missing
+//! ones have a default.
 
 use cassmail_mail::{RemoteReply, UnixTime};
 use serde::{Deserialize, Serialize};
@@ -9,16 +9,16 @@ use serde::{Deserialize, Serialize};
 use super::counts::WaitingByAge;
 use super::queue_view::{DestinationState, DestinationSummary, QueueView};
 
-/// What a node tells the others.
+/// What a node publishes for the others.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct NodeStatus {
-    /// Its part of the queue.
+    /// The node's part of the queue.
     pub(crate) view: QueueView,
-    /// The providers that have refused its mail.
+    /// The providers that have refused mail of the node.
     pub(crate) pauses: Vec<ProviderPause>,
 }
 
-/// A provider that wants no mail for a while.
+/// A provider that is paused because of its refusals.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ProviderPause {
     pub(crate) provider: String,
@@ -26,7 +26,7 @@ pub(crate) struct ProviderPause {
     pub(crate) reason: RemoteReply,
 }
 
-/// Times are in microseconds since 1970.
+/// The stored form of a [`NodeStatus`]. Times are in microseconds since 1970.
 #[derive(Serialize, Deserialize)]
 struct StatusJson {
     counted_at: u64,
@@ -90,7 +90,7 @@ impl NodeStatus {
         serde_json::to_vec(&json).unwrap_or_default()
     }
 
-    /// None if it cannot be read.
+    /// Decodes a stored status; none if it is damaged.
     pub(crate) fn decode(status: &[u8]) -> Option<Self> {
         let json: StatusJson = serde_json::from_slice(status).ok()?;
         let destinations = json.destinations.into_iter().map(LineJson::read);
@@ -163,7 +163,7 @@ impl From<&RemoteReply> for ReplyJson {
 }
 
 impl ReplyJson {
-    /// None if it has neither a code nor a status code.
+    /// The reply; none if it has neither a code nor an enhanced status code.
     fn read(self) -> Option<RemoteReply> {
         let Self(code, status, text) = self;
         let status = status.and_then(|status| status.parse().ok());

@@ -1,5 +1,5 @@
-//! What the nodes on a shared store tell each other: what waits on each, and which providers refuse
-//! mail.
+//! Exchanges statuses between the nodes on a shared store: what waits on each, and which providers
+//! refuse mail.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -18,17 +18,17 @@ use crate::route::router::provider_key;
 /// The time between two exchanges.
 const EXCHANGE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A node says after this time again that nothing waits there.
+/// How often a node with an empty queue publishes its status.
 const IDLE_STATUS_INTERVAL: Duration = Duration::from_mins(1);
 
-/// At most this many pauses are told.
+/// Maximum number of paused providers in a status.
 const MAX_PAUSES: usize = 200;
 
-/// What the other nodes have said lately.
+/// The latest statuses of the other nodes.
 #[derive(Debug, Default)]
 pub(crate) struct OtherNodes {
     statuses: Vec<NodeStatus>,
-    /// The number of those that have said nothing, or nothing that can be read.
+    /// The number of nodes without a readable status.
     missing: usize,
 }
 
@@ -47,7 +47,7 @@ impl OtherNodes {
 }
 
 impl Outbound {
-    /// Tells the other nodes what waits here, and follows what they say, until this process stops.
+    /// Publishes the status of this node and reads those of the others, until this process stops.
     pub(crate) async fn exchange_statuses(&self) {
         if self.node_statuses().is_none() {
             return;
@@ -69,7 +69,8 @@ impl Outbound {
         self.store.queue().and_then(Queue::node_statuses)
     }
 
-    /// `idle_published_at` is when this node has last said that nothing waits here.
+    /// Publishes the status of this node. `idle_published_at` is when it has last published an
+    /// empty queue.
     async fn publish_status(&self, idle_published_at: &mut Option<Moment>) -> StoreResult<()> {
         let view = self.view_of_node().await?;
         let (now, is_idle) = (self.now(), view.is_empty());
@@ -97,7 +98,7 @@ impl Outbound {
         pauses.take(MAX_PAUSES).collect()
     }
 
-    /// Without an answer of the store, the last known notes hold.
+    /// Reads the statuses of the other nodes. If that fails, the cached ones stay in effect.
     pub(crate) async fn read_statuses(&self) {
         let Some(statuses) = self.node_statuses() else {
             return;
@@ -108,7 +109,7 @@ impl Outbound {
         }
     }
 
-    /// Avoids the providers that refuse the mail of others.
+    /// Caches the statuses, and pauses the providers that refuse mail of other nodes.
     fn follow(&self, others: OtherNodes) {
         let (now, time) = (self.now(), self.time());
         let mut pauses: HashMap<u64, (String, PauseElsewhere)> = HashMap::new();

@@ -1,4 +1,4 @@
-//! Changes waiting entries for administrators, and says what happens to them next.
+//! Holds, releases, retries and cancels queue entries for administrators, and lists them.
 
 use cassmail_mail::{Domain, EntryId, QueueHint, UnixTime};
 use cassmail_store::{
@@ -10,19 +10,19 @@ use crate::Outbound;
 use crate::options::OutboundMode;
 use crate::queue::batch::{HELD_HINT, hint_of};
 
-/// Entries that are changed at once: the store writes them together.
+/// Maximum number of entries that are changed at the same time: the store writes them together.
 const MAX_CONCURRENT_CHANGES: usize = 64;
 
 /// What an administrator does with waiting entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum QueueAction {
-    /// Holds them back until they are released. They still expire.
+    /// Holds the entries until they are released. They still expire.
     Hold,
-    /// Sends those that are held.
+    /// Sends held entries.
     Release,
-    /// Sends those now that would be tried again later.
+    /// Sends deferred entries now.
     Retry,
-    /// Gives them up.
+    /// Removes the entries from the queue, with or without a bounce.
     Cancel(Notify),
 }
 
@@ -46,8 +46,8 @@ impl QueueAction {
 }
 
 impl Outbound {
-    /// Changes these entries as far as their states allow it, and returns the number of those that
-    /// were changed. Durable with the answer; after an error, some may be changed.
+    /// Applies an action to those entries whose state allows it, and returns their number. The
+    /// changes are durable when it returns; after an error, some entries may be changed.
     pub async fn act(&self, action: QueueAction, entries: &[QueueEntry]) -> StoreResult<usize> {
         let entries = entries.iter().filter(|one| action.applies_to(one.state));
         let entries: Vec<_> = entries.collect();
@@ -64,11 +64,11 @@ impl Outbound {
             .count())
     }
 
-    /// Returns whether the entry still existed.
+    /// Changes one entry; returns whether it still existed.
     async fn change(&self, action: QueueAction, entry: &QueueEntry) -> StoreResult<bool> {
         let (id, at) = (entry.id, self.time());
         if action != QueueAction::Retry {
-            // Due now, so that the process that sends it takes note.
+            // The entry becomes due now, so that the process that sends it sees the change.
             let controlled = self.queue()?.control(id, action.new_state(), at).await;
             match controlled.map_err(|error| (error.kind(), error)) {
                 Ok(()) => {}
@@ -86,7 +86,8 @@ impl Outbound {
         Ok(true)
     }
 
-    /// Lets the servers of these entries be tried at once, even if they have failed just now.
+    /// Ends the pauses of all hosts and of the providers of these entries, even if they have just
+    /// failed.
     fn end_pauses(&self, entries: &[&QueueEntry]) {
         let mut state = self.state();
         state.hosts.end_pauses();
@@ -113,19 +114,20 @@ impl Outbound {
         Ok(entry.filter(|entry| !entry.is_completed()))
     }
 
-    /// When an entry is tried next; none if it is not sent now.
+    /// When an entry is tried next; none if it is held or cancelled, or if sending is off.
     pub fn next_attempt(&self, entry: &QueueEntry) -> Option<UnixTime> {
         let is_sent = entry.state == EntryState::Active && self.options.mode == OutboundMode::On;
         is_sent.then_some(entry.due)
     }
 
-    /// When an entry fails if it was not sent until then.
+    /// When an entry is bounced if it was not sent until then.
     pub fn expiry(&self, entry: &QueueEntry) -> UnixTime {
         self.rules().retry.expiry(entry)
     }
 }
 
-/// Whether an entry that is listed like this may have recipients in a domain.
+/// Whether an entry with this hint may have recipients in a domain. If so, it has to be read to
+/// know.
 pub fn hint_may_match_domain(domain: &Domain, listed: QueueHint) -> bool {
     listed == HELD_HINT || listed.is_for(domain)
 }

@@ -1,4 +1,4 @@
-//! Shows the queue to administrators: how much waits where, and why.
+//! The overview of the queue for administrators: how much waits for which destination, and why.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -14,25 +14,25 @@ use crate::route::provider::first_provider;
 use crate::route::router::provider_key;
 use crate::{Outbound, OutboundMode};
 
-/// A queue that is counted in this time is counted again for each view.
+/// A queue whose count takes at most this long is counted again for each view.
 const MAX_RECOUNT_TIME: Duration = Duration::from_millis(100);
 
-/// At most this many destinations are shown.
+/// Maximum number of destinations in a view.
 const MAX_DESTINATIONS: usize = 100;
 
 /// The queue by destination.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueueView {
-    /// When it was counted. A long queue is not counted for each view.
+    /// When the queue was counted. A long queue is not counted for each view.
     pub counted_at: UnixTime,
     /// The destinations with most entries.
     pub destinations: Vec<DestinationSummary>,
-    /// The entries of all others.
+    /// The entries of all other destinations.
     pub others: WaitingByAge,
     /// The entries that are held.
     pub held: WaitingByAge,
-    /// The number of nodes whose entries are not included, since they have not said lately what
-    /// they have.
+    /// The number of nodes whose entries are not included, since they have published no recent
+    /// status.
     pub missing_nodes: usize,
 }
 
@@ -41,51 +41,51 @@ pub struct QueueView {
 pub struct DestinationSummary {
     /// The provider, or the domain if its servers are not known.
     pub to: String,
-    /// The entries.
+    /// The numbers of entries, by age.
     pub waiting: WaitingByAge,
-    /// What happens to them.
+    /// What happens to the entries.
     pub state: DestinationState,
 }
 
 /// What happens to the entries for a provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DestinationState {
-    /// They are being sent on this many connections.
+    /// The entries are being sent on this many connections.
     Sending(usize),
     /// The provider gets no mail.
     Paused {
-        /// When it is tried again; none if an administrator has paused it.
+        /// When the provider is tried again; none if an administrator has paused it.
         until: Option<UnixTime>,
-        /// Its last reply, or that an administrator has paused it.
+        /// The last reply of the provider, or that an administrator has paused it.
         reason: RemoteReply,
     },
-    /// They wait for the next attempt.
+    /// The entries wait for their next attempt.
     Waiting {
-        /// When the first of them is due.
+        /// When the first entry is due.
         next_at: UnixTime,
-        /// Why its last attempt failed; none if there was none.
+        /// Why the last attempt of that entry failed; none if there was no attempt.
         reason: Option<RemoteReply>,
     },
 }
 
-/// What the next entries for the shown destinations say. They are read again only when others are
-/// next, so that a view costs few requests.
+/// A cache of the next entry of each shown destination. An entry is read only when it becomes the
+/// next one, so that a view costs few requests.
 pub(crate) type NextEntries = HashMap<DuePosition, NextEntry>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct NextEntry {
     domain: String,
-    /// Why its last attempt failed.
+    /// Why the last attempt of the entry failed.
     reason: Option<RemoteReply>,
 }
 
-/// A line before its entries are asked.
+/// The counts of one provider, before its next entry is read.
 struct Group {
     name: String,
     waiting: WaitingByAge,
     next: DuePosition,
     state: Option<DestinationState>,
-    /// Why the provider has taken no mail lately.
+    /// The last failure of the provider.
     last_failure: Option<RemoteReply>,
 }
 
@@ -154,7 +154,7 @@ impl Outbound {
         })
     }
 
-    /// Adds the destinations of each provider up.
+    /// Sums up the destinations of each provider.
     fn groups(&self, counts: &QueueCounts) -> Vec<Group> {
         let (now, time) = (self.now(), self.time());
         let paused_names = self.paused_names();
@@ -203,7 +203,8 @@ impl Outbound {
             .collect()
     }
 
-    /// Completes a line with what its next entry says; none if that is completed meanwhile.
+    /// Completes the line of a provider from its next entry; none if that has left the queue
+    /// meanwhile.
     async fn line(&self, group: Group) -> StoreResult<Option<DestinationSummary>> {
         let Group {
             name: to,
@@ -220,7 +221,7 @@ impl Outbound {
             return Ok(None);
         };
         let reason = match self.options.mode {
-            // Most entries of a long queue are put off without an attempt of their own.
+            // Most entries of a long queue are deferred without an attempt of their own.
             OutboundMode::On => entry.reason.or(last_failure),
             OutboundMode::Hold | OutboundMode::Off => Some(not_sending()),
         };
@@ -266,7 +267,7 @@ impl QueueView {
         }
     }
 
-    /// Leaves the destinations with most entries.
+    /// Keeps the destinations with most entries, and adds the rest to `others`.
     pub(crate) fn shorten(&mut self) {
         self.destinations
             .sort_by_cached_key(|line| (Reverse(sum(line.waiting)), line.to.clone()));
@@ -290,8 +291,8 @@ impl DestinationSummary {
 }
 
 impl DestinationState {
-    /// Of several nodes, the one that sends is shown, otherwise the one that knows of a pause, or
-    /// that tries next.
+    /// Ranks the states of several nodes. The one that sends is shown, otherwise the one that knows
+    /// of a pause, or that tries next.
     fn order(&self) -> (u8, UnixTime) {
         match self {
             Self::Sending(_) => (0, UnixTime::default()),
@@ -301,7 +302,7 @@ impl DestinationState {
     }
 }
 
-/// Why the entries of a node that does not send wait.
+/// The reason that is shown when `outbound.mode` keeps a node from sending.
 fn not_sending() -> RemoteReply {
     let reason = "not sent now, see outbound.mode";
     RemoteReply::missing(EnhancedStatus::new(4, 3, 2), reason)

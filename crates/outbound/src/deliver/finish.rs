@@ -1,4 +1,4 @@
-//! Ends an attempt: tells the sender what has failed, then records the results.
+//! Ends an attempt: sends the DSNs, then records each recipient as sent, deferred or bounced.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -14,11 +14,11 @@ use crate::events::queue_failed;
 use crate::queue::batch::Batch;
 use crate::queue::retry::RetryRule;
 
-/// The first pause of an operation that the store could not do, and the longest.
+/// The first and the longest delay before a failed store operation is repeated.
 const MIN_STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
 const MAX_STORE_RETRY_DELAY: Duration = Duration::from_secs(30);
 
-/// How often an operation is tried when this process stops.
+/// How often a store operation is tried while this process stops.
 const MAX_TRIES_WHEN_STOPPING: u32 = 3;
 
 impl Outbound {
@@ -31,18 +31,18 @@ impl Outbound {
         }
     }
 
-    /// Ends an attempt for a batch. Entries without a result wait for the next connection. Returns
-    /// when the others are due again that are not completed.
+    /// Ends an attempt for a batch: bounces or defers what was not sent, and records the results.
+    /// Entries without a result wait for the next connection. Returns when the deferred entries are
+    /// due again.
     ///
-    /// It waits until the store has recorded the results: if they were forgotten, mail would be
-    /// sent twice.
+    /// Waits until the store has recorded the results: if they were lost, mail would be sent twice.
     pub(crate) async fn finish_attempt(
         &self,
         batch: Batch,
         mut results: Results,
         facts: &AttemptFacts,
     ) -> Vec<DuePosition> {
-        // The same for all, so that they stay together.
+        // All entries get the same time and jitter, so that they are retried together.
         let moment = (self.time(), self.random());
         let mut due = Vec::new();
         for entry in batch.entries {
@@ -76,7 +76,7 @@ impl Outbound {
                 else {
                     continue;
                 };
-                // The history stays: it says whether the notice of a delay is due.
+                // The history stays unchanged: it says whether the DSN about a delay is due.
                 (entry.attempts, entry.due) = (attempt.number, attempt.due);
                 let recorded = &attempt.results;
                 entry
@@ -107,10 +107,11 @@ impl Outbound {
         is_open.then_some(DuePosition { at, id })
     }
 
-    /// Sends the reports and records the results. Returns them, and whether recipients are left.
+    /// Sends the DSNs and records the results. Returns the recorded attempt, and whether recipients
+    /// are left.
     ///
-    /// None if they could not be recorded. The entry then stays with the scheduler, so that this
-    /// process does not try it again.
+    /// None if the results could not be recorded. The entry then stays with the scheduler, so that
+    /// this process does not try it again.
     async fn record_outcome(
         &self,
         entry: &mut QueueEntry,
@@ -159,8 +160,8 @@ impl Outbound {
         Some((attempt, is_open))
     }
 
-    /// Repeats an operation until its outcome is certain. Fails if repeating does not help, or if
-    /// this process stops.
+    /// Repeats a store operation until it succeeds. Fails if repeating does not help, or if this
+    /// process stops.
     pub(crate) async fn retry_store<F>(&self, mut operation: impl FnMut() -> F) -> StoreResult<()>
     where
         F: Future<Output = StoreResult<()>>,
@@ -174,8 +175,8 @@ impl Outbound {
             if self.is_stopping() {
                 tries_left = tries_left.saturating_sub(1);
             }
-            // The queue works while the store is full. A report has to wait for space, but must not
-            // hold up what frees it.
+            // The queue works while the store is full. A DSN has to wait for space, but must not
+            // block the deliveries that free it.
             let is_transient = match error.kind() {
                 ErrorKind::Unavailable(reason) => !matches!(reason, Reason::Closing | Reason::Full),
                 ErrorKind::Indeterminate => true,
@@ -203,7 +204,7 @@ fn take_results(entry: &QueueEntry, results: &mut Results) -> Results {
 }
 
 impl AttemptOutcome {
-    /// The sender could not be told, so the recipients do not count as failed yet.
+    /// Turns rejections into deferrals, because the bounce could not be stored.
     fn keep_open(&mut self) {
         for (_, result) in &mut self.attempt.results {
             if let RecipientResult::Rejected(reply) = result {

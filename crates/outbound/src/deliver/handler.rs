@@ -1,5 +1,5 @@
-//! Answers the questions of an SMTP client session: which message is next, what is its text, may it
-//! be delivered.
+//! Answers the questions of an SMTP client session: which message is next, what its text is, and
+//! whether the final dot may be sent.
 
 mod connecting;
 mod recording;
@@ -27,20 +27,21 @@ use crate::queue::connections::ConnectionId;
 use crate::route::router::{Host, HostKind, RemoteRoute, looped};
 use crate::route::tls_rule::unprotected;
 
-/// A connection takes new messages for this time, and at most this many. A number alone would let
-/// the slowest of several hosts collect all connections.
+/// A connection gets new messages for this time, and at most [`MAX_TRANSACTIONS`]. With a limit of
+/// the number alone, the slowest of several hosts would collect all connections.
 const MAX_SESSION_TIME: Duration = Duration::from_mins(5);
 const MAX_TRANSACTIONS: usize = 100;
 
-/// Answers one client session after the other, until its last attempt is over.
+/// The handler of one connection slot. It serves one client session after the other, until its last
+/// attempt is over.
 pub struct OutboundHandler {
     outbound: Arc<Outbound>,
     id: ConnectionId,
     route: RemoteRoute,
-    /// The domain that learns from reports how TLS has worked. None if the first message does not
-    /// need TLS: nothing follows from the policies of its domain then.
+    /// The domain whose TLS report counts these connections. None if the first message has
+    /// `TLS-Required: No`, since the policies of its domain do not apply then.
     tls_report_domain: Option<Domain>,
-    /// None between two messages.
+    /// The current attempt; none between two messages.
     attempt: Option<OpenAttempt>,
     session: SessionState,
 }
@@ -58,17 +59,17 @@ struct SessionState {
     ready_at: Option<Moment>,
     transactions: usize,
     transaction: Option<OpenTransaction>,
-    /// Why the session takes no further transaction.
+    /// Why the session gets no more transactions.
     ending: Option<Ending>,
-    /// Whether it ends with its attempt. A backup host and a connection in clear serve only the
-    /// message that needs them.
+    /// Whether the session ends with its attempt. A backup MX and a connection in clear serve only
+    /// the message that needs them.
     is_for_one_attempt: bool,
 }
 
 #[derive(Default)]
 struct OpenTransaction {
     text: Option<MessageText>,
-    /// Why this server has broken the transaction off.
+    /// Why this server has aborted the transaction.
     interruption: Option<Interruption>,
 }
 
@@ -80,7 +81,7 @@ enum Interruption {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Ending {
-    /// The connection is of no further use.
+    /// The connection cannot be used any more.
     Useless,
     /// The attempt continues on a new connection to the same host.
     Reconnect,
@@ -103,7 +104,7 @@ impl Handler for OutboundHandler {
         }
     }
 
-    /// A server sends no messages here.
+    /// A client session receives no messages.
     async fn body(&mut self, _piece: Bytes) {}
 
     fn note(&mut self, note: Note) {
@@ -113,7 +114,7 @@ impl Handler for OutboundHandler {
         connection_note(&self.label(), &note);
     }
 
-    /// What the session leaves is recorded in [`OutboundHandler::ended`].
+    /// Open results are recorded in [`OutboundHandler::ended`].
     fn closed(&mut self, _session: &Session, _reason: CloseReason) {}
 }
 
@@ -158,7 +159,7 @@ impl OutboundHandler {
         };
     }
 
-    /// The current host, for logs, traces and reports.
+    /// The current host, for logs, traces and DSNs.
     fn label(&self) -> String {
         let label = self
             .session
@@ -174,7 +175,8 @@ impl OutboundHandler {
     }
 
     /// Whether the message is sent to the current host in clear if TLS fails. A reset or a timeout
-    /// proves nothing about the TLS of a host, so the message has to have waited (RFC 7435 3).
+    /// does not show that the host's TLS is broken, so the message must have been deferred before
+    /// (RFC 7435 3).
     fn may_send_in_clear(&self) -> bool {
         let (Some(host), Some(attempt)) = (&self.session.host, &self.attempt) else {
             return false;
@@ -223,8 +225,8 @@ impl OutboundHandler {
         Some(transaction)
     }
 
-    /// Notes that the server can be reached, and ends the session if it must not get the mail. All
-    /// messages of a connection need the same TLS.
+    /// Records that the server can be reached, and ends the session if it must not get the mail.
+    /// All messages of a connection need the same TLS.
     async fn check_server(&mut self) {
         let (Some(host), Some(attempt)) = (&self.session.host, &self.attempt) else {
             return;
@@ -251,8 +253,8 @@ impl OutboundHandler {
         }
     }
 
-    /// Whether the server sends a message with REQUIRETLS only to servers that do the same (RFC
-    /// 8689 4.2.1). In this server, it is on no further way.
+    /// Whether the server supports REQUIRETLS, and so passes the requirement on (RFC 8689 4.2.1).
+    /// For local delivery there is no next hop.
     fn keeps_require_tls(&self) -> bool {
         self.session.capabilities.offers(Extension::RequireTls) || self.is_at(&HostKind::Local)
     }
@@ -265,7 +267,7 @@ impl OutboundHandler {
         name.eq_ignore_ascii_case(own_name.as_str()) && self.is_at(&HostKind::MailHost)
     }
 
-    /// Waits for further entries for the same servers.
+    /// Waits for more entries for the same servers.
     async fn next_batch(&mut self) -> Option<Batch> {
         while self.takes_more_messages() {
             let entries = self.outbound.next_entries(self.id).await?;

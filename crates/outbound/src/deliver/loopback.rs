@@ -21,7 +21,7 @@ use crate::queue::connections::ConnectionId;
 use crate::queue::scheduler::Servers;
 use crate::route::router::{Host, RemoteRoute};
 
-/// The part of the scheduler for this server.
+/// The key under which the scheduler knows this server.
 const LOCAL: Servers = Servers {
     provider: 1,
     hosts: 1,
@@ -107,8 +107,7 @@ impl<H: Handler> Side<H> {
         }
     }
 
-    /// Runs the session until it waits for the other one; whether it only waits until its output
-    /// is sent.
+    /// Runs the session until it waits. Returns true if it only waits for its output to be sent.
     async fn advance(&mut self, clock: &dyn Clock) -> bool {
         while self.end.is_none() {
             match self.session.next(&mut self.output) {
@@ -139,7 +138,7 @@ impl<H: Handler> Side<H> {
         self.end = Some(reason);
     }
 
-    /// Takes the output of the other side.
+    /// Feeds the output of the other side to the session.
     fn receive(&mut self, input: &[u8], clock: &dyn Clock) {
         if self.end.is_none() && !input.is_empty() {
             self.session.tick(clock.now());
@@ -168,7 +167,7 @@ async fn connect<C: Handler, S: Handler>(
         server.receive(&to_server, clock);
         client.receive(&to_client, clock);
     }
-    // One may wait for the other, which has ended.
+    // One session may still wait for the other, which has ended.
     client.session.peer_closed();
     client.advance(clock).await;
     server.session.peer_closed();

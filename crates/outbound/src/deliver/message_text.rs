@@ -12,11 +12,11 @@ use crate::route::router::Host;
 
 /// The text of a message, in pieces.
 pub(crate) struct MessageText {
-    /// The field in front of a forwarded message, until it is read.
+    /// The `X-Forwarded-By` field before a forwarded message, until it is read.
     forwarded_by: Option<Bytes>,
-    /// None after its end.
+    /// The stored text; none after its end.
     reader: Option<Box<dyn BodyReader>>,
-    /// None if long lines stay as they are.
+    /// Folds long lines; none if they stay as they are.
     folder: Option<LineFolder>,
 }
 
@@ -44,7 +44,8 @@ impl MessageText {
 }
 
 impl Batch {
-    /// The field by which a forwarded message is recognized if it returns (RFC 5321 6.3).
+    /// The `X-Forwarded-By` field, by which a forwarded message is recognized if it loops back
+    /// (RFC 5321 6.3).
     pub(crate) fn forwarded_by_field(&self) -> Option<Bytes> {
         let alias = &self.entries.first()?.forward()?.alias;
         Some(format!("{FORWARDED_BY}: {}\r\n", forwarded_by_value(alias)).into())

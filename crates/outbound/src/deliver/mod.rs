@@ -1,4 +1,8 @@
-//! Makes one delivery attempt: connects, sends, and records the results.
+//! Makes one delivery attempt: connects, sends, tries the next MX, and records the results.
+//!
+//! Read first: `tasks.rs`, which begins an attempt, and `handler.rs`, which answers the SMTP client
+//! session. `verdict.rs` judges each refusal, `open_attempt.rs` chooses the next host, `outcome.rs`
+//! decides what is deferred or bounced, and `finish.rs` makes that durable.
 
 pub(crate) mod finish;
 pub(crate) mod handler;

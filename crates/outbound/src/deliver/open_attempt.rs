@@ -1,5 +1,5 @@
-//! An attempt on its way from host to host (RFC 5321 5): which host is next, which recipients it
-//! is asked for, and what follows from the refusals of all hosts.
+//! Chooses the next MX during an attempt (RFC 5321 5), the recipients for which it is asked, and
+//! the result when all hosts have refused.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,17 +13,17 @@ use crate::queue::batch::Batch;
 use crate::route::host_status::HostStatusCache;
 use crate::route::router::Host;
 
-/// Addresses that the first attempt tries at most, so that a dead destination does not hold its
+/// Maximum number of addresses in the first attempt, so that a dead destination does not hold its
 /// connection for long. Each later attempt tries as many more, up to [`MAX_ADDRESSES`].
 const INITIAL_MAX_ADDRESSES: usize = 5;
 const MAX_ADDRESSES: usize = 15;
 
-/// Hosts to which the first attempt offers the message at most; most deferrals are the same at all
-/// hosts of a domain. Each later attempt asks one more, up to [`MAX_SESSIONS`].
+/// Maximum number of hosts to which the first attempt offers the message; most deferrals are the
+/// same at all hosts of a domain. Each later attempt asks one more, up to [`MAX_SESSIONS`].
 const INITIAL_MAX_SESSIONS: usize = 2;
 const MAX_SESSIONS: usize = 5;
 
-/// After this many of its addresses have failed, a host name has to wait for the other names.
+/// After this many addresses of one host name have failed, the other names are tried first.
 const MAX_ADDRESSES_PER_NAME: usize = 2;
 
 /// How long a rejection over IPv4 waits for an answer over IPv6, which is broken on many machines.
@@ -57,7 +57,7 @@ struct HostRefusal {
     verdict: Verdict,
 }
 
-/// What is known about hosts at this time.
+/// The cached status of hosts at one moment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct KnownHosts<'a> {
     pub(crate) cache: &'a HostStatusCache,
@@ -117,7 +117,7 @@ impl OpenAttempt {
         self.open.iter().flat_map(|to| &to.refusals)
     }
 
-    /// Notes that the current host has refused a recipient, for which that is not the end.
+    /// Records that the current host has refused a recipient, without a final result.
     pub(crate) fn refuse(
         &mut self,
         to: &Address,
@@ -136,7 +136,7 @@ impl OpenAttempt {
         }
     }
 
-    /// Notes that a recipient has its final result.
+    /// Removes a recipient that has its final result.
     pub(crate) fn complete(&mut self, to: &Address) {
         self.open.retain(|open| open.address != *to);
     }
@@ -148,7 +148,8 @@ impl OpenAttempt {
             .retain(|open| batch.recipients().any(|to| *to == open.address));
     }
 
-    /// The position of the host that is tried next; none if the attempt is over.
+    /// Chooses the next MX or smarthost address, and returns its position in the route; none if the
+    /// attempt is over.
     pub(crate) fn next_host(&self, known: KnownHosts<'_>) -> Option<usize> {
         let earlier = self.batch.attempts();
         let max_addresses = INITIAL_MAX_ADDRESSES.saturating_mul(earlier.saturating_add(1));
@@ -175,14 +176,16 @@ impl OpenAttempt {
         (0..self.hosts.len()).filter(|host| !self.tried.contains(host))
     }
 
-    /// Whether a host has refused more than the beginning of a session.
+    /// Whether a host has refused at the login or later, and not just the connection, the greeting
+    /// or TLS.
     fn had_session(&self, host: usize) -> bool {
         let mut refusals = self.refusals();
         refusals.any(|refusal| refusal.host == host && refusal.stage >= Stage::Login)
     }
 
-    /// Whether another host is a better bet: other addresses of the same name have failed, or this
-    /// one has ended an earlier attempt, as it may do each time after the final dot.
+    /// Whether other hosts are tried before this one: other addresses of the same name have failed,
+    /// or its connection broke in an earlier attempt, which may happen each time after the final
+    /// dot.
     fn has_had_its_turn(&self, host: usize) -> bool {
         let has_its_name = |&&other: &&usize| self.hosts[other].name == self.hosts[host].name;
         let namesakes = || self.tried.iter().filter(has_its_name);
@@ -221,7 +224,7 @@ impl OpenAttempt {
                 Action::NextHostOrBounce => !is_host_paused,
                 _ => false,
             };
-            // The caller has named the current host.
+            // The caller has set `facts.server` to the current host.
             if results.is_empty() && self.tried.last() != Some(&refusal.host) {
                 facts.server = self.hosts[refusal.host].label();
             }
@@ -272,7 +275,8 @@ impl OpenRecipient {
         })
     }
 
-    /// Whether the host of a rejection has an address of the other family that has not rejected.
+    /// Whether the host that has rejected has an address of the other family, whose answer is still
+    /// awaited.
     fn awaits_other_family(
         &self,
         rejection: &HostRefusal,

@@ -1,5 +1,5 @@
-//! Decides what follows from the results of an attempt: what is recorded, when the entry is due
-//! again, and what its sender is told.
+//! Decides what follows from the results of an attempt: which recipients are deferred and until
+//! when, which are bounced, and which DSNs are due.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -21,14 +21,14 @@ pub(crate) type Results = Vec<(Address, RecipientResult)>;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct QueueRules {
     pub(crate) retry: RetryRule,
-    /// The sender of a message that waits for longer is told so.
+    /// When a message has waited this long, its sender gets a DSN about the delay.
     pub(crate) delay_notice: Option<Duration>,
 }
 
 impl QueueRules {
-    /// When an entry is due again that was listed but not read, since its servers do not answer.
-    /// None if it has to be read: its sender may have to be told before, or it is new, and its
-    /// trace has to say why it waits.
+    /// When a deferred entry is due again that was listed but not read, since its servers do not
+    /// answer. None if it has to be read: a DSN may be due, or it is new, and its trace has to say
+    /// why it waits.
     pub(crate) fn next_unread(
         &self,
         listed: DueEntry,
@@ -41,7 +41,7 @@ impl QueueRules {
             return None;
         }
         let may_need_notice = self.delay_notice.is_some_and(|delay| {
-            // The first attempt after this time, which is due a few hours later at most.
+            // The DSN comes with the first attempt after this time, a few hours later at most.
             let notice_at = accepted_at.after(delay);
             now >= notice_at && listed.position.at <= notice_at.after(MAX_RETRY_DELAY)
         });
@@ -59,13 +59,13 @@ impl QueueRules {
 pub(crate) struct AttemptFacts {
     /// The server that was asked; empty if there was none.
     pub(crate) server: String,
-    /// The provider wants no mail for this time.
+    /// How long the provider is paused.
     pub(crate) pause: Duration,
     /// What the rejections of recipients say about the sender and the message.
     pub(crate) blames: HashMap<Address, Blame>,
     /// Whether the recipients have mailboxes here.
     pub(crate) is_local: bool,
-    /// What the server can do.
+    /// The SMTP extensions of the server.
     pub(crate) capabilities: Arc<Capabilities>,
 }
 
@@ -75,24 +75,24 @@ impl AttemptFacts {
     }
 }
 
-/// What follows from an attempt.
+/// What follows from an attempt: its record, and the recipients for each kind of DSN.
 #[derive(Debug)]
 pub(crate) struct AttemptOutcome {
     pub(crate) attempt: Attempt,
-    /// The sender is told that the message has failed for these.
+    /// The recipients that are bounced.
     pub(crate) failed: Vec<(Address, RemoteReply)>,
-    /// The message has failed for these, and its sender may be forged: it is forwarded, and a
-    /// server has taken it for spam. A report is the last resort.
+    /// Failed recipients of a forwarded message that a server has taken for spam or forged. A
+    /// bounce may be backscatter, so it is the last resort.
     pub(crate) suspect: Vec<(Address, RemoteReply)>,
-    /// The sender is told that it still waits for these.
+    /// The recipients for a DSN about a delay.
     pub(crate) delayed: Vec<(Address, RemoteReply)>,
-    /// The sender is told that these have it.
+    /// The recipients for a DSN about success.
     pub(crate) arrived: Vec<(Address, RemoteReply)>,
 }
 
 impl AttemptOutcome {
-    /// Draws the conclusion from an attempt that ends `now`. Recipients without a result were not
-    /// tried.
+    /// Decides the outcome of an attempt that ends `now`: when deferred recipients are due again,
+    /// or that they have expired. Recipients without a result were not tried.
     pub(crate) fn new(
         entry: &QueueEntry,
         results: Results,
@@ -128,7 +128,7 @@ impl AttemptOutcome {
                 due: if untried {
                     now
                 } else if entry.attempts == 0 && !facts.pause.is_zero() {
-                    // No server has refused it, so it goes first when the pause ends.
+                    // No server has refused the entry, so it goes first when the pause ends.
                     now.after(facts.pause).min(rules.retry.expiry(entry))
                 } else {
                     rules.retry.next(entry, now, facts.pause, random)
@@ -140,13 +140,14 @@ impl AttemptOutcome {
         outcome
     }
 
-    /// Decides what the sender is told, by what they want to know (RFC 3461 5.2.5, RFC 3461 5.2.6).
+    /// Chooses the recipients for each kind of DSN, as NOTIFY asks (RFC 3461 5.2.5,
+    /// RFC 3461 5.2.6).
     fn choose_dsns(&mut self, entry: &QueueEntry, facts: &AttemptFacts, rules: &QueueRules) {
         if entry.state == EntryState::Cancelled(Notify::None) {
             return;
         }
-        // The sender of what was forwarded may be forged, above all of spam. They hear only of what
-        // is certainly lost.
+        // The sender of forwarded mail may be forged, above all that of spam. They get no DSN about
+        // a delay.
         let is_forwarded = entry.account.is_none();
         let is_delayed = !is_forwarded && is_delay_dsn_due(entry, rules, self.attempt.at);
         for (to, result) in &self.attempt.results {
@@ -186,7 +187,7 @@ impl AttemptOutcome {
     }
 }
 
-/// The result at the end of the lifetime.
+/// The result at the end of the lifetime: a deferral becomes a rejection.
 fn after_expiry(result: RecipientResult) -> RecipientResult {
     match result {
         RecipientResult::Deferred(reply) => RecipientResult::Rejected(reply),
@@ -199,8 +200,9 @@ fn after_expiry(result: RecipientResult) -> RecipientResult {
     }
 }
 
-/// Whether the sender hears that another server has the message: if they want to know, and that
-/// server does not tell them (RFC 3461 5.2.2), or if it does not know their deadline (RFC 2852).
+/// Whether the sender gets a DSN when another server has accepted the message: if they have asked
+/// for one and that server sends none (RFC 3461 5.2.2), or if it does not support their deadline
+/// (RFC 2852).
 fn is_success_dsn_due(entry: &QueueEntry, notify: NotifyOn, facts: &AttemptFacts) -> bool {
     let offers = |extension| facts.capabilities.offers(extension);
     let is_deadline_reported = entry.options.message.deliver_by.is_some_and(|by| {
@@ -210,8 +212,8 @@ fn is_success_dsn_due(entry: &QueueEntry, notify: NotifyOn, facts: &AttemptFacts
         || (is_deadline_reported && notify != NotifyOn::NEVER)
 }
 
-/// Whether this is the first attempt after the time for the notice. Senders can set an earlier one
-/// (RFC 2852).
+/// Whether this is the first attempt after the time for the DSN about a delay. Senders can set an
+/// earlier time (RFC 2852).
 fn is_delay_dsn_due(entry: &QueueEntry, rules: &QueueRules, now: UnixTime) -> bool {
     let by = entry.options.message.deliver_by;
     let by = by.filter(|by| by.late == LateMail::Notify);
@@ -265,7 +267,7 @@ mod tests {
         AttemptOutcome::new(entry, results, &facts, &RULES, (now, 7))
     }
 
-    /// What the sender is told, and whether recipients are left.
+    /// The numbers of bounced and delayed recipients, and whether recipients are left.
     fn told(entry: &QueueEntry, result: RecipientResult, now: UnixTime) -> (usize, usize, bool) {
         let outcome = decide_outcome(entry, vec![result], now);
         let is_open = outcome.is_open(entry);

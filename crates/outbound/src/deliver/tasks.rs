@@ -1,4 +1,5 @@
-//! Does what the scheduler decides beside open connections: finds routes and opens connections.
+//! Runs the background tasks of the queue: opens a connection, holds a sender, suppresses an
+//! address.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,22 +21,22 @@ use crate::queue::connections::ConnectionId;
 use crate::queue::scheduler::Servers;
 use crate::route::router::{Host, NoRoute, RemoteRoute, Route};
 
-/// Tasks at the same time, at most. Most wait for the DNS or the store.
+/// Maximum number of tasks that run at the same time. Most wait for the DNS or the store.
 const MAX_CONCURRENT_TASKS: usize = 64;
 
-/// Work that needs no open connection.
+/// Background work that needs no open connection.
 #[derive(Debug)]
 pub(crate) enum Task {
     /// Open a connection for these entries.
     Open(ConnectionId, Vec<EntryId>),
-    /// Let this account, which has used this sender, send nothing further.
+    /// Hold the mail of this account, which has used this sender.
     HoldSender(AccountId, ReversePath, Suspicion),
-    /// Let users write to this address no more, which its server has rejected like this.
+    /// Suppress this address, which its server has rejected with this reply.
     Suppress(Address, RemoteReply),
 }
 
 impl Outbound {
-    /// Does tasks until this process stops.
+    /// Runs tasks until this process stops.
     pub(crate) async fn run_tasks(self: &Arc<Self>, local: &impl LocalServer) {
         let mut running = FuturesUnordered::new();
         loop {
@@ -107,7 +108,7 @@ impl Outbound {
         }
     }
 
-    /// Ends an attempt for which there is no server.
+    /// Defers or bounces a batch for which there is no route.
     async fn refuse(&self, id: ConnectionId, batch: Batch, reply: &RemoteReply) {
         self.defer_for_destinations(&batch, reply);
         let results = batch.all(|| RecipientResult::refused(reply.clone()));
@@ -142,7 +143,7 @@ impl Outbound {
         handler.connect_next().await;
     }
 
-    /// If all of these hosts have failed recently: for how long none is tried, and why.
+    /// The shortest remaining pause and its reason, if all of these hosts are paused.
     fn pause_of_all(&self, hosts: &[Host]) -> Option<(Duration, RemoteReply)> {
         let (now, state) = (self.now(), self.state());
         let failure = |host: &Host| {
@@ -155,7 +156,7 @@ impl Outbound {
         Some((pause, reply.clone()))
     }
 
-    /// Tells the scheduler where the entries go.
+    /// Gives the scheduler the route of a batch, and returns whether the connection may be opened.
     fn may_connect(
         &self,
         id: ConnectionId,

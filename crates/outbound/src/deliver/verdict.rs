@@ -1,5 +1,5 @@
-//! The table that says what follows from a refusal: by the command that it answers, its class and
-//! status, and the host that gave it.
+//! The table that says what follows from a refusal: next MX, defer or bounce. It goes by the
+//! command that was refused, the class and status of the reply, and the host that gave it.
 
 use cassmail_mail::RemoteReply;
 use cassmail_smtp::client::Stage;
@@ -23,7 +23,7 @@ pub(crate) struct ConnectionFacts {
     pub(crate) is_reused: bool,
     /// The host offers TLS, but that has failed, so the connection is in clear.
     pub(crate) is_tls_fallback: bool,
-    /// The connection has TLS, but its message may be sent in clear if that fails.
+    /// The connection has TLS, but its message may be sent in clear if TLS fails.
     pub(crate) may_fall_back: bool,
 }
 
@@ -42,15 +42,15 @@ pub(crate) enum Action {
     Reconnect,
     /// Try the same host on a new connection without TLS.
     ReconnectInClear,
-    /// Try the next host; without one, defer.
+    /// Try the next MX; if there is none, defer.
     NextHost,
-    /// Try the next host; return the message if all hosts refuse it like this.
+    /// Try the next MX; bounce if all hosts refuse like this.
     NextHostOrBounce,
-    /// Try the other address family of this host; return the message if that refuses it, too.
+    /// Try the other address family of this host; bounce if that refuses, too.
     OtherFamily,
     /// Defer without trying another host.
     Defer,
-    /// Return the message to its sender.
+    /// Bounce the message.
     Bounce,
 }
 
@@ -67,21 +67,21 @@ pub(crate) enum Pause {
 /// What a rejection says about the sender and the message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum Blame {
-    /// Nothing: it is about size, format, a full mailbox or this server.
+    /// Nothing: the rejection is about size, format, a full mailbox or this server.
     #[default]
     None,
     /// The address does not exist. Each such recipient counts against the sender.
     Recipient,
-    /// It does not say what it is about. The message counts once against the sender.
+    /// The reply gives no reason. The message counts once against the sender.
     Message,
     /// The server has read the text, and takes it for spam. The message counts once.
     Spam,
-    /// The server has read the text, and does not believe its author (RFC 7372).
+    /// The server has read the text, and cannot authenticate its author (RFC 7372).
     Author,
 }
 
 impl Blame {
-    /// Whether the sender may be forged, so that a report would be backscatter (RFC 5321 6.2).
+    /// Whether the sender may be forged, so that a bounce would be backscatter (RFC 5321 6.2).
     pub(crate) fn doubts_sender(self) -> bool {
         matches!(self, Self::Spam | Self::Author)
     }
@@ -140,7 +140,8 @@ impl Refusal<'_> {
             _ if !is_permanent => Action::NextHost,
             // The next attempt begins with TLS again.
             _ if self.connection.is_tls_fallback && may_need_tls => Action::NextHost,
-            // It may be about the address of this server, mostly one without reverse DNS.
+            // The rejection may be about the IP address of this server, mostly one without reverse
+            // DNS.
             _ if self.is_policy() => Action::OtherFamily,
             _ => Action::Bounce,
         }
@@ -176,7 +177,7 @@ impl Refusal<'_> {
         }
     }
 
-    /// Whether a server has refused because of its rules.
+    /// Whether a server has refused for reasons of security or policy.
     fn is_policy(self) -> bool {
         let status = self.reply.status().filter(|_| self.reply.code().is_some());
         status.is_some_and(|status| status.subject() == POLICY_SUBJECT)

@@ -12,18 +12,18 @@ use cassmail_telemetry::chain;
 use super::{DnsCheck, DnsRecord, RecordState, spf};
 use crate::enqueue::signing::{DomainKey, DomainKeys, MailSigner, UnreadableKey};
 
-/// A key that was replaced is needed for this time, since mail is verified where it arrives.
+/// How long the record of a replaced key is still needed, since mail is verified where it arrives.
 const REPLACED_KEY_TTL: Duration = Duration::from_hours(7 * 24);
 
-/// Domains above are asked for their DMARC record up to this depth.
+/// Maximum number of names, the domain and its parents, that are asked for a DMARC record.
 const MAX_DMARC_LEVELS: usize = 8;
 
-/// The record that asks for nothing, but shows that there is a rule: large providers want one.
+/// The record that asks for nothing, but shows that there is a policy: large providers require one.
 const MINIMAL_DMARC_RECORD: &str = "v=DMARC1; p=none";
 
 impl DnsCheck {
-    /// The records that a domain needs. Without mail to other servers, that is where its mail goes.
-    /// The first call for a domain creates its signing key, which may take seconds.
+    /// The records that a domain needs; only MX if no mail is sent to other servers. The first call
+    /// for a domain creates its signing key, which may take seconds.
     pub async fn domain(&self, domain: &Domain) -> Vec<DnsRecord> {
         let (domain, resolver) = (&domain.canonical(), self.resolver());
         let own_and_mx = async {
@@ -44,7 +44,7 @@ impl DnsCheck {
         );
         let own = own.result.unwrap_or_default();
         let mx = self.mx(domain, hosts.result, &own);
-        // What lets this server send: the name of its role, if it has that.
+        // The SPF term that allows this server: `mx`, unless the domain has other MX hosts.
         let role = match mx.state {
             RecordState::Different => format!("a:{}", self.options.hostname),
             _ => "mx".to_owned(),
@@ -60,8 +60,8 @@ impl DnsCheck {
         records
     }
 
-    /// The SPF record of the name in EHLO. Other servers use it for mail without a sender, such as
-    /// delivery reports (RFC 7208 2.4). Other mail arrives without it, so it is only recommended.
+    /// The SPF record of the name in EHLO. Other servers use it for mail with a null sender, such
+    /// as DSNs (RFC 7208 2.4). Other mail arrives without it, so it is only recommended.
     pub(super) async fn hostname_spf(&self, of_hostname: Vec<IpAddr>) -> DnsRecord {
         let hostname = &self.options.hostname;
         let texts = self.resolver().texts(hostname).await.result;
@@ -122,7 +122,8 @@ impl DnsCheck {
         record.with_value(format!("10 {}.", self.options.hostname))
     }
 
-    /// `own` is the term that allows the addresses of the hostname.
+    /// Checks the SPF record of a domain. `own` is the term that allows the addresses of the
+    /// hostname.
     async fn spf(
         &self,
         domain: &Domain,
@@ -198,7 +199,7 @@ impl DnsCheck {
             Ok(false) => {}
             Err(error) => return Some((state_after(&error), error.to_string())),
         }
-        // One on this machine or in its network may send from the address of this server.
+        // A smarthost on this machine or in its network may send from the address of this server.
         let is_near = |address: &IpAddr| {
             let is_private = match address {
                 IpAddr::V4(address) => address.is_private(),
@@ -248,7 +249,7 @@ impl DnsCheck {
         record.with_value(text)
     }
 
-    /// The record of a domain above holds for this one, too.
+    /// Checks the DMARC record of a domain. That of a parent domain applies, too.
     async fn dmarc(&self, domain: &Domain) -> DnsRecord {
         let name = format!("_dmarc.{domain}");
         let levels = successors(Some(domain.as_str()), |name| Some(name.split_once('.')?.1));
@@ -284,7 +285,7 @@ fn state_after(error: &spf::SpfError) -> RecordState {
     }
 }
 
-/// The records of the keys, the latest first. Of the others, those that are in the DNS.
+/// The records of the latest key and of the older keys that are in the DNS, the latest first.
 fn key_records(keys: &DomainKeys, now: UnixTime) -> Vec<DnsRecord> {
     let signing = keys.signing();
     let record = |key: &DomainKey| {

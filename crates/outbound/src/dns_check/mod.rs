@@ -1,5 +1,7 @@
-//! Compares the DNS with what mail of this server needs, for administrators: the records of a
-//! domain, those of the server itself, and the way to a recipient.
+//! Checks the DNS for administrators: the MX, SPF, DKIM and DMARC records of a domain, the records
+//! of the server itself, and the route to a recipient.
+//!
+//! Read first: [`DnsCheck::domain`] in `domain.rs`.
 
 mod domain;
 mod spf;
@@ -22,15 +24,15 @@ use crate::route::tls_rule::RuleSource;
 /// A record of the DNS, as it should be and as it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DnsRecord {
-    /// Its type, such as `TXT`.
+    /// The record type, such as `TXT`.
     pub kind: &'static str,
-    /// Its name; for reverse DNS, the address.
+    /// The name of the record; for reverse DNS, the address.
     pub name: String,
-    /// What to publish. None if only others know.
+    /// The value to publish; none if only someone else knows it.
     pub value: Option<String>,
-    /// Whether it is there.
+    /// Whether the record is in the DNS.
     pub state: RecordState,
-    /// What is there instead, or beside it.
+    /// The values that the DNS has at this name.
     pub found: Vec<String>,
     /// What an administrator should know.
     pub note: Option<String>,
@@ -39,15 +41,15 @@ pub struct DnsRecord {
 /// Whether a record is in the DNS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecordState {
-    /// It is, in these or in other words.
+    /// The record is there, with this value or an equivalent one.
     Present,
-    /// There is none.
+    /// There is no such record.
     Missing,
-    /// There is another one.
+    /// The record has another value.
     Different,
-    /// There is none or another one, but most mail arrives without it.
+    /// The record is missing or different, but most mail arrives without it.
     Recommended,
-    /// It is, but it is no longer needed.
+    /// The record is there, but no longer needed.
     Obsolete,
     /// The DNS or the store does not answer.
     Unknown,
@@ -64,20 +66,20 @@ pub enum RecipientRoute {
     None(String),
 }
 
-/// A server on the way.
+/// A host of a route.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RouteHost {
-    /// Its name.
+    /// The host name.
     pub name: String,
-    /// Its address and port.
+    /// The IP address and port.
     pub address: SocketAddr,
     /// When TLS is used: `always`, `if offered` or `never`.
     pub tls: &'static str,
-    /// What the domain has published to require that: `DANE` or `MTA-STS`.
+    /// The policy that requires TLS: `DANE` or `MTA-STS`.
     pub policy: Option<&'static str>,
 }
 
-/// Looks up what administrators ask for.
+/// Compares the DNS with what this server needs.
 pub struct DnsCheck {
     router: Router,
     options: OutboundOptions,
@@ -111,7 +113,7 @@ impl DnsRecord {
         Self { note, ..self }
     }
 
-    /// The record after a look-up that found nothing.
+    /// The record after a lookup that found nothing.
     fn not_found(kind: &'static str, name: &impl ToString, error: LookupError) -> Self {
         match error {
             LookupError::NoSuchDomain | LookupError::NoRecords => {
@@ -126,7 +128,7 @@ impl DnsRecord {
 }
 
 impl DnsCheck {
-    /// If there is an `outbound`, both share the MTA-STS policies of other domains.
+    /// Creates the check. It shares the cached MTA-STS policies with `outbound`, if there is one.
     pub fn new(
         context: OutboundContext,
         setup: OutboundSetup,
@@ -145,15 +147,15 @@ impl DnsCheck {
         &*self.router.resolver
     }
 
-    /// The server that gets all mail to other servers, if there is one.
+    /// The smarthost that gets all mail to other servers, if there is one.
     pub fn smarthost(&self) -> Option<&str> {
         let smarthost = self.options.smarthost.as_ref();
         smarthost.map(|smarthost| smarthost.host.as_str())
     }
 
     /// The records of this server itself, by which other servers judge who connects: the address of
-    /// its name, the names of its addresses, and the SPF record of its name. None with a smarthost:
-    /// then only that one matters.
+    /// its name, the names of its addresses, and the SPF record of its name. Empty with a
+    /// smarthost, since only that connects to others.
     pub async fn server(&self) -> Vec<DnsRecord> {
         if self.options.smarthost.is_some() {
             return Vec::new();
@@ -209,7 +211,7 @@ impl DnsCheck {
         }
     }
 
-    /// The way to a recipient, as the next message would take it.
+    /// The route to a recipient, as the next message would take it.
     pub async fn route(&self, to: &Address) -> RecipientRoute {
         let host = |host: crate::route::router::Host| RouteHost {
             name: host.name,

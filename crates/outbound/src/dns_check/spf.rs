@@ -8,8 +8,8 @@ use std::net::IpAddr;
 use cassmail_dns::{DnsFailure, LookupError, Resolver};
 use cassmail_mail::{Domain, Network};
 
-/// At most this many terms of a record and of those that it includes may need the DNS (RFC 7208
-/// 4.6.4).
+/// Maximum number of terms that need a DNS lookup, in a record and those that it includes
+/// (RFC 7208 4.6.4).
 const MAX_LOOKUPS: u32 = 10;
 
 /// Why it cannot be said whether a record lets an address send.
@@ -36,7 +36,7 @@ impl SpfError {
     }
 }
 
-/// The SPF records among the texts of a domain. Of several, none is valid (RFC 7208 4.5).
+/// The SPF records among the TXT records of a domain. Of several, none is valid (RFC 7208 4.5).
 pub(super) fn records(texts: &[String]) -> impl Iterator<Item = &str> {
     let is_spf = |text: &&str| {
         let version = text.split(' ').next().unwrap_or_default();
@@ -78,7 +78,7 @@ pub(super) async fn may_allow_others(
         } else if term.is("all") {
             return Ok(term.passes);
         } else if !term.passes {
-            // It allows no server.
+            // This term allows no server.
         } else if term.is("ip4") || term.is("ip6") {
             let network = term.network()?;
             if has_others(network.address(), network.prefix()) {
@@ -107,7 +107,7 @@ struct Evaluation<'a> {
     lookups: u32,
 }
 
-/// A term of a record: what a sender is compared with, or a modifier.
+/// A term of a record: a mechanism or a modifier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Term<'t> {
     text: &'t str,
@@ -156,8 +156,8 @@ impl<'t> Term<'t> {
         network.ok_or_else(|| self.invalid())
     }
 
-    /// The domain of `a` and `mx`, and the bits that have to be the same for an address of this
-    /// family: `mx:example.org/24//64` (RFC 7208 5.6).
+    /// The domain of `a` and `mx`, and the prefix length for an address of this family:
+    /// `mx:example.org/24//64` (RFC 7208 5.6).
     fn hosts(&self, own: &Domain, is_ipv4: bool) -> Result<(Domain, u8), SpfError> {
         let (name, prefixes) = match self.value.find('/') {
             Some(at) => self.value.split_at(at),
@@ -224,7 +224,7 @@ impl Evaluation<'_> {
         Ok(networks.any(|network| network.contains(address)))
     }
 
-    /// The answer of the record of another domain.
+    /// Evaluates the record of another domain, for `include` and `redirect`.
     async fn passes_elsewhere(&mut self, domain: Domain) -> Result<bool, SpfError> {
         count_lookup(&mut self.lookups)?;
         let texts = found(self.resolver.texts(&domain).await.result)?;
@@ -258,7 +258,7 @@ async fn addresses(
     Ok(addresses.flatten().collect())
 }
 
-/// What was found; nothing if it does not exist.
+/// The records of a lookup; empty if the name or the records do not exist.
 fn found<T>(result: Result<Vec<T>, LookupError>) -> Result<Vec<T>, DnsFailure> {
     match result {
         Ok(found) => Ok(found),

@@ -1,4 +1,7 @@
-//! Tells senders what has become of their mail: delivery status notifications (DSN, bounces).
+//! Makes and sends delivery status notifications (DSN): bounces, delay warnings, success notices.
+//!
+//! Read first: `Outbound::send_dsn` in `sending.rs`. `message.rs` writes the text, and `bounce.rs`
+//! decides who learns of a permanent failure.
 
 pub(crate) mod report;
 pub(crate) mod reporting;

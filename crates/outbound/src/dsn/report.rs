@@ -1,7 +1,7 @@
-//! Writes the reports that senders get about their mail (RFC 3464, RFC 3461 6).
+//! Writes the message of a DSN, such as a bounce (RFC 3464, RFC 3461 6).
 //!
-//! The first part is for people, the second for programs, the third is the header of the message,
-//! or all of it. Addresses beyond ASCII need the forms of RFC 6533.
+//! The first part is for people, the second for programs, the third is the header of the original
+//! message, or all of it. Addresses beyond ASCII need the forms of RFC 6533.
 
 mod advice;
 mod header_copy;
@@ -17,64 +17,64 @@ use cassmail_store::QueueEntry;
 use advice::{Transport, advice};
 pub use header_copy::HeaderCopy;
 
-/// What a report is about.
+/// What a DSN reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DsnKind {
-    /// The message will not be delivered.
+    /// The message will not be delivered: a bounce.
     Failed,
-    /// It still waits, and is tried until this time.
+    /// The message still waits, and is retried.
     Delayed {
-        /// When the message is given up.
+        /// When the message expires.
         until: UnixTime,
     },
-    /// It is in the mailbox.
+    /// The message is in the mailbox.
     Delivered,
-    /// An alias has passed it on to several addresses, also at other servers.
+    /// An alias has passed the message on to several addresses, also at other servers.
     Expanded,
-    /// Another server has it, which sends no reports of deliveries.
+    /// Another server has accepted the message, and sends no DSN about its delivery.
     Relayed,
 }
 
-/// The contents of a report.
+/// The contents of a delivery status notification.
 #[derive(Debug)]
 pub struct Dsn<'a> {
     /// What the DSN reports.
     pub kind: DsnKind,
-    /// The ID of the report itself.
+    /// The message ID of the DSN itself.
     pub id: MessageId,
     /// The name of this server.
     pub hostname: &'a str,
-    /// The recipient of the report.
+    /// The sender of the original message, who gets the DSN.
     pub sender: &'a Address,
-    /// The domain of this server that sends the report.
+    /// The domain of this server that sends the DSN.
     pub domain: &'a Domain,
-    /// When the message was accepted.
+    /// When the original message was accepted.
     pub accepted_at: UnixTime,
-    /// What its sender asked for.
+    /// The options that its sender gave with MAIL and RCPT.
     pub options: &'a SenderOptions,
-    /// The recipients that it is about, with the reasons.
+    /// The recipients that the DSN is about, with the reasons.
     pub recipients: &'a [(Address, RemoteReply)],
     /// The server that was asked last; empty if there was none.
     pub server: &'a str,
-    /// Whether the recipients get their mail through a server that the configuration names.
+    /// Whether the recipients get their mail through a smarthost.
     pub is_smarthost: bool,
     /// When the attempt ended.
     pub at: UnixTime,
-    /// What the report returns of the message.
+    /// What the DSN returns of the original message.
     pub returned: ReturnedContent<'a>,
 }
 
-/// A part of the message that a report returns; empty if it cannot be read.
+/// The part of the original message that a DSN returns; empty if it cannot be read.
 #[derive(Debug, Clone, Copy)]
 pub enum ReturnedContent<'a> {
-    /// Only its header.
+    /// Only the header.
     Header(&'a [u8]),
     /// The whole message.
     Message(&'a [u8]),
 }
 
-/// The ID of a report. It follows from the entry, its due time and the recipients: if the same
-/// attempt is repeated after a crash, the store already has the report.
+/// The message ID of a DSN. It follows from the entry, its due time and the recipients: if the same
+/// attempt is repeated after a crash, the store already has the DSN.
 pub(crate) fn dsn_id(
     entry: &QueueEntry,
     kind: DsnKind,
@@ -88,7 +88,7 @@ pub(crate) fn dsn_id(
 }
 
 impl DsnKind {
-    /// Its word for programs (RFC 3464 2).
+    /// The value of the `Action` field (RFC 3464 2).
     fn action(self) -> &'static str {
         match self {
             Self::Failed => "failed",
@@ -163,7 +163,7 @@ impl Dsn<'_> {
             })
     }
 
-    /// No line of a message can be like this by accident.
+    /// The MIME boundary. No line of a message can be like this by accident.
     fn boundary(&self) -> String {
         format!("=_{}", self.id)
     }
@@ -190,7 +190,7 @@ impl Dsn<'_> {
         self.write_fields(text)
     }
 
-    /// A reply to the report reaches the postmaster (RFC 3464 2).
+    /// Writes the header. A reply to the DSN reaches the postmaster (RFC 3464 2).
     fn write_header(&self, text: &mut String) -> std::fmt::Result {
         write!(
             text,
@@ -331,7 +331,7 @@ impl Dsn<'_> {
     }
 }
 
-/// RFC 3464 2, RFC 6533 3.
+/// The address type in `Final-Recipient` and `Original-Recipient` (RFC 3464 2, RFC 6533 3).
 fn address_type(address: &Address) -> &'static str {
     if address.is_ascii() {
         "rfc822"
@@ -348,10 +348,10 @@ fn transfer_encoding(is_ascii: bool) -> &'static str {
     }
 }
 
-/// The columns of a line for people.
+/// Maximum characters of a line in the part for people.
 const MAX_COLUMNS: usize = 76;
 
-/// Indented lines of a paragraph.
+/// Wraps a paragraph into indented lines.
 fn wrapped(text: &str) -> String {
     let mut lines = String::new();
     let mut column = 0;
@@ -374,8 +374,8 @@ fn wrapped(text: &str) -> String {
     lines
 }
 
-/// Whether a program sent the message, to judge by its header: no person waits for notices
-/// (RFC 3834 2).
+/// Whether a program sent the message, judged by its header. Then no person waits for a DSN about a
+/// delay (RFC 3834 2).
 pub(crate) fn is_automatic(header: &[u8]) -> bool {
     let fields = header.split(|&octet| octet == b'\n');
     let mut fields = fields.filter_map(|line| {

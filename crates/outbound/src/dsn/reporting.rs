@@ -1,4 +1,4 @@
-//! Delivers reports to senders, mostly into a mailbox of this server.
+//! Sends a DSN, such as a bounce: stores it in a mailbox, or queues it for another server.
 
 use std::time::Duration;
 
@@ -23,28 +23,30 @@ use crate::enqueue::signing::TextToSign;
 use crate::enqueue::text_scan::{OutgoingText, TextScan};
 use crate::queue::retry::begun_at;
 
-/// How long storing a report may take.
+/// How long storing a DSN or a copy for the postmaster may take.
 pub(crate) const STORE_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
-/// The ID of a report has the time at which its entry was due. If that was longer ago, the entry is
-/// made due now before, or the report would look old.
+/// The ID of a DSN has the time at which its entry was due. If that was longer ago than this, the
+/// entry is first made due now, or the DSN would look old.
 const MAX_DUE_AGE: Duration = Duration::from_hours(1);
 
-/// Reports return a whole message up to this size, if its sender has asked for that. Of a larger
-/// one, they return the header.
+/// Maximum bytes of a message that a bounce returns whole, if its sender has asked for that. Of a
+/// larger one, the header is returned.
 const MAX_RETURNED_SIZE: u64 = 50 * 1024;
 
-/// The sender of a message, and where a report for them goes.
+/// The sender of a message, and where a DSN for them goes.
 struct DsnRecipient {
     address: Address,
     accounts: Vec<AccountId>,
-    /// At other servers.
+    /// The addresses at other servers.
     remote: Vec<Address>,
 }
 
 impl Outbound {
-    /// Sends a report to the sender of a message. Returns whether there is one: there is never a
-    /// report about a report (RFC 5321 4.5.5).
+    /// Makes a DSN (a bounce, if `kind` is `Failed`) and stores it for the sender of a message.
+    ///
+    /// Returns false if there is no one to get it. In particular, there is never a DSN about a DSN
+    /// (RFC 5321 4.5.5).
     pub(crate) async fn send_dsn(
         &self,
         entry: &mut QueueEntry,
@@ -115,7 +117,7 @@ impl Outbound {
         };
         let stored = self.retry_store(store).await;
         match stored.map_err(|error| (error.kind(), error)) {
-            // An earlier attempt has stored it, and its result was not recorded.
+            // An earlier attempt has stored the DSN, and its result was not recorded.
             Ok(()) | Err((ErrorKind::Conflict, _)) => {}
             // The account does not exist any more.
             Err((ErrorKind::Missing, _)) => return Ok(false),
@@ -128,7 +130,8 @@ impl Outbound {
         Ok(true)
     }
 
-    /// The signature of a report. Without one, large providers refuse mail with an empty sender.
+    /// The DKIM signature of a DSN or TLS report. Without one, large providers refuse mail with a
+    /// null sender.
     pub(crate) async fn sign_generated_message(
         &self,
         domain: &Domain,
@@ -143,7 +146,7 @@ impl Outbound {
         signature.map(Box::from)
     }
 
-    /// The recipient of a report: the account that has sent the message, or the original sender of
+    /// The recipient of a DSN: the account that has sent the message, or the original sender of
     /// forwarded mail. None if there is no address for it.
     async fn dsn_recipient(&self, entry: &QueueEntry) -> StoreResult<Option<DsnRecipient>> {
         let ReversePath::Mailbox(sender) = &entry.reverse_path else {
@@ -195,8 +198,8 @@ impl Outbound {
         }))
     }
 
-    /// The domain whose postmaster sends the report: the one that has sent or forwarded the
-    /// message. None if that is not served here.
+    /// The domain whose postmaster sends the DSN: the one that has sent or forwarded the message.
+    /// None if that is not served here.
     async fn dsn_domain(&self, entry: &QueueEntry) -> StoreResult<Option<Domain>> {
         let domain = match (entry.forward(), &entry.reverse_path) {
             (Some(forward), _) => forward.alias.domain(),
@@ -207,7 +210,7 @@ impl Outbound {
         Ok(served.map(|_| domain.clone()))
     }
 
-    /// Makes sure that the entry was due lately.
+    /// Makes the entry due now, unless it has become due within [`MAX_DUE_AGE`].
     pub(crate) async fn refresh_due_time(&self, entry: &mut QueueEntry) -> StoreResult<()> {
         let now = self.time();
         if entry.due <= now && now.since(entry.due) <= MAX_DUE_AGE {
@@ -239,8 +242,8 @@ impl Outbound {
         header.finish()
     }
 
-    /// The whole message, if its sender wants it back and it is small (RFC 3461 4.3). The text of
-    /// a message that requires TLS is in no report (RFC 8689 5).
+    /// The whole message, if its sender wants it back and it is small (RFC 3461 4.3). The text of a
+    /// message that requires TLS is in no DSN (RFC 8689 5).
     async fn returned_message(&self, entry: &QueueEntry) -> Option<Vec<u8>> {
         let is_wanted = entry.options.message.returned == Some(ReturnedPart::Full);
         let is_protected = entry.needs.tls == TlsNeed::Required;
@@ -260,7 +263,7 @@ impl Outbound {
     }
 }
 
-/// A report as it is stored for accounts of this server.
+/// The text of a DSN, and its delivery to these accounts.
 pub fn dsn_for_accounts(
     dsn: &Dsn<'_>,
     accounts: &[AccountId],
@@ -283,7 +286,8 @@ pub fn dsn_for_accounts(
     (body, delivery)
 }
 
-/// Quotas do not apply: a full mailbox must not hide that mail was lost.
+/// Stores a DSN or a TLS report. Quotas do not apply: a full mailbox must not hide that mail was
+/// lost.
 pub async fn store_generated_message(
     store: &dyn Store,
     id: MessageId,
@@ -296,8 +300,8 @@ pub async fn store_generated_message(
     writer.commit(delivery, timeout).await.map(drop)
 }
 
-/// What other servers get of a report; none if no one there gets it. It is protected like the
-/// message that it is about, whose header it contains (RFC 8689 5).
+/// The queue entries for a DSN or a TLS report; none without recipients. A DSN gets the TLS `need`
+/// of the original message, whose header it contains (RFC 8689 5).
 pub(crate) fn generated_remote_delivery(
     recipients: &[Address],
     dsn: &[u8],
@@ -307,7 +311,7 @@ pub(crate) fn generated_remote_delivery(
     let mut text = TextScan::default();
     text.feed(dsn);
     let OutgoingText { skipped, needs, .. } = text.finish();
-    // Only the addresses of a report need SMTPUTF8.
+    // A DSN needs SMTPUTF8 only for its addresses.
     let needs = Needs {
         tls: need,
         utf8_header: false,

@@ -1,5 +1,7 @@
-//! Makes sure that no message vanishes (RFC 5321 6.1): its sender gets a report, or a mailbox here
-//! gets the message. Only a report that cannot be delivered is given up.
+//! Bounces mail that has failed permanently, so that no message vanishes (RFC 5321 6.1).
+//!
+//! The sender gets a DSN, or a mailbox here gets the message. Only a DSN that cannot be delivered
+//! is given up.
 
 use bytes::Bytes;
 use cassmail_directory::{Receiver, Resolution};
@@ -18,7 +20,8 @@ use crate::enqueue::return_address::is_return_address;
 type Failures = [(Address, RemoteReply)];
 
 impl Outbound {
-    /// Deals with the recipients for which an attempt has failed permanently.
+    /// Bounces the recipients for which an attempt has failed permanently. Forwarded mail may go to
+    /// the postmaster instead.
     ///
     /// # Errors
     /// The store has failed. The recipients must not count as failed then.
@@ -31,7 +34,7 @@ impl Outbound {
         let AttemptOutcome {
             failed, suspect, ..
         } = outcome;
-        // The report takes the same way, and a smarthost that refuses a forward may refuse it, too.
+        // The bounce takes the same way, and a smarthost that refuses a forward may refuse it, too.
         let is_at_risk = |(to, _): &&(Address, RemoteReply)| {
             entry.account.is_none()
                 && facts.blame(to) != Blame::Recipient
@@ -79,7 +82,8 @@ impl Outbound {
         if receivers.is_empty() {
             return Ok(false);
         }
-        // Unlike a report, it needs room: strangers decide how much of it there is.
+        // Unlike a DSN, the copy counts against the quota: strangers decide how much such mail
+        // there is.
         let reservation = self.quotas.clone().reserve_room(&receivers, size);
         let Some(end_reservation) = reservation.await else {
             return Ok(false);

@@ -1,4 +1,5 @@
-//! Mail that an alias forwards to other servers: as whom it is sent, and who gets its bounces.
+//! Chooses the envelope sender of forwarded mail (SRS), and finds the original sender for its
+//! bounces.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +16,10 @@ use parking_lot::Mutex;
 use super::return_address::{restore, rewrite};
 use crate::route::provider::organization;
 
-/// Keys are read again after this time: another node may have created one.
+/// How long the SRS keys are cached: another node may create one.
 const KEY_CACHE_TTL: Duration = Duration::from_mins(1);
 
-/// Chooses the senders of forwarded mail, and recognizes them again.
+/// Rewrites the senders of forwarded mail, and restores them for bounces.
 pub struct Forwarder {
     store: Arc<dyn Store>,
     directory: Directory,
@@ -37,7 +38,8 @@ pub struct ForwardedMessage<'a> {
     pub author_domains: Option<&'a [Domain]>,
     /// The name of this server, for which SPF is checked if the sender is empty (RFC 7208 2.4).
     pub hostname: &'a str,
-    /// Whether it comes from another server of the same operator, which knows its users.
+    /// Whether the message comes from another server of the same operator, which authenticates its
+    /// users.
     pub is_trusted: bool,
 }
 
@@ -55,11 +57,11 @@ impl ForwardedMessage<'_> {
     }
 }
 
-/// The name of the field that marks a message with the alias that has forwarded it. It is not
+/// The header field that names the alias which has forwarded a message, to detect loops. It is not
 /// `Delivered-To`, which the previous provider of an address writes into mail that is moved here.
 pub(crate) const FORWARDED_BY: &str = "X-Forwarded-By";
 
-/// The value of that field, in ASCII.
+/// The value of `X-Forwarded-By` for an alias, in ASCII.
 pub fn forwarded_by_value(alias: &Address) -> String {
     alias
         .canonical()
@@ -80,11 +82,12 @@ impl Forwarder {
         }
     }
 
-    /// The sender with which a message is forwarded.
+    /// The envelope sender with which a message is forwarded.
     ///
-    /// Anyone can write any address into MAIL and `From`. So a stranger's message leaves with a
-    /// return address of the alias's domain, unless others would take that for a proof of its
-    /// author. Then it keeps its sender, and is refused if this server may send for that one.
+    /// Anyone can write any address into MAIL and `From`. So a stranger's message leaves with an
+    /// SRS address in the alias's domain, unless SPF for that domain would authenticate its author.
+    /// In that case the message keeps its sender, and is refused if SPF lets this server send for
+    /// that sender.
     pub async fn sender(
         &self,
         message: ForwardedMessage<'_>,
@@ -114,9 +117,9 @@ impl Forwarder {
         })
     }
 
-    /// The sender of a message that has come without one. It stays empty, unless SPF for the name
-    /// of this server would then prove the author. A report of a neighbour, such as the smarthost,
-    /// leaves in the name of that neighbour instead.
+    /// The envelope sender for a message with a null sender. It stays null, unless SPF for the name
+    /// of this server would then authenticate the author. In that case, a DSN of a neighbouring
+    /// host, such as the smarthost, leaves in the name of that host.
     async fn sender_of_dsn(
         &self,
         message: &ForwardedMessage<'_>,
@@ -141,8 +144,8 @@ impl Forwarder {
             || self.directory.domain(domain).await?.is_some())
     }
 
-    /// The sender of a forwarded message, by the address with which it was forwarded; none if that
-    /// is not from here, or too old.
+    /// The original sender for which `address` is the SRS address; none if this server has not
+    /// signed the address, or if it has expired.
     pub async fn original(&self, address: &Address) -> StoreResult<Option<Address>> {
         let keys = self.keys().await?;
         Ok(restore(address, &keys, self.clock.wall()))
@@ -159,7 +162,8 @@ impl Forwarder {
         Ok(keys)
     }
 
-    /// Creates the first key when it is needed. What signs is always what the store has.
+    /// The keys for new SRS addresses; creates the first key when it is needed. Only keys that were
+    /// read back from the store are used.
     async fn keys_to_sign(&self) -> StoreResult<Vec<ForwardingKey>> {
         let keys = self.keys().await?;
         if !keys.is_empty() {

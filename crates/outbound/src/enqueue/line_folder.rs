@@ -7,10 +7,11 @@
 
 use bytes::Bytes;
 
-/// Maximum bytes of a line without its end.
+/// Maximum bytes of a line, without CRLF.
 const MAX_LINE_SIZE: usize = 998;
 
-/// Reads a message in pieces. The result does not depend on where they are cut.
+/// Folds the long lines of a message that is fed in pieces. The result does not depend on where the
+/// pieces are cut.
 #[derive(Debug, Default)]
 pub struct LineFolder {
     /// The beginning of a line that has not ended yet.
@@ -27,7 +28,7 @@ impl LineFolder {
         }
     }
 
-    /// Takes the next piece; returns the lines that are complete.
+    /// Feeds the next piece; returns the lines that are complete.
     pub fn feed(&mut self, mut piece: Bytes) -> Bytes {
         if !self.buffered.is_empty() {
             piece = [&self.buffered[..], &piece].concat().into();
@@ -72,7 +73,7 @@ fn broken(text: &[u8]) -> Vec<u8> {
     broken
 }
 
-/// The bytes of a line without its end, which may be incomplete.
+/// The length of a line without its line end, which may be incomplete.
 fn length(line: &[u8]) -> usize {
     let line = line.strip_suffix(b"\n").unwrap_or(line);
     line.strip_suffix(b"\r").unwrap_or(line).len()

@@ -1,4 +1,5 @@
-//! Checks the domains of recipients at other servers while the author can still correct them.
+//! Checks at RCPT that the domain of a remote recipient exists, so that the user can still correct
+//! it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,8 +9,8 @@ use cassmail_dns::{LookupError, Resolver};
 use cassmail_mail::{Clock, Domain};
 use cassmail_smtp::server::RemoteRefusal;
 
-/// How long the recipients of one message may wait for the DNS, all together: users look at their
-/// mail client meanwhile. What is not known by then is found out when the message is sent.
+/// How long all recipients of one message together may wait for the DNS: the user is waiting at the
+/// mail client. Domains without an answer by then are checked when the message is sent.
 pub const RECIPIENT_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Looks up whether a domain receives mail.
@@ -20,8 +21,8 @@ pub struct RecipientCheck {
 }
 
 impl RecipientCheck {
-    /// Looks up those domains whose own servers get the mail. For the others, a smarthost or a
-    /// configured route, `is_direct` is false: that server may know domains that the DNS does not.
+    /// Checks only domains for which `is_direct` is true. The others go to a smarthost, which may
+    /// know domains that the DNS does not.
     pub fn new(
         resolver: Arc<dyn Resolver>,
         is_direct: impl Fn(&Domain) -> bool + Send + Sync + 'static,
@@ -32,8 +33,8 @@ impl RecipientCheck {
         }
     }
 
-    /// Refuses a domain that certainly receives no mail. Without an answer after `patience` it is
-    /// accepted.
+    /// Refuses a domain that certainly receives no mail. Without an answer within `timeout`, the
+    /// domain is accepted.
     pub async fn check(
         &self,
         domain: &Domain,
@@ -46,7 +47,7 @@ impl RecipientCheck {
         if timeout.is_zero() || !(self.is_direct)(domain) {
             return Ok(());
         }
-        // Both may be dropped. The order of equal hosts does not matter here.
+        // Both futures are safe to drop. The order of equal hosts does not matter here.
         let found = tokio::select! {
             biased;
             found = self.resolver.mail_hosts(domain, 0) => found.result,
@@ -57,7 +58,7 @@ impl RecipientCheck {
                 Err(RemoteRefusal::NoSuchDomain)
             }
             Err(LookupError::NullMx) => Err(RemoteRefusal::NullMx),
-            // Hosts without an address are mostly a mistake of today.
+            // An MX host without an address is usually a temporary mistake.
             Ok(_)
             | Err(LookupError::NoAddress | LookupError::NotAllowed | LookupError::Failed(_)) => {
                 Ok(())

@@ -1,11 +1,11 @@
-//! Groups the recipients of a message at other servers into queue entries.
+//! Groups the remote recipients of a message into queue entries.
 
 use std::collections::{HashMap, HashSet};
 
 use cassmail_mail::{AccountId, Address, Domain, QueueHint, QueuePart, TlsNeed};
 
-/// One entry for each domain, or several if it has more recipients than one transaction can have.
-/// Each recipient is there once.
+/// Makes one queue entry for each domain, or several if the domain has more recipients than one
+/// transaction can have. Duplicate recipients are dropped.
 pub fn queue_parts<'a>(
     recipients: impl Iterator<Item = &'a Address>,
     sender: Option<AccountId>,

@@ -1,11 +1,11 @@
 //! Return addresses for forwarded mail, in the form of the Sender Rewriting Scheme (SRS).
 //!
 //! `ann@far.example` becomes `SRS0=signature=day=far.example=ann@here.example`: the next server
-//! sees a sender for which this one may send (SPF), and bounces come back here, from where they go
-//! on to the original sender.
+//! sees a sender for which this one may send (SPF), and bounces come back here and are passed on to
+//! the original sender.
 //!
 //! An address that was rewritten by another server becomes `SRS1`, which leads back to that server
-//! and does not grow with each one. It has no field for the day, so the signature covers that.
+//! and does not grow with each hop. It has no field for the day, so the signature covers the day.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -15,15 +15,15 @@ use cassmail_store::ForwardingKey;
 use ring::hmac;
 use subtle::ConstantTimeEq as _;
 
-/// Bounces are accepted for this time. Most servers give up after five days.
+/// For how many days bounces to an SRS address are accepted. Most servers give up after five days.
 const MAX_AGE_DAYS: u64 = 10;
 
-/// The octets of a signature. An attacker has to guess it with one message for each trial.
+/// Bytes of a signature. An attacker needs one message for each guess.
 const SIGNATURE_SIZE: usize = 5;
 
 const DAY: Duration = Duration::from_hours(24);
 
-/// Whether an address may be such a return address.
+/// Whether an address has the form of an SRS address. Its signature is not checked.
 pub fn is_return_address(address: &Address) -> bool {
     let local = address.local().as_str();
     [SRS0, SRS1]
@@ -31,7 +31,7 @@ pub fn is_return_address(address: &Address) -> bool {
         .any(|kind| strip_tag(local, kind).is_some())
 }
 
-/// What return addresses begin with. Some servers change it to lower case.
+/// The tags with which SRS addresses begin. Some servers change them to lower case.
 const SRS0: &str = "SRS0";
 const SRS1: &str = "SRS1";
 
@@ -41,7 +41,7 @@ fn strip_tag<'t>(text: &'t str, tag: &str) -> Option<&'t str> {
     (first.eq_ignore_ascii_case(tag) && is_separated).then_some(rest)
 }
 
-/// The return address in `domain` for a sender; none if it would be no valid address.
+/// The SRS address in `domain` for a sender; none if it would not be a valid address.
 pub(crate) fn rewrite(
     sender: &Address,
     domain: &Domain,
@@ -49,7 +49,7 @@ pub(crate) fn rewrite(
     now: UnixTime,
 ) -> Option<Address> {
     let local = sender.local().as_str();
-    // Of an SRS1 of another server, only its signature is replaced.
+    // In an SRS1 address of another server, only the signature is replaced.
     let srs1_parts = strip_tag(local, SRS1).and_then(|rest| rest[1..].split_once('='));
     let (kind, content) = match (srs1_parts, strip_tag(local, SRS0)) {
         (Some((_, content)), _) => (SRS1, content.to_owned()),
@@ -60,11 +60,11 @@ pub(crate) fn rewrite(
     let signature = sign(kind, &content, signed_on, key);
     let local = LocalPart::from_name(&format!("{kind}={signature}={content}")).ok()?;
     let rewritten = Address::new(local, domain.clone()).to_string();
-    // It may be too long now.
+    // The address may be too long now.
     rewritten.parse().ok()
 }
 
-/// The address for bounces to a return address; none if no key has signed it lately.
+/// Where bounces to an SRS address go; none if its signature is wrong or has expired.
 pub(crate) fn restore(address: &Address, keys: &[ForwardingKey], now: UnixTime) -> Option<Address> {
     let local = address.local().as_str();
     let (kind, rest) = match strip_tag(local, SRS0) {
@@ -101,7 +101,7 @@ fn day(time: UnixTime) -> u64 {
     time.as_secs() / DAY.as_secs()
 }
 
-/// Case does not count, since servers may change it.
+/// The signature of an SRS address. It ignores case, since servers may change that.
 fn sign(kind: &str, content: &str, day: Option<u64>, key: &ForwardingKey) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, key);
     let day = day.map(|day| format!("/{day}")).unwrap_or_default();

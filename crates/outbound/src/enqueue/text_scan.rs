@@ -1,4 +1,4 @@
-//! Notes what other servers need to know of a message, while it is written to the store.
+//! Scans a message while it is stored, for what sending needs: extensions, authors, and loops.
 
 use cassmail_headers::addresses;
 use cassmail_mail::{Address, Domain, Needs, TlsNeed};
@@ -6,13 +6,13 @@ use memchr::memmem;
 
 use super::forwarding::FORWARDED_BY;
 
-/// At most this many octets of a header are read. Most servers accept less.
+/// Maximum bytes of a header that are scanned. Most servers accept less.
 const MAX_HEADER_SIZE: usize = 128 * 1024;
 
 /// The fields besides `From` in which a sender names themselves (RFC 5322 3.6.2, 3.6.6).
 const AGENT_FIELDS: [&[u8]; 3] = [b"Sender", b"Resent-From", b"Resent-Sender"];
 
-/// Reads a message in pieces, which may be cut anywhere.
+/// Scans a message that is fed in pieces, which may be cut anywhere.
 #[derive(Debug, Default)]
 pub struct TextScan {
     header: HeaderPart,
@@ -21,7 +21,7 @@ pub struct TextScan {
 
 #[derive(Debug)]
 enum HeaderPart {
-    /// It has not ended yet.
+    /// The header so far; it has not ended yet.
     Open(Vec<u8>),
     Ended,
 }
@@ -29,18 +29,18 @@ enum HeaderPart {
 /// What a scan has found.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OutgoingText {
-    /// The octets of the first line, which is `Return-Path`: only the server that delivers writes
-    /// it (RFC 5321 4.4).
+    /// The length of the first line, `Return-Path`, which is not sent: only the server that
+    /// delivers writes it (RFC 5321 4.4).
     pub skipped: u64,
     /// The SMTP extensions that the message needs.
     pub needs: Needs,
-    /// The addresses in which a user writes: those of `From`, then those of [`AGENT_FIELDS`]. None
-    /// unless there is one `From` with nothing but addresses, in a header that is not too long.
+    /// The addresses of the authors: those of `From`, then those of [`AGENT_FIELDS`]. None unless
+    /// there is one `From` with nothing but addresses, in a header that is not too long.
     pub authors: Option<Vec<Address>>,
     /// Each domain that a program may find in `From`, however malformed that is. None if the header
     /// is too long to know them all.
     pub author_domains: Option<Vec<Domain>>,
-    /// The marks of the aliases that have forwarded the message before.
+    /// The values of `X-Forwarded-By`: the aliases that have forwarded the message before.
     pub forwarded_by: Vec<Vec<u8>>,
 }
 
@@ -51,7 +51,7 @@ impl Default for HeaderPart {
 }
 
 impl TextScan {
-    /// The octets of the header that are in memory.
+    /// The bytes of the header that are in memory.
     pub fn buffered(&self) -> usize {
         match &self.header {
             HeaderPart::Open(header) => header.len(),
@@ -65,7 +65,7 @@ impl TextScan {
         self.text.needs.eight_bit = self.text.needs.eight_bit || !body.is_ascii();
     }
 
-    /// Takes what belongs to the header; returns the rest.
+    /// Buffers the part of a piece that belongs to the header; returns the rest.
     fn feed_header<'p>(&mut self, piece: &'p [u8]) -> &'p [u8] {
         let HeaderPart::Open(header) = &mut self.header else {
             return piece;
@@ -113,17 +113,17 @@ impl TextScan {
         };
     }
 
-    /// What was found, when the message is complete.
+    /// Ends the scan of a complete message, and returns what was found.
     pub fn finish(mut self) -> OutgoingText {
         self.end_header();
         self.text
     }
 }
 
-/// Where a header ends in its next piece.
+/// The offset in `piece` after the empty line that ends the header; none if the header continues.
 fn header_end(before: &[u8], piece: &[u8]) -> Option<usize> {
     const END: &[u8] = b"\r\n\r\n";
-    // The end may have begun before.
+    // The empty line may have begun in the previous piece.
     let last = &before[before.len().saturating_sub(END.len() - 1)..];
     let first = &piece[..piece.len().min(END.len() - 1)];
     let across = memmem::find(&[last, first].concat(), END);
@@ -131,7 +131,7 @@ fn header_end(before: &[u8], piece: &[u8]) -> Option<usize> {
     across.or_else(|| memmem::find(piece, END).map(|at| at + END.len()))
 }
 
-/// `from` has the parts of each `From` field.
+/// The addresses for [`OutgoingText::authors`]. `from` has the parts of each `From` field.
 fn authors(from: &[Vec<Vec<u8>>], fields: &Fields<'_>) -> Option<Vec<Address>> {
     let [from] = from else { return None };
     let agents = AGENT_FIELDS.iter().flat_map(|name| fields.values(name));
@@ -161,8 +161,8 @@ fn domains_in(from: &[Vec<Vec<u8>>]) -> Vec<Domain> {
     domains
 }
 
-/// The last labels of a name, as far as they are valid. More than a few say nothing more about its
-/// organization.
+/// The longest valid domain at the end of a name. More than `MAX_LABELS` labels say nothing more
+/// about its organization.
 fn valid_end(name: &str) -> Option<Domain> {
     const MAX_LABELS: usize = 8;
     let name = name.trim_end_matches('.');
@@ -173,7 +173,7 @@ fn valid_end(name: &str) -> Option<Domain> {
     ends.last()
 }
 
-/// What the header says about TLS (RFC 8689 3). A field that is there twice says nothing.
+/// Reads `TLS-Required` (RFC 8689 3). The field is ignored if it occurs twice.
 fn tls_need(fields: &Fields<'_>) -> TlsNeed {
     match fields.values(b"TLS-Required").collect::<Vec<_>>()[..] {
         [value] if value.trim_ascii().eq_ignore_ascii_case(b"no") => TlsNeed::Optional,
@@ -181,7 +181,7 @@ fn tls_need(fields: &Fields<'_>) -> TlsNeed {
     }
 }
 
-/// The names and values of the fields of a header; the values have their folds.
+/// The names and values of the fields of a header; the values are not unfolded.
 struct Fields<'h>(Vec<(&'h [u8], &'h [u8])>);
 
 impl<'h> Fields<'h> {
@@ -215,7 +215,7 @@ mod tests {
 
     const RETURN_PATH: &str = "Return-Path: <j\u{f6}@x.example>\r\n";
 
-    /// What is found in the message behind its first line, wherever it is cut.
+    /// Scans a message after a `Return-Path` line, and checks that every cut gives the same result.
     fn scanned(message: &[u8]) -> OutgoingText {
         let message = [RETURN_PATH.as_bytes(), message].concat();
         let scan = |cut: usize| {

@@ -1,4 +1,4 @@
-//! The pauses after failures: each is longer than the one before.
+//! Backoff for hosts, providers and TLS reports: the pause grows with each failure.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use cassmail_mail::Moment;
 /// The pauses in minutes. The last one is repeated.
 const PAUSE_MINUTES: [u64; 6] = [1, 2, 5, 10, 20, 30];
 
-/// No pause is longer.
+/// The longest pause.
 pub(crate) const MAX_BACKOFF: Duration =
     Duration::from_mins(PAUSE_MINUTES[PAUSE_MINUTES.len() - 1]);
 
@@ -19,7 +19,8 @@ pub(crate) struct Backoff {
 }
 
 impl Backoff {
-    /// Notes a failure. Others that were on their way when the pause began do not extend it.
+    /// Counts a failure and begins a pause. Failures during the pause do not extend it: they are of
+    /// attempts that began before.
     pub(crate) fn fail(&mut self, now: Moment) {
         if self.is_pausing(now) {
             return;
@@ -30,7 +31,7 @@ impl Backoff {
         self.until = now.after(Duration::from_mins(minutes));
     }
 
-    /// Whether it has to wait now.
+    /// Whether the pause still lasts.
     pub(crate) fn is_pausing(&self, now: Moment) -> bool {
         now < self.until
     }
@@ -40,7 +41,7 @@ impl Backoff {
         self.failures > 0
     }
 
-    /// How long it still has to wait.
+    /// The remaining time of the pause.
     pub(crate) fn remaining(&self, now: Moment) -> Duration {
         self.until.since(now)
     }

@@ -1,4 +1,4 @@
-//! Reads the entries that are sent in one transaction.
+//! A batch: the queue entries that are sent in one SMTP transaction.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,22 +17,22 @@ use crate::deliver::outcome::{AttemptFacts, Results};
 use crate::events::queue_failed;
 use crate::route::router::{Host, NoRoute};
 
-/// The hint of entries that are not sent, since they are held or cancelled. So they can be counted
-/// without reading them, and do not wait for the servers of their recipients.
+/// The hint of entries that are held or cancelled. With it, they can be counted without reading
+/// them, and do not wait for the servers of their recipients.
 pub(crate) const HELD_HINT: QueueHint = QueueHint {
     destination: 0,
     sender: 0,
 };
 
-/// The status of an entry that no server has refused.
+/// The status in the bounce of an entry that no server has refused.
 const NO_STATUS: EnhancedStatus = EnhancedStatus::new(5, 0, 0);
 
 /// Entries of one message that go to the same servers, through the same alias or none.
 #[derive(Debug)]
 pub(crate) struct Batch {
-    /// At least one.
+    /// The entries; never empty.
     pub(crate) entries: Vec<QueueEntry>,
-    /// The actions of administrators that these entries show.
+    /// The value of [`Outbound::seen_actions`] before the entries were read.
     seen_actions: u64,
 }
 
@@ -44,7 +44,7 @@ impl Batch {
         }
     }
 
-    /// All recipients that wait.
+    /// All recipients without a final result.
     pub(crate) fn recipients(&self) -> impl Iterator<Item = &Address> {
         self.entries.iter().flat_map(QueueEntry::waiting)
     }
@@ -90,7 +90,7 @@ impl Batch {
         })
     }
 
-    /// The same result for all recipients.
+    /// Gives all recipients the same result.
     pub(crate) fn all(&self, result: impl Fn() -> RecipientResult) -> Results {
         self.recipients().map(|to| (to.clone(), result())).collect()
     }
@@ -107,13 +107,14 @@ impl Batch {
         first.map_or(Duration::ZERO, |entry| now.since(released_at(entry)))
     }
 
-    /// Whether an earlier attempt has failed at a host, or the message has waited as long.
+    /// Whether an earlier attempt has failed at a host, or the message is as old as after its first
+    /// retry delay.
     pub(crate) fn has_waited(&self, now: UnixTime) -> bool {
         let mut history = self.entries.iter().flat_map(|entry| &entry.history);
         history.any(|attempt| !attempt.server.is_empty()) || self.age(now) >= FIRST_RETRY_DELAY
     }
 
-    /// Whether an earlier attempt has ended since its connection to this host broke or timed out.
+    /// Whether an earlier attempt has ended because its connection to this host broke or timed out.
     pub(crate) fn has_lost_connection_to(&self, host: &Host) -> bool {
         let mut history = self.entries.iter().flat_map(|entry| &entry.history);
         history.any(|attempt| {
@@ -123,8 +124,8 @@ impl Batch {
     }
 }
 
-/// The TLS that an entry needs from its servers. Reports are rather sent without REQUIRETLS than
-/// lost (RFC 8689 5).
+/// The TLS that an entry needs from its servers. A DSN is sent without REQUIRETLS rather than lost
+/// (RFC 8689 5).
 fn tls_need(entry: &QueueEntry) -> TlsNeed {
     match (entry.needs.tls, &entry.reverse_path) {
         (TlsNeed::Required, ReversePath::Null) => TlsNeed::Usual,
@@ -142,7 +143,7 @@ pub(crate) fn hint_of(entry: &QueueEntry) -> QueueHint {
 }
 
 impl Outbound {
-    /// Reads entries; none if none of them is to be sent now.
+    /// Reads entries into a batch; none if none of them is to be sent now.
     pub(crate) async fn read_batch(&self, ids: Vec<EntryId>) -> Option<Batch> {
         let seen_actions = self.seen_actions();
         let mut entries: Vec<QueueEntry> = Vec::with_capacity(ids.len());
@@ -175,14 +176,15 @@ impl Outbound {
         })
     }
 
-    /// Forgets entries that the store cannot read now. A later scan finds them again.
+    /// Removes entries from the scheduler that cannot be read or sent now. The next scan finds them
+    /// again.
     pub(crate) fn leave_in_store(&self, ids: &[EntryId]) {
         self.rescan();
         self.finish_all(ids);
     }
 
-    /// Reads an entry that is to be sent now. One that an administrator has stopped, or that is not
-    /// due any more, is dealt with.
+    /// Reads an entry; none if it is not to be sent now. An entry that is held, cancelled, late or
+    /// no longer due is postponed, bounced or dropped from the scheduler here.
     async fn read_entry(&self, id: EntryId) -> StoreResult<Option<QueueEntry>> {
         let found = match self.new_entry(id) {
             Some(new) => Some(new),
@@ -209,7 +211,7 @@ impl Outbound {
                 self.postpone_until(&entry, released_at(&entry)).await?;
                 self.finish(id);
             }
-            // It was released.
+            // The entry was held, and has been released.
             EntryState::Active if listed.hint == HELD_HINT => {
                 let mut state = self.state();
                 state.scheduler.put_back_as(id, hint_of(&entry));
@@ -252,13 +254,14 @@ impl Outbound {
         self.state().new_messages.take_entry(id, actions, now)
     }
 
-    /// Lets a held entry wait further, at most until the end of its lifetime.
+    /// Postpones a held entry, at most until the end of its lifetime.
     pub(crate) async fn hold(&self, entry: &QueueEntry) -> StoreResult<()> {
         self.postpone_until(entry, self.rules().retry.expiry(entry))
             .await
     }
 
-    /// Lets an entry wait until this time. It is read again before, as no entry is due much later.
+    /// Postpones an entry until this time, but by [`MAX_RETRY_DELAY`] at most; then it is read and
+    /// postponed again.
     async fn postpone_until(&self, entry: &QueueEntry, until: UnixTime) -> StoreResult<()> {
         let at = self.time().after(MAX_RETRY_DELAY).min(until);
         let position = DuePosition { at, id: entry.id };
@@ -277,8 +280,8 @@ impl Outbound {
             .await;
     }
 
-    /// Whether the batch may still be sent: no administrator has stopped it, and no other process
-    /// may do the work of this one. Asked before the final dot.
+    /// Whether the batch may still be delivered: no administrator has stopped it, and no other
+    /// process may have taken it over.
     pub(crate) async fn may_send_final_dot(&self, batch: &Batch) -> bool {
         let is_own = |queue: &dyn Queue| {
             !queue.is_fenced() && batch.entries.iter().all(|entry| queue.is_own(entry.id))
@@ -302,8 +305,8 @@ impl Outbound {
         true
     }
 
-    /// Keeps the entries whose domains have these servers now, or none if they are served here; as
-    /// it is known of `routed`. The others find their own.
+    /// Keeps the entries whose domains still resolve to `servers`, or to this server if that is
+    /// none. The domain `routed` is known to do so. The other entries go back to the scheduler.
     pub(crate) async fn keep_routed(
         &self,
         batch: Batch,

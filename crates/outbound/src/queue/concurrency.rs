@@ -1,4 +1,5 @@
-//! Adapts the number of connections to a provider to its replies, and pauses when it wants no mail.
+//! Adapts the number of connections to a provider to its replies, and pauses a provider that defers
+//! everything.
 
 use std::time::Duration;
 
@@ -7,37 +8,38 @@ use cassmail_store::DuePosition;
 
 use super::backoff::Backoff;
 
-/// Connections to a provider that has not accepted anything yet.
+/// The number of connections to a provider that has not accepted anything yet.
 const INITIAL_CONNECTIONS: usize = 2;
 
-/// After this many refusals in a row, the provider gets no mail for a while. A single busy host
-/// looks the same, so it has to be several.
+/// After this many refusals in a row, the provider is paused. One refusal may come from a single
+/// busy host, so it has to be several.
 const MAX_REFUSALS: usize = 5;
 
-/// After this time without a reply of its own, a node no longer avoids a provider because of the
-/// failures of others: it may dislike only their addresses.
+/// How long a node avoids a provider only because other nodes were refused. Then it tries itself:
+/// the provider may block only their addresses.
 const MAX_AVOIDANCE_TIME: Duration = Duration::from_hours(1);
 
-/// How much mail a provider takes at the moment.
+/// How much mail a provider accepts at the moment: its concurrency limit and its pause.
 #[derive(Debug)]
 pub(crate) struct ProviderWindow {
-    /// The connections that it can serve, by its last replies.
+    /// The number of connections that the provider can serve, judged by its last replies.
     window: usize,
-    /// Messages that it has accepted since the window has changed.
+    /// Accepted messages since the window has changed.
     accepted: usize,
-    /// Refusals since it has last accepted a message.
+    /// Refusals since the last accepted message.
     refused: usize,
     pause: Backoff,
-    /// Why it has taken no mail lately.
+    /// The reply or error of the last failure.
     reason: Option<RemoteReply>,
-    /// Whether its last reply to this node accepted mail. Then failures of others do not count.
+    /// Whether the last reply to this node accepted mail. Then failures of other nodes do not
+    /// count.
     accepts: bool,
     elsewhere: Option<PauseElsewhere>,
-    /// Since when this node knows it only from others.
+    /// Since when this node avoids the provider only because of other nodes.
     avoided_since: Option<Moment>,
     /// The first entry that is due and had no room in memory.
     no_room: Option<DuePosition>,
-    /// Entries that were put off since it wanted no mail.
+    /// The entries that were deferred while the provider was paused or unreachable.
     deferred: Option<NotLoaded>,
     /// The name of the provider, for administrators.
     pub(crate) name: Box<str>,
@@ -53,7 +55,7 @@ pub(crate) struct PauseElsewhere {
 /// Entries of a provider that are in the store, although they could be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct NotLoaded {
-    /// The first of them is not before this place.
+    /// A lower bound for their positions in the queue.
     pub(crate) from: DuePosition,
     pub(crate) why: NotLoadedReason,
 }
@@ -63,9 +65,9 @@ pub(crate) struct NotLoaded {
 pub(crate) enum NotLoadedReason {
     /// There was no room in memory. They are due.
     NoRoom,
-    /// The provider answers again. They are due later, since they failed while it did not.
+    /// The entries were deferred while the provider did not answer, and it now answers again.
     AnswersAgain,
-    /// The provider does not answer.
+    /// The entries were deferred, and the provider still does not answer.
     NoAnswer,
 }
 
@@ -88,8 +90,8 @@ impl Default for ProviderWindow {
 }
 
 impl ProviderWindow {
-    /// The connections that the provider may have now, of at most `max_connections`. After a pause, a single
-    /// one finds out whether it accepts mail again.
+    /// The number of connections that the provider may have now. After a pause, a single connection
+    /// probes whether it accepts mail again.
     pub(crate) fn connections(&self, max_connections: usize) -> usize {
         if self.pause.has_failed() {
             1
@@ -98,7 +100,7 @@ impl ProviderWindow {
         }
     }
 
-    /// It has accepted a message. After as many as it has connections, it gets one more.
+    /// Counts an accepted message. After as many as it has connections, the provider gets one more.
     pub(crate) fn accept(&mut self, max_connections: usize) {
         self.end_pause();
         self.accepts = true;
@@ -110,14 +112,15 @@ impl ProviderWindow {
         self.answer_again();
     }
 
-    /// Its entries can be read that were put off because it did not answer.
+    /// Allows the deferred entries to be loaded before they are due.
     fn answer_again(&mut self) {
         if let Some(deferred) = &mut self.deferred {
             deferred.why = NotLoadedReason::AnswersAgain;
         }
     }
 
-    /// It wants less mail: it gets one connection less, and after several refusals none.
+    /// Counts a refusal: the provider gets one connection less, and is paused after
+    /// [`MAX_REFUSALS`].
     pub(crate) fn refuse(&mut self, reply: &RemoteReply, now: Moment) {
         self.refused = self.refused.saturating_add(1);
         self.accepts = false;
@@ -130,17 +133,18 @@ impl ProviderWindow {
         }
     }
 
-    /// Its servers do not answer. It does not pause, since others of it may.
+    /// Records why some servers of the provider do not answer. It is not paused, since its other
+    /// servers may answer.
     pub(crate) fn fail(&mut self, reply: &RemoteReply) {
         self.reason = Some(reply.clone());
     }
 
-    /// Why it has taken no mail lately.
+    /// The reply or error of the last failure; none after a success.
     pub(crate) fn last_failure(&self) -> Option<&RemoteReply> {
         self.reason.as_ref()
     }
 
-    /// It gets mail again, whatever it has refused before.
+    /// Ends the pause, and resets the count of refusals.
     pub(crate) fn end_pause(&mut self) {
         self.refused = 0;
         self.pause = Backoff::default();
@@ -149,8 +153,8 @@ impl ProviderWindow {
         self.avoided_since = None;
     }
 
-    /// Notes that it pauses for another node, or for none. Returns whether it has accepted mail of
-    /// another node again: only that ends a pause early.
+    /// Sets or clears the pause that another node has published. Returns whether that pause has
+    /// ended early, which means that the provider has accepted mail of the other node.
     pub(crate) fn pause_elsewhere(&mut self, pause: Option<PauseElsewhere>, now: Moment) -> bool {
         let before = std::mem::replace(&mut self.elsewhere, pause);
         if self.elsewhere.is_some() {
@@ -164,7 +168,8 @@ impl ProviderWindow {
         has_accepted
     }
 
-    /// An administrator lets it get mail again. What was put off meanwhile is due behind `from`.
+    /// Ends a pause that an administrator has set. The entries that were deferred meanwhile are due
+    /// after `from`.
     pub(crate) fn resume(&mut self, from: DuePosition) {
         self.end_pause();
         let before = self.deferred.map_or(from, |deferred| deferred.from);
@@ -174,19 +179,19 @@ impl ProviderWindow {
         });
     }
 
-    /// How long it gets no mail, and why; none if it gets some.
+    /// The remaining time of the pause, and its reason; none if the provider gets mail.
     pub(crate) fn paused(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
         self.paused_here(now).or_else(|| self.avoided(now))
     }
 
-    /// The same, as far as this node has tried it.
+    /// The pause that follows from refusals to this node.
     pub(crate) fn paused_here(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
         let reason = self.reason.as_ref()?;
         let remaining = self.pause.remaining(now);
         self.pause.is_pausing(now).then_some((remaining, reason))
     }
 
-    /// The same because of the failures of others.
+    /// The pause that follows from refusals to other nodes.
     fn avoided(&self, now: Moment) -> Option<(Duration, &RemoteReply)> {
         let PauseElsewhere { until, reason } = self.elsewhere.as_ref()?;
         let since = self.avoided_since.unwrap_or(now);
@@ -194,7 +199,7 @@ impl ProviderWindow {
         is_avoided.then(|| (until.since(now), reason))
     }
 
-    /// An entry of the provider is in the store only.
+    /// Remembers that an entry of the provider is in the store only.
     pub(crate) fn note_not_loaded(&mut self, at: DuePosition, why: NotLoadedReason) {
         if why == NotLoadedReason::NoRoom {
             self.no_room = Some(self.no_room.map_or(at, |before| before.min(at)));
@@ -207,13 +212,14 @@ impl ProviderWindow {
         });
     }
 
-    /// Whether there are such entries that have to be read now. Those that are due are read even if
-    /// the provider pauses: their senders may have to be told.
+    /// Whether entries have to be loaded from the store now. Due entries are loaded even during a
+    /// pause, since their senders may need a DSN.
     pub(crate) fn has_not_loaded(&self, is_paused: bool) -> bool {
         self.no_room.is_some() || self.answers_again(is_paused).is_some()
     }
 
-    /// Where to look for them. Those that are still left out afterwards have to be noted again.
+    /// Takes the position from which entries have to be loaded. Entries that are still not loaded
+    /// afterwards have to be noted again.
     pub(crate) fn take_not_loaded(&mut self, is_paused: bool) -> Option<NotLoaded> {
         let no_room = self.no_room.take();
         let Some(deferred) = self.answers_again(is_paused) else {
@@ -227,13 +233,13 @@ impl ProviderWindow {
         })
     }
 
-    /// The entries that were put off and could be sent now.
+    /// The deferred entries that could be sent now.
     fn answers_again(&self, is_paused: bool) -> Option<NotLoaded> {
         let deferred = self.deferred.filter(|_| !is_paused);
         deferred.filter(|deferred| deferred.why == NotLoadedReason::AnswersAgain)
     }
 
-    /// Takes all that is known of such entries: they belong to another provider.
+    /// Takes all positions of entries that are not loaded, to move them to another provider.
     pub(crate) fn take_all_not_loaded(&mut self) -> impl Iterator<Item = NotLoaded> + use<> {
         let why = NotLoadedReason::NoRoom;
         let no_room = self.no_room.take().map(|from| NotLoaded { from, why });

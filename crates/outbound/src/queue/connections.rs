@@ -24,11 +24,11 @@ pub(crate) struct Connection {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConnectionState {
-    /// It is being opened for an entry, or sends one, which may have failed before.
+    /// Being opened for an entry, or sending one. `has_failed` says whether that is a retry.
     Busy { has_failed: bool },
-    /// It waits for the next entry.
+    /// Waiting for the next entry.
     Idle,
-    /// It will end soon.
+    /// About to end.
     Closing,
 }
 
@@ -37,12 +37,12 @@ impl Connections {
         self.all.len()
     }
 
-    /// The connections to a provider.
+    /// The number of connections to a provider.
     pub(crate) fn of_provider(&self, provider: u64) -> usize {
         self.of_provider.get(&provider).copied().unwrap_or(0)
     }
 
-    /// The connections to a provider that are being opened, or send.
+    /// The number of connections to a provider that are being opened, or send.
     pub(crate) fn busy_of_provider(&self, provider: u64) -> usize {
         let is_busy = |one: &&Connection| {
             one.servers.provider == provider && matches!(one.state, ConnectionState::Busy { .. })
@@ -50,7 +50,7 @@ impl Connections {
         self.all.values().filter(is_busy).count()
     }
 
-    /// The connections that send entries which failed before.
+    /// The number of connections that send retries.
     pub(crate) fn retries(&self) -> usize {
         let retries = ConnectionState::Busy { has_failed: true };
         let all = self.all.values();
@@ -88,7 +88,7 @@ impl Connections {
         }
     }
 
-    /// The connection goes to other servers than it was opened for.
+    /// Counts a connection for other servers than it was opened for.
     pub(crate) fn redirect(&mut self, id: ConnectionId, servers: Servers) {
         if let Some(connection) = self.get(id) {
             self.close(id);
@@ -106,12 +106,13 @@ impl Connections {
         }
     }
 
-    /// An idle connection that fits.
+    /// An idle connection to servers for which `fits` is true.
     pub(crate) fn idle(&self, fits: impl Fn(Servers) -> bool) -> Option<ConnectionId> {
         self.find(ConnectionState::Idle, fits)
     }
 
-    /// Closes an idle connection of these, unless one is being closed already.
+    /// Marks an idle connection to matching servers as closing, and returns it; none if one of them
+    /// is closing already.
     pub(crate) fn close_idle(&mut self, of: impl Fn(Servers) -> bool) -> Option<ConnectionId> {
         if self.find(ConnectionState::Closing, &of).is_some() {
             return None;

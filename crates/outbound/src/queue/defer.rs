@@ -1,8 +1,11 @@
-//! Puts entries off whose servers want no mail, or do not answer.
+//! Defers queue entries without an attempt, because their servers are paused or do not answer.
 //!
 //! In a long queue, most entries are for such servers, and after a start all of them may be due. So
-//! they are changed together, and mostly without being read. Between two steps, the store has time
-//! for other work: the mail for mailboxes here.
+//! they are deferred in batches, and mostly without being read. Between two batches, the store has
+//! time for local deliveries.
+//!
+//! Mail that a server defers with a 4xx reply takes another way: `deliver/finish.rs` records the
+//! reply. In both cases `retry.rs` says when the entry is due again.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -20,27 +23,26 @@ use crate::deliver::outcome::AttemptFacts;
 use crate::events::queue_failed;
 use crate::{Outbound, State};
 
-/// Entries that are put off in one step, at most: new mail has to wait for that.
+/// Maximum number of entries that are deferred in one batch: new mail has to wait for the write.
 const MAX_BATCH_SIZE: usize = 100;
 
-/// After a step, nothing is put off for this many times as long as it took. So it slows local
-/// deliveries by a twentieth at most.
+/// Sleeps 19 times as long as the last batch took, so deferrals use at most 5 % of the time.
 const SLEEP_FACTOR: u32 = 19;
 
-/// The same after a step that had to wait for the store.
+/// Limits the sleep between batches, so that one slow write does not stall deferrals.
 const MAX_SLEEP: Duration = Duration::from_secs(10);
 
-/// An entry that has to be put off. The scheduler knows it until that is done.
+/// An entry that has to be deferred. It stays in the scheduler until that is done.
 #[derive(Debug)]
 pub(crate) struct Deferral {
     id: EntryId,
-    /// Its servers want no mail until then.
+    /// When the pause of its servers ends.
     until: Moment,
     reason: Arc<RemoteReply>,
 }
 
 impl State {
-    /// Lets those entries be tried that were to be put off, since the reason may have ended.
+    /// Returns all pending deferrals to the scheduler, since their reason may have ended.
     pub(crate) fn cancel_deferrals(&mut self) {
         let entries: Vec<_> = self.deferrals.drain(..).map(|entry| entry.id).collect();
         dispatch::put_back(self, &entries);
@@ -48,7 +50,7 @@ impl State {
 }
 
 impl Outbound {
-    /// Lets entries be put off whose servers want no mail for this time.
+    /// Schedules entries to be deferred, because their servers are paused for `pause`.
     pub(crate) fn schedule_deferral(
         &self,
         state: &mut State,
@@ -66,7 +68,7 @@ impl Outbound {
         self.has_deferrals.notify_one();
     }
 
-    /// The same for all that wait for servers which do not answer.
+    /// Defers all entries that wait for these servers, which do not answer.
     pub(crate) fn defer_for_servers(
         &self,
         servers: Servers,
@@ -79,7 +81,8 @@ impl Outbound {
         self.schedule_deferral(&mut state, others, (pause, reason.clone()));
     }
 
-    /// The same for all that wait for the destinations of a batch, unless it failed for good.
+    /// Defers all entries that wait for the destinations of a batch without a route, unless the
+    /// failure is permanent.
     pub(crate) fn defer_for_destinations(&self, batch: &Batch, reason: &RemoteReply) {
         if reason.is_permanent() {
             return;
@@ -91,7 +94,8 @@ impl Outbound {
         }
     }
 
-    /// Puts entries off until this process stops. The others are still due at the next start.
+    /// Writes the scheduled deferrals until this process stops. Entries that are left are still due
+    /// at the next start.
     pub(crate) async fn run_deferrals(&self) {
         while !self.is_stopping() {
             let next = self.next_deferrals();
@@ -118,7 +122,7 @@ impl Outbound {
         state.deferrals.drain(..count).collect()
     }
 
-    /// Changes entries without reading them, unless their senders may have to be told.
+    /// Defers entries without reading them, except those whose senders may need a DSN.
     async fn defer_together(&self, entries: Vec<Deferral>) {
         let (rules, random) = (self.rules(), self.random());
         let (now, time) = (self.now(), self.time());
@@ -126,7 +130,7 @@ impl Outbound {
         for entry in entries {
             let pause = entry.until.since(now);
             let listed = self.state().scheduler.listed(entry.id);
-            // One that is held may have been released.
+            // A held entry has to be read: it may have been released.
             let listed = listed.filter(|due| due.hint != HELD_HINT);
             match listed.and_then(|due| rules.next_unread(due, time, pause, random)) {
                 Some(next) => postponed.push(next),
@@ -137,7 +141,7 @@ impl Outbound {
         self.defer_each(&others, now).await;
     }
 
-    /// Changes when entries are due that were not read.
+    /// Stores the new due times of entries that were not read.
     async fn postpone(&self, entries: Vec<DueEntry>) {
         if entries.is_empty() {
             return;
@@ -153,7 +157,7 @@ impl Outbound {
         self.finish_all(&ids);
     }
 
-    /// Reads entries, and records for each message why it was not sent.
+    /// Reads entries, and defers them message by message with the reason.
     async fn defer_each(&self, entries: &[Deferral], now: Moment) {
         let is_same = |one: &Deferral, other: &Deferral| {
             one.id.message == other.id.message && Arc::ptr_eq(&one.reason, &other.reason)
@@ -172,7 +176,7 @@ impl Outbound {
         messages.for_each_concurrent(MAX_BATCH_SIZE, defer).await;
     }
 
-    /// Puts a batch off that was not tried, and records why.
+    /// Defers a batch that was not tried, and records why.
     pub(crate) async fn defer(&self, batch: Batch, pause: Duration, reason: &RemoteReply) {
         let entries = batch.entries.iter();
         let hints: HashMap<_, _> = entries.map(|entry| (entry.id, entry.hint)).collect();
@@ -191,7 +195,7 @@ impl Outbound {
         }));
     }
 
-    /// Lets entries be read when their servers answer again, before they are due.
+    /// Remembers deferred entries, so that they are loaded early when their servers answer again.
     fn note_not_loaded(&self, entries: impl IntoIterator<Item = DueEntry>) {
         let mut state = self.state();
         for DueEntry { position, hint } in entries {

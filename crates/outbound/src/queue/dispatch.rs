@@ -13,13 +13,13 @@ use crate::options::OutboundMode;
 use crate::route::router::configured_servers;
 use crate::{Outbound, State};
 
-/// How long a connection waits for the next message. Longer ones would take the places of others,
-/// and a new connection costs little.
+/// How long an idle connection waits for the next message. A longer wait would keep others from
+/// connecting, and a new connection costs little.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Outbound {
-    /// Sends a message to its recipients at other servers, now that the store has it. Call it after
-    /// a successful commit. It never waits or fails: what has no room in memory is read later.
+    /// Schedules a new message for its remote recipients. Call this after a successful commit. It
+    /// never waits or fails: entries that have no room in memory are read from the store later.
     pub fn accepted(&self, message: MessageId, received_at: UnixTime, delivery: &RemoteDelivery) {
         if self.options.mode != OutboundMode::On {
             return;
@@ -45,7 +45,7 @@ impl Outbound {
         self.dispatch(&mut state);
     }
 
-    /// Does everything that the scheduler decides now. Call it after each event.
+    /// Carries out everything that the scheduler decides now. Call this after each event.
     pub(crate) fn dispatch(&self, state: &mut State) {
         if !self.may_send() {
             return;
@@ -108,7 +108,7 @@ impl Outbound {
         }
     }
 
-    /// A connection has ended, or was not opened.
+    /// Frees the slot of a connection that has ended, or was not opened.
     pub(crate) fn close(&self, id: ConnectionId) {
         let mut state = self.state();
         state.idle.remove(&id);
@@ -117,19 +117,19 @@ impl Outbound {
         self.dispatch(&mut state);
     }
 
-    /// Entries were not tried: they wait for the next connection.
+    /// Returns untried entries to the scheduler, where they wait for the next connection.
     pub(crate) fn put_back(&self, entries: &[EntryId]) {
         let mut state = self.state();
         put_back(&mut state, entries);
         self.dispatch(&mut state);
     }
 
-    /// The store has all that is known about the entry, and it is not due.
+    /// Removes an entry from the scheduler. The store must have all that is known about it.
     pub(crate) fn finish(&self, id: EntryId) {
         self.finish_all(&[id]);
     }
 
-    /// The same for several entries.
+    /// Removes several entries from the scheduler, like [`Outbound::finish`].
     pub(crate) fn finish_all(&self, ids: &[EntryId]) {
         let mut state = self.state();
         let now = self.now();

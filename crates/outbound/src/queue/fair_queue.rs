@@ -26,7 +26,7 @@ pub(crate) struct WaitingEntry {
 /// Entries in the order in which they are sent.
 #[derive(Debug, Default)]
 pub(crate) struct FairQueue {
-    /// The senders with entries; the next one is in front.
+    /// The senders with entries, the next one first.
     turns: VecDeque<u64>,
     /// The entries of each sender, with their destinations.
     senders: HashMap<u64, BTreeMap<Rank, u64>>,
@@ -37,7 +37,7 @@ impl FairQueue {
         self.turns.is_empty()
     }
 
-    /// The entries of a sender that wait.
+    /// The number of waiting entries of a sender.
     pub(crate) fn count(&self, sender: u64) -> usize {
         self.senders.get(&sender).map_or(0, BTreeMap::len)
     }
@@ -62,7 +62,7 @@ impl FairQueue {
         })
     }
 
-    /// Takes this entry, with others of the same message that can share its transaction, at most
+    /// Takes this entry and the others of its message that can share its transaction, up to
     /// `max_entries`. Then it is the turn of the next sender.
     pub(crate) fn take(
         &mut self,
@@ -83,7 +83,7 @@ impl FairQueue {
             of_sender.remove(rank);
         }
         let is_empty = of_sender.is_empty();
-        // Mostly the first one.
+        // The sender is usually the first in the list.
         if let Some(turn) = self.turns.iter().position(|&sender| sender == first.sender) {
             self.turns.remove(turn);
         }
@@ -95,7 +95,7 @@ impl FairQueue {
         taken.iter().map(|rank| rank.due.id).collect()
     }
 
-    /// Takes all entries of a kind, from all senders.
+    /// Takes all matching entries, from all senders.
     pub(crate) fn take_each(
         &mut self,
         is_meant: impl Fn(&WaitingEntry) -> bool,

@@ -1,4 +1,8 @@
-//! Decides which queue entry is sent next, and when a deferred one is tried again.
+//! Decides which queue entry is sent next, and when a deferred one is retried.
+//!
+//! Read first: `scheduler.rs`, which decides without I/O, and `dispatch.rs`, which carries its
+//! decisions out. `queue_reader.rs` loads due entries from the store, `defer.rs` defers mail for
+//! paused servers, and `retry.rs` has the retry schedule and the lifetime of a message.
 
 pub(crate) mod backoff;
 pub(crate) mod batch;

@@ -1,5 +1,5 @@
-//! Keeps small new messages in memory until they were tried once, so that nothing has to be read
-//! from the store. All of it may be lost: the store has everything.
+//! Caches small new messages until their first attempt, so that nothing has to be read from the
+//! store. The cache may be lost: the store has everything.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
@@ -11,13 +11,14 @@ use cassmail_store::{BodyReader, QueueEntry, StoreFuture};
 use crate::Outbound;
 use crate::options::OutboundMode;
 
-/// The octets of all messages, at most.
+/// Maximum bytes of all cached messages.
 const MAX_TOTAL_SIZE: usize = 32 * 1024 * 1024;
 
-/// Entries that are older are read from the store: another process may have taken them over.
+/// How long a message is cached. Older entries are read from the store: another process may have
+/// taken them over.
 const MESSAGE_TTL: Duration = Duration::from_secs(30);
 
-/// New messages.
+/// The cache of messages before their first attempt.
 #[derive(Debug, Default)]
 pub(crate) struct NewMessages {
     messages: HashMap<MessageId, NewMessage>,
@@ -26,14 +27,14 @@ pub(crate) struct NewMessages {
 
 #[derive(Debug)]
 struct NewMessage {
-    /// Those that were not tried yet.
+    /// The entries that were not tried yet.
     entries: Vec<QueueEntry>,
     /// The number of entries whose first attempt has not ended.
     open: usize,
     /// The text as it is sent, in pieces.
     text: [Bytes; 2],
     accepted_at: Moment,
-    /// The actions of administrators until then.
+    /// The number of changes by administrators when the message was accepted.
     seen_actions: u64,
 }
 
@@ -56,7 +57,8 @@ impl NewMessages {
         }
     }
 
-    /// An entry before its first attempt, if no administrator has changed any since.
+    /// Takes an entry for its first attempt; none if it is too old, or if an administrator has
+    /// changed the queue since.
     pub(crate) fn take_entry(
         &mut self,
         id: EntryId,
@@ -76,7 +78,7 @@ impl NewMessages {
         Some(TextPieces(message.text.iter().cloned().collect()))
     }
 
-    /// The attempt for an entry has ended. With the last one, the message is forgotten.
+    /// Ends the attempt for an entry. After the last entry, the message leaves the cache.
     pub(crate) fn finish(&mut self, id: EntryId) {
         let Some(message) = self.messages.get_mut(&id.message) else {
             return;
@@ -87,7 +89,7 @@ impl NewMessages {
         }
     }
 
-    /// Forgets messages that wait for too long.
+    /// Removes the messages that are older than [`MESSAGE_TTL`].
     pub(crate) fn forget_old(&mut self, now: Moment) {
         let is_old = |message: &NewMessage| now.since(message.accepted_at) >= MESSAGE_TTL;
         let all = self.messages.iter();
@@ -114,7 +116,7 @@ impl BodyReader for TextPieces {
 }
 
 impl Outbound {
-    /// Keeps a message for its first attempt. `text` is all that was stored. Call it before
+    /// Caches a message for its first attempt. `text` is all that was stored. Call this before
     /// [`Outbound::accepted`].
     pub fn cache_new_message(&self, id: MessageId, delivery: &Delivery, text: &Bytes) {
         let Some(remote) = &delivery.remote else {
@@ -142,7 +144,7 @@ mod tests {
     use super::*;
     use crate::testing::entry;
 
-    /// A message with this number that has as many octets.
+    /// A message with this number and size.
     fn message(number: u8, size: usize) -> (EntryId, NewMessage) {
         let mut entry = entry("a@far.example");
         entry.id.message = MessageId::from_key([number; 16]);

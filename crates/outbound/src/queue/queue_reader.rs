@@ -1,4 +1,4 @@
-//! Reads entries that are due from the store's queue.
+//! Scans the queue in the store, and loads due entries into the scheduler.
 
 use std::collections::HashMap;
 use std::sync::atomic::Ordering;
@@ -13,21 +13,21 @@ use super::scheduler::Admission;
 use crate::Outbound;
 use crate::events::queue_failed;
 
-/// The time between two readings. New mail does not wait for them.
+/// The time between two scans. New mail does not wait for a scan.
 const SCAN_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The time between two readings from the beginning. They find entries that other processes have
-/// left, and those that a wrong clock has put in front of the others.
+/// The time between two scans from the front of the queue. They find entries that other processes
+/// have left, and entries that a wrong clock has put before the cursor.
 const FULL_SCAN_INTERVAL: Duration = Duration::from_mins(10);
 
-/// New entries may be due this much earlier than those that were there before.
+/// How much earlier than the front of the queue a new entry may be due.
 const FRONT_MARGIN: Duration = Duration::from_hours(1);
 
-/// Entries that are read at once.
+/// The number of entries that one request to the store lists.
 pub(crate) const PAGE_SIZE: usize = 1000;
 
-/// Where the next reading continues. The entries before have been seen, and most have left traces
-/// that slow a reading down.
+/// Where the next scan continues. The entries before have been seen, and most have left tombstones
+/// that slow a scan down.
 #[derive(Debug, Default)]
 struct ScanCursor {
     after: Option<DuePosition>,
@@ -35,7 +35,7 @@ struct ScanCursor {
 }
 
 impl Outbound {
-    /// Reads the queue until this process stops.
+    /// Scans the queue until this process stops.
     pub(crate) async fn read_queue(&self) {
         let mut cursor = ScanCursor::default();
         while !self.is_stopping() {
@@ -88,7 +88,7 @@ impl Outbound {
             cursor.after = Some(last.position);
             let mut state = self.state();
             for &due in &page {
-                // One without room is read again when there is some.
+                // An entry without room is read again when there is some.
                 state.scheduler.add(due);
             }
             self.dispatch(&mut state);
@@ -100,9 +100,8 @@ impl Outbound {
         *front = Some(at);
     }
 
-    /// A place in front of nearly all entries. In front of it are the traces of those that were
-    /// sent, and perhaps a few entries from a time when the clock was wrong: they are found at the
-    /// next reading from the beginning.
+    /// A position before nearly all entries. Before it are only the tombstones of sent entries, and
+    /// perhaps a few entries from a time when the clock was wrong, which the next full scan finds.
     pub(crate) fn front(&self) -> Option<DuePosition> {
         let front = *self.front.lock();
         let margin = u64::try_from(FRONT_MARGIN.as_micros()).unwrap_or(u64::MAX);
@@ -113,8 +112,8 @@ impl Outbound {
         })
     }
 
-    /// Reads entries that had no room in memory, and those of providers that answer again: once for
-    /// all providers, since their entries are mixed.
+    /// Loads entries that had no room in memory, and those of providers that answer again. One scan
+    /// serves all providers, since their entries are mixed.
     async fn read_not_loaded(&self) -> StoreResult<()> {
         loop {
             let mut wanted = self.state().scheduler.take_not_loaded(self.now());
@@ -131,8 +130,8 @@ impl Outbound {
         }
     }
 
-    /// Reads the entries of these providers until there is no more room for them. Leaves those
-    /// whose entries were not all read.
+    /// Loads the entries of these providers until there is no more room. Afterwards, `wanted` has
+    /// the providers whose entries were not all read.
     async fn read_entries_of(&self, wanted: &mut HashMap<u64, NotLoaded>) -> StoreResult<()> {
         let (now, places) = (self.time(), wanted.values());
         let until = places.clone().map(|not_loaded| not_loaded.until(now)).max();
@@ -156,7 +155,8 @@ impl Outbound {
         Ok(())
     }
 
-    /// Adds the entries of these providers. Those that have no more room are left out again.
+    /// Adds the entries of the wanted providers to the scheduler. A provider without room is
+    /// removed from `wanted`, and its position is noted again.
     fn add_wanted(&self, page: &[DueEntry], wanted: &mut HashMap<u64, NotLoaded>, now: UnixTime) {
         let mut state = self.state();
         for &due in page {
@@ -179,7 +179,7 @@ impl Outbound {
 }
 
 impl NotLoaded {
-    /// The last time at which the entries are due that are read `now`.
+    /// The latest due time of the entries that are loaded `now`.
     fn until(&self, now: UnixTime) -> UnixTime {
         match self.why {
             NotLoadedReason::NoRoom => now,
@@ -188,7 +188,7 @@ impl NotLoaded {
     }
 }
 
-/// A place directly in front of this one.
+/// A position directly before this one.
 fn before(position: DuePosition) -> Option<DuePosition> {
     let at = position.at.as_micros().checked_sub(1)?;
     Some(DuePosition {

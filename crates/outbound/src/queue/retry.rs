@@ -1,4 +1,4 @@
-//! When an entry is tried again, and when it is given up.
+//! The retry schedule: when a deferred entry is tried again, and when it expires and is bounced.
 
 use std::time::Duration;
 
@@ -7,32 +7,32 @@ use cassmail_store::QueueEntry;
 
 /// The minutes between two attempts; the last number is repeated.
 ///
-/// The first ones are for greylisting, the next for short outages (RFC 5321 4.5.4.1: two attempts
-/// in the first hour), and then each attempt costs little.
+/// The first delays are for greylisting, the next for short outages (RFC 5321 4.5.4.1: two attempts
+/// in the first hour). The last one keeps the cost of a long outage low.
 const RETRY_MINUTES: [u64; 7] = [5, 10, 20, 40, 60, 120, 240];
 
-/// The wait after the first attempt.
+/// The delay after the first attempt.
 pub(crate) const FIRST_RETRY_DELAY: Duration = Duration::from_mins(RETRY_MINUTES[0]);
 
-/// No entry is due later than this from now on.
+/// The longest delay: no entry is due later than this from now.
 pub(crate) const MAX_RETRY_DELAY: Duration = Duration::from_hours(4);
 
-/// Reports are tried for this time: they are of no use later.
+/// How long a message with a null sender, such as a DSN, is tried: it is of no use later.
 const MAX_DSN_LIFETIME: Duration = Duration::from_hours(24);
 
-/// No entry is tried for longer than this after its acceptance: stores remove what has been left in
-/// a queue for nine days.
+/// No entry is tried for longer than this after its acceptance: stores remove what has been in a
+/// queue for nine days.
 const MAX_QUEUE_TIME: Duration = Duration::from_hours(8 * 24);
 
 /// How long entries are tried.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RetryRule {
-    /// From the acceptance of a message until its sender is told that it has failed.
+    /// The time from the acceptance of a message until it is bounced.
     pub(crate) lifetime: Duration,
 }
 
 impl RetryRule {
-    /// When an entry fails for good if its servers have not accepted it.
+    /// When an entry is bounced if its servers have not accepted it.
     pub(crate) fn expiry(self, entry: &QueueEntry) -> UnixTime {
         let lifetime = match entry.reverse_path {
             ReversePath::Null => self.lifetime.min(MAX_DSN_LIFETIME),
@@ -43,8 +43,8 @@ impl RetryRule {
         deadline(entry).map_or(expiry, |deadline| deadline.min(expiry))
     }
 
-    /// When the entry is due again after an attempt that ends now. `random` spreads entries that
-    /// failed together by a tenth of the time; `pause` is how long its servers want no mail.
+    /// When a deferred entry is due again after an attempt that ends now. `random` adds jitter for
+    /// entries that failed together; `pause` is how long its servers are paused.
     pub(crate) fn next(
         self,
         entry: &QueueEntry,
@@ -59,8 +59,8 @@ impl RetryRule {
         if expiry > now { due.min(expiry) } else { due }
     }
 
-    /// The same for an entry that was not read, by the time when its message was accepted. None if
-    /// it has to be read, since it may expire before its next attempt.
+    /// When a deferred entry that was not read is due again, judged by the time of its acceptance.
+    /// None if it has to be read, since it may expire before its next attempt.
     pub(crate) fn next_unread(
         self,
         accepted_at: UnixTime,
@@ -75,8 +75,8 @@ impl RetryRule {
     }
 }
 
-/// The time until the next attempt. `random` adds up to a tenth of the wait, and never shortens it:
-/// most servers greylist for five minutes.
+/// The time until the next attempt. `random` adds up to a tenth of the delay, and never shortens
+/// it: most servers greylist for five minutes.
 fn with_jitter(wait: Duration, pause: Duration, random: u64) -> Duration {
     let tenth = u64::try_from(wait.as_micros() / 10).unwrap_or(u64::MAX);
     let jitter = Duration::from_micros(random % tenth.max(1));
@@ -90,7 +90,7 @@ pub(crate) fn released_at(entry: &QueueEntry) -> UnixTime {
     release_at.map_or(begun_at, |release_at| release_at.max(begun_at))
 }
 
-/// Whether the sender does not want a message to be delivered any more (RFC 2852).
+/// Whether the sender's deadline for the delivery has passed (DELIVERBY, RFC 2852).
 pub(crate) fn is_late(entry: &QueueEntry, now: UnixTime) -> bool {
     deadline(entry).is_some_and(|deadline| now >= deadline)
 }
@@ -101,18 +101,18 @@ fn deadline(entry: &QueueEntry) -> Option<UnixTime> {
     is_returned.then(|| begun_at(entry).after(by.left()))
 }
 
-/// When a message was accepted. Its ID has the time by what the store knows, so a clock that is set
-/// by years makes no message old. If it was ahead when the message was accepted, the first attempt
-/// tells the right time.
+/// When a message was accepted. The time in its ID agrees with the store, so a clock that jumps by
+/// years makes no message old. If that time was in the future, the first attempt gives the right
+/// one.
 pub(crate) fn begun_at(entry: &QueueEntry) -> UnixTime {
     let accepted = entry.id.message.minted_at();
     let first = entry.history.first();
     first.map_or(accepted, |first| accepted.min(first.at))
 }
 
-/// The wait after an attempt, by the age of the message or the number of attempts before, whichever
-/// is shorter. Servers that take few recipients at once need many attempts in a minute, and an
-/// entry that had to wait for its first attempt may meet greylisting.
+/// The delay after an attempt, by the age of the message or by the number of earlier attempts,
+/// whichever gives the shorter one. Servers that accept few recipients per transaction need many
+/// attempts in a minute, and an entry that had to wait for its first attempt may meet greylisting.
 fn wait(age: Duration, attempts: u32) -> Duration {
     let last = RETRY_MINUTES.len() - 1;
     let by_attempts = usize::try_from(attempts).unwrap_or(last).min(last);

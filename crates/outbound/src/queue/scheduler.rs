@@ -1,8 +1,8 @@
 //! Decides which entry is sent next, and on which connection.
 //!
 //! Providers with mail take turns, then the senders to a provider. Each provider has as many
-//! connections as it can take. A connection that is idle gets the next entry for the same servers,
-//! or makes room for one to others.
+//! connections as it can serve. An idle connection gets the next entry for the same servers, or is
+//! closed to make room for a connection to others.
 //!
 //! A part of the queue is in memory. No provider and no sender may have more of it than is left for
 //! the others, so there is always room for the mail of those who have little.
@@ -21,53 +21,53 @@ use super::fair_queue::{FairQueue, Rank, WaitingEntry};
 use crate::route::provider::first_provider;
 use crate::route::router::provider_key;
 
-/// An entry that is due this long after its message was accepted has failed before.
+/// An entry that is due at least this long after its message was accepted counts as a retry.
 const MIN_RETRY_AGE: Duration = Duration::from_mins(4);
 
-/// Entries for a provider that an administrator has paused are put off for this time, at least.
+/// Minimum time for which entries are deferred when an administrator has paused their provider.
 const PAUSED_PROVIDER_DELAY: Duration = Duration::from_mins(30);
 
-/// Entries are read from the store if a provider has room for this part of all entries: reading is
-/// cheaper for many.
+/// Entries of a provider are loaded from the store only if its share is at least the limit of all
+/// entries divided by this: loading many together is cheaper.
 const REFILL_DIVISOR: usize = 200;
 
 /// The limits of the scheduler.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SchedulerLimits {
-    /// Connections to all servers.
+    /// Maximum number of connections to all servers.
     pub(crate) connections: usize,
-    /// Connections to the servers of one provider.
+    /// Maximum number of connections to the servers of one provider.
     pub(crate) per_provider: usize,
-    /// Entries in memory.
+    /// Maximum number of entries in memory.
     pub(crate) entries: usize,
-    /// The same of one provider.
+    /// Maximum number of entries in memory for one provider.
     pub(crate) entries_per_provider: usize,
-    /// Providers and destinations that are remembered, each.
+    /// Maximum number of cached providers, and of cached destinations.
     pub(crate) cache_capacity: usize,
 }
 
-/// The servers of a destination, as digests.
+/// The servers of a destination, as digests that the scheduler compares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Servers {
-    /// Their operator. Limits are for each provider.
+    /// The operator of the servers. Connection limits and pauses apply to each provider.
     pub(crate) provider: u64,
     /// The hosts. Destinations with the same ones share connections.
     pub(crate) hosts: u64,
-    /// Whether the configuration names them. Only such a server gets the recipients of several
-    /// domains in one transaction: mail hosts may have rules for each domain, as Google's do.
+    /// Whether the servers are a smarthost. Only that gets the recipients of several domains in one
+    /// transaction: MX hosts may have rules for each domain, as Google's do.
     pub(crate) is_smarthost: bool,
 }
 
 /// What to do next. Entries that are sent are of one message and go to the same servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Dispatch {
-    /// Open a connection and send them.
+    /// Open a connection and send these entries.
     Open(ConnectionId, Vec<EntryId>),
-    /// Send them on this idle connection.
+    /// Send these entries on this idle connection.
     Send(ConnectionId, Vec<EntryId>),
-    /// Close this idle connection: others need its place.
+    /// Close this idle connection: others need its slot.
     Close(ConnectionId),
-    /// Put these off, since their provider wants no mail for this time.
+    /// Defer these entries, since their provider is paused for this time.
     Defer(Vec<EntryId>, Duration, RemoteReply),
 }
 
@@ -75,9 +75,9 @@ pub(crate) enum Dispatch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Admission {
     Added,
-    /// It was there already.
+    /// The entry was in memory already.
     Known,
-    /// It has to wait in the store.
+    /// The entry has to wait in the store.
     NoRoom,
 }
 
@@ -88,11 +88,11 @@ pub(crate) struct Scheduler {
     entries: HashMap<EntryId, KnownEntry>,
     /// Providers with entries.
     providers: HashMap<u64, Provider>,
-    /// Providers with waiting entries; the next one is in front.
+    /// Providers with waiting entries, the next one first.
     turns: VecDeque<u64>,
-    /// Waiting entries that never failed.
+    /// The number of waiting entries that never failed.
     new_entries: usize,
-    /// How much mail providers take.
+    /// The concurrency limit and the pause of each provider.
     windows: LruMap<u64, ProviderWindow>,
     /// Providers that get no mail until an administrator allows it.
     paused: HashSet<u64>,
@@ -105,14 +105,14 @@ pub(crate) struct Scheduler {
 #[derive(Debug, Clone, Copy)]
 struct KnownEntry {
     due: DueEntry,
-    /// The provider for which it counts.
+    /// The provider against whose limits the entry counts.
     provider: u64,
 }
 
 #[derive(Debug, Default)]
 struct Provider {
     waiting: FairQueue,
-    /// All its entries in memory, also those that are being sent.
+    /// The number of its entries in memory, including those that are being sent.
     entries: usize,
 }
 
@@ -143,7 +143,7 @@ impl Scheduler {
         }
     }
 
-    /// Takes an entry that is due, if there is room.
+    /// Adds an entry that is due, if there is room.
     pub(crate) fn add(&mut self, due: DueEntry) -> Admission {
         let DueEntry { position, hint } = due;
         if self.entries.contains_key(&position.id) {
@@ -168,7 +168,8 @@ impl Scheduler {
         of_sender < self.share(used).saturating_sub(used)
     }
 
-    /// The entries that a provider may have, of which it has `used`: half of what the others leave.
+    /// How many entries a provider may have in memory, if it has `used` now: half of what the
+    /// others leave.
     fn share(&self, used: usize) -> usize {
         let others = self.entries.len().saturating_sub(used);
         let left = self.limits.entries.saturating_sub(others);
@@ -180,22 +181,22 @@ impl Scheduler {
         self.entries.get(&id).map(|known| known.due)
     }
 
-    /// Lets an entry wait again that was taken and not tried.
+    /// Returns an entry that was taken and not tried to the waiting ones.
     pub(crate) fn put_back(&mut self, id: EntryId) {
         if let Some(known) = self.forget(id) {
             self.enqueue(known.due);
         }
     }
 
-    /// The same for an entry that was listed with a wrong hint.
+    /// Puts an entry back with a corrected hint.
     pub(crate) fn put_back_as(&mut self, id: EntryId, hint: QueueHint) {
         if let Some(KnownEntry { due, .. }) = self.forget(id) {
             self.enqueue(DueEntry { hint, ..due });
         }
     }
 
-    /// The entry is completed, or due later: the store has all that is known about it. Returns
-    /// whether the store has further entries for its provider, and there is room for them now.
+    /// Removes an entry that is completed, or due later. Returns whether the store has more entries
+    /// for its provider, and there is room for them now.
     pub(crate) fn finish(&mut self, id: EntryId, now: Moment) -> bool {
         let known = self.forget(id);
         known.is_some_and(|known| self.can_take_not_loaded(known.provider, now))
@@ -290,7 +291,7 @@ impl Scheduler {
             self.connections.set_state(id, state);
             return Some(Dispatch::Send(id, self.take(key, first)));
         }
-        // Connections that others need are closed first.
+        // An idle connection to other servers is closed to make room.
         if open >= max_connections {
             let idle = self.connections.close_idle(|other| other.provider == key);
             return idle.map(Dispatch::Close);
@@ -302,7 +303,7 @@ impl Scheduler {
         Some(Dispatch::Open(id, self.take(key, first)))
     }
 
-    /// How long a provider gets no mail, and why; none if it gets some.
+    /// The remaining time and the reason of a provider's pause; none if it gets mail.
     pub(crate) fn pause(&self, provider: u64, now: Moment) -> Option<(Duration, RemoteReply)> {
         if self.is_stopped(provider) {
             return Some((PAUSED_PROVIDER_DELAY, paused_by_administrator()));
@@ -310,13 +311,13 @@ impl Scheduler {
         self.refusal(provider, now)
     }
 
-    /// The same without what administrators have paused.
+    /// The pause of a provider because of its refusals, ignoring pauses by administrators.
     pub(crate) fn refusal(&self, provider: u64, now: Moment) -> Option<(Duration, RemoteReply)> {
         let paused = self.windows.peek(&provider)?.paused(now);
         paused.map(|(remaining, reason)| (remaining, reason.clone()))
     }
 
-    /// The providers that have refused mail of this node, and pause.
+    /// The providers that are paused because they have refused mail of this node.
     pub(crate) fn pauses_here(
         &self,
         now: Moment,
@@ -327,7 +328,7 @@ impl Scheduler {
         })
     }
 
-    /// The name of a provider that has got mail.
+    /// The first matching name among the providers that have got mail.
     pub(crate) fn provider_name(&self, is_meant: impl Fn(&str) -> bool) -> Option<String> {
         let mut names = self.windows.iter().map(|(_, window)| &*window.name);
         names.find(|name| is_meant(name)).map(str::to_owned)
@@ -354,7 +355,7 @@ impl Scheduler {
     }
 }
 
-/// Entries that are put off together.
+/// Entries that are deferred together.
 impl Scheduler {
     /// Takes all entries that wait for these servers.
     pub(crate) fn take_waiting(&mut self, of: Servers) -> Vec<EntryId> {
@@ -371,7 +372,7 @@ impl Scheduler {
         taken
     }
 
-    /// Takes entries that wait for a provider, by their destination and its servers.
+    /// Takes the waiting entries of a provider whose destination and servers match.
     fn take_each(
         &mut self,
         provider: u64,
@@ -390,7 +391,7 @@ impl Scheduler {
         taken.iter().map(|entry| entry.rank.due.id).collect()
     }
 
-    /// A provider without waiting entries has no turn.
+    /// Removes a provider from the turns if it has no waiting entries.
     fn end_turn(&mut self, provider: u64) {
         let known = self.providers.get(&provider);
         if known.is_none_or(|known| known.waiting.is_empty()) {
@@ -401,8 +402,8 @@ impl Scheduler {
 
 /// Connections.
 impl Scheduler {
-    /// The route for a connection that is being opened is known. Whether it may be opened:
-    /// otherwise its provider pauses, has enough connections, or an idle one to the same servers.
+    /// Whether a connection may be opened, now that its route is known. False if its provider is
+    /// paused, has enough connections, or has an idle one to the same servers.
     pub(crate) fn may_connect(&mut self, id: ConnectionId, servers: Servers, now: Moment) -> bool {
         if self.pause(servers.provider, now).is_some() {
             return false;
@@ -426,13 +427,13 @@ impl Scheduler {
         has_place && !has_idle
     }
 
-    /// The connection can take another message.
+    /// Marks a connection as ready for another message.
     pub(crate) fn set_idle(&mut self, id: ConnectionId) {
         self.connections.set_state(id, ConnectionState::Idle);
     }
 
-    /// The connection wants to end since it was idle for long. Not possible if it has got entries
-    /// just now.
+    /// Marks a connection as closing after its idle timeout. Returns false if it has just got
+    /// entries.
     pub(crate) fn may_close_idle(&mut self, id: ConnectionId) -> bool {
         let state = self.connections.get(id).map(|connection| connection.state);
         let is_busy = matches!(state, Some(ConnectionState::Busy { .. }));
@@ -442,7 +443,7 @@ impl Scheduler {
         !is_busy
     }
 
-    /// The connection has ended.
+    /// Removes a connection that has ended.
     pub(crate) fn close(&mut self, id: ConnectionId) {
         self.connections.close(id);
     }
@@ -453,14 +454,14 @@ impl Scheduler {
     }
 }
 
-/// What is learned about providers.
+/// Routes and pauses of providers.
 impl Scheduler {
     /// The servers of a destination.
     pub(crate) fn servers(&self, destination: u64) -> Servers {
         servers(&self.routes, destination)
     }
 
-    /// Notes the servers of a destination. Its entries count for their provider from now on.
+    /// Caches the servers of a destination. Its entries count for their provider from now on.
     pub(crate) fn set_servers(&mut self, destination: u64, servers: Servers) {
         *self.routes.entry(&destination) = Some(servers);
         if servers.provider == destination {
@@ -485,24 +486,24 @@ impl Scheduler {
         }
     }
 
-    /// The servers of a destination have changed: its next entry finds the new ones.
+    /// Forgets the servers of a destination, which have changed: its next entry finds the new ones.
     pub(crate) fn forget_servers(&mut self, destination: u64) {
         *self.routes.entry(&destination) = None;
     }
 
-    /// How a provider takes mail.
+    /// The concurrency limit and the pause of a provider.
     pub(crate) fn window(&mut self, provider: u64) -> &mut ProviderWindow {
         self.windows.entry(&provider)
     }
 
-    /// A provider has accepted a message.
+    /// Counts a message that a provider has accepted.
     pub(crate) fn count_accepted(&mut self, provider: u64) {
         let max_connections = self.limits.per_provider;
         self.window(provider).accept(max_connections);
     }
 
-    /// Pauses these providers and no others. Returns whether some get mail again: what was put off
-    /// of theirs is due behind `from`.
+    /// Sets the providers that administrators have paused. Returns whether any was resumed; its
+    /// deferred entries are due after `from`.
     pub(crate) fn set_paused(&mut self, providers: HashSet<u64>, from: DuePosition) -> bool {
         let before = std::mem::replace(&mut self.paused, providers);
         let mut is_any_resumed = false;
@@ -520,8 +521,8 @@ impl Scheduler {
         is_any_resumed
     }
 
-    /// Notes which providers pause for other nodes, with their names. Returns whether some accept
-    /// mail again.
+    /// Sets the pauses that other nodes have published, with the names of the providers. Returns
+    /// whether any provider accepts mail again.
     pub(crate) fn set_pauses_elsewhere(
         &mut self,
         mut pauses: HashMap<u64, (String, PauseElsewhere)>,
@@ -540,8 +541,8 @@ impl Scheduler {
         accepts_any
     }
 
-    /// Takes the providers whose entries in the store have to be read, and for which there is room
-    /// now, with the places of these entries. Those that find no room have to be noted again.
+    /// Takes the providers whose entries have to be loaded from the store and have room now, with
+    /// the positions of these entries. Entries that find no room have to be noted again.
     pub(crate) fn take_not_loaded(&mut self, now: Moment) -> HashMap<u64, NotLoaded> {
         let providers = self.windows.iter().map(|(&provider, _)| provider);
         let ready = providers.filter(|&provider| self.can_take_not_loaded(provider, now));
@@ -555,7 +556,8 @@ impl Scheduler {
         taken
     }
 
-    /// Not before most of what is in memory has been sent: reading is cheaper for many.
+    /// Whether entries of a provider are to be loaded now. That waits until most of its entries in
+    /// memory are sent: loading many together is cheaper.
     fn can_take_not_loaded(&self, provider: u64, now: Moment) -> bool {
         let is_paused = self.is_paused(provider, now);
         let window = self.windows.peek(&provider);
@@ -573,7 +575,7 @@ impl Scheduler {
         self.is_stopped(provider) || window.is_some_and(|window| window.paused(now).is_some())
     }
 
-    /// Whether an administrator lets no mail be sent: that of a provider, or what is held.
+    /// Whether an administrator has paused the provider, or it stands for the held entries.
     fn is_stopped(&self, provider: u64) -> bool {
         let is_first_paused = |window: &ProviderWindow| self.paused.contains(&first_key(window));
         provider == HELD_HINT.destination
@@ -582,13 +584,13 @@ impl Scheduler {
                 && self.windows.peek(&provider).is_some_and(is_first_paused))
     }
 
-    /// Whether no further entry has room, for whatever provider.
+    /// Whether no more entries have room, for any provider.
     pub(crate) fn is_full(&self) -> bool {
         self.entries.len() >= self.limits.entries
     }
 }
 
-/// Why a provider gets no mail that an administrator has paused.
+/// The reason with which mail is deferred when an administrator has paused its provider.
 pub(crate) fn paused_by_administrator() -> RemoteReply {
     RemoteReply::missing(EnhancedStatus::new(4, 3, 2), "paused by an administrator")
 }
@@ -603,7 +605,8 @@ fn servers(routes: &LruMap<u64, Option<Servers>>, destination: u64) -> Servers {
     known.unwrap_or_else(|| Servers::unknown(destination))
 }
 
-/// Retries are due minutes after the message was accepted, new mail is due at once.
+/// Whether an entry is a retry: retries are due minutes after the message was accepted, new mail is
+/// due immediately.
 fn has_failed(position: DuePosition) -> bool {
     position.at.since(position.id.message.minted_at()) >= MIN_RETRY_AGE
 }

@@ -1,4 +1,4 @@
-//! Finds out which TLS each mail host of a domain needs, by what the domain has published.
+//! The TLS rule of each MX host of a domain, and which connections can carry the same mail.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::router::Router;
 use super::tls_rule::{Distrust, ServerTrust, TlsRule};
 use crate::options::OutboundOptions;
 
-/// The rules for the mail hosts of a domain.
+/// The TLS rules for the MX hosts of a domain.
 #[derive(Debug)]
 pub(crate) struct HostRules {
     rules: BTreeMap<Domain, Result<TlsRule, Distrust>>,
@@ -32,8 +32,8 @@ impl HostRules {
         })
     }
 
-    /// What two connections have in common if they can carry the same mail: the hosts, and the rule
-    /// for each of them.
+    /// The keys that two connections must share to carry the same mail: the hosts, and the rule for
+    /// each of them.
     pub(crate) fn connection_keys(&self) -> Vec<String> {
         let rules = self.rules.iter().map(|(host, rule)| match rule {
             Ok(rule) => format!("{host} {}", rule.connection_key()),
@@ -43,7 +43,8 @@ impl HostRules {
     }
 }
 
-/// Only some servers take mail with REQUIRETLS, so it has connections of its own.
+/// The connection key for a TLS need. Only some servers accept mail with REQUIRETLS, so it has
+/// connections of its own.
 pub(crate) fn need_key(need: TlsNeed) -> &'static str {
     match need {
         TlsNeed::Required => "REQUIRETLS",
@@ -52,7 +53,7 @@ pub(crate) fn need_key(need: TlsNeed) -> &'static str {
 }
 
 impl Router {
-    /// Finds the rules for a message with this need.
+    /// Finds the TLS rules of these hosts for a message with this need.
     pub(crate) async fn rules(
         &self,
         domain: &Domain,
@@ -72,8 +73,8 @@ impl Router {
         }
     }
 
-    /// Why each of these hosts is the right one for a domain. DANE goes before MTA-STS (RFC 8461
-    /// 2).
+    /// What authenticates each of these hosts as a server of the domain. DANE takes precedence over
+    /// MTA-STS (RFC 8461 2).
     async fn trusts(
         &self,
         domain: &Domain,
@@ -108,7 +109,7 @@ impl Router {
             .collect()
     }
 
-    /// What the DNS proves about a host; none if it proves nothing.
+    /// What the TLSA records of a host say; none if DANE does not apply to it.
     async fn dane_trust(&self, domain: &Domain, host: &Domain) -> Option<ServerTrust> {
         let found = self.resolver.certificates(domain, host).await;
         match found.result {

@@ -1,4 +1,4 @@
-//! Remembers which servers do not answer, and which do not have the TLS that mail needs.
+//! Caches which servers do not answer, and which do not have the TLS that mail needs.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -15,24 +15,25 @@ const IPV6_RETRY_DELAY: Duration = Duration::from_hours(1);
 /// The port for mail between servers. Many hosting companies block it.
 const SMTP_PORT: u16 = 25;
 
-/// No server can be reached if as many in different networks have failed ...
+/// This machine counts as cut off when servers in this many different networks have failed, and
+/// none has answered for [`MIN_UNREACHABLE_TIME`].
 const MIN_UNREACHABLE_NETWORKS: usize = 5;
 
-/// ... and none has answered for this time.
+/// How long no server must have answered before this machine counts as cut off.
 const MIN_UNREACHABLE_TIME: Duration = Duration::from_mins(10);
 
-/// What is known about the addresses of other servers.
+/// The recent failures of other servers, by address.
 #[derive(Debug)]
 pub(crate) struct HostStatusCache {
     hosts: LruMap<SocketAddr, Pause>,
-    /// The servers that do not have the TLS that some mail needs, by the name under which they have
-    /// to prove it. A domain that names a certificate wrongly must not delay the mail of others on
-    /// the same server.
+    /// The servers that lack the TLS that some mail requires, by address and by the name that was
+    /// verified. A domain with a wrong policy must not delay the mail of other domains on the same
+    /// server.
     tls_failures: LruMap<(SocketAddr, String), Pause>,
     /// The networks whose servers have failed since one has last answered.
     failed: BTreeSet<IpAddr>,
     failing_since: Moment,
-    /// This machine had no route for IPv6.
+    /// Until when this machine is assumed to have no route for IPv6.
     without_ipv6_until: Moment,
 }
 
@@ -54,7 +55,7 @@ impl HostStatusCache {
         }
     }
 
-    /// No connection to a server could be opened.
+    /// Records that no connection to a server could be opened.
     pub(crate) fn fail_to_connect(
         &mut self,
         address: SocketAddr,
@@ -86,12 +87,12 @@ impl HostStatusCache {
         }
     }
 
-    /// A server takes no mail at all for now.
+    /// Pauses a server that accepts no mail at all.
     pub(crate) fn fail(&mut self, address: SocketAddr, reply: &RemoteReply, now: Moment) {
         self.hosts.entry(&address).begin(reply, now);
     }
 
-    /// A server does not have the TLS that it needs under this name. It still gets other mail.
+    /// Pauses a server for mail that requires TLS under this name. It still gets other mail.
     pub(crate) fn fail_tls(
         &mut self,
         address: SocketAddr,
@@ -108,7 +109,7 @@ impl HostStatusCache {
         now >= self.without_ipv6_until
     }
 
-    /// A server takes mail, and has proved its TLS under this name if there is one.
+    /// Ends the pause of a server that answers, and its pause for `verified_name`.
     pub(crate) fn succeed(&mut self, address: SocketAddr, verified_name: Option<&str>) {
         if let Some(pause) = self.hosts.peek_mut(&address) {
             *pause = Pause::default();
@@ -122,7 +123,7 @@ impl HostStatusCache {
         }
     }
 
-    /// Lets all servers be tried again.
+    /// Ends the pauses of all servers.
     pub(crate) fn end_pauses(&mut self) {
         for (_, pause) in self.hosts.iter_mut() {
             *pause = Pause::default();
@@ -132,7 +133,8 @@ impl HostStatusCache {
         }
     }
 
-    /// Why a server is not tried now, and for how long. It may have to prove its TLS under a name.
+    /// The remaining time and the reason of a server's pause; none if it may be tried.
+    /// `required_tls_name` is the name for which the mail requires TLS.
     pub(crate) fn failure(
         &self,
         address: SocketAddr,

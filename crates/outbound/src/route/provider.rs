@@ -1,4 +1,5 @@
-//! Names the operator of a domain's mail hosts. Limits of connections and pauses are for each one.
+//! Names the provider of a domain: the operator of its MX hosts. Connection limits and pauses apply
+//! to each provider.
 //!
 //! Any domain can list the hosts of a large provider next to its own. So a route with hosts of
 //! several organizations has a name of its own, such as `mx.big.example+other.example`: the hosts
@@ -27,13 +28,13 @@ pub(crate) fn provider_name(hosts: &[(u16, &str)]) -> String {
     name
 }
 
-/// The provider of the best host alone. Administrators pause that, with all routes that begin
+/// The provider of the best host alone. An administrator who pauses it pauses all routes that begin
 /// there.
 pub(crate) fn first_provider(name: &str) -> &str {
     name.split_once(SEPARATOR).map_or(name, |(first, _)| first)
 }
 
-/// The part of a name that its owner has registered (RFC 7489 3.2).
+/// The organizational domain of a name: the part that its owner has registered (RFC 7489 3.2).
 pub(crate) fn organization(name: &str) -> &str {
     psl::domain_str(name).unwrap_or(name)
 }

@@ -1,7 +1,7 @@
-//! Finds the servers for a domain (RFC 5321 5).
+//! Finds the MX hosts or the smarthost for a domain (RFC 5321 5).
 //!
-//! Each attempt asks again: a domain that has been added to this server meanwhile gets its mail
-//! here, and one that has moved gets it at its new servers.
+//! Each attempt looks the route up again: a domain that has been added to this server meanwhile
+//! gets its mail here, and one that has moved gets it at its new servers.
 
 use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
@@ -24,8 +24,8 @@ use crate::context::{OutboundContext, OutboundSetup};
 use crate::options::{OutboundOptions, Smarthost, SmarthostTls, canonical};
 use crate::queue::scheduler::Servers;
 
-/// The ports of mail servers, and those for submission with TLS from the first byte (RFC 8314 3.3)
-/// and with STARTTLS (RFC 6409 3.1).
+/// The port of MX hosts, and the ports for submission with implicit TLS (RFC 8314 3.3) and with
+/// STARTTLS (RFC 6409 3.1).
 const SMTP_PORT: u16 = 25;
 const SUBMISSIONS_PORT: u16 = 465;
 const SUBMISSION_PORT: u16 = 587;
@@ -35,18 +35,18 @@ const SUBMISSION_PORT: u16 = 587;
 pub(crate) enum Route {
     /// The domain is served here.
     Local,
-    /// To other servers.
+    /// The mail goes to other servers.
     Remote(RemoteRoute),
 }
 
 /// The servers for a domain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RemoteRoute {
-    /// For the scheduler.
+    /// The digests by which the scheduler knows the servers.
     pub(crate) servers: Servers,
-    /// The name of their operator.
+    /// The name of the operator of the servers.
     pub(crate) provider: String,
-    /// In the order in which they are tried.
+    /// The hosts, in the order in which they are tried.
     pub(crate) hosts: Arc<[Host]>,
 }
 
@@ -62,20 +62,20 @@ pub(crate) struct Host {
 /// How a server was found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum HostKind {
-    /// In the DNS.
+    /// An MX host from the DNS.
     MailHost,
-    /// In the configuration.
+    /// A smarthost from the configuration.
     Configured(Arc<Smarthost>),
-    /// It is this server.
+    /// This server itself.
     Local,
 }
 
 /// Why there is no server for a domain.
 #[derive(Debug)]
 pub(crate) enum NoRoute {
-    /// For good or for now, as the status says.
+    /// The mail is bounced or deferred, as the status says.
     Refused(RemoteReply),
-    /// The same, since a mail host of the domain cannot be trusted.
+    /// Like `Refused`, because TLS policy forbids the MX hosts; `host` is the first of them.
     Distrusted {
         reply: RemoteReply,
         host: Domain,
@@ -114,7 +114,7 @@ impl Host {
         }
     }
 
-    /// Its name and address, for logs and reports.
+    /// The name and address of the host, for logs and DSNs.
     pub(crate) fn label(&self) -> String {
         format!("{} [{}]", self.name, self.address.ip())
     }
@@ -124,13 +124,13 @@ impl Host {
         self.name == other.name && self.address.is_ipv4() != other.address.is_ipv4()
     }
 
-    /// The name under which it has to prove its TLS, if it gets nothing without.
+    /// The name for which the host needs TLS; none if TLS is optional.
     pub(crate) fn required_tls_name(&self) -> Option<&str> {
         self.tls.is_strict().then_some(&self.name)
     }
 
-    /// What its certificate has to prove. A server with several certificates shows the one for the
-    /// name that it is told, so that has to be the name with the records (RFC 7672 2.2.3).
+    /// The name for SNI, and how the certificate is checked. A server with several certificates
+    /// chooses by that name, so it has to be the name with the TLSA records (RFC 7672 2.2.3).
     pub(crate) fn identity(&self) -> ServerIdentity {
         let certificate = self.tls.certificate.clone();
         let published = match &certificate {
@@ -144,7 +144,7 @@ impl Host {
     }
 }
 
-/// Finds routes. Clones share what is known of other domains.
+/// Finds routes. Clones share the cached policies of other domains.
 #[derive(Clone)]
 pub(crate) struct Router {
     pub(crate) resolver: Arc<dyn Resolver>,
@@ -167,8 +167,8 @@ impl Router {
         }
     }
 
-    /// Finds the servers for a recipient of a message with this need. `random` chooses between
-    /// equal ones.
+    /// Finds the hosts for a recipient of a message with this TLS need. `random` chooses between MX
+    /// hosts of equal preference.
     pub(crate) async fn find(
         &self,
         to: &Address,
@@ -299,7 +299,7 @@ impl Router {
     }
 }
 
-/// The servers that the configuration names for a domain, without a look-up.
+/// The smarthost for a domain, without a DNS lookup; none if its MX hosts get the mail.
 pub(crate) fn configured_servers(
     options: &OutboundOptions,
     domain: &Domain,
@@ -328,7 +328,7 @@ fn distrusted(server: &impl Display, distrust: Distrust, need: TlsNeed) -> Remot
     RemoteReply::missing(distrust.status(need), &reason)
 }
 
-/// The result if the best server for a domain is this one.
+/// The result if the best MX of a domain is this server: a mail loop.
 pub(crate) fn looped(domain: &Domain) -> RemoteReply {
     let reason = format!(
         "mail for {domain} is routed back to this server, which does not serve {domain}; see \
@@ -367,8 +367,8 @@ fn not_found(domain: &Domain, error: LookupError) -> NoRoute {
     }
 }
 
-/// The hosts that are better than this server, which may be among them. The others would return
-/// the mail to it (RFC 5321 5).
+/// The MX hosts with a better preference than this server, if that is among them. The others would
+/// send the mail back here (RFC 5321 5).
 fn before_this_server<'a>(hosts: &'a [MailHost], options: &OutboundOptions) -> &'a [MailHost] {
     let own = &options.own_addresses;
     let is_this = |host: &&MailHost| {
@@ -385,9 +385,9 @@ fn before_this_server<'a>(hosts: &'a [MailHost], options: &OutboundOptions) -> &
     }
 }
 
-/// The addresses of those mail hosts that can be trusted. Among equal hosts, the families
-/// alternate: IPv4 is first, since many providers refuse mail from an IPv6 address without reverse
-/// DNS.
+/// The addresses of the MX hosts that may get the message, by preference. Among equal hosts, the
+/// address families alternate: IPv4 is first, since many providers refuse mail from an IPv6 address
+/// without reverse DNS.
 fn in_order(hosts: &[MailHost], rules: &HostRules) -> Vec<Host> {
     let mut all = Vec::new();
     for equal in hosts.chunk_by(|one, other| one.preference == other.preference) {
@@ -437,7 +437,7 @@ fn with_source(hosts: Arc<[Host]>, sources: &[IpAddr]) -> Arc<[Host]> {
     hosts.iter().filter(has_source).cloned().collect()
 }
 
-/// The provider of those mail hosts that are `usable`.
+/// The provider of those MX hosts that are `usable`.
 fn provider(hosts: &[MailHost], usable: &[Host]) -> String {
     let hosts = hosts
         .iter()
@@ -522,7 +522,7 @@ mod tests {
         find_under(None, domain, TlsNeed::Usual, options).await
     }
 
-    /// The route if the domain had this policy lately.
+    /// The route of a domain whose MTA-STS policy is in the store.
     async fn find_under(
         policy: Option<&str>,
         domain: &str,

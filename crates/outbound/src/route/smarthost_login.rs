@@ -7,7 +7,7 @@ use cassmail_mail::{Secret, hex};
 use cassmail_smtp::client::Login;
 use cassmail_wire::sasl::Credentials;
 
-/// What a smarthost wants.
+/// The credentials for a smarthost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SmarthostLogin {
     /// A password.
@@ -21,7 +21,7 @@ pub enum SmarthostLogin {
     },
 }
 
-/// Reads a token for each login, so that a new one is used at once.
+/// Reads the token for each login, so that a renewed one is used immediately.
 #[derive(Clone)]
 pub struct TokenSource(Arc<dyn Fn() -> Result<Secret, String> + Send + Sync>);
 

@@ -2,19 +2,20 @@
 //!
 //! | what is known | TLS | certificate | if a server cannot do that |
 //! |---|---|---|---|
-//! | an administrator has named the server | as configured | for that name | the mail waits |
-//! | the message has `TLS-Required: No` | if offered | any | it gets the mail in clear |
-//! | the DNS proves what its certificate is (DANE) | always | that one | the next one, or wait |
-//! | the DNS proves that it has some certificate | always | any | the next one, or wait |
-//! | someone may have forged what the DNS says | | | the next one, or wait |
-//! | the domain enforces a policy that lists it | always | for its name | the next one, or wait |
-//! | the policy does not list it | | | the next one, or wait |
-//! | anything else | if offered | any | it gets the mail in clear |
+//! | the server is a smarthost | as configured | for that name | defer |
+//! | the message has `TLS-Required: No` | if offered | any | send in clear |
+//! | the server has usable TLSA records (DANE) | always | as they say | next MX, or defer |
+//! | it has only unusable TLSA records | always | any | next MX, or defer |
+//! | the lookup of its TLSA records has failed | | | next MX, or defer |
+//! | an enforced MTA-STS policy lists it | always | for its name | next MX, or defer |
+//! | that policy does not list it | | | next MX, or defer |
+//! | anything else | if offered | any | send in clear |
 //!
-//! A policy that the domain only tries out, or that cannot be fetched, changes nothing but the
-//! report to the domain.
+//! A policy in testing mode, or one that cannot be fetched, changes nothing but the TLS report to
+//! the domain.
 //!
-//! A message with REQUIRETLS needs a server whose certificate is verified. Without one it fails.
+//! A message with REQUIRETLS needs a server whose certificate is verified. Without one it is
+//! bounced.
 
 use std::fmt;
 
@@ -25,20 +26,21 @@ use cassmail_wire::CertificateCheck;
 
 use super::mta_sts::PolicyFault;
 
-/// Why a server is the right one for a message.
+/// What authenticates a server as the right one for a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ServerTrust {
-    /// An administrator has named it, with this use of TLS.
+    /// An administrator has configured the server, with this use of TLS.
     Configured(TlsUse),
-    /// The DNS proves that the domain has named it, and how its certificate is verified.
+    /// The MX record is signed with DNSSEC, and TLSA records say how the certificate is verified.
     Dane(CertificateCheck),
-    /// The DNS would have to prove something, but does not.
+    /// The lookup of the TLSA records has failed, so an attacker may be hiding them.
     DnssecFailed(DnsFailure),
-    /// The MTA-STS policy of the domain may name it.
+    /// The domain has an MTA-STS policy, which may list the server.
     MtaSts { is_enforced: bool, is_listed: bool },
-    /// The same as unknown: the domain has such a policy, but does not show it.
+    /// The domain announces an MTA-STS policy that cannot be used. Treated like `Unknown`, except
+    /// in the TLS report.
     UnusablePolicy(PolicyFault),
-    /// Only the DNS names it, where anyone on the way can forge answers.
+    /// Only unsigned DNS answers name the server, which anyone on the way can forge.
     Unknown,
 }
 
@@ -48,16 +50,16 @@ pub(crate) struct TlsRule {
     pub(crate) usage: TlsUse,
     pub(crate) certificate: CertificateCheck,
     pub(crate) source: RuleSource,
-    /// A policy from which nothing follows, except for the report to the domain.
+    /// A policy that affects only the TLS report to the domain.
     pub(crate) unenforced_policy: Option<UnenforcedPolicy>,
 }
 
-/// Why nothing follows from a policy (RFC 8461 6).
+/// Why an MTA-STS policy is not enforced (RFC 8461 6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum UnenforcedPolicy {
-    /// The domain tries it out. It may list the server.
+    /// The policy is in testing mode. It may list the server.
     Testing { is_listed: bool },
-    /// It cannot be fetched.
+    /// The policy cannot be fetched, or is malformed.
     Unusable(PolicyFault),
 }
 
@@ -66,24 +68,24 @@ pub(crate) enum UnenforcedPolicy {
 pub(crate) enum RuleSource {
     /// From the configuration of this server.
     Configuration,
-    /// From the DNS records of the domain.
+    /// From the TLSA records of the host.
     Dane,
-    /// From the policy of the domain.
+    /// From the MTA-STS policy of the domain.
     MtaSts,
-    /// There is none: TLS is better than cleartext, and cleartext is better than no mail.
+    /// Nothing requires TLS: TLS is better than cleartext, and cleartext is better than no mail.
     Opportunistic,
 }
 
 /// Why a server must not get a message, whatever TLS it has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Distrust {
-    /// Someone may have forged what the DNS says about it.
+    /// The lookup of its TLSA records has failed, so an attacker may be hiding them.
     DnssecFailed(DnsFailure),
-    /// The policy of the domain does not list it.
+    /// The MTA-STS policy of the domain does not list the server.
     Unlisted,
-    /// The sender requires TLS, and nothing proves that this is the right server.
+    /// The sender requires TLS, and neither DANE nor MTA-STS authenticates the server.
     Unverified,
-    /// The sender requires TLS, and the server is configured without.
+    /// The sender requires TLS, and the server is configured without TLS.
     Cleartext,
 }
 
@@ -96,7 +98,7 @@ impl TlsRule {
         unenforced_policy: None,
     };
 
-    /// Looks up the table.
+    /// Looks the case up in the table at the top of this file.
     pub(crate) fn of(server: ServerTrust, need: TlsNeed) -> Result<Self, Distrust> {
         match (server, need) {
             (ServerTrust::Configured(TlsUse::Never), TlsNeed::Required) => Err(Distrust::Cleartext),
@@ -155,8 +157,8 @@ impl TlsRule {
         matches!(self.usage, TlsUse::Required | TlsUse::Immediate)
     }
 
-    /// Tells connections apart that must not carry the same mail. A certificate of a published
-    /// authority may be for one domain alone.
+    /// A key that differs for connections that must not carry the same mail. With a TLSA record
+    /// that names an authority, the certificate may be valid for one domain alone.
     pub(crate) fn connection_key(&self) -> String {
         let source = self.source.as_str();
         match &self.certificate {
@@ -169,7 +171,7 @@ impl TlsRule {
         }
     }
 
-    /// What went wrong with TLS, and why the mail is not sent all the same.
+    /// Adds to the text of a TLS failure why the mail is not sent in clear.
     pub(crate) fn explain(&self, failure: &str) -> String {
         match self.source {
             RuleSource::Dane => format!(
@@ -197,7 +199,7 @@ impl RuleSource {
 }
 
 impl Distrust {
-    /// The status of mail that waits or fails because of it.
+    /// The status with which mail is deferred or bounced for this reason.
     pub(crate) fn status(self, need: TlsNeed) -> EnhancedStatus {
         match self {
             Self::DnssecFailed(_) => unprotected(TlsNeed::Usual),
@@ -229,8 +231,8 @@ impl fmt::Display for Distrust {
     }
 }
 
-/// The status of mail that is not sent because of its rule: a message whose sender requires TLS
-/// fails (RFC 8689 4.2.1), others wait.
+/// The status of mail that is not sent because of its TLS rule: a message with REQUIRETLS is
+/// bounced (RFC 8689 4.2.1), others are deferred.
 pub(crate) fn unprotected(need: TlsNeed) -> EnhancedStatus {
     match need {
         TlsNeed::Required => EnhancedStatus::new(5, 7, 30),

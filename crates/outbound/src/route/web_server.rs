@@ -1,4 +1,4 @@
-//! Web servers that other domains name, for their policies and for reports.
+//! Finds the web servers of other domains, for MTA-STS policies and TLS reports.
 
 use std::net::SocketAddr;
 
@@ -7,7 +7,7 @@ use cassmail_mail::Domain;
 
 const HTTPS_PORT: u16 = 443;
 
-/// The addresses of a web server at the usual port, as far as cassmail may connect to them.
+/// The addresses of a web server at port 443, as far as cassmail may connect to them.
 pub(crate) async fn web_addresses(
     resolver: &dyn Resolver,
     host: &Domain,

@@ -1,13 +1,16 @@
-//! Tells other domains once a day how TLS with their mail servers has worked, if they ask for it in
-//! the DNS (TLSRPT, RFC 8460). So they notice an expired certificate or an attack although it is
-//! this server that sees it.
+//! Sends TLS reports (TLSRPT, RFC 8460): tells other domains once a day how TLS with their mail
+//! servers has worked, if they ask for it in the DNS. So they learn of an expired certificate or an
+//! attack that only this server sees.
 //!
 //! ```text
 //!  connections --> NewSessions --every ten minutes--> store --next day--> report
 //! ```
 //!
-//! Each node stores its own counts, and each looks for reports that are due. The first one sends
-//! and notes it. If two come at the same moment, the domain gets two reports with the same ID.
+//! Each node stores its own counts, and each looks for reports that are due. The first node sends
+//! the report and records that. If two come at the same moment, the domain gets two reports with
+//! the same ID.
+//!
+//! Read first: `Outbound::report_tls` in `sending.rs`.
 
 mod record;
 mod report;
@@ -35,16 +38,16 @@ pub use self::record::{TlsReportRecord, TlsReportRecordError};
 pub(crate) use self::sending::ReportError;
 pub(crate) use self::sessions::{PolicyKind, ResultType, SessionFailure};
 
-/// Reports are sent within this time (RFC 8460 4.1), so that not all servers send them at once.
+/// Reports are spread over this time (RFC 8460 4.1), so that not all servers send them together.
 const MAX_JITTER: Duration = Duration::from_hours(4);
 
-/// The first ones are sent as long after midnight. Until then, all nodes have stored their counts.
+/// No report is sent earlier than this after midnight. By then, all nodes have stored their counts.
 const MIN_REPORT_DELAY: Duration = Duration::from_mins(30);
 
-/// Domains of which is remembered for a day whether they want reports.
+/// Maximum number of domains in each cache: of who wants reports, and of failed reports.
 const CACHE_CAPACITY: usize = 20_000;
 
-/// Domains that are asked for their records at the same time.
+/// Maximum number of domains whose TLSRPT record is looked up at the same time.
 const MAX_CONCURRENT_LOOKUPS: usize = 8;
 
 /// Counts how TLS works, and knows which reports are due.
@@ -55,9 +58,9 @@ pub(crate) struct TlsReports {
     /// The name of this server.
     hostname: Domain,
     new: Mutex<NewSessions>,
-    /// The number under which this process stores its counts; locked while it does.
+    /// The random number under which this process stores its counts; locked during a write.
     writer: tokio::sync::Mutex<Option<u64>>,
-    /// The day for which a domain was asked, and whether it wants reports.
+    /// The day on which the record of a domain was looked up, and whether the domain wants reports.
     asked: Mutex<LruMap<Domain, Option<(u64, bool)>>>,
     /// The domains to which no report could be sent.
     failed: Mutex<LruMap<Domain, Backoff>>,
@@ -106,9 +109,10 @@ impl TlsReports {
     }
 }
 
-/// What the store knows.
+/// The counts in the store.
 impl TlsReports {
-    /// Adds to the new counts what the DNS knows, so that they can be saved.
+    /// Prepares the new counts for saving: drops the unwanted ones, and adds the addresses of this
+    /// server.
     async fn complete(&self) {
         self.forget_unwanted().await;
         if self.new.lock().is_empty() {
@@ -120,7 +124,7 @@ impl TlsReports {
         }
     }
 
-    /// Forgets the counts of domains that want no reports. Those are most.
+    /// Forgets the counts of domains that want no reports, as most do.
     async fn forget_unwanted(&self) {
         let today = self.today();
         let domains = self.new.lock().domains();
@@ -130,7 +134,7 @@ impl TlsReports {
                 Some((day, wants_reports)) if day == today => wants_reports,
                 _ => match self.record(&domain).await {
                     Ok(record) => record.is_some(),
-                    // It is asked again before the report.
+                    // The record is looked up again before the report is sent.
                     Err(_) => return,
                 },
             };
@@ -194,7 +198,7 @@ impl TlsReports {
         Ok(days)
     }
 
-    /// Notes that a domain needs no further report of a day.
+    /// Records that the report of a day needs no more attempts.
     async fn finish(&self, day: &TlsDay) -> StoreResult<()> {
         *self.failed.lock().entry(&day.domain) = Backoff::default();
         let reported = TlsDay {
@@ -206,7 +210,8 @@ impl TlsReports {
         self.add(vec![reported]).await
     }
 
-    /// Lets a report wait that could not be sent. Returns whether the domain got its last one.
+    /// Defers a report that could not be sent. Returns whether this is the first failure since the
+    /// last success.
     fn schedule_deferral(&self, day: &TlsDay) -> bool {
         let mut failed = self.failed.lock();
         let backoff = failed.entry(&day.domain);

@@ -1,4 +1,4 @@
-//! The DNS record with which a domain asks for reports (RFC 8460 3).
+//! The DNS record with which a domain asks for TLS reports (RFC 8460 3).
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,37 +9,37 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 /// Where a domain wants its reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsReportRecord {
-    /// At least one place, in the order of the record. A report goes to one of them.
+    /// At least one URI, in the order of the record. A report goes to one of them.
     pub(super) uris: Vec<ReportUri>,
 }
 
-/// A place for reports.
+/// A URI to which reports are sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ReportUri {
     /// A mailbox.
     Mailbox(Address),
-    /// A web server, at the usual port.
+    /// A web server, at port 443.
     Web { host: Domain, path: String },
 }
 
-/// The text asks for no reports.
+/// Why a text is not a usable TLSRPT record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TlsReportRecordError {
-    /// It is another record.
+    /// The text is another kind of record.
     #[error("the record does not begin with v=TLSRPTv1;")]
     Version,
-    /// It has no mailto or https URI that can be used.
+    /// The record has no usable `mailto` or `https` URI.
     #[error("the field rua is missing, or has no usable URI")]
     NoUri,
 }
 
-/// At most this many places are tried.
+/// Maximum number of URIs of a record that are tried.
 const MAX_URIS: usize = 4;
 
-/// Octets of a path, at most.
+/// Maximum bytes of the path of a URI.
 const MAX_PATH_SIZE: usize = 1000;
 
-/// What is not encoded in the address of a `mailto` URI.
+/// The bytes that are percent-encoded in the address of a `mailto` URI.
 const MAILTO_ENCODE_SET: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'@')
     .remove(b'.')
@@ -47,7 +47,7 @@ const MAILTO_ENCODE_SET: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'_');
 
 impl TlsReportRecord {
-    /// Finds the record among the texts of a domain. It must be the only one.
+    /// Finds the record among the TXT records of a domain. It must be the only one.
     pub(super) fn among(texts: &[String]) -> Option<Self> {
         let mut records = texts.iter().filter(|text| fields(text).is_some());
         let (record, None) = (records.next()?, records.next()) else {
@@ -57,7 +57,7 @@ impl TlsReportRecord {
     }
 }
 
-/// What follows the version.
+/// The fields after the version; none if the text is no TLSRPT record.
 fn fields(text: &str) -> Option<&str> {
     text.strip_prefix("v=TLSRPTv1")?
         .trim_start()
@@ -105,7 +105,7 @@ fn mailbox(rest: &str) -> Option<ReportUri> {
     (!address.domain().is_literal()).then_some(ReportUri::Mailbox(address))
 }
 
-/// Reads an `https` URI. Other ports than the usual one could be those of servers that do not
+/// Reads an `https` URI. Only port 443 is allowed: other ports could belong to servers that do not
 /// expect reports.
 fn web(rest: &str) -> Option<ReportUri> {
     let rest = rest.strip_prefix("//")?;
@@ -159,7 +159,7 @@ impl fmt::Display for ReportUri {
 mod tests {
     use super::*;
 
-    /// The places that a record names, as URIs.
+    /// The URIs that a record names.
     fn uris(texts: &[&str]) -> Vec<String> {
         let texts: Vec<String> = texts.iter().map(|&text| text.to_owned()).collect();
         let record = TlsReportRecord::among(&texts);

@@ -19,14 +19,14 @@ use super::sessions::{SECONDS_PER_DAY, start_of_day};
 /// The media type of a compressed report.
 pub(super) const MEDIA_TYPE: &str = "application/tlsrpt+gzip";
 
-/// The columns of encoded lines (RFC 2045 6.8).
+/// Maximum characters of a base64 line (RFC 2045 6.8).
 const MAX_COLUMNS: usize = 76;
 
 /// The report to a domain about one day.
 #[derive(Debug)]
 pub(super) struct TlsReport<'a> {
     pub(super) day: &'a TlsDay,
-    /// The domain of this server that sends it.
+    /// The domain of this server that sends the report.
     pub(super) submitter: &'a Domain,
     /// What the domain has published, by kind.
     pub(super) policies: &'a [PublishedPolicy],
@@ -35,11 +35,11 @@ pub(super) struct TlsReport<'a> {
 /// A policy as the domain has published it (RFC 8460 4.5).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct PublishedPolicy {
-    /// Its kind, as in [`TlsSessions`].
+    /// The kind of the policy, as in [`TlsSessions`].
     pub(super) kind: &'static str,
-    /// Its lines, or the DNS records.
+    /// The lines of the policy, or the TLSA records.
     pub(super) lines: Vec<String>,
-    /// The mail servers that it is for.
+    /// The MX hosts to which the policy applies.
     pub(super) hosts: Vec<String>,
 }
 
@@ -107,14 +107,14 @@ impl<'a> TlsReport<'a> {
         format!("{}_{}@{}", self.date(), self.day.domain, self.submitter)
     }
 
-    /// The day that it is about, as in `2026-12-24`.
+    /// The day that the report is about, as in `2026-12-24`.
     fn date(&self) -> String {
         let mut date = rfc3339(start_of_day(self.day.day));
         date.truncate(date.find('T').unwrap_or(date.len()));
         date
     }
 
-    /// The administrators of this server.
+    /// The address of the administrators of this server.
     pub(super) fn contact(&self) -> String {
         format!("postmaster@{}", self.submitter)
     }
@@ -175,8 +175,8 @@ impl<'a> TlsReport<'a> {
         )
     }
 
-    /// The whole message, as it is stored. It asks servers on its way to deliver it even if their
-    /// TLS is broken: then it matters most.
+    /// The whole message, as it is stored. It has `TLS-Required: No`, since a report matters most
+    /// when the TLS of its recipient is broken.
     pub(super) fn message(&self, to: &Address, hostname: &Domain) -> io::Result<Vec<u8>> {
         let mut text = String::with_capacity(4096);
         // Writing to a string cannot fail.

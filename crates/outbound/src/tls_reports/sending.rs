@@ -1,4 +1,4 @@
-//! Sends the reports: by mail, or to a web server.
+//! Sends TLS reports: by mail, or to a web server.
 
 use std::time::Duration;
 
@@ -19,19 +19,20 @@ use crate::events::{queue_failed, tls_report_failed, tls_report_sent};
 use crate::options::OutboundMode;
 use crate::route::web_server::web_addresses;
 
-/// The time between two visits.
+/// How often counts are stored and due reports are sent.
 const CHECK_INTERVAL: Duration = Duration::from_mins(10);
 
-/// Nodes that have started together visit the store at different times, within this span.
+/// Up to this many seconds are added to the interval, so that nodes that have started together do
+/// not run together.
 const MAX_JITTER_SECONDS: u64 = 60;
 
 /// How long it may take to store a message, or to send a file.
 const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// The answer of a web server is not read any further.
+/// Maximum bytes that are read of the response of a web server.
 const MAX_RESPONSE_SIZE: usize = 64 * 1024;
 
-/// Why a report was not sent to a place.
+/// Why a TLS report was not sent.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReportError {
     #[error(transparent)]
@@ -66,7 +67,7 @@ impl Outbound {
                 () = wait => {}
                 () = self.stopped() => {}
             }
-            // It is never interrupted, so that nothing is lost or counted twice.
+            // Saving is never interrupted, so that nothing is lost or counted twice.
             self.tls_reports.save().await;
             tokio::select! {
                 biased;
@@ -91,7 +92,7 @@ impl Outbound {
         }
     }
 
-    /// Sends a report and notes that, or lets it wait.
+    /// Sends a report and records that, or defers it.
     async fn finish_tls_report(&self, day: &TlsDay) {
         match self.send_tls_report(day).await {
             Ok(()) => {
@@ -107,7 +108,7 @@ impl Outbound {
         }
     }
 
-    /// Sends a report to the first place that takes it (RFC 8460 3), if the domain still wants it.
+    /// Sends a report to the first URI that accepts it (RFC 8460 3), if the domain still wants it.
     async fn send_tls_report(&self, day: &TlsDay) -> Result<(), ReportError> {
         let Some(record) = self.tls_reports.record(&day.domain).await? else {
             return Ok(());
@@ -184,7 +185,7 @@ impl Outbound {
             store_generated_message(&*self.store, id, body, delivery, Timeout(SEND_TIMEOUT));
         match stored.await {
             Ok(()) => self.accepted(id, received_at, &remote),
-            // It was stored before, and that was not noted.
+            // The message was stored before, and that was not recorded.
             Err(error) if error.kind() == ErrorKind::Conflict => {}
             Err(error) => return Err(error.into()),
         }

@@ -9,13 +9,14 @@ use cassmail_wire::TlsFailure;
 
 use crate::route::mta_sts::PolicyFault;
 
-/// Domains with new connections, at most. Those of further ones are not counted.
+/// Maximum number of domains with unsaved counts. Connections to other domains are not counted.
 const MAX_DOMAINS: usize = 10_000;
 
-/// Failures of which more than the number is known, for all domains, before the store has them.
+/// Maximum number of unsaved failures with details, for all domains. Other failures are only
+/// counted.
 const MAX_FAILURE_DETAILS: usize = 20_000;
 
-/// Octets of a reason.
+/// Maximum bytes of the reason of a failure.
 const MAX_REASON_SIZE: usize = 200;
 
 /// The policy that applied to a connection (RFC 8460 4.4).
@@ -34,7 +35,7 @@ pub(crate) enum PolicyKind {
 pub(crate) enum ResultType {
     NoStartTls,
     Certificate(TlsFailure),
-    /// The DNS does not prove what it says.
+    /// The TLSA records could not be looked up and validated.
     DnssecInvalid,
     /// The policy does not list the server.
     Unlisted,
@@ -46,13 +47,13 @@ pub(crate) enum ResultType {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SessionFailure {
     pub(crate) result: ResultType,
-    /// In words.
+    /// The failure in words.
     pub(crate) reason: String,
     /// The address of this server, if it is configured.
     pub(crate) from: Option<IpAddr>,
-    /// The mail server.
+    /// The name of the MX host.
     pub(crate) host: String,
-    /// Its address, if there was a connection.
+    /// The address of the MX host, if there was a connection.
     pub(crate) to: Option<IpAddr>,
 }
 
@@ -89,7 +90,8 @@ impl ResultType {
         }
     }
 
-    /// Whether the name alone says too little. Other reasons differ from day to day.
+    /// Whether the report gives the reason, since the result type alone says too little. The
+    /// reasons of other types differ from day to day.
     fn needs_reason(self) -> bool {
         matches!(
             self.as_str(),
@@ -143,7 +145,7 @@ impl NewSessions {
         sessions.add_to(self.days.entry(key).or_default());
     }
 
-    /// The domains that are in use.
+    /// The domains that have counts.
     pub(super) fn domains(&self) -> Vec<Domain> {
         let domains = self.days.keys().map(|(_, domain)| domain.clone());
         domains.collect()
@@ -169,7 +171,7 @@ impl NewSessions {
         }
     }
 
-    /// Says from which address this server has connected where that is not known.
+    /// Fills in the source address of failures that have none, from the addresses of this server.
     pub(super) fn set_sender(&mut self, addresses: &[IpAddr]) {
         let sessions = self.days.values_mut().flatten();
         for failure in sessions.flat_map(|sessions| &mut sessions.failures) {
@@ -203,5 +205,5 @@ pub(super) fn start_of_day(day: u64) -> UnixTime {
     UnixTime::from_micros(day.saturating_mul(SECONDS_PER_DAY * 1_000_000))
 }
 
-/// Those of a day.
+/// The seconds of a day in UTC.
 pub(super) const SECONDS_PER_DAY: u64 = 24 * 60 * 60;

@@ -14,7 +14,7 @@ const DNS: &str = "
     other.example            A    11.0.0.2
 ";
 
-/// Midnight of this day, and the time since.
+/// The day of the tests; their clock starts at its midnight.
 const DAY: u64 = 20_811;
 
 fn new_clock() -> Arc<ManualClock> {

@@ -1,4 +1,4 @@
-//! Connects a handler with one host after the other, until its attempt is over.
+//! Connects to one host after the other: tries the next MX until the attempt is over.
 
 use cassmail_mail::{EnhancedStatus, RemoteReply, TlsNeed};
 use cassmail_smtp::client::{Limits, Login, Options, Session, Stage, TlsUse};
@@ -13,7 +13,8 @@ use crate::route::smarthost_login::SmarthostLogin;
 use crate::route::tls_rule::{RuleSource, unprotected};
 
 impl OutboundHandler {
-    /// Requests a connection to the next host. If there is none, the attempt is over.
+    /// Requests a connection to the next MX or smarthost address. If there is none, finishes the
+    /// attempt.
     pub(crate) async fn connect_next(mut self) {
         while let Some(position) = self.next_host() {
             if let Some(reply) = self.attempt.as_ref().and_then(OpenAttempt::current_refusal) {
@@ -58,7 +59,7 @@ impl OutboundHandler {
             session: Session::new(options),
             handler: self,
         };
-        // There is room, and the receiver lives as long as the sender.
+        // Cannot fail: the channel has room for every connection, and `Outbound` owns its receiver.
         let _ = outbound.requests.try_send(request);
         None
     }
@@ -100,7 +101,8 @@ impl OutboundHandler {
         }
     }
 
-    /// Gives the connection up. Entries that no host has refused wait for another one.
+    /// Finishes the attempt and frees the connection slot. Entries that no host has refused wait
+    /// for another connection.
     async fn leave(mut self) {
         self.finish_attempt().await;
         self.outbound.close(self.id);
@@ -137,7 +139,7 @@ impl OutboundHandler {
         counter.inc_by(session.messages());
     }
 
-    /// Notes why a session has ended before its first transaction.
+    /// Records as a refusal why a session has ended before its first transaction.
     fn judge_failed_session(&mut self, session: &Session, end: ConnectionEnd) {
         let Some(host) = self.session.host.clone() else {
             return;
@@ -169,8 +171,8 @@ impl OutboundHandler {
         }
     }
 
-    /// Notes that TLS has failed before the first transaction. Unless TLS is required, nothing is
-    /// remembered about the host.
+    /// Handles a TLS failure before the first transaction. The host is paused only if TLS is
+    /// required.
     fn judge_failed_tls(&mut self, host: &Host, reason: &str) {
         let Some(batch) = self.attempt.as_ref().map(|attempt| &attempt.batch) else {
             return;
@@ -218,7 +220,7 @@ fn tls_failure(session: &Session, end: &ConnectionEnd) -> Option<String> {
     }
 }
 
-/// The login for a configured server, or why there is none.
+/// The login for a smarthost, or why it cannot be made; none if the host needs no login.
 fn login(host: &Host) -> Result<Option<Login>, String> {
     let HostKind::Configured(server) = &host.kind else {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! Applies the verdicts on what a host has said, and records the results.
+//! Applies the verdicts on the replies of a host, and records the results.
 
 use cassmail_mail::{Address, EnhancedStatus, RecipientResult, RemoteReply};
 use cassmail_smtp::client::{Outcome, Stage};
@@ -96,7 +96,7 @@ impl OutboundHandler {
         .judge()
     }
 
-    /// Notes that the current host has refused all recipients. Returns which mail has to pause.
+    /// Records that the current host has refused all recipients. Returns what has to be paused.
     pub(super) fn refuse_all(&mut self, stage: Stage, reply: &RemoteReply) -> Pause {
         let verdict = self.judge(stage, reply);
         if let Some(attempt) = &mut self.attempt {
@@ -126,20 +126,21 @@ impl OutboundHandler {
         attempt.is_some_and(|attempt| attempt.recipients().next().is_some())
     }
 
-    /// The position of the host at which the attempt continues; none if it is over.
+    /// The position of the next MX in the route; none if the attempt is over.
     pub(super) fn next_host(&self) -> Option<usize> {
         let (now, state) = (self.outbound.now(), self.outbound.state());
         let cache = &state.hosts;
         self.attempt.as_ref()?.next_host(KnownHosts { cache, now })
     }
 
-    /// Records what the refusals of all hosts amount to.
+    /// Ends the attempt with the results that follow from the refusals of all hosts.
     pub(super) async fn finish_attempt(&mut self) {
         self.finish_attempt_with(Results::new(), self.attempt_facts())
             .await;
     }
 
-    /// `results` are final ones of the current host that are not recorded yet.
+    /// Ends the attempt. `results` are the final results of the current host that are not recorded
+    /// yet.
     async fn finish_attempt_with(&mut self, mut results: Results, mut facts: AttemptFacts) {
         let Some(attempt) = self.attempt.take() else {
             return;
@@ -156,7 +157,7 @@ impl OutboundHandler {
         self.outbound.finish_attempt(batch, results, &facts).await;
     }
 
-    /// Ends an attempt whose transaction this server has broken off before the final dot.
+    /// Ends an attempt whose transaction this server has aborted before the final dot.
     async fn break_off(&mut self, interruption: Interruption) {
         let Some(attempt) = self.attempt.take() else {
             return;
@@ -164,7 +165,7 @@ impl OutboundHandler {
         let batch = attempt.batch;
         match interruption {
             Interruption::Denied => self.outbound.put_back(&batch.ids()),
-            // Trying again at once would not help.
+            // An immediate retry would not help.
             Interruption::Unreadable(error) if error.kind() == ErrorKind::Corrupt => {
                 let status = EnhancedStatus::new(4, 3, 0);
                 let reply = RemoteReply::missing(status, "the stored message is damaged");

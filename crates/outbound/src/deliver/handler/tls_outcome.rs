@@ -1,4 +1,4 @@
-//! Judges how TLS has worked on a connection, for the report to the domain of the recipients.
+//! Judges how TLS has worked on a connection, for the TLS report to the domain of the recipients.
 
 use cassmail_mail::Domain;
 use cassmail_smtp::client::{Session, Stage, TlsUse};
@@ -14,7 +14,7 @@ use crate::tls_reports::{PolicyKind, ResultType, SessionFailure};
 type TlsOutcome = Result<(), (ResultType, String)>;
 
 impl OutboundHandler {
-    /// Counts a connection that has ended.
+    /// Counts a connection that has ended for the TLS report.
     pub(super) fn count_tls(&self, session: &Session, end: &ConnectionEnd) {
         let (Some(domain), Some(host)) = (&self.tls_report_domain, &self.session.host) else {
             return;
@@ -35,7 +35,8 @@ impl OutboundHandler {
         self.outbound.count_session(domain, policy, failure);
     }
 
-    /// None if the connection has ended before it could have TLS, or if none was tried.
+    /// The outcome of TLS; none if the connection has ended before it could have TLS, or if TLS was
+    /// not tried.
     fn tls_outcome(
         &self,
         host: &Host,
@@ -66,15 +67,16 @@ impl OutboundHandler {
 }
 
 impl Outbound {
-    /// Counts an attempt that ended before a connection, since a mail host of the domain cannot be
-    /// trusted.
+    /// Counts for the TLS report an attempt that ended without a connection, because TLS policy
+    /// forbids the MX hosts of the domain.
     pub(crate) fn count_distrust(&self, domain: &Domain, host: &Domain, distrust: Distrust) {
         let (policy, (result, reason)) = match distrust {
             Distrust::DnssecFailed(_) => {
                 (PolicyKind::Tlsa, (ResultType::DnssecInvalid, String::new()))
             }
             Distrust::Unlisted => (PolicyKind::Sts, unlisted()),
-            // The sender wants more than the domain has published.
+            // The sender requires more than the domain has published, which is no fault of the
+            // domain.
             Distrust::Unverified | Distrust::Cleartext => return,
         };
         let failure = SessionFailure {
@@ -99,7 +101,7 @@ fn unlisted() -> (ResultType, String) {
     (ResultType::Unlisted, reason.to_owned())
 }
 
-/// The policy of the domain that applies to a server; none if the configuration names it.
+/// The kind of policy that applies to an MX host; none for other hosts.
 fn policy_of(host: &Host) -> Option<PolicyKind> {
     if host.kind != HostKind::MailHost {
         return None;

@@ -1,4 +1,4 @@
-//! Walks over hosts whose refusals are given.
+//! Tests the choice of the next host, with hosts whose refusals are given.
 
 use super::*;
 use crate::deliver::verdict::{ConnectionFacts, Refusal};

@@ -1,13 +1,13 @@
-//! What the reply of a server means for the person who sent the message, and what they can do.
+//! The advice in a bounce: what a reply means for the sender, and what they can do.
 
 use cassmail_mail::RemoteReply;
 
 /// How a message was to reach its recipient, which says who has replied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Transport {
-    /// At the servers of the recipient's domain.
+    /// Directly to the MX hosts of the recipient's domain.
     Direct,
-    /// Through a server that the configuration names.
+    /// Through a smarthost.
     Smarthost,
     /// Through an alias, whose targets the sender does not know.
     Forwarded,

@@ -1,10 +1,10 @@
-//! Copies the header of a message while the message passes, so that a report can return it.
+//! Copies the header of a message while the message passes, so that a DSN can return it.
 
-/// Octets of a header that are kept, at most.
+/// Maximum bytes of a header that a DSN returns.
 const MAX_HEADER_SIZE: usize = 32 * 1024;
 
-/// The header of a message that comes in pieces, without the empty line behind it. Of a longer one,
-/// the first lines are kept.
+/// The header of a message that is fed in pieces, without the empty line after it. Of a header that
+/// is too long, the first lines are kept.
 #[derive(Debug, Default)]
 pub struct HeaderCopy {
     buffered: Vec<u8>,
@@ -12,7 +12,7 @@ pub struct HeaderCopy {
 }
 
 impl HeaderCopy {
-    /// Takes the next piece; returns whether more are needed.
+    /// Feeds the next piece; returns whether more are needed.
     pub fn feed(&mut self, piece: &[u8]) -> bool {
         if self.is_complete {
             return false;
@@ -25,12 +25,12 @@ impl HeaderCopy {
         !self.is_complete
     }
 
-    /// The octets in memory.
+    /// The bytes in memory.
     pub fn buffered(&self) -> usize {
         self.buffered.len()
     }
 
-    /// The header, as far as it has come.
+    /// Returns the header, as far as it was fed.
     pub fn finish(mut self) -> Vec<u8> {
         if !self.is_complete {
             self.end(None);
@@ -55,7 +55,7 @@ fn header_end(message: &[u8]) -> Option<usize> {
     empty.map(|line_end| line_end + 2)
 }
 
-/// Where the last whole line ends that is kept.
+/// Where the last whole line within [`MAX_HEADER_SIZE`] ends.
 fn last_line(header: &[u8]) -> usize {
     let kept = &header[..header.len().min(MAX_HEADER_SIZE)];
     memchr::memrchr(b'\n', kept).map_or(0, |end| end + 1)

@@ -1,4 +1,4 @@
-//! Compares reports with files, which show what senders get.
+//! Compares DSNs with files, which show what senders get.
 
 use cassmail_mail::RcptOptions;
 
@@ -10,7 +10,7 @@ const HEADER: &[u8] = b"Received: from pc.here.example ([192.0.2.7])\r\n\
     From: Bob <bob@here.example>\r\nTo: ann@far.example\r\nSubject: Lunch?\r\n\
     Message-ID: <m1@pc.here.example>\r\n";
 
-/// Compares a report with the file that shows it.
+/// Compares a DSN with the file that shows it.
 fn check(dsn: &Dsn<'_>, expected: &str) {
     let written = String::from_utf8(dsn.compose()).unwrap();
     for line in written.split("\r\n") {

@@ -1,4 +1,4 @@
-//! The signing keys of a domain: which one signs, and when the next one is due.
+//! The DKIM keys of a domain: which one signs, and when they are rotated.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ pub(crate) struct DomainKey {
     pub(crate) name: KeyName,
     pub(crate) key: Arc<SigningKey>,
     pub(super) stored: StoredKey,
-    /// The texts at its name in the DNS; none before they are looked up.
+    /// The TXT records at the name of the key; none before they are looked up.
     pub(crate) found: Option<Result<Vec<String>, LookupError>>,
 }
 
@@ -26,7 +26,7 @@ pub(crate) struct DomainKey {
 #[derive(Debug, Default)]
 pub(crate) struct DomainKeys {
     stored: Vec<StoredKey>,
-    /// Those that can be used, the latest first.
+    /// The keys that can be used, the latest first.
     pub(crate) usable: Vec<DomainKey>,
     /// The latest key, if it cannot be read on this node.
     pub(crate) unreadable: Option<UnreadableKey>,
@@ -38,13 +38,13 @@ pub(crate) struct UnreadableKey {
     pub(crate) name: KeyName,
     pub(crate) reason: UnusableKey,
     was_published: bool,
-    /// The texts at its name in the DNS; none before they are looked up.
+    /// The TXT records at the name of the key; none before they are looked up.
     pub(super) found: Option<Result<Vec<String>, LookupError>>,
 }
 
 impl UnreadableKey {
-    /// Whether an administrator has given the key up: its record was removed from the DNS, or has
-    /// an empty key (RFC 6376 3.6.1).
+    /// Whether an administrator has revoked the key: its record was removed from the DNS, or has an
+    /// empty key (RFC 6376 3.6.1).
     fn is_revoked(&self) -> bool {
         let is_empty_key = |tag: &str| tag.split_whitespace().collect::<String>() == "p=";
         match &self.found {
@@ -71,13 +71,13 @@ impl DomainKey {
         UnixTime::from_micros(self.stored.created_at)
     }
 
-    /// When its record was first seen in the DNS.
+    /// When the record of the key was first seen in the DNS.
     pub(crate) fn published_at(&self) -> Option<UnixTime> {
         self.stored.published_at.map(UnixTime::from_micros)
     }
 
-    /// Whether other servers find its record. Without an answer of the DNS, the record is believed
-    /// to be still there.
+    /// Whether the record of the key is in the DNS. If the lookup has failed, a record that was
+    /// seen before is assumed to be still there.
     pub(crate) fn is_published(&self) -> bool {
         match &self.found {
             Some(Ok(texts)) => self.is_in(texts),
@@ -97,13 +97,13 @@ impl DomainKey {
             .any(|text| self.key.is_published_by(text.as_bytes()))
     }
 
-    /// Whether the DNS has nothing at its name.
+    /// Whether the DNS has no record at the name of the key.
     pub(crate) fn is_absent(&self) -> bool {
         let error = self.found.as_ref().and_then(|found| found.as_ref().err());
         error.is_some_and(|error| !matches!(error, LookupError::Failed(_)))
     }
 
-    /// Whether its record has appeared in the DNS, and the store does not know yet.
+    /// Whether the record of the key has appeared in the DNS, and the store does not know that yet.
     pub(super) fn has_appeared(&self) -> bool {
         let found = self.found.as_ref().and_then(|found| found.as_ref().ok());
         self.stored.published_at.is_none() && found.is_some_and(|texts| self.is_in(texts))
@@ -126,8 +126,8 @@ impl DomainKey {
 }
 
 impl DomainKeys {
-    /// Reads the keys of a domain. This takes milliseconds of processor time. Those that are not
-    /// usable here stay in the store: other nodes may have the right secret.
+    /// Decrypts and parses the keys of a domain, which takes milliseconds of processor time. Keys
+    /// that are not usable here stay in the store: other nodes may have the right secret.
     pub(super) fn read(
         domain: &Domain,
         stored: Vec<StoredKey>,
@@ -163,7 +163,7 @@ impl DomainKeys {
     }
 
     /// Whether the domain needs a new key: the latest one is old, or its record was removed, as
-    /// after a theft. While a key waits for its record, there is no other.
+    /// after a theft. No other key is created while one waits for its record.
     ///
     /// A key that cannot be read is replaced only when it is revoked. Otherwise a node with a wrong
     /// secret would create a key that no other node can read, or one without encryption.
@@ -192,14 +192,14 @@ impl DomainKeys {
         self.usable = kept;
     }
 
-    /// Whether the latest keys of both have the same name.
+    /// Whether the latest keys of `self` and `other` have the same selector.
     pub(super) fn has_latest_of(&self, other: &Self) -> bool {
         let [one, other] = [self, other].map(|keys| keys.stored.last());
         one.map(|key| &key.selector) == other.map(|key| &key.selector)
     }
 
-    /// When the oldest key was created that is still needed, in microseconds since 1970. Those from
-    /// before the one that signs were replaced long ago when a new one is created.
+    /// The creation time of the oldest key that is still needed, in microseconds since 1970. When a
+    /// new key is created, keys older than the signing one have long been out of use.
     pub(super) fn needed_since(&self) -> u64 {
         let oldest = self.signing().or(self.usable.first());
         oldest.map_or(0, |key| key.stored.created_at)
@@ -253,7 +253,7 @@ mod tests {
         "here.example".parse().unwrap()
     }
 
-    /// Days ago.
+    /// The time this many days ago, in microseconds.
     fn ago(days: u64) -> u64 {
         NOW.as_micros() - days * DAY
     }

@@ -4,8 +4,10 @@
 //! and all nodes agree without asking each other. Until the record of its first key is published,
 //! the mail of a domain goes out unsigned, and the log says what to publish.
 //!
-//! Nothing here delays a delivery for long: keys are created in the background, and the DNS is
-//! asked there, too, except for a domain that has no published key so far.
+//! Nothing here delays a delivery for long: key creation and DNS lookups run in the background.
+//! Only mail of a domain without a published key waits for a lookup.
+//!
+//! Read first: [`MailSigner::sign`].
 
 mod domain_keys;
 mod unsigned_text;
@@ -36,20 +38,20 @@ pub(crate) use unsigned_text::text_for;
 /// How often the DNS is asked which keys of a domain are published.
 const CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
-/// The same for a domain without a published key that sends mail: its administrator has perhaps
-/// just published the record, and tries it.
+/// How often the DNS is asked for a domain that sends mail without a published key: its
+/// administrator may just have published the record, and be testing it.
 const UNPUBLISHED_CHECK_INTERVAL: Duration = Duration::from_mins(1);
 
-/// A message waits for the DNS for this time, at most.
+/// How long a message waits for the lookup of its keys.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The log says this often what is missing in the DNS, for each domain.
+/// How often the log says which record is missing in the DNS, for each domain.
 const ADVICE_INTERVAL: Duration = Duration::from_hours(24);
 
-/// Domains that are remembered. Each needs some 5 KiB.
+/// Maximum number of domains whose key is cached. Each needs about 5 KiB.
 const CACHE_CAPACITY: usize = 2000;
 
-/// Domains that are checked at the same time.
+/// Maximum number of domains that are checked at the same time.
 const MAX_CONCURRENT_CHECKS: usize = 8;
 
 /// How messages are signed.
@@ -86,36 +88,36 @@ impl SigningOptions {
     }
 }
 
-/// Signs messages, and looks after the keys of their domains.
+/// Signs messages, and creates and rotates the keys of their domains.
 pub struct MailSigner {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,
     options: SigningOptions,
     domains: Mutex<LruMap<Domain, CachedDomain>>,
-    /// A domain is to be checked now.
+    /// Wakes the background loop: a domain has to be checked now.
     has_work: Notify,
-    /// Held while a key is created: that takes all of a processor.
+    /// Locked while a key is created, which keeps a processor busy.
     creation: tokio::sync::Mutex<()>,
 }
 
-/// A domain that has sent mail.
+/// The cached state of a domain that has sent mail.
 #[derive(Debug, Clone, Default)]
 struct CachedDomain {
     signing: Option<DomainKey>,
-    /// None if it is to be checked now.
+    /// When the keys were last looked up; none if they have to be checked now.
     checked_at: Option<Moment>,
     advised_at: Option<Moment>,
-    /// Whether its mail is unsigned since its key cannot be read.
+    /// Whether mail of the domain is unsigned since its key cannot be read.
     is_unreadable: bool,
 }
 
-/// A complete message that is hashed when it is known which key signs it.
+/// A complete message whose hashing is finished only when there is a key to sign it.
 #[derive(Debug)]
 pub struct TextToSign {
-    /// Has the beginning of the message, perhaps nothing.
+    /// The signer, which may already have been fed the beginning of the message.
     pub signer: Box<Signer>,
-    /// The text after that, which is not hashed yet.
+    /// The rest of the message, which is not hashed yet.
     pub rest: Bytes,
 }
 
@@ -195,14 +197,14 @@ impl MailSigner {
         let keys = self.read(domain).await?;
         let published = keys.signing().cloned();
         if published.is_some() || keys.usable.is_empty() {
-            // The rest is for the background: whether the record is still there, or a first key.
+            // The background loop checks that the record is still there, or creates a first key.
             let mut domains = self.domains.lock();
             let known = domains.entry(domain);
             (known.signing, known.checked_at) = (published.clone(), None);
             self.has_work.notify_one();
             return Ok(published);
         }
-        // Further messages do not wait, even if there is no answer.
+        // Later messages do not wait, even if there is no answer.
         self.domains.lock().entry(domain).checked_at = Some(now);
         let look_up = async {
             let keys = self.look_up(domain, keys).await?;
@@ -216,7 +218,7 @@ impl MailSigner {
         }
     }
 
-    /// Creates keys, and asks the DNS which ones are published. Works until it is dropped, which is
+    /// Creates keys, and asks the DNS which ones are published. Runs until it is dropped, which is
     /// safe at any point.
     pub async fn run(&self) {
         loop {
@@ -228,7 +230,7 @@ impl MailSigner {
         }
     }
 
-    /// Checks all domains for which it is time.
+    /// Checks all domains whose check is due.
     pub async fn check_due(&self) {
         let now = self.clock.now();
         let is_due = |known: &CachedDomain| {
@@ -253,7 +255,7 @@ impl MailSigner {
         self.metrics.outbound_keys_unreadable.set(count);
     }
 
-    /// The keys of a domain, with what the DNS has of them now. If a new one is due, it is created,
+    /// The keys of a domain, with their current DNS records. If a new key is due, it is created,
     /// which may take seconds.
     pub(crate) async fn keys(&self, domain: &Domain) -> SigningResult<DomainKeys> {
         let domain = &domain.canonical();
@@ -274,19 +276,19 @@ impl MailSigner {
         self.look_up(domain, self.read(domain).await?).await
     }
 
-    /// Adds a key to those of a domain, unless there is another one meanwhile. Fails while a data
-    /// center is away: that one may have the key whose record is published.
+    /// Creates a key for a domain, unless another node has done so meanwhile. Fails while a data
+    /// center is unreachable, since that may have the key whose record is published.
     async fn create(&self, domain: &Domain, keys: &DomainKeys) -> SigningResult<()> {
         let _alone = self.creation.lock().await;
         let stored = self.read_everywhere(domain).await?;
         if !stored.has_latest_of(keys) {
             return Ok(());
         }
-        // Nothing is created for a domain whose record could have no name.
+        // No key is created for a domain that is too long for the name of a DKIM record.
         stored.new_name(domain, self.clock.wall())?;
         let key = self.options.cpu_work.run(self.options.new_key).await?;
         let key = key.map_err(UnusableKey::from)?;
-        // That took long enough for another node to be faster.
+        // Creating the key took long enough for another node to be faster.
         let stored = self.read_everywhere(domain).await?;
         if stored.has_latest_of(keys) {
             let (new, secret) = ((&key, self.clock.wall()), self.options.secret.as_ref());
@@ -322,7 +324,7 @@ impl MailSigner {
         Ok(keys.await?)
     }
 
-    /// Asks the DNS for the records of keys, and remembers which one signs.
+    /// Looks up the records of the keys, and caches which key signs.
     async fn look_up(&self, domain: &Domain, mut keys: DomainKeys) -> SigningResult<DomainKeys> {
         let found = join_all(keys.usable.iter().map(|key| self.texts(&key.name))).await;
         for (key, found) in keys.usable.iter_mut().zip(found) {
@@ -350,10 +352,10 @@ impl MailSigner {
         }
     }
 
-    /// Lets the store know since when a record is in the DNS.
+    /// Stores when the records of keys were first seen in the DNS.
     async fn record_publication(&self, domain: &Domain, keys: &mut DomainKeys) -> StoreResult<()> {
         let now = self.clock.wall().as_micros();
-        // Read again, since another node may have noted or removed a key while the DNS was asked.
+        // Read again, since another node may have changed or removed a key during the lookup.
         let stored = signing_keys(&*self.store, domain).await?;
         let mut appeared = Vec::new();
         for key in keys.usable.iter_mut().filter(|key| key.has_appeared()) {
@@ -395,8 +397,9 @@ impl MailSigner {
     }
 }
 
-/// Removes the keys of a domain that was removed: another server may sign for it from now on. If
-/// that fails, they stay without an effect, since only domains that are served here are signed.
+/// Removes the DKIM keys of a domain that was removed: another server may sign for it from now on.
+/// If that fails, the keys stay without an effect, since only domains that are served here are
+/// signed.
 pub async fn remove_domain_keys(store: &dyn Store, domain: &Domain) {
     let _ = ItemSet::SigningKeys(domain.canonical()).clear(store).await;
 }

@@ -1,6 +1,6 @@
-//! Removes the DKIM signature from a queued message, for a server that is configured without it.
+//! Removes the DKIM signature from a queued message, for a smarthost that is configured without it.
 //!
-//! A message has one signature for all recipients, so the server of each attempt decides.
+//! A message is stored with one signature for all recipients, so this is decided in each attempt.
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use cassmail_store::{BodyReader, StoreFuture, StoreResult};
@@ -54,7 +54,8 @@ impl BodyReader for UnsignedText {
     }
 }
 
-/// The bytes of the signature with which a text starts, or zero. None if more text is needed.
+/// The length of the signature field with which a text starts, or zero. None if more text is
+/// needed.
 fn signature_length(start: &[u8]) -> Option<usize> {
     if start.get(..SIGNATURE.len())? != SIGNATURE {
         return Some(0);

@@ -36,7 +36,7 @@ struct World {
     now: Moment,
     /// Entries that were neither sent nor given up.
     stored: BTreeMap<EntryId, DueEntry>,
-    /// The same in their order.
+    /// The positions of the stored entries, in the order in which they are due.
     due: BTreeSet<DuePosition>,
     busy: BTreeMap<ConnectionId, Vec<EntryId>>,
     idle: BTreeSet<ConnectionId>,
@@ -122,7 +122,7 @@ impl World {
                 Dispatch::Defer(entries, ..) => {
                     for id in entries {
                         self.hand_out(&[id]);
-                        // It is due again at once here, so that the test ends.
+                        // The entry is due again immediately here, so that the test ends.
                         self.on_their_way.remove(&id);
                         self.scheduler.finish(id, self.now);
                         let due = self.stored[&id];

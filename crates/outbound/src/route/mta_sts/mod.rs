@@ -1,8 +1,10 @@
-//! Knows the MTA-STS policies of other domains (RFC 8461): which mail servers are theirs, and that
-//! these have TLS. So no one on the way can redirect or read their mail by forging the DNS.
+//! Fetches and caches the MTA-STS policies of other domains (RFC 8461). A policy names the MX hosts
+//! of its domain and requires TLS, so that forged DNS answers cannot redirect or expose mail.
 //!
-//! A policy counts from when it was fetched until its time is over, whatever the DNS says
-//! meanwhile. It is renewed each day, and the store has it for the next start.
+//! A policy is valid from when it was fetched until it expires, whatever the DNS says meanwhile. It
+//! is renewed each day, and stored for the next start.
+//!
+//! Read first: [`StsPolicies::of`].
 
 mod policy;
 
@@ -26,7 +28,7 @@ use super::tls_rule::ServerTrust;
 use super::web_server::web_addresses;
 use crate::events::{queue_failed, sts_policy_failed};
 
-/// The DNS is asked this often whether a domain has another policy.
+/// How often the DNS is asked whether a domain has a new policy.
 const CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
 /// After a failure, the domain is asked again after this time (RFC 8461 3.3: five minutes or more).
@@ -36,31 +38,31 @@ const RETRY_DELAY: Duration = Duration::from_mins(15);
 /// not expire (RFC 8461 3.3).
 const RENEWAL_INTERVAL: Duration = Duration::from_hours(24);
 
-/// A policy holds at least for this time, whatever its `max_age` says: it has to outlive the
+/// A policy is valid at least for this time, whatever its `max_age` says: it has to outlive the
 /// attempt that has fetched it, and must not be fetched for each message.
 const MIN_POLICY_TTL: Duration = Duration::from_mins(1);
 
 /// Policies of domains that got no mail for this time are not renewed.
 const MAX_UNUSED_TIME: Duration = Duration::from_hours(30 * 24);
 
-/// The time between two visits of the renewal, and between two of the store.
+/// How often policies are renewed, and exchanged with the store.
 const SYNC_INTERVAL: Duration = Duration::from_mins(10);
 
-/// The limits for fetching a policy (RFC 8461 3.3).
+/// The timeout and the maximum bytes for fetching a policy (RFC 8461 3.3).
 const FETCH_TIMEOUT: Duration = Duration::from_mins(1);
 const MAX_POLICY_SIZE: usize = 64 * 1024;
 
-/// Domains that are remembered with a policy, and as many others.
+/// Maximum number of cached domains with a policy, and of those without one.
 const CACHE_CAPACITY: usize = 10_000;
 
-/// The octets of all policies in the store, at most. The latest ones are kept.
+/// Maximum bytes of all policies in the store. The most recently used ones are kept.
 const MAX_STORED_SIZE: usize = 256 * 1024;
 
 /// The policies of other domains.
 pub(crate) struct StsPolicies {
     store: Arc<dyn Store>,
     resolver: Arc<dyn Resolver>,
-    /// Without it, only what the store has is known.
+    /// Fetches policies. Without a client, only the policies in the store are known.
     web: Option<Arc<dyn HttpsClient>>,
     clock: Arc<dyn Clock>,
     domains: Mutex<DomainCache>,
@@ -70,9 +72,9 @@ pub(crate) struct StsPolicies {
     is_changed: AtomicBool,
 }
 
-/// The domains that are remembered.
+/// The cached domains.
 struct DomainCache {
-    /// Separate from the others, so that mail to many domains displaces no policy.
+    /// Separate from `recent`, so that mail to many domains displaces no policy.
     with_policy: LruMap<Domain, SharedDomain>,
     recent: LruMap<Domain, SharedDomain>,
 }
@@ -87,7 +89,8 @@ struct CachedDomain {
     fault: Option<PolicyFault>,
     /// When the DNS is asked again.
     check_at: Moment,
-    /// Whether it had a valid policy after the last check. If that expires, the next check is due.
+    /// Whether the domain had a valid policy after the last check. If that expires, the next check
+    /// is due.
     was_valid: bool,
 }
 
@@ -105,18 +108,18 @@ struct FetchedPolicy {
     used_at: UnixTime,
 }
 
-/// What is wrong with a policy, in the words of reports (RFC 8460 4.3).
+/// Why an MTA-STS policy cannot be used, as TLS reports distinguish it (RFC 8460 4.3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PolicyFault {
-    /// Its web server does not have it.
+    /// The policy could not be fetched from its web server.
     NotFetched,
-    /// Its web server has another certificate.
+    /// The certificate of the web server is not valid.
     BadCertificate,
-    /// It is malformed.
+    /// The policy is malformed.
     Invalid,
 }
 
-/// Why a domain that has a policy does not show it.
+/// Why the policy that a domain announces could not be fetched.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FetchError {
     #[error("its web server was not found")]
@@ -161,7 +164,7 @@ impl FetchedPolicy {
             .after(self.policy.max_age.max(MIN_POLICY_TTL))
     }
 
-    /// Policies with a short life are renewed in the middle of it.
+    /// Whether the policy has to be renewed. One with a short lifetime is renewed after half of it.
     fn is_old(&self, now: UnixTime) -> bool {
         now.since(self.fetched_at) >= RENEWAL_INTERVAL.min(self.policy.max_age / 2)
     }
@@ -176,7 +179,7 @@ impl FetchedPolicy {
         }
     }
 
-    /// None if the text is no policy; then it is fetched again.
+    /// Parses a stored policy; none if the text is malformed, and then it is fetched again.
     fn of_stored(stored: StoredStsPolicy) -> Option<Self> {
         Some(Self {
             policy: Arc::new(stored.text.parse().ok()?),
@@ -188,7 +191,7 @@ impl FetchedPolicy {
 }
 
 impl StsPolicies {
-    /// Fetches policies with `web`. Without it, only those are known that the store has.
+    /// Fetches policies with `web`. Without it, only the policies in the store are known.
     pub(crate) fn new(
         store: Arc<dyn Store>,
         resolver: Arc<dyn Resolver>,
@@ -238,12 +241,12 @@ impl StsPolicies {
         with_policy.unwrap_or_else(|| Arc::clone(domains.recent.entry(domain)))
     }
 
-    /// Remembers a domain among those that have a policy.
+    /// Caches a domain among those that have a policy.
     fn cache_policy(&self, domain: &Domain, known: &SharedDomain) {
         *self.domains.lock().with_policy.entry(domain) = Arc::clone(known);
     }
 
-    /// Asks the domain for its policy if that may have changed, or has expired (RFC 8461 5.1).
+    /// Fetches the policy of a domain if it may have changed, or has expired (RFC 8461 5.1).
     async fn check(&self, domain: &Domain, known: &mut CachedDomain) {
         let Some(web) = self.web.as_deref() else {
             return;
@@ -292,7 +295,7 @@ impl StsPolicies {
         known.was_valid = known.is_valid(self.clock.wall());
     }
 
-    /// The number of the policy that the domain has now; none if it has none.
+    /// The ID of the current policy of a domain, from the DNS; none if it has no policy.
     async fn published(&self, domain: &Domain) -> Result<Option<String>, LookupError> {
         let Ok(name) = format!("_mta-sts.{domain}").parse() else {
             return Ok(None);
@@ -315,7 +318,7 @@ impl StsPolicies {
             timeout: FETCH_TIMEOUT,
         });
         let file = file.await?;
-        // Others may be able to publish files there, but no plain texts.
+        // Untrusted users may be able to publish other files on that server, but no plain text.
         let media_type = file.media_type.split(';').next().unwrap_or_default();
         if !media_type.trim().eq_ignore_ascii_case("text/plain") {
             return Err(FetchError::NotText);
@@ -325,17 +328,17 @@ impl StsPolicies {
     }
 }
 
-/// What stays after a restart.
+/// Sharing policies through the store.
 impl StsPolicies {
-    /// Reads the policies of the store before the first message. While the store does not answer,
-    /// they are missing.
+    /// Reads the stored policies before the first message. They are missing while the store does
+    /// not answer.
     async fn load(&self) {
         if let Err(error) = self.loaded.get_or_try_init(|| self.read_store()).await {
             queue_failed(&error);
         }
     }
 
-    /// Learns the policies that other nodes have fetched since.
+    /// Reads the policies that other nodes have fetched meanwhile.
     async fn reload(&self) {
         if self.loaded.initialized()
             && let Err(error) = self.read_store().await
@@ -361,7 +364,7 @@ impl StsPolicies {
         Ok(())
     }
 
-    /// Renews policies and shares them through the store, until it is dropped.
+    /// Renews policies and shares them through the store. Runs until it is dropped.
     pub(crate) async fn run(&self) {
         loop {
             self.clock.sleep(SYNC_INTERVAL).await;
@@ -393,7 +396,7 @@ impl StsPolicies {
             .collect()
     }
 
-    /// Saves new policies, beside those of other nodes.
+    /// Stores new policies, in addition to those of other nodes.
     pub(crate) async fn save(&self) {
         if !self.is_changed.swap(false, Ordering::SeqCst) {
             return;
@@ -416,7 +419,7 @@ impl StsPolicies {
     }
 }
 
-/// The latest policy of each domain that is still valid, as many as the store takes.
+/// The latest valid policy of each domain, up to [`MAX_STORED_SIZE`].
 fn latest(mut all: Vec<StoredStsPolicy>, now: UnixTime) -> Vec<StoredStsPolicy> {
     all.sort_unstable_by_key(|one| (one.domain.clone(), Reverse((one.fetched_at, one.used_at))));
     all.dedup_by(|other, first| other.domain == first.domain);

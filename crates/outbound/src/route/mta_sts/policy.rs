@@ -10,17 +10,17 @@ use cassmail_mail::Domain;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StsPolicy {
     pub(super) mode: StsMode,
-    /// How long it is valid after it was fetched.
+    /// How long the policy is valid after it was fetched.
     pub(super) max_age: Duration,
     hosts: Vec<HostPattern>,
 }
 
-/// What follows if a mail server does not fit the policy.
+/// What happens if a mail server does not match the policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StsMode {
-    /// It gets no mail.
+    /// The server gets no mail.
     Enforce,
-    /// It gets mail all the same.
+    /// The server still gets mail.
     Testing,
     /// The domain has no policy any more.
     None,
@@ -29,15 +29,15 @@ pub(super) enum StsMode {
 /// The names of some mail servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct HostPattern {
-    /// `*.` stands before the name: it means all names with one label more.
+    /// Whether `*.` precedes the name, which then stands for all names with one more label.
     is_wildcard: bool,
     name: Domain,
 }
 
-/// A text is no policy.
+/// Why a text is not a valid policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum StsPolicyError {
-    /// A line is no field.
+    /// The line with this number is not a field.
     #[error("line {0} has no colon")]
     Line(usize),
     /// A field is missing, or its value is not allowed.
@@ -45,10 +45,10 @@ pub enum StsPolicyError {
     Field(&'static str),
 }
 
-/// A policy names at most this many patterns, which is ten times as many as large providers need.
+/// Maximum number of `mx` patterns in a policy: ten times as many as large providers need.
 const MAX_HOSTS: usize = 50;
 
-/// A policy is valid for a year at most, with a quarter of a leap day.
+/// The upper limit of `max_age`: a year of 365.25 days.
 const MAX_POLICY_TTL: Duration = Duration::from_hours(8766);
 
 impl StsPolicy {
@@ -129,7 +129,7 @@ impl FromStr for HostPattern {
     fn from_str(text: &str) -> Result<Self, StsPolicyError> {
         let below = text.strip_prefix("*.");
         let name = below.unwrap_or(text).parse::<Domain>().ok();
-        // Some letters have no form in the DNS that is a name.
+        // The ASCII form of some international names is not a valid domain.
         let name = name.and_then(|name| name.canonical().as_str().parse::<Domain>().ok());
         let name = name.filter(|name| !name.is_literal());
         Ok(Self {
@@ -156,8 +156,8 @@ impl fmt::Display for StsPolicy {
     }
 }
 
-/// The number of the policy that a domain has now, by the texts of its name `_mta-sts` (RFC 8461
-/// 3.1). None if it has none.
+/// The ID of the current policy of a domain, from the TXT records at `_mta-sts` (RFC 8461 3.1).
+/// None if it has no policy.
 pub(super) fn policy_id(texts: &[String]) -> Option<&str> {
     let mut records = texts
         .iter()
