@@ -13,7 +13,7 @@ use cassmail_telemetry::{DeliveryResult, Metrics, chain, event as name};
 use crate::context::TraceSink;
 use crate::deliver::outcome::Results;
 use crate::queue::retry::released_at;
-use crate::route::mta_sts::FetchError;
+use crate::route::mta_sts::error::FetchError;
 use crate::tls_reports::{ReportError, ReportUri};
 
 /// The metrics and the message trace that events go to.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cassmail_mail::Domain;
 
-use crate::route::smarthost_login::SmarthostLogin;
+use crate::smarthost_login::SmarthostLogin;
 
 /// How mail is sent to other servers.
 #[derive(Debug, Clone)]

@@ -7,3 +7,4 @@
 pub(crate) mod sender_watch;
 pub(crate) mod stops;
 pub(crate) mod suppression;
+pub(crate) mod unknown_recipients;

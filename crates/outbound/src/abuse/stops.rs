@@ -19,11 +19,12 @@ use super::sender_watch::{Judgement, Suspicion};
 use crate::Outbound;
 use crate::control::queue_control::QueueAction;
 use crate::deliver::outcome::{AttemptFacts, Results};
-use crate::deliver::tasks::Task;
 use crate::events::{queue_failed, sender_held};
-use crate::queue::queue_reader::PAGE_SIZE;
+use crate::queue::PAGE_SIZE;
+use crate::queue::task::Task;
 use crate::route::provider::first_provider;
-use crate::route::router::{Route, provider_key};
+use crate::route::router::Route;
+use crate::route::servers::provider_key;
 
 /// How often the stops are read, to see the changes of other processes.
 const REFRESH_INTERVAL: Duration = Duration::from_mins(1);

@@ -4,8 +4,9 @@ use cassmail_mail::EntryId;
 use cassmail_store::{EntryState, QueueEntry};
 
 use crate::Outbound;
-use crate::queue::batch::{Batch, hint_of};
+use crate::queue::batch::Batch;
 use crate::queue::connections::ConnectionId;
+use crate::queue::hint::hint_of;
 
 /// A step before the first transaction of a connection, which can take minutes.
 #[derive(Debug)]

@@ -4,20 +4,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
-use cassmail_store::{DueEntry, DuePosition, StoreResult};
+use cassmail_store::{DueEntry, DuePosition};
 
-use crate::Outbound;
-use crate::events::queue_failed;
-use crate::queue::batch::HELD_HINT;
-use crate::queue::queue_reader::PAGE_SIZE;
-use crate::queue::retry::MAX_RETRY_DELAY;
-
-/// The time between two counts.
-const COUNT_INTERVAL: Duration = Duration::from_mins(1);
-
-/// Sleeps at least 50 times as long as the last count took, so counting uses at most 2 % of the
-/// time.
-const SLEEP_FACTOR: u32 = 50;
+use crate::queue::hint::HELD_HINT;
 
 /// Maximum number of destinations that are counted separately.
 const MAX_DESTINATIONS: usize = 10_000;
@@ -50,7 +39,7 @@ pub(crate) struct DestinationCounts {
 }
 
 impl QueueCounts {
-    fn count(&mut self, due: &DueEntry, now: UnixTime) {
+    pub(super) fn count(&mut self, due: &DueEntry, now: UnixTime) {
         let accepted_at = due.position.id.message.minted_at();
         self.oldest = Some(
             self.oldest
@@ -85,72 +74,11 @@ impl QueueCounts {
         held.map(|held| held.by_age).unwrap_or_default()
     }
 
-    fn total(&self) -> u64 {
+    pub(super) fn total(&self) -> u64 {
         let listed = self
             .destinations
             .values()
             .flat_map(|waiting| waiting.by_age);
         listed.chain(self.others).sum()
-    }
-}
-
-impl Outbound {
-    /// Counts the queue regularly, until this process stops.
-    pub(crate) async fn count_queue(&self) {
-        while !self.is_stopping() {
-            if let Err(error) = self.count_entries().await {
-                queue_failed(&error);
-            }
-            let took = self.counts.lock().took;
-            tokio::select! {
-                () = self.clock.sleep(COUNT_INTERVAL.max(took * SLEEP_FACTOR)) => {}
-                () = self.stopped() => {}
-            }
-        }
-    }
-
-    /// Counts all entries.
-    pub(crate) async fn count_entries(&self) -> StoreResult<()> {
-        let (began, now) = (self.now(), self.time());
-        let mut counts = QueueCounts {
-            counted_at: now,
-            ..QueueCounts::default()
-        };
-        let mut after = self.front();
-        loop {
-            let all = UnixTime::from_micros(u64::MAX);
-            let page = self.queue()?.due(after, all, PAGE_SIZE).await?;
-            let Some(last) = page.last() else { break };
-            after = Some(last.position);
-            for due in &page {
-                counts.count(due, now);
-            }
-            self.schedule_misdated(&page, now);
-        }
-        counts.took = self.now().since(began);
-        self.set_metrics(&counts, now);
-        *self.counts.lock() = counts;
-        Ok(())
-    }
-
-    /// Schedules entries now that are due much later than any retry can be: they are from a time
-    /// when the clock was wrong.
-    fn schedule_misdated(&self, page: &[DueEntry], now: UnixTime) {
-        let latest = now.after(MAX_RETRY_DELAY * 2);
-        let misdated = page.iter().filter(|due| due.position.at > latest);
-        let mut state = self.state();
-        for &due in misdated {
-            state.scheduler.add(due);
-        }
-        self.dispatch(&mut state);
-    }
-
-    fn set_metrics(&self, counts: &QueueCounts, now: UnixTime) {
-        let held = counts.held().iter().sum();
-        let waiting = counts.total().saturating_sub(held);
-        let oldest = counts
-            .oldest
-            .map_or(0, |oldest| now.since(oldest).as_secs());
-        self.events.metrics.queue(waiting, held, oldest);
     }
 }

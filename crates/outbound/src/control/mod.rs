@@ -4,8 +4,10 @@
 //! destination. `other_nodes.rs` exchanges that overview between nodes.
 
 pub(crate) mod activity;
+pub(crate) mod counting;
 pub(crate) mod counts;
 pub(crate) mod node_status;
 pub(crate) mod other_nodes;
 pub(crate) mod queue_control;
 pub(crate) mod queue_view;
+pub(crate) mod viewing;

@@ -4,6 +4,7 @@
 //! ones have a default.
 
 use cassmail_mail::{RemoteReply, UnixTime};
+use cassmail_store::OtherStatuses;
 use serde::{Deserialize, Serialize};
 
 use super::counts::WaitingByAge;
@@ -170,6 +171,28 @@ impl ReplyJson {
         match code {
             Some(code) => Some(RemoteReply::new(code, status, &text)),
             None => Some(RemoteReply::missing(status?, &text)),
+        }
+    }
+}
+
+/// The latest statuses of the other nodes.
+#[derive(Debug, Default)]
+pub(crate) struct OtherNodes {
+    pub(super) statuses: Vec<NodeStatus>,
+    /// The number of nodes without a readable status.
+    pub(super) missing: usize,
+}
+
+impl OtherNodes {
+    pub(super) fn read(others: &OtherStatuses) -> Self {
+        let statuses = others
+            .statuses
+            .iter()
+            .filter_map(|status| NodeStatus::decode(status));
+        let statuses: Vec<_> = statuses.collect();
+        Self {
+            missing: others.missing + others.statuses.len() - statuses.len(),
+            statuses,
         }
     }
 }

@@ -5,15 +5,15 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use cassmail_mail::Moment;
-use cassmail_store::{NodeStatuses, OtherStatuses, Queue, StoreResult};
+use cassmail_store::{NodeStatuses, Queue, StoreResult};
 
-use super::node_status::{NodeStatus, ProviderPause};
+use super::node_status::{NodeStatus, OtherNodes, ProviderPause};
 use super::queue_view::QueueView;
 use crate::Outbound;
+use crate::backoff::MAX_BACKOFF;
 use crate::events::queue_failed;
-use crate::queue::backoff::MAX_BACKOFF;
 use crate::queue::concurrency::PauseElsewhere;
-use crate::route::router::provider_key;
+use crate::route::servers::provider_key;
 
 /// The time between two exchanges.
 const EXCHANGE_INTERVAL: Duration = Duration::from_secs(10);
@@ -23,28 +23,6 @@ const IDLE_STATUS_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Maximum number of paused providers in a status.
 const MAX_PAUSES: usize = 200;
-
-/// The latest statuses of the other nodes.
-#[derive(Debug, Default)]
-pub(crate) struct OtherNodes {
-    statuses: Vec<NodeStatus>,
-    /// The number of nodes without a readable status.
-    missing: usize,
-}
-
-impl OtherNodes {
-    fn read(others: &OtherStatuses) -> Self {
-        let statuses = others
-            .statuses
-            .iter()
-            .filter_map(|status| NodeStatus::decode(status));
-        let statuses: Vec<_> = statuses.collect();
-        Self {
-            missing: others.missing + others.statuses.len() - statuses.len(),
-            statuses,
-        }
-    }
-}
 
 impl Outbound {
     /// Publishes the status of this node and reads those of the others, until this process stops.

@@ -8,7 +8,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::Outbound;
 use crate::options::OutboundMode;
-use crate::queue::batch::{HELD_HINT, hint_of};
+use crate::queue::hint::{HELD_HINT, hint_of};
 
 /// Maximum number of entries that are changed at the same time: the store writes them together.
 const MAX_CONCURRENT_CHANGES: usize = 64;

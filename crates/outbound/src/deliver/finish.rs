@@ -9,7 +9,7 @@ use cassmail_store::{Attempt, DuePosition, ErrorKind, QueueEntry, Reason, StoreR
 
 use super::outcome::{AttemptFacts, AttemptOutcome, QueueRules, Results};
 use crate::Outbound;
-use crate::dsn::report::DsnKind;
+use crate::dsn::message::DsnKind;
 use crate::events::queue_failed;
 use crate::queue::batch::Batch;
 use crate::queue::retry::RetryRule;

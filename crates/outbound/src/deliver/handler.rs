@@ -24,7 +24,8 @@ use crate::Outbound;
 use crate::events::{connection_note, queue_failed};
 use crate::queue::batch::Batch;
 use crate::queue::connections::ConnectionId;
-use crate::route::router::{Host, HostKind, RemoteRoute, looped};
+use crate::route::host::{Host, HostKind};
+use crate::route::router::{RemoteRoute, looped};
 use crate::route::tls_rule::unprotected;
 
 /// A connection gets new messages for this time, and at most [`MAX_TRANSACTIONS`]. With a limit of

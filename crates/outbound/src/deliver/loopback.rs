@@ -18,8 +18,9 @@ use super::handler::OutboundHandler;
 use crate::Outbound;
 use crate::queue::batch::Batch;
 use crate::queue::connections::ConnectionId;
-use crate::queue::scheduler::Servers;
-use crate::route::router::{Host, RemoteRoute};
+use crate::route::host::Host;
+use crate::route::router::RemoteRoute;
+use crate::route::servers::Servers;
 
 /// The key under which the scheduler knows this server.
 const LOCAL: Servers = Servers {

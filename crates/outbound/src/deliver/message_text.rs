@@ -3,12 +3,11 @@
 use bytes::Bytes;
 use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreResult};
 
+use super::unsigned_text::text_for;
 use crate::Outbound;
-use crate::enqueue::forwarding::{FORWARDED_BY, forwarded_by_value};
 use crate::enqueue::line_folder::LineFolder;
-use crate::enqueue::signing::text_for;
 use crate::queue::batch::Batch;
-use crate::route::router::Host;
+use crate::route::host::Host;
 
 /// The text of a message, in pieces.
 pub(crate) struct MessageText {
@@ -40,15 +39,6 @@ impl MessageText {
                     .filter(|rest| !rest.is_empty())
             }
         })
-    }
-}
-
-impl Batch {
-    /// The `X-Forwarded-By` field, by which a forwarded message is recognized if it loops back
-    /// (RFC 5321 6.3).
-    pub(crate) fn forwarded_by_field(&self) -> Option<Bytes> {
-        let alias = &self.entries.first()?.forward()?.alias;
-        Some(format!("{FORWARDED_BY}: {}\r\n", forwarded_by_value(alias)).into())
     }
 }
 

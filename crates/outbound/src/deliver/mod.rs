@@ -11,4 +11,5 @@ pub(crate) mod message_text;
 pub(crate) mod open_attempt;
 pub(crate) mod outcome;
 pub(crate) mod tasks;
+pub(crate) mod unsigned_text;
 pub(crate) mod verdict;

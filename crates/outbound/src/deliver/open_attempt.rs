@@ -10,8 +10,8 @@ use cassmail_smtp::client::Stage;
 use super::outcome::{AttemptFacts, Results};
 use super::verdict::{Action, Verdict};
 use crate::queue::batch::Batch;
+use crate::route::host::Host;
 use crate::route::host_status::HostStatusCache;
-use crate::route::router::Host;
 
 /// Maximum number of addresses in the first attempt, so that a dead destination does not hold its
 /// connection for long. Each later attempt tries as many more, up to [`MAX_ADDRESSES`].

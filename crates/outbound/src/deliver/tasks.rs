@@ -4,9 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{
-    AccountId, Address, Domain, EntryId, RecipientResult, RemoteReply, ReversePath,
-};
+use cassmail_mail::{Domain, EntryId, RecipientResult, RemoteReply};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
@@ -14,26 +12,16 @@ use super::handler::OutboundHandler;
 use super::loopback::{self, LocalServer};
 use super::outcome::AttemptFacts;
 use crate::Outbound;
-use crate::abuse::sender_watch::Suspicion;
 use crate::events::queue_failed;
 use crate::queue::batch::Batch;
 use crate::queue::connections::ConnectionId;
-use crate::queue::scheduler::Servers;
-use crate::route::router::{Host, NoRoute, RemoteRoute, Route};
+use crate::queue::task::Task;
+use crate::route::host::Host;
+use crate::route::router::{NoRoute, RemoteRoute, Route};
+use crate::route::servers::Servers;
 
 /// Maximum number of tasks that run at the same time. Most wait for the DNS or the store.
 const MAX_CONCURRENT_TASKS: usize = 64;
-
-/// Background work that needs no open connection.
-#[derive(Debug)]
-pub(crate) enum Task {
-    /// Open a connection for these entries.
-    Open(ConnectionId, Vec<EntryId>),
-    /// Hold the mail of this account, which has used this sender.
-    HoldSender(AccountId, ReversePath, Suspicion),
-    /// Suppress this address, which its server has rejected with this reply.
-    Suppress(Address, RemoteReply),
-}
 
 impl Outbound {
     /// Runs tasks until this process stops.

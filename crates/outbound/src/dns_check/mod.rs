@@ -18,6 +18,7 @@ use crate::Outbound;
 use crate::context::{OutboundContext, OutboundSetup};
 use crate::enqueue::signing::MailSigner;
 use crate::options::OutboundOptions;
+use crate::route::host::Host;
 use crate::route::router::{NoRoute, Route, Router};
 use crate::route::tls_rule::RuleSource;
 
@@ -213,7 +214,7 @@ impl DnsCheck {
 
     /// The route to a recipient, as the next message would take it.
     pub async fn route(&self, to: &Address) -> RecipientRoute {
-        let host = |host: crate::route::router::Host| RouteHost {
+        let host = |host: Host| RouteHost {
             name: host.name,
             address: host.address,
             policy: match host.tls.source {

@@ -3,6 +3,6 @@
 //! Read first: `Outbound::send_dsn` in `sending.rs`. `message.rs` writes the text, and `bounce.rs`
 //! decides who learns of a permanent failure.
 
-pub(crate) mod report;
-pub(crate) mod reporting;
-pub(crate) mod undeliverable;
+pub(crate) mod bounce;
+pub(crate) mod message;
+pub(crate) mod sending;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cassmail_mail::{Moment, RemoteReply};
 use cassmail_store::DuePosition;
 
-use super::backoff::Backoff;
+use crate::backoff::Backoff;
 
 /// The number of connections to a provider that has not accepted anything yet.
 const INITIAL_CONNECTIONS: usize = 2;

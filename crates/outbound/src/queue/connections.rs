@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use super::scheduler::Servers;
+use crate::route::servers::Servers;
 
 /// Identifies a connection, from the decision to open it until it has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

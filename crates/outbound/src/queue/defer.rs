@@ -15,13 +15,15 @@ use cassmail_mail::{EntryId, Moment, RecipientResult, RemoteReply};
 use cassmail_store::DueEntry;
 use futures_util::{StreamExt as _, stream};
 
-use super::batch::{Batch, HELD_HINT};
+use super::batch::Batch;
 use super::concurrency::NotLoadedReason;
 use super::dispatch;
-use super::scheduler::Servers;
+use super::hint::HELD_HINT;
+use crate::Outbound;
 use crate::deliver::outcome::AttemptFacts;
 use crate::events::queue_failed;
-use crate::{Outbound, State};
+use crate::outbound::State;
+use crate::route::servers::Servers;
 
 /// Maximum number of entries that are deferred in one batch: new mail has to wait for the write.
 const MAX_BATCH_SIZE: usize = 100;

@@ -2,22 +2,37 @@
 
 use std::time::Duration;
 
-use cassmail_mail::{Address, EntryId, MessageId, RemoteDelivery, UnixTime};
+use bytes::Bytes;
+use cassmail_mail::{Address, Delivery, EntryId, MessageId, RemoteDelivery, UnixTime};
 use cassmail_store::{DueEntry, DuePosition};
 use tokio::sync::oneshot;
 
 use super::connections::ConnectionId;
+use super::new_messages::NewMessage;
 use super::scheduler::Dispatch;
-use crate::deliver::tasks::Task;
+use super::task::Task;
+use crate::Outbound;
 use crate::options::OutboundMode;
+use crate::outbound::State;
 use crate::route::router::configured_servers;
-use crate::{Outbound, State};
 
 /// How long an idle connection waits for the next message. A longer wait would keep others from
 /// connecting, and a new connection costs little.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Outbound {
+    /// Caches a message for its first attempt. `text` is all that was stored. Call this before
+    /// [`Outbound::accepted`].
+    pub fn cache_new_message(&self, id: MessageId, delivery: &Delivery, text: &Bytes) {
+        if self.options.mode != OutboundMode::On {
+            return;
+        }
+        let message = NewMessage::new(id, delivery, text, self.now(), self.seen_actions());
+        if let Some(message) = message {
+            self.state().new_messages.add(id, message);
+        }
+    }
+
     /// Schedules a new message for its remote recipients. Call this after a successful commit. It
     /// never waits or fails: entries that have no room in memory are read from the store later.
     pub fn accepted(&self, message: MessageId, received_at: UnixTime, delivery: &RemoteDelivery) {

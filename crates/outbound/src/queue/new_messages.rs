@@ -8,9 +8,6 @@ use bytes::Bytes;
 use cassmail_mail::{Delivery, EntryId, MessageId, Moment};
 use cassmail_store::{BodyReader, QueueEntry, StoreFuture};
 
-use crate::Outbound;
-use crate::options::OutboundMode;
-
 /// Maximum bytes of all cached messages.
 const MAX_TOTAL_SIZE: usize = 32 * 1024 * 1024;
 
@@ -26,7 +23,7 @@ pub(crate) struct NewMessages {
 }
 
 #[derive(Debug)]
-struct NewMessage {
+pub(crate) struct NewMessage {
     /// The entries that were not tried yet.
     entries: Vec<QueueEntry>,
     /// The number of entries whose first attempt has not ended.
@@ -43,13 +40,35 @@ struct NewMessage {
 pub(crate) struct TextPieces(VecDeque<Bytes>);
 
 impl NewMessage {
+    /// None if the message has no remote recipients. `text` is all that was stored.
+    pub(crate) fn new(
+        id: MessageId,
+        delivery: &Delivery,
+        text: &Bytes,
+        now: Moment,
+        seen_actions: u64,
+    ) -> Option<Self> {
+        let remote = delivery.remote.as_ref()?;
+        let entries = QueueEntry::of_message(id, delivery, text.len() as u64);
+        let skipped = usize::try_from(remote.skipped).unwrap_or(usize::MAX);
+        let sent = text.slice(skipped.min(text.len())..);
+        Some(Self {
+            open: entries.len(),
+            entries,
+            text: [Bytes::copy_from_slice(&remote.prepended), sent],
+            accepted_at: now,
+            seen_actions,
+        })
+    }
+
     fn size(&self) -> usize {
         self.text.iter().map(Bytes::len).sum()
     }
 }
 
 impl NewMessages {
-    fn add(&mut self, id: MessageId, message: NewMessage) {
+    /// Caches a message, if there is room.
+    pub(crate) fn add(&mut self, id: MessageId, message: NewMessage) {
         let size = self.size + message.size();
         if size <= MAX_TOTAL_SIZE {
             self.size = size;
@@ -112,30 +131,6 @@ impl BodyReader for TextPieces {
     fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         let next = self.0.pop_front();
         Box::pin(async move { Ok(next) })
-    }
-}
-
-impl Outbound {
-    /// Caches a message for its first attempt. `text` is all that was stored. Call this before
-    /// [`Outbound::accepted`].
-    pub fn cache_new_message(&self, id: MessageId, delivery: &Delivery, text: &Bytes) {
-        let Some(remote) = &delivery.remote else {
-            return;
-        };
-        if self.options.mode != OutboundMode::On {
-            return;
-        }
-        let entries = QueueEntry::of_message(id, delivery, text.len() as u64);
-        let skipped = usize::try_from(remote.skipped).unwrap_or(usize::MAX);
-        let sent = text.slice(skipped.min(text.len())..);
-        let message = NewMessage {
-            open: entries.len(),
-            entries,
-            text: [Bytes::copy_from_slice(&remote.prepended), sent],
-            accepted_at: self.now(),
-            seen_actions: self.seen_actions(),
-        };
-        self.state().new_messages.add(id, message);
     }
 }
 

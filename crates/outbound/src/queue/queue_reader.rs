@@ -7,6 +7,7 @@ use std::time::Duration;
 use cassmail_mail::{EntryId, MessageId, Moment, UnixTime};
 use cassmail_store::{DueEntry, DuePosition, StoreResult};
 
+use super::PAGE_SIZE;
 use super::concurrency::{NotLoaded, NotLoadedReason};
 use super::retry::MAX_RETRY_DELAY;
 use super::scheduler::Admission;
@@ -22,9 +23,6 @@ const FULL_SCAN_INTERVAL: Duration = Duration::from_mins(10);
 
 /// How much earlier than the front of the queue a new entry may be due.
 const FRONT_MARGIN: Duration = Duration::from_hours(1);
-
-/// The number of entries that one request to the store lists.
-pub(crate) const PAGE_SIZE: usize = 1000;
 
 /// Where the next scan continues. The entries before have been seen, and most have left tombstones
 /// that slow a scan down.

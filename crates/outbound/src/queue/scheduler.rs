@@ -14,12 +14,12 @@ use std::time::Duration;
 use cassmail_mail::{EnhancedStatus, EntryId, LruMap, Moment, QueueHint, QueuePart, RemoteReply};
 use cassmail_store::{DueEntry, DuePosition};
 
-use super::batch::HELD_HINT;
 use super::concurrency::{NotLoaded, NotLoadedReason, PauseElsewhere, ProviderWindow};
 use super::connections::{ConnectionId, ConnectionState, Connections};
 use super::fair_queue::{FairQueue, Rank, WaitingEntry};
+use super::hint::HELD_HINT;
 use crate::route::provider::first_provider;
-use crate::route::router::provider_key;
+use crate::route::servers::{Servers, provider_key};
 
 /// An entry that is due at least this long after its message was accepted counts as a retry.
 const MIN_RETRY_AGE: Duration = Duration::from_mins(4);
@@ -44,18 +44,6 @@ pub(crate) struct SchedulerLimits {
     pub(crate) entries_per_provider: usize,
     /// Maximum number of cached providers, and of cached destinations.
     pub(crate) cache_capacity: usize,
-}
-
-/// The servers of a destination, as digests that the scheduler compares.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Servers {
-    /// The operator of the servers. Connection limits and pauses apply to each provider.
-    pub(crate) provider: u64,
-    /// The hosts. Destinations with the same ones share connections.
-    pub(crate) hosts: u64,
-    /// Whether the servers are a smarthost. Only that gets the recipients of several domains in one
-    /// transaction: MX hosts may have rules for each domain, as Google's do.
-    pub(crate) is_smarthost: bool,
 }
 
 /// What to do next. Entries that are sent are of one message and go to the same servers.
@@ -114,17 +102,6 @@ struct Provider {
     waiting: FairQueue,
     /// The number of its entries in memory, including those that are being sent.
     entries: usize,
-}
-
-impl Servers {
-    /// Until its route is known, a destination is a provider of its own.
-    fn unknown(destination: u64) -> Self {
-        Self {
-            provider: destination,
-            hosts: destination,
-            is_smarthost: false,
-        }
-    }
 }
 
 /// Entries.

@@ -2,20 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_dns::{LookupError, MailHost};
+use cassmail_dns::MailHost;
 use cassmail_mail::{Domain, TlsNeed};
-use cassmail_wire::CertificateCheck;
-use futures_util::future::join_all;
 
-use super::router::Router;
-use super::tls_rule::{Distrust, ServerTrust, TlsRule};
-use crate::options::OutboundOptions;
+use super::tls_rule::{Distrust, TlsRule};
 
 /// The TLS rules for the MX hosts of a domain.
 #[derive(Debug)]
 pub(crate) struct HostRules {
-    rules: BTreeMap<Domain, Result<TlsRule, Distrust>>,
-    need: TlsNeed,
+    pub(super) rules: BTreeMap<Domain, Result<TlsRule, Distrust>>,
+    pub(super) need: TlsNeed,
 }
 
 impl HostRules {
@@ -49,79 +45,5 @@ pub(crate) fn need_key(need: TlsNeed) -> &'static str {
     match need {
         TlsNeed::Required => "REQUIRETLS",
         TlsNeed::Usual | TlsNeed::Optional => "",
-    }
-}
-
-impl Router {
-    /// Finds the TLS rules of these hosts for a message with this need.
-    pub(crate) async fn rules(
-        &self,
-        domain: &Domain,
-        hosts: &[MailHost],
-        need: TlsNeed,
-        options: &OutboundOptions,
-    ) -> HostRules {
-        let trusts = match need {
-            TlsNeed::Optional => vec![ServerTrust::Unknown; hosts.len()],
-            TlsNeed::Usual | TlsNeed::Required => self.trusts(domain, hosts, options).await,
-        };
-        let rules = hosts.iter().zip(trusts);
-        let rules = rules.map(|(host, trust)| (host.name.clone(), TlsRule::of(trust, need)));
-        HostRules {
-            rules: rules.collect(),
-            need,
-        }
-    }
-
-    /// What authenticates each of these hosts as a server of the domain. DANE takes precedence over
-    /// MTA-STS (RFC 8461 2).
-    async fn trusts(
-        &self,
-        domain: &Domain,
-        hosts: &[MailHost],
-        options: &OutboundOptions,
-    ) -> Vec<ServerTrust> {
-        let policy = async {
-            if !options.mta_sts {
-                return Err(None);
-            }
-            match self.policies.of(domain).await {
-                Some(policy) => Ok(policy),
-                None => Err(self.policies.fault(domain).await),
-            }
-        };
-        let dane = hosts.iter().map(|host| async move {
-            if options.dane {
-                self.dane_trust(domain, &host.name).await
-            } else {
-                None
-            }
-        });
-        let (policy, dane) = tokio::join!(policy, join_all(dane));
-        let by_policy = |host: &MailHost| match &policy {
-            Ok(policy) => policy.trust(&host.name),
-            Err(Some(fault)) => ServerTrust::UnusablePolicy(*fault),
-            Err(None) => ServerTrust::Unknown,
-        };
-        let trusts = hosts.iter().zip(dane);
-        trusts
-            .map(|(host, dane)| dane.unwrap_or_else(|| by_policy(host)))
-            .collect()
-    }
-
-    /// What the TLSA records of a host say; none if DANE does not apply to it.
-    async fn dane_trust(&self, domain: &Domain, host: &Domain) -> Option<ServerTrust> {
-        let found = self.resolver.certificates(domain, host).await;
-        match found.result {
-            Ok(found) if found.records.is_empty() => {
-                Some(ServerTrust::Dane(CertificateCheck::None))
-            }
-            Ok(found) => Some(ServerTrust::Dane(CertificateCheck::Records {
-                records: found.records.into(),
-                names: found.names.into(),
-            })),
-            Err(LookupError::Failed(failure)) => Some(ServerTrust::DnssecFailed(failure)),
-            Err(_) => None,
-        }
     }
 }

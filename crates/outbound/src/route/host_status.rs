@@ -7,7 +7,7 @@ use std::time::Duration;
 use cassmail_mail::{LruMap, Moment, RemoteReply};
 use cassmail_wire::ConnectFailure;
 
-use crate::queue::backoff::Backoff;
+use crate::backoff::Backoff;
 
 /// After this time, IPv6 is tried again on a machine without it.
 const IPV6_RETRY_DELAY: Duration = Duration::from_hours(1);

@@ -4,11 +4,12 @@
 //! which they are tried, and the table in `tls_rule.rs`. `deliver/open_attempt.rs` chooses the next
 //! MX from that list, and skips the hosts that `host_status.rs` has paused.
 
+pub(crate) mod host;
 pub(crate) mod host_rules;
 pub(crate) mod host_status;
 pub(crate) mod mta_sts;
 pub(crate) mod provider;
 pub(crate) mod router;
-pub(crate) mod smarthost_login;
+pub(crate) mod servers;
 pub(crate) mod tls_rule;
 pub(crate) mod web_server;

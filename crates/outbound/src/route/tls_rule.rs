@@ -24,8 +24,6 @@ use cassmail_mail::{EnhancedStatus, TlsNeed, TlsaUsage};
 use cassmail_smtp::client::TlsUse;
 use cassmail_wire::CertificateCheck;
 
-use super::mta_sts::PolicyFault;
-
 /// What authenticates a server as the right one for a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ServerTrust {
@@ -61,6 +59,17 @@ pub(crate) enum UnenforcedPolicy {
     Testing { is_listed: bool },
     /// The policy cannot be fetched, or is malformed.
     Unusable(PolicyFault),
+}
+
+/// Why an MTA-STS policy cannot be used, as TLS reports distinguish it (RFC 8460 4.3).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PolicyFault {
+    /// The policy could not be fetched from its web server.
+    NotFetched,
+    /// The certificate of the web server is not valid.
+    BadCertificate,
+    /// The policy is malformed.
+    Invalid,
 }
 
 /// Where a rule comes from.

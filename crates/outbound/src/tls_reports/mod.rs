@@ -12,37 +12,32 @@
 //!
 //! Read first: `Outbound::report_tls` in `sending.rs`.
 
+mod day;
+mod error;
 mod record;
 mod report;
 mod sending;
 mod sessions;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use cassmail_dns::{LookupError, Resolver};
-use cassmail_mail::{Clock, Domain, LruMap, UnixTime};
+use cassmail_mail::{Clock, Domain, LruMap};
 use cassmail_store::{
     ErrorKind, Reason, Store, StoreError, StoreResult, TlsDay, add_tls_sessions, tls_sessions,
 };
 use futures_util::{StreamExt as _, stream};
 use parking_lot::Mutex;
-use sha2::{Digest as _, Sha256};
 
-use self::sessions::{NewSessions, day_of, start_of_day};
+use self::day::{day_of, due_at};
+use self::sessions::NewSessions;
+use crate::backoff::Backoff;
 use crate::events::queue_failed;
-use crate::queue::backoff::Backoff;
 
+pub(crate) use self::error::ReportError;
 pub(crate) use self::record::ReportUri;
 pub use self::record::{TlsReportRecord, TlsReportRecordError};
-pub(crate) use self::sending::ReportError;
 pub(crate) use self::sessions::{PolicyKind, ResultType, SessionFailure};
-
-/// Reports are spread over this time (RFC 8460 4.1), so that not all servers send them together.
-const MAX_JITTER: Duration = Duration::from_hours(4);
-
-/// No report is sent earlier than this after midnight. By then, all nodes have stored their counts.
-const MIN_REPORT_DELAY: Duration = Duration::from_mins(30);
 
 /// Maximum number of domains in each cache: of who wants reports, and of failed reports.
 const CACHE_CAPACITY: usize = 20_000;
@@ -219,15 +214,6 @@ impl TlsReports {
         backoff.fail(self.clock.now());
         is_new
     }
-}
-
-/// When the report of a day is sent. All nodes agree, so that a repeated report is the same.
-fn due_at(day: &TlsDay) -> UnixTime {
-    let digest = Sha256::digest(day.domain.as_str());
-    let random = digest.iter().take(4);
-    let random = random.fold(0, |sum, &octet| (sum << 8) | u64::from(octet));
-    let wait = Duration::from_secs(random % MAX_JITTER.as_secs());
-    start_of_day(day.day + 1).after(MIN_REPORT_DELAY + wait)
 }
 
 #[cfg(test)]

@@ -13,8 +13,7 @@ use flate2::write::GzEncoder;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use super::due_at;
-use super::sessions::{SECONDS_PER_DAY, start_of_day};
+use super::day::{SECONDS_PER_DAY, due_at, start_of_day};
 
 /// The media type of a compressed report.
 pub(super) const MEDIA_TYPE: &str = "application/tlsrpt+gzip";

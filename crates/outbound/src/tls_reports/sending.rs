@@ -3,18 +3,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_dns::LookupError;
 use cassmail_mail::{Address, Delivery, Domain, ReversePath, TlsNeed};
-use cassmail_store::{
-    DomainEntry, ErrorKind, Records as _, StoreError, StoreResult, Timeout, TlsDay,
-};
+use cassmail_store::{DomainEntry, ErrorKind, Records as _, StoreResult, Timeout, TlsDay};
 use cassmail_wire::{HttpsError, HttpsFile, HttpsRequest};
 
+use super::error::ReportError;
 use super::record::ReportUri;
 use super::report::{MEDIA_TYPE, PublishedPolicy, TlsReport};
 use super::sessions::PolicyKind;
 use crate::Outbound;
-use crate::dsn::reporting::{generated_remote_delivery, store_generated_message};
+use crate::dsn::sending::{generated_remote_delivery, store_generated_message};
 use crate::events::{queue_failed, tls_report_failed, tls_report_sent};
 use crate::options::OutboundMode;
 use crate::route::web_server::web_addresses;
@@ -31,25 +29,6 @@ const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Maximum bytes that are read of the response of a web server.
 const MAX_RESPONSE_SIZE: usize = 64 * 1024;
-
-/// Why a TLS report was not sent.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum ReportError {
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error("the DNS does not answer")]
-    Lookup(#[from] LookupError),
-    #[error(transparent)]
-    Https(#[from] HttpsError),
-    #[error("the file could not be compressed")]
-    Compress(#[from] std::io::Error),
-    #[error("reports by mail need a sender, and this server does not serve the domain of its name")]
-    NoSubmitter,
-    #[error("the domain of this server has published no DKIM key; see cassmail domain records")]
-    Unsigned,
-    #[error("mail to other servers is deferred until all nodes are upgraded")]
-    Upgrading,
-}
 
 impl Outbound {
     /// Counts, stores and reports how TLS has worked, until this process stops.

@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 
-use cassmail_mail::{Domain, UnixTime};
+use cassmail_mail::Domain;
 use cassmail_store::{TlsDay, TlsFailures, TlsSessions};
 use cassmail_wire::TlsFailure;
 
-use crate::route::mta_sts::PolicyFault;
+use crate::route::tls_rule::PolicyFault;
 
 /// Maximum number of domains with unsaved counts. Connections to other domains are not counted.
 const MAX_DOMAINS: usize = 10_000;
@@ -194,16 +194,3 @@ impl NewSessions {
         days.collect()
     }
 }
-
-/// The day of a time, counted from 1970-01-01 (UTC).
-pub(super) fn day_of(time: UnixTime) -> u64 {
-    time.as_secs() / SECONDS_PER_DAY
-}
-
-/// When a day begins.
-pub(super) fn start_of_day(day: u64) -> UnixTime {
-    UnixTime::from_micros(day.saturating_mul(SECONDS_PER_DAY * 1_000_000))
-}
-
-/// The seconds of a day in UTC.
-pub(super) const SECONDS_PER_DAY: u64 = 24 * 60 * 60;

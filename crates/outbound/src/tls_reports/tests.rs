@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_mail::ManualClock;
 use cassmail_store::{
@@ -5,6 +7,7 @@ use cassmail_store::{
 };
 use cassmail_wire::TlsFailure;
 
+use super::day::start_of_day;
 use super::*;
 
 const DNS: &str = "

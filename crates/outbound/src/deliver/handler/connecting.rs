@@ -8,9 +8,9 @@ use cassmail_wire::{CloseReason, ConnectionEnd, ConnectionRequest};
 use super::{Ending, OutboundHandler};
 use crate::deliver::open_attempt::OpenAttempt;
 use crate::events::{host_skipped, tls_failed};
-use crate::route::router::{Host, HostKind, source_address};
-use crate::route::smarthost_login::SmarthostLogin;
+use crate::route::host::{Host, HostKind, source_address};
 use crate::route::tls_rule::{RuleSource, unprotected};
+use crate::smarthost_login::SmarthostLogin;
 
 impl OutboundHandler {
     /// Requests a connection to the next MX or smarthost address. If there is none, finishes the

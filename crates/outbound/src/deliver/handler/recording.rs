@@ -9,7 +9,7 @@ use crate::deliver::open_attempt::KnownHosts;
 use crate::deliver::outcome::{AttemptFacts, Results};
 use crate::deliver::verdict::{Action, Blame, Pause, Refusal, Verdict};
 use crate::events::tls_failed;
-use crate::route::router::HostKind;
+use crate::route::host::HostKind;
 
 impl OutboundHandler {
     /// Records the final results of the current transaction, and ends the attempt unless recipients

@@ -6,7 +6,7 @@ use cassmail_wire::ConnectionEnd;
 
 use super::OutboundHandler;
 use crate::Outbound;
-use crate::route::router::{Host, HostKind, source_address};
+use crate::route::host::{Host, HostKind, source_address};
 use crate::route::tls_rule::{Distrust, RuleSource, UnenforcedPolicy};
 use crate::tls_reports::{PolicyKind, ResultType, SessionFailure};
 

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::deliver::verdict::{ConnectionFacts, Refusal};
-use crate::route::router::HostKind;
+use crate::route::host::HostKind;
 use crate::route::tls_rule::TlsRule;
 use crate::testing::{ACCEPTED_AT, entry, reply};
 

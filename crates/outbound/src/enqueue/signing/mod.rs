@@ -10,7 +10,6 @@
 //! Read first: [`MailSigner::sign`].
 
 mod domain_keys;
-mod unsigned_text;
 
 use std::fmt;
 use std::sync::Arc;
@@ -33,7 +32,6 @@ use tokio::task::JoinError;
 
 use crate::CpuWork;
 pub(crate) use domain_keys::{DomainKey, DomainKeys, UnreadableKey, UnusableKey};
-pub(crate) use unsigned_text::text_for;
 
 /// How often the DNS is asked which keys of a domain are published.
 const CHECK_INTERVAL: Duration = Duration::from_hours(1);

@@ -6,6 +6,7 @@
 //!
 //! Read first: [`StsPolicies::of`].
 
+pub(crate) mod error;
 mod policy;
 
 use std::cmp::Reverse;
@@ -16,12 +17,14 @@ use std::time::Duration;
 use cassmail_dns::{LookupError, Resolver};
 use cassmail_mail::{Domain, Moment, UnixTime};
 use cassmail_store::{Store, StoreResult, StoredStsPolicy, change_sts_policies, sts_policies};
-use cassmail_wire::{HttpsClient, HttpsError, HttpsRequest};
+use cassmail_wire::{HttpsClient, HttpsRequest};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
+use self::error::FetchError;
 use self::policy::{StsMode, policy_id};
 pub use self::policy::{StsPolicy, StsPolicyError};
+use super::tls_rule::PolicyFault;
 use cassmail_mail::{Clock, LruMap};
 
 use super::tls_rule::ServerTrust;
@@ -106,40 +109,6 @@ struct FetchedPolicy {
     policy: Arc<StsPolicy>,
     fetched_at: UnixTime,
     used_at: UnixTime,
-}
-
-/// Why an MTA-STS policy cannot be used, as TLS reports distinguish it (RFC 8460 4.3).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PolicyFault {
-    /// The policy could not be fetched from its web server.
-    NotFetched,
-    /// The certificate of the web server is not valid.
-    BadCertificate,
-    /// The policy is malformed.
-    Invalid,
-}
-
-/// Why the policy that a domain announces could not be fetched.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum FetchError {
-    #[error("its web server was not found")]
-    Lookup(#[from] LookupError),
-    #[error(transparent)]
-    Https(#[from] HttpsError),
-    #[error("the file is not a plain text")]
-    NotText,
-    #[error("the policy is malformed")]
-    Malformed(#[from] StsPolicyError),
-}
-
-impl From<&FetchError> for PolicyFault {
-    fn from(error: &FetchError) -> Self {
-        match error {
-            FetchError::Https(HttpsError::Certificate(_)) => Self::BadCertificate,
-            FetchError::Lookup(_) | FetchError::Https(_) => Self::NotFetched,
-            FetchError::NotText | FetchError::Malformed(_) => Self::Invalid,
-        }
-    }
 }
 
 impl StsPolicy {

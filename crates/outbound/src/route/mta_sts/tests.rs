@@ -2,7 +2,7 @@ use bytes::Bytes;
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_mail::ManualClock;
 use cassmail_store::{MemoryStore, put_sts_policies};
-use cassmail_wire::{HttpsExchange, HttpsFile};
+use cassmail_wire::{HttpsError, HttpsExchange, HttpsFile};
 
 use super::*;
 

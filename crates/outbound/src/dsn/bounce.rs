@@ -9,8 +9,8 @@ use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{Address, Delivery, MessageId, Owner, RemoteReply, ReversePath};
 use cassmail_store::{ErrorKind, QueueEntry, StoreResult, delivered_size};
 
-use super::report::DsnKind;
-use super::reporting::STORE_TIMEOUT;
+use super::message::DsnKind;
+use super::sending::STORE_TIMEOUT;
 use crate::Outbound;
 use crate::deliver::outcome::{AttemptFacts, AttemptOutcome};
 use crate::deliver::verdict::Blame;

@@ -14,7 +14,7 @@ use cassmail_store::{
     Timeout,
 };
 
-use super::report::{self, Dsn, DsnKind, HeaderCopy, ReturnedContent};
+use super::message::{Dsn, DsnKind, HeaderCopy, ReturnedContent, dsn_id, is_automatic};
 use crate::Outbound;
 use crate::deliver::outcome::AttemptOutcome;
 use crate::enqueue::line_folder::LineFolder;
@@ -59,7 +59,7 @@ impl Outbound {
         };
         let header = self.header(entry.id.message).await;
         let is_delayed = matches!(kind, DsnKind::Delayed { .. });
-        if is_delayed && report::is_automatic(&header) {
+        if is_delayed && is_automatic(&header) {
             return Ok(true);
         }
         let message = match kind {
@@ -67,7 +67,7 @@ impl Outbound {
             _ => None,
         };
         self.refresh_due_time(entry).await?;
-        let id = report::dsn_id(entry, kind, recipients);
+        let id = dsn_id(entry, kind, recipients);
         let domain = self.dsn_domain(entry).await?;
         // Without an attempt of its own, an entry has the reply that its servers gave last.
         let earlier = entry.history.iter().rev().map(|attempt| &attempt.server);

@@ -5,7 +5,7 @@
 use bytes::{Buf as _, Bytes, BytesMut};
 use cassmail_store::{BodyReader, StoreFuture, StoreResult};
 
-use crate::route::router::{Host, HostKind};
+use crate::route::host::{Host, HostKind};
 
 /// Only the signature of this server can be the first field: a signature that came with the message
 /// follows the `Received` field of this server.
