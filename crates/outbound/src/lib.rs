@@ -12,8 +12,7 @@
 //!    `Router::find` returns the MX hosts or the smarthost, each with its `TlsRule`.
 //! 4. **Deliver** (`deliver/`). `OutboundHandler::connect_next` requests a connection, and the
 //!    [`OutboundHandler`] gives the SMTP client session its envelope and text. `Refusal::judge`
-//! says
-//!    what a refusal means, and `OpenAttempt::next_host` chooses the next MX.
+//!    says what a refusal means, and `OpenAttempt::next_host` chooses the next MX.
 //! 5. **Decide** (`deliver/`). `Outbound::finish_attempt` ends the attempt. `AttemptOutcome::new`
 //!    says for each recipient whether it is sent, deferred or bounced.
 //! 6. **Bounce** (`dsn/`). `Outbound::bounce_failed` handles what was rejected or has expired.

@@ -68,7 +68,8 @@ impl Suspicion {
         match self {
             Self::RejectedRecipients => {
                 format!(
-                    "{REJECTION_THRESHOLD} of its last {RECIPIENT_WINDOW_SIZE} recipients at other servers were rejected"
+                    "{REJECTION_THRESHOLD} of its last {RECIPIENT_WINDOW_SIZE} recipients at \
+                     other servers were rejected"
                 )
             }
             Self::PolicyRefusals => {

@@ -115,7 +115,7 @@ impl Outbound {
             }
             may_close_idle
         };
-        // It got entries at the last moment.
+        // The connection got entries at the last moment.
         if may_close_idle {
             None
         } else {

@@ -62,7 +62,7 @@ pub(crate) enum NoRoute {
         host: Domain,
         distrust: Distrust,
     },
-    /// It is unknown whether the domain is served here.
+    /// The store has failed to say whether the domain is served here.
     Store(StoreError),
 }
 

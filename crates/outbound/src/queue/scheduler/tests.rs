@@ -16,7 +16,7 @@ const LIMITS: SchedulerLimits = SchedulerLimits {
 
 /// The destinations of the tests, from one on; each provider has three, of which two have the same
 /// hosts.
-const DESTINATIONS: u64 = 15;
+const DESTINATION_COUNT: u64 = 15;
 
 fn servers_of(destination: u64) -> Servers {
     let nth = destination - 1;
@@ -216,11 +216,11 @@ fn no_limit_is_exceeded_and_no_entry_is_forgotten() {
     for seed in 0..10 {
         let mut world = World::new(seed);
         for _ in 0..300 {
-            let destination = 1 + world.random.below_u64(DESTINATIONS);
+            let destination = 1 + world.random.below_u64(DESTINATION_COUNT);
             match world.random.below_u64(10) {
                 0..6 => {
                     let sender = world.random.below_u64(5);
-                    let other = 1 + world.random.below_u64(DESTINATIONS);
+                    let other = 1 + world.random.below_u64(DESTINATION_COUNT);
                     world.accept(sender, &[destination, other]);
                 }
                 6 => world.pass(Duration::from_secs(30)),
@@ -305,13 +305,13 @@ fn no_sender_waits_behind_more_than_one_message_of_each_other() {
 #[test]
 fn a_newsletter_leaves_room_for_others() {
     let mut world = World::new(1);
-    for destination in 1..=DESTINATIONS {
+    for destination in 1..=DESTINATION_COUNT {
         world
             .scheduler
             .set_servers(destination, servers_of(destination));
     }
     for _ in 0..50 {
-        for destination in 1..=DESTINATIONS {
+        for destination in 1..=DESTINATION_COUNT {
             world.accept(1, &[destination]);
         }
     }
@@ -325,7 +325,7 @@ fn a_newsletter_leaves_room_for_others() {
 fn retries_leave_half_of_the_connections_to_new_mail() {
     let mut world = World::new(1);
     world.messages = 1000;
-    for destination in 1..=DESTINATIONS {
+    for destination in 1..=DESTINATION_COUNT {
         let old = UnixTime::from_micros(1_000_000);
         let message = MessageId::of_origin(old, &[&destination.to_be_bytes()]);
         let id = EntryId { message, part: 0 };
@@ -345,7 +345,7 @@ fn retries_leave_half_of_the_connections_to_new_mail() {
     }
     world.dispatch();
     assert_eq!(world.busy.len(), LIMITS.connections / 2);
-    world.accept(1, &[DESTINATIONS]);
+    world.accept(1, &[DESTINATION_COUNT]);
     world.dispatch();
     assert_eq!(world.busy.len(), LIMITS.connections / 2 + 1);
 }
@@ -362,7 +362,7 @@ fn held_entries_need_no_connection() {
 fn entries_in_the_store_are_read_for_all_providers_together() {
     let mut world = World::new(1);
     for sender in 0..40 {
-        for destination in (1..=DESTINATIONS).step_by(3) {
+        for destination in (1..=DESTINATION_COUNT).step_by(3) {
             world
                 .scheduler
                 .set_servers(destination, servers_of(destination));
