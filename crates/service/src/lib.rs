@@ -1,12 +1,26 @@
 //! Decides about mail: who may log in, who receives a message, and what administrators may change.
 //!
-//! [`Services`] composes everything. Two handlers answer the questions of the protocol sessions:
-//! [`SmtpHandler`] for SMTP, [`Pop3Handler`] for POP3. [`Logins`] verifies users,
-//! [`Administration`] changes domains, accounts and aliases, [`Quotas`] limits mailboxes,
-//! [`Importer`] imports those of other servers. [`AdminLogins`] verifies administrators,
-//! [`AdminAccounts`] changes them, and the [`AuditLog`] records their changes. [`TraceRecorder`]
-//! records the message trace, [`TraceSearch`] searches it. [`Pickup`] submits the mail of
-//! `sendmail`.
+//! [`Services`] composes everything, and [`BackgroundTasks`] run next to the sessions. Two handlers
+//! answer the questions of the protocol sessions: [`SmtpHandler`] and [`Pop3Handler`].
+//!
+//! | question | file |
+//! |---|---|
+//! | who may send to other servers, and as whom? | `smtp/remote.rs`, `smtp/sender_rules.rs` |
+//! | who sends without a login? | `relays/`, `smtp/without_login.rs` |
+//! | where are forwards and their bounces accepted? | `smtp/forwards.rs` |
+//! | what becomes of mail from `sendmail`? | `pickup/` |
+//! | who gets a surrogate? | `surrogate.rs` |
+//! | which password hashes are accepted? | `login/password/schemes.rs`, `login/upgrades.rs` |
+//! | what ends a session whose login was revoked? | `login/open_logins.rs` |
+//! | how full may a mailbox be? | `policy/quota/` |
+//! | what removes old mail? | `policy/retention/` |
+//! | where is an event counted, logged and traced? | `events.rs`, `trace_recorder.rs` |
+//! | what changes domains, accounts and aliases? | `administration/` |
+//! | what happens in a rename? | `administration/renaming.rs` |
+//! | how does `alias import --check` know the result? | `administration/rehearsal.rs` |
+//! | who is an administrator? | `administration/admin_login.rs` |
+//! | what is imported or restored? | `import/` |
+//! | what if only an old server knows a password? | `old_server/` |
 //!
 //! Not here, on purpose: the lookup of addresses (`cassmail-directory`), mail to other servers
 //! after its 250 (`cassmail-outbound`), sockets, storage engines, file formats. Time comes from a

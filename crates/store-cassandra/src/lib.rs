@@ -13,18 +13,19 @@
 //! | does Cassandra answer in this data center? | `cluster/availability.rs` |
 //! | which node finishes the work of a dead one? | `cluster/dead_nodes.rs`, `mail/spool_sweep.rs` |
 //! | where is mail for other servers? | `queue/` |
-//! | which node sends it? | `queue/takeover.rs`, `queue/claims.rs` |
+//! | which node sends it? | `queue/claims.rs` |
+//! | where is the queue of a dead node taken over? | `queue/takeover.rs` |
 //! | when does an account exist? | `directory/accounts.rs` |
 //! | what is written before a 250? | the order at the top of `mail/delivery.rs` |
 //! | in which partition is a message? | `mail/buckets.rs`, `mail/bucket_rotation.rs` |
-//! | when is a bucket closed for good? | `mail/bucket_retirement.rs` |
+//! | when is a bucket closed permanently? | `mail/bucket_retirement.rs` |
 //! | how is a body stored? | `mail/frames.rs`, `mail/bodies.rs` |
 //! | when is new mail deferred? | `mail/deferral.rs` |
 //! | what if a data center is away? | `heal/` |
 //! | is a cluster fit for mail? | `check/` |
 //! | what does a scrub do? | `scrub/` |
 //! | what happened to a message? | `traces.rs` |
-//! | where are signing keys, sending stops and notes of imports? | `item_sets/` |
+//! | where are signing keys, sending stops and records of imports? | `item_sets/` |
 //! | how is an older schema upgraded? | `schema/migrate.rs`, `schema/finish.rs` |
 //! | what does a store promise? | the traits of `cassmail-store` |
 //!

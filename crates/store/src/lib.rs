@@ -7,6 +7,15 @@
 //! `Unavailable` and `Corrupt`, which every operation may return), *Cancel* (what dropping the
 //! future leaves). The suite in `cassmail-store-contract` has at least one test for each sentence.
 //!
+//! | question | file |
+//! |---|---|
+//! | what waits for other servers? | `queue.rs` |
+//! | where is data that several nodes change? | `item_sets.rs` |
+//! | where are DKIM keys, and how are they encrypted? | `signing_keys.rs`, `sealing.rs` |
+//! | who may not send? | `sending_stops.rs` |
+//! | which events does the message trace have? | `traces/event.rs` |
+//! | how is one store copied into another? | `copy/` |
+//!
 //! Not in this crate, on purpose: transactions (Cassandra cannot keep that promise across
 //! partitions), details of a storage engine, a clock. Ids and times come from the caller, so every
 //! write can be repeated. Addresses must be in the directory's canonical form: here they are

@@ -15,7 +15,7 @@
 //! 3. Run `cargo test`. Every test appears as `contract::<sentence>` or `model::<sentence>`; the
 //!    doc comment of the function with that name says which promise it is about.
 //!
-//! There is one macro and one list, so no test can be left out; `cargo xtask check` compares the
+//! There is one macro and one list, so no test can be left out; `cargo xtask ci` compares the
 //! numbers of tests. Each test gets a fresh subject on a current-thread runtime of its own with
 //! timers and sockets enabled, and all may run at once. No test sleeps: when an operation returns,
 //! its promise must be true. The shortest example is `crates/store/tests/memory.rs`.
