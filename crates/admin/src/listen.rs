@@ -89,12 +89,14 @@ const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time limit for a peer that reads nothing of an answer.
 const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// The largest head of a request in octets, and the most header fields.
-const LARGEST_HEAD: usize = 32 * 1024;
-const MOST_FIELDS: usize = 64;
+/// Maximum size of the head of a request, in bytes.
+const MAX_HEAD_SIZE: usize = 32 * 1024;
+
+/// Maximum number of header fields of a request.
+const MAX_HEADER_FIELDS: usize = 64;
 
 /// The pause after a connection could not be accepted, as when no file descriptor is free.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Serves until shutdown, and then lets running requests end.
 pub async fn serve_administrators(
@@ -136,7 +138,7 @@ where
                         %error,
                         "could not accept a connection, will try again"
                     );
-                    sleep(ACCEPT_PAUSE).await;
+                    sleep(ACCEPT_RETRY_DELAY).await;
                 }
             }
         }
@@ -201,8 +203,8 @@ pub(crate) async fn serve_requests(
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_TIMEOUT)
-        .max_buf_size(LARGEST_HEAD)
-        .max_headers(MOST_FIELDS)
+        .max_buf_size(MAX_HEAD_SIZE)
+        .max_headers(MAX_HEADER_FIELDS)
         .serve_connection(TokioIo::new(StallGuard::new(stream)), service);
     let mut connection = pin!(connection);
     // Both branches are cancel safe: the connection is polled on.

@@ -23,7 +23,8 @@ struct Totals {
 #[derive(Debug, Default)]
 pub struct Traffic(Mutex<VecDeque<Totals>>);
 
-const MINUTES: usize = 60;
+/// How many minutes of traffic are kept.
+const HISTORY_MINUTES: usize = 60;
 
 impl Traffic {
     /// Begins without any counters.
@@ -54,7 +55,7 @@ impl Traffic {
     pub fn sample(&self, metrics: &Metrics) {
         let mut samples = self.0.lock();
         samples.push_back(Totals::of(metrics));
-        while samples.len() > MINUTES + 1 {
+        while samples.len() > HISTORY_MINUTES + 1 {
             samples.pop_front();
         }
     }

@@ -43,14 +43,14 @@ const OPEN: [&str; 19] = [
 ];
 
 /// At most this many bytes of signed fields are held in memory. A message with more is not signed.
-const MOST_BYTES: usize = 128 * 1024;
+const MAX_SIGNED_BYTES: usize = 128 * 1024;
 
 /// At most this many fields are signed. A message with more is not signed, since each of them is
 /// named in the signature.
-const MOST_FIELDS: usize = 200;
+const MAX_SIGNED_FIELDS: usize = 200;
 
 /// Bytes of a field name that are held, at most. No signed field has a name of this length.
-const LONGEST_NAME: usize = 64;
+const MAX_NAME_LENGTH: usize = 64;
 
 /// The fields of a header that are signed, in relaxed form (RFC 6376 3.4.2): names in lower case,
 /// values on one line, white space as one space.
@@ -198,7 +198,7 @@ impl Header {
     fn take_name(&mut self, byte: u8) {
         // White space may stand before the colon, but not inside a name.
         let space = std::mem::take(&mut self.has_space).then_some(b' ');
-        if self.name.len() < LONGEST_NAME {
+        if self.name.len() < MAX_NAME_LENGTH {
             self.name.extend(space);
             self.name.push(byte.to_ascii_lowercase());
         }
@@ -226,7 +226,7 @@ impl Header {
             self.text.push(b' ');
         }
         self.text.push(byte);
-        if self.text.len() > MOST_BYTES {
+        if self.text.len() > MAX_SIGNED_BYTES {
             self.give_up();
         }
     }
@@ -239,7 +239,7 @@ impl Header {
             self.text.extend_from_slice(b"\r\n");
             let place = start..self.text.len();
             self.fields.push(Field { name, place });
-            if self.fields.len() > MOST_FIELDS {
+            if self.fields.len() > MAX_SIGNED_FIELDS {
                 self.give_up();
             }
         }
@@ -326,6 +326,6 @@ mod tests {
     fn a_name_takes_no_more_memory_than_a_name() {
         let mut header = Header::default();
         header.feed(&b"a ".repeat(100_000));
-        assert!(header.name.len() <= LONGEST_NAME + 1);
+        assert!(header.name.len() <= MAX_NAME_LENGTH + 1);
     }
 }

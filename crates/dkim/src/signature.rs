@@ -9,7 +9,7 @@ use crate::header::Header;
 use crate::{KeyName, SigningKey};
 
 /// The longest line of the field, in characters, as long as its domain and its selector are short.
-const LONGEST_LINE: usize = 76;
+const MAX_LINE_LENGTH: usize = 76;
 
 /// A message whose header and body are hashed. Several keys can sign it.
 #[derive(Debug)]
@@ -81,7 +81,7 @@ impl HashedMessage {
 fn fold<'a>(field: &mut String, words: impl Iterator<Item = &'a str>) {
     let mut line = field.lines().last().unwrap_or_default().len();
     for word in words {
-        if line.saturating_add(word.len()) > LONGEST_LINE {
+        if line.saturating_add(word.len()) > MAX_LINE_LENGTH {
             field.push_str("\r\n\t");
             line = 1;
         }

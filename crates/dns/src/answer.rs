@@ -74,25 +74,25 @@ pub enum ProofError {
     Failed(DnsFailure),
 }
 
-/// No answer is kept for longer, so that corrections at other servers take effect soon.
-pub(crate) const LONGEST: Duration = Duration::from_hours(1);
+/// No answer is cached for longer, so that corrections at other servers take effect soon.
+pub(crate) const MAX_TTL: Duration = Duration::from_hours(1);
 
-/// A failure is kept for this time, and so is what was found in spite of one.
-pub(crate) const FAILURE: Duration = Duration::from_secs(30);
+/// How long a failure is cached, and an answer that was found in spite of one.
+pub(crate) const FAILURE_TTL: Duration = Duration::from_secs(30);
 
 impl<T> DnsAnswer<T> {
     pub(crate) fn new(result: Result<T, LookupError>, keep: Duration) -> Self {
-        let longest = match result {
-            Err(LookupError::Failed(_)) => FAILURE,
-            _ => LONGEST,
+        let max_ttl = match result {
+            Err(LookupError::Failed(_)) => FAILURE_TTL,
+            _ => MAX_TTL,
         };
         Self {
             result,
-            keep: keep.min(longest),
+            keep: keep.min(max_ttl),
         }
     }
 
     pub(crate) fn failed(failure: DnsFailure) -> Self {
-        Self::new(Err(LookupError::Failed(failure)), FAILURE)
+        Self::new(Err(LookupError::Failed(failure)), FAILURE_TTL)
     }
 }

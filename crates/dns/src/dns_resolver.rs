@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 
 use crate::allowed_networks::AllowedNetworks;
-use crate::answer::{DnsAnswer, DnsFailure, LONGEST, LookupError, ProofError};
+use crate::answer::{DnsAnswer, DnsFailure, LookupError, MAX_TTL, ProofError};
 use crate::hosts_file::addresses_in;
 use crate::mail_hosts::{FoundHosts, address_as_host, exchanges};
 #[cfg(feature = "client")]
@@ -181,7 +181,7 @@ impl DnsResolver {
     /// The addresses of a name in the DNS, in random order, IPv4 first.
     async fn in_dns(&self, name: &Domain, random: u64) -> DnsAnswer<Vec<IpAddr>> {
         let Some(name) = dns_name(name) else {
-            return DnsAnswer::new(Err(LookupError::NoSuchDomain), LONGEST);
+            return DnsAnswer::new(Err(LookupError::NoSuchDomain), MAX_TTL);
         };
         let (ipv4, ipv6) = tokio::join!(
             self.records(name.clone(), RecordKind::Ipv4),
@@ -208,7 +208,7 @@ impl DnsResolver {
 
     async fn find_mail_hosts(&self, domain: &Domain, random: u64) -> DnsAnswer<Vec<MailHost>> {
         let Some(name) = dns_name(domain) else {
-            return DnsAnswer::new(Err(LookupError::NoSuchDomain), LONGEST);
+            return DnsAnswer::new(Err(LookupError::NoSuchDomain), MAX_TTL);
         };
         let records = self.records(name, RecordKind::MailHost).await;
         let (exchanges, nothing) = match records.result {
@@ -228,7 +228,7 @@ impl DnsResolver {
         // All at once, so that a host whose name servers are silent hides no other.
         let addresses = exchanges.iter().map(|(_, name)| async move {
             match address_as_host(name).filter(|_| name != domain) {
-                Some(address) => DnsAnswer::new(Ok(vec![address]), LONGEST),
+                Some(address) => DnsAnswer::new(Ok(vec![address]), MAX_TTL),
                 None => self.in_dns(name, random).await,
             }
         });
@@ -249,7 +249,7 @@ impl DnsResolver {
         let mut names: Vec<Domain> = completed.collect();
         let has_dot = name.as_str().contains('.');
         names.insert(if has_dot { 0 } else { names.len() }, name);
-        let mut missing = DnsAnswer::new(Err(LookupError::NoSuchDomain), LONGEST);
+        let mut missing = DnsAnswer::new(Err(LookupError::NoSuchDomain), MAX_TTL);
         for name in names {
             let found = self.in_dns(&name, random).await;
             match (&found.result, &missing.result) {
@@ -265,7 +265,7 @@ impl DnsResolver {
         let is_absolute = host.ends_with('.');
         let host = host.trim_end_matches('.');
         let found = if let Some(address) = address_literal(host) {
-            DnsAnswer::new(Ok(vec![address]), LONGEST)
+            DnsAnswer::new(Ok(vec![address]), MAX_TTL)
         } else if let Some(known) = self.known_host(host) {
             // The file may change, and reading it again costs little.
             DnsAnswer::new(Ok(known), Duration::ZERO)
@@ -277,7 +277,7 @@ impl DnsResolver {
                 search.unwrap_or_else(|_| DnsAnswer::failed(DnsFailure::Timeout))
             }
         } else {
-            DnsAnswer::new(Err(LookupError::NoSuchDomain), LONGEST)
+            DnsAnswer::new(Err(LookupError::NoSuchDomain), MAX_TTL)
         };
         let keep = found.keep;
         let allowed = found.result.and_then(|mut addresses| {
@@ -322,7 +322,7 @@ impl DnsResolver {
         convert: impl Fn(RecordData) -> Option<T>,
     ) -> DnsAnswer<Vec<T>> {
         let Some(name) = name else {
-            return DnsAnswer::new(Err(LookupError::NoSuchDomain), LONGEST);
+            return DnsAnswer::new(Err(LookupError::NoSuchDomain), MAX_TTL);
         };
         let records = self.records(name, kind).await;
         let found = records.result.and_then(|records| {
@@ -528,8 +528,8 @@ mod tests {
         let hosts = mail_hosts(&with_limits(table, limits), 1).await.unwrap();
         assert_eq!(hosts.len(), 4);
         assert_eq!(hosts[3].addresses, ips(&["1.0.0.6"]));
-        let most = hosts.iter().map(|host| host.addresses.len()).max();
-        assert_eq!(most, Some(2));
+        let max = hosts.iter().map(|host| host.addresses.len()).max();
+        assert_eq!(max, Some(2));
         let limits = DnsLimits {
             hosts: 2,
             ..DnsLimits::default()

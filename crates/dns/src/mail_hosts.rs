@@ -7,7 +7,7 @@ use std::time::Duration;
 use cassmail_mail::Domain;
 
 use crate::allowed_networks::AllowedNetworks;
-use crate::answer::{DnsAnswer, DnsFailure, FAILURE, LookupError};
+use crate::answer::{DnsAnswer, DnsFailure, FAILURE_TTL, LookupError};
 use crate::record::RecordData;
 use crate::resolver::MailHost;
 use crate::shuffle::shuffle;
@@ -15,13 +15,13 @@ use crate::shuffle::shuffle;
 /// An MX record: the preference and the name of its host.
 pub(crate) type Exchange = (u16, Domain);
 
-/// The hosts that MX records name, the best preference first, at most `most`. A host with several
-/// records has the best of their preferences. Names that no host can have are left out.
+/// The hosts that MX records name, the best preference first, at most `max_hosts`. A host with
+/// several records has the best of their preferences. Names that no host can have are left out.
 ///
 /// Of equal hosts the first by alphabet are kept, so that a repetition gives the same ones.
 pub(crate) fn exchanges(
     records: Vec<RecordData>,
-    most: usize,
+    max_hosts: usize,
 ) -> Result<Vec<Exchange>, LookupError> {
     let named = records.into_iter().filter_map(|record| match record {
         RecordData::MailHost(preference, name) => Some((preference, name)),
@@ -41,7 +41,7 @@ pub(crate) fn exchanges(
     let unique = sorted
         .into_iter()
         .filter(|(_, host)| seen.insert(host.clone()));
-    let hosts: Vec<_> = unique.take(most).collect();
+    let hosts: Vec<_> = unique.take(max_hosts).collect();
     if hosts.is_empty() {
         return Err(LookupError::NoAddress);
     }
@@ -96,7 +96,7 @@ impl FoundHosts {
 
     /// Notes that addresses may be missing.
     fn fail(&mut self, failure: DnsFailure) {
-        self.keep = self.keep.min(FAILURE);
+        self.keep = self.keep.min(FAILURE_TTL);
         self.failure.get_or_insert(failure);
     }
 
@@ -128,11 +128,11 @@ impl FoundHosts {
 mod tests {
     use super::*;
 
-    fn found(records: &[(u16, &str)], most: usize) -> Result<Vec<(u16, String)>, LookupError> {
+    fn found(records: &[(u16, &str)], max_hosts: usize) -> Result<Vec<(u16, String)>, LookupError> {
         let record = |(preference, name): &(u16, &str)| {
             RecordData::MailHost(*preference, (*name).to_owned())
         };
-        let hosts = exchanges(records.iter().map(record).collect(), most)?;
+        let hosts = exchanges(records.iter().map(record).collect(), max_hosts)?;
         let text = |(preference, host): Exchange| (preference, host.to_string());
         Ok(hosts.into_iter().map(text).collect())
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cassmail_mail::{Domain, TlsaRecord};
 
-use crate::answer::{DnsFailure, LONGEST, LookupError};
+use crate::answer::{DnsFailure, LookupError, MAX_TTL};
 
 /// What is asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,7 +78,7 @@ pub(crate) struct AliasPath {
 }
 
 /// At most this many aliases are followed. Real names have three or four.
-const MOST_ALIASES: usize = 10;
+const MAX_ALIASES: usize = 10;
 
 impl RecordKind {
     pub(crate) fn fits(self, data: &RecordData) -> bool {
@@ -100,7 +100,7 @@ impl AliasPath {
             name,
             aliases: 0,
             is_proved: true,
-            keep: LONGEST,
+            keep: MAX_TTL,
         }
     }
 
@@ -131,7 +131,7 @@ impl AliasPath {
             self.name = target;
             self.keep = self.keep.min(keep);
             self.aliases = self.aliases.saturating_add(1);
-            if self.aliases > MOST_ALIASES {
+            if self.aliases > MAX_ALIASES {
                 return Some(Err(LookupError::Failed(DnsFailure::AliasLoop)));
             }
         }
@@ -271,7 +271,7 @@ mod tests {
             });
             let answer = answer(records.collect());
             let mut path = AliasPath::new("a".to_owned());
-            let ends = (0..=MOST_ALIASES).find_map(|_| path.follow(&answer, RecordKind::Text));
+            let ends = (0..=MAX_ALIASES).find_map(|_| path.follow(&answer, RecordKind::Text));
             match ends {
                 Some(Ok(found)) => prop_assert!(found.iter().all(|data| *data == text("end"))),
                 Some(Err(error)) => prop_assert!(matches!(

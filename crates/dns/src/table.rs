@@ -29,7 +29,7 @@ pub struct TableError {
 }
 
 /// How long the records of a table are valid.
-const KEEP: Duration = Duration::from_mins(5);
+const RECORD_TTL: Duration = Duration::from_mins(5);
 
 impl DnsTable {
     pub(crate) fn ask(
@@ -50,7 +50,7 @@ impl DnsTable {
             is_proved: proof == Proof::Needed && is_signed,
             exists: self.records.iter().any(|record| is_in(&record.owner, name)),
             records: self.records.iter().filter(is_asked).cloned().collect(),
-            keep: KEEP,
+            keep: RECORD_TTL,
         })
     }
 
@@ -92,7 +92,7 @@ impl DnsTable {
         self.records.push(DnsRecord {
             owner,
             data,
-            keep: KEEP,
+            keep: RECORD_TTL,
         });
         Some(())
     }

@@ -3,10 +3,10 @@
 use std::io::{self, BufRead, BufReader, Read};
 
 /// The longest line in bytes: a file name has at most 255.
-const LONGEST_LINE: u64 = 4096;
+const MAX_LINE_LENGTH: u64 = 4096;
 
 /// The largest number of lines. No mailbox that POP3 can list in reasonable time has more messages.
-const MOST_LINES: usize = 5_000_000;
+const MAX_LINES: usize = 5_000_000;
 
 /// A list of unique IDs cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -43,7 +43,7 @@ impl<R: Read> ListLines<R> {
     /// The next line; none at the end.
     pub(crate) fn next_line(&mut self) -> Result<Option<Vec<u8>>, ListError> {
         let mut line = Vec::new();
-        let mut limited = self.reader.by_ref().take(LONGEST_LINE);
+        let mut limited = self.reader.by_ref().take(MAX_LINE_LENGTH);
         limited.read_until(b'\n', &mut line)?;
         if line.is_empty() {
             return Ok(None);
@@ -51,7 +51,7 @@ impl<R: Read> ListLines<R> {
         self.number = self.number.saturating_add(1);
         let is_whole = line.pop_if(|last| *last == b'\n').is_some();
         let is_cut = !is_whole && limited.limit() == 0;
-        if is_cut || self.number > MOST_LINES {
+        if is_cut || self.number > MAX_LINES {
             return Err(self.malformed());
         }
         // A copy through Windows.

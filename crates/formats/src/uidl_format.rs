@@ -50,7 +50,7 @@ pub struct MessageNumbers<'m> {
 pub struct UidlFormatError(String);
 
 /// More digits are no format, but a mistake.
-const MOST_DIGITS: usize = 20;
+const MAX_DIGITS: usize = 20;
 
 impl Default for UidlFormat {
     /// The default of Dovecot: `%08Xu%08Xv`.
@@ -178,7 +178,7 @@ fn in_braces(text: &str) -> Option<(Part, &str)> {
 }
 
 fn number_format(is_hexadecimal: bool, width: usize) -> Option<NumberFormat> {
-    (width <= MOST_DIGITS).then_some(NumberFormat {
+    (width <= MAX_DIGITS).then_some(NumberFormat {
         is_hexadecimal,
         width,
     })

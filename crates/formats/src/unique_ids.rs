@@ -15,8 +15,8 @@ pub struct UniqueIds {
     changed: Vec<Uidl>,
 }
 
-/// The largest number of characters.
-const LONGEST: usize = 70;
+/// Maximum number of characters of a unique ID in POP3.
+const MAX_UIDL_LENGTH: usize = 70;
 
 impl UniqueIds {
     /// Adds the ID of the next message, in the order of the mailbox. Returns the ID to use.
@@ -57,7 +57,7 @@ fn fitting(id: &str, suffix: &str) -> Uidl {
         .chain(suffix.chars())
         .filter(char::is_ascii_graphic)
         .collect();
-    let excess = whole.len().saturating_sub(LONGEST);
+    let excess = whole.len().saturating_sub(MAX_UIDL_LENGTH);
     let end = whole.get(excess..).unwrap_or_default();
     end.parse().unwrap_or_else(|_| unnamed())
 }

@@ -4,14 +4,14 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 /// Octets of a line with an encoded word, at most (RFC 2047 2).
-const LONGEST_LINE: usize = 76;
+const MAX_LINE_LENGTH: usize = 76;
 
-const BEFORE: &str = "=?UTF-8?B?";
-const AFTER: &str = "?=";
+const WORD_PREFIX: &str = "=?UTF-8?B?";
+const WORD_SUFFIX: &str = "?=";
 
 /// Octets that must fit into an encoded word at the end of a line. If fewer fit, it starts on the
 /// next line.
-const LEAST_OCTETS: usize = 12;
+const MIN_WORD_BYTES: usize = 12;
 
 /// Writes one header field.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ impl FieldWriter {
 
     /// Appends a word unchanged, on the next line if this one would get too long.
     pub(crate) fn push_word(&mut self, word: &[u8]) {
-        if self.column.saturating_add(word.len()) > LONGEST_LINE && self.can_fold() {
+        if self.column.saturating_add(word.len()) > MAX_LINE_LENGTH && self.can_fold() {
             self.fold();
         }
         self.push(word);
@@ -48,12 +48,12 @@ impl FieldWriter {
         let mut rest = text;
         while !rest.is_empty() {
             let mut room = self.room();
-            if room < LEAST_OCTETS.min(rest.len()) && self.can_fold() {
+            if room < MIN_WORD_BYTES.min(rest.len()) && self.can_fold() {
                 self.fold();
                 room = self.room();
             }
-            let (word, behind) = split_at_most(rest, room.max(LEAST_OCTETS));
-            let word = format!("{BEFORE}{}{AFTER}", STANDARD.encode(word));
+            let (word, behind) = split_within(rest, room.max(MIN_WORD_BYTES));
+            let word = format!("{WORD_PREFIX}{}{WORD_SUFFIX}", STANDARD.encode(word));
             self.push(word.as_bytes());
             rest = behind;
             if !rest.is_empty() {
@@ -64,8 +64,8 @@ impl FieldWriter {
 
     /// How many octets of text fit into an encoded word on this line.
     fn room(&self) -> usize {
-        let around = BEFORE.len().saturating_add(AFTER.len());
-        let left = LONGEST_LINE.saturating_sub(self.column);
+        let around = WORD_PREFIX.len().saturating_add(WORD_SUFFIX.len());
+        let left = MAX_LINE_LENGTH.saturating_sub(self.column);
         let groups = left.saturating_sub(around) / 4;
         groups.saturating_mul(3)
     }
@@ -82,9 +82,9 @@ impl FieldWriter {
     }
 }
 
-/// Splits off the first characters: at least one, and at most `most` octets if one fits.
-fn split_at_most(text: &str, most: usize) -> (&str, &str) {
-    let mut end = text.len().min(most);
+/// Splits off the first characters: at least one, and at most `max_length` octets if one fits.
+fn split_within(text: &str, max_length: usize) -> (&str, &str) {
+    let mut end = text.len().min(max_length);
     while end > 0 && !text.is_char_boundary(end) {
         end = end.saturating_sub(1);
     }
@@ -153,8 +153,8 @@ mod tests {
         for word in unfolded.split_inclusive(' ') {
             let bare = word.trim_end_matches(' ');
             let inner = bare
-                .strip_prefix(BEFORE)
-                .and_then(|word| word.strip_suffix(AFTER));
+                .strip_prefix(WORD_PREFIX)
+                .and_then(|word| word.strip_suffix(WORD_SUFFIX));
             match inner {
                 Some(inner) => {
                     if !was_encoded {
@@ -199,7 +199,7 @@ mod tests {
             let value = "\u{4e2d}".repeat(count);
             let field = written("Subject: ", &format!("{value} plain {value}"));
             for line in field.split("\r\n") {
-                assert!(line.len() <= LONGEST_LINE, "{line}");
+                assert!(line.len() <= MAX_LINE_LENGTH, "{line}");
             }
             let expected = format!("Subject: {value} plain {value}");
             assert_eq!(read(&field), expected, "{field}");

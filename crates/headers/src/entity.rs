@@ -3,7 +3,7 @@
 use crate::parameters::{self, unquoted};
 
 /// Octets of a boundary, at most. With a longer one, the body is treated as a single part.
-const LONGEST_BOUNDARY: usize = 200;
+const MAX_BOUNDARY_LENGTH: usize = 200;
 
 /// The structure of a body.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -97,7 +97,7 @@ fn media(value: &[u8]) -> Media {
         .is_some_and(|start| start.eq_ignore_ascii_case(b"multipart/"));
     let boundary = segments.find_map(boundary);
     match boundary {
-        Some(boundary) if is_multipart && (1..=LONGEST_BOUNDARY).contains(&boundary.len()) => {
+        Some(boundary) if is_multipart && (1..=MAX_BOUNDARY_LENGTH).contains(&boundary.len()) => {
             Media::Multipart {
                 boundary,
                 parts_are_messages: kind.eq_ignore_ascii_case(b"multipart/digest"),

@@ -5,14 +5,14 @@ use crate::field::{self, Rewritten};
 
 /// Octets of a field that are held in memory, at most. In a longer field, non-ASCII octets become
 /// question marks.
-const LONGEST_FIELD: usize = 64 * 1024;
+const MAX_FIELD_SIZE: usize = 64 * 1024;
 
 /// Octets of a delimiter line, at most. RFC 2046 5.1.1 has 70 for a boundary; some clients send
 /// more.
-const LONGEST_DELIMITER: usize = 512;
+const MAX_DELIMITER_LENGTH: usize = 512;
 
 /// Nested multiparts, at most; anything deeper is treated as a plain body.
-const DEEPEST: usize = 100;
+const MAX_MULTIPART_DEPTH: usize = 100;
 
 /// Creates the surrogate of one message, piece by piece. At most one header field is in memory.
 ///
@@ -32,8 +32,8 @@ pub struct Surrogate {
     state: State,
     /// Octets that wait for more input: in a header the field and the start of the line behind it,
     /// in a body the start of a line.
-    held: Vec<u8>,
-    /// Where the current line begins in `held`; only headers hold more than one line.
+    buffer: Vec<u8>,
+    /// Where the current line begins in `buffer`; only headers hold more than one line.
     line: usize,
     /// What the current header says about its body.
     entity: Entity,
@@ -87,7 +87,7 @@ impl Default for Surrogate {
     fn default() -> Self {
         Self {
             state: State::Header,
-            held: Vec::new(),
+            buffer: Vec::new(),
             line: 0,
             entity: Entity::new(Media::Other),
             open: Vec::new(),
@@ -129,10 +129,10 @@ impl Surrogate {
             if !self.last_line_continues() {
                 self.end_field(output);
             }
-            self.line = self.held.len();
+            self.line = self.buffer.len();
             self.end_field(output);
         } else {
-            output.append(&mut self.held);
+            output.append(&mut self.buffer);
         }
         self.state = State::Rest;
     }
@@ -147,12 +147,12 @@ impl Surrogate {
 impl Surrogate {
     /// Takes at most one line, or as much as may be held.
     fn take_header<'a>(&mut self, input: &'a [u8], output: &mut Vec<u8>) -> &'a [u8] {
-        let room = LONGEST_FIELD.saturating_sub(self.held.len());
+        let room = MAX_FIELD_SIZE.saturating_sub(self.buffer.len());
         let (line, is_whole) = up_to_line_feed(input, room.saturating_add(1));
-        self.held.extend_from_slice(line);
+        self.buffer.extend_from_slice(line);
         if is_whole {
             self.end_line_of_header(output);
-        } else if self.held.len() > LONGEST_FIELD {
+        } else if self.buffer.len() > MAX_FIELD_SIZE {
             self.give_up_field(output);
         }
         input.get(line.len()..).unwrap_or_default()
@@ -160,33 +160,33 @@ impl Surrogate {
 
     fn end_line_of_header(&mut self, output: &mut Vec<u8>) {
         if self.last_line_continues() {
-            self.line = self.held.len();
+            self.line = self.buffer.len();
             return self.give_up_field_if_long(output);
         }
         self.end_field(output);
-        let line = std::mem::take(&mut self.held);
+        let line = std::mem::take(&mut self.buffer);
         if line == b"\r\n" || line == b"\n" {
             output.extend_from_slice(&line);
             self.end_header();
         } else if self.end_part(&line) {
             output.extend_from_slice(&line);
         } else {
-            self.held = line;
-            self.line = self.held.len();
+            self.buffer = line;
+            self.line = self.buffer.len();
             self.give_up_field_if_long(output);
         }
     }
 
     /// Whether the last line continues the field before it (RFC 5322 2.2.3).
     fn last_line_continues(&self) -> bool {
-        let begins_with_space = || matches!(self.held.get(self.line), Some(b' ' | b'\t'));
+        let begins_with_space = || matches!(self.buffer.get(self.line), Some(b' ' | b'\t'));
         self.line > 0 && begins_with_space()
     }
 
     /// Writes the field before the last line, if there is one, and releases its memory.
     fn end_field(&mut self, output: &mut Vec<u8>) {
-        let behind = self.held.split_off(self.line.min(self.held.len()));
-        let field = std::mem::replace(&mut self.held, behind);
+        let behind = self.buffer.split_off(self.line.min(self.buffer.len()));
+        let field = std::mem::replace(&mut self.buffer, behind);
         self.line = 0;
         if field.is_empty() {
             return;
@@ -210,23 +210,23 @@ impl Surrogate {
     }
 
     fn give_up_field_if_long(&mut self, output: &mut Vec<u8>) {
-        if self.held.len() > LONGEST_FIELD {
+        if self.buffer.len() > MAX_FIELD_SIZE {
             self.give_up_field(output);
         }
     }
 
     /// Ends the field before the last line, or gives up holding a field that is too long.
     fn give_up_field(&mut self, output: &mut Vec<u8>) {
-        if self.line > 0 && self.line < self.held.len() && !self.last_line_continues() {
+        if self.line > 0 && self.line < self.buffer.len() && !self.last_line_continues() {
             return self.end_field(output);
         }
-        let start = match self.held.last() {
+        let start = match self.buffer.last() {
             Some(b'\n') => LineStart::Yes,
             _ => LineStart::No,
         };
-        let held = std::mem::take(&mut self.held);
+        let buffer = std::mem::take(&mut self.buffer);
         self.line = 0;
-        self.write_masked(&held, output);
+        self.write_masked(&buffer, output);
         self.state = State::LongField(start);
     }
 
@@ -268,7 +268,7 @@ impl Surrogate {
             Media::Multipart {
                 boundary,
                 parts_are_messages,
-            } if self.open.len() < DEEPEST => {
+            } if self.open.len() < MAX_MULTIPART_DEPTH => {
                 let parts_are = if parts_are_messages {
                     Media::Message
                 } else {
@@ -297,12 +297,12 @@ impl Surrogate {
 impl Surrogate {
     /// Takes as much of a line as shows whether it is a delimiter.
     fn take_line_of_body<'a>(&mut self, input: &'a [u8], output: &mut Vec<u8>) -> &'a [u8] {
-        let room = LONGEST_DELIMITER.saturating_sub(self.held.len());
+        let room = MAX_DELIMITER_LENGTH.saturating_sub(self.buffer.len());
         let (line, is_whole) = up_to_line_feed(input, room);
-        self.held.extend_from_slice(line);
-        let may_be_delimiter = b"--".starts_with(&self.held) || self.held.starts_with(b"--");
-        if is_whole || !may_be_delimiter || self.held.len() >= LONGEST_DELIMITER {
-            let line = std::mem::take(&mut self.held);
+        self.buffer.extend_from_slice(line);
+        let may_be_delimiter = b"--".starts_with(&self.buffer) || self.buffer.starts_with(b"--");
+        if is_whole || !may_be_delimiter || self.buffer.len() >= MAX_DELIMITER_LENGTH {
+            let line = std::mem::take(&mut self.buffer);
             output.extend_from_slice(&line);
             if !is_whole {
                 self.state = State::RestOfLine;
@@ -351,10 +351,10 @@ impl Surrogate {
     }
 }
 
-/// The octets up to the next line feed, which is included, and whether there is one; at most `most`
-/// octets.
-fn up_to_line_feed(input: &[u8], most: usize) -> (&[u8], bool) {
-    let input = input.get(..most).unwrap_or(input);
+/// The octets up to the next line feed, which is included, and whether there is one; at most
+/// `max_length` octets.
+fn up_to_line_feed(input: &[u8], max_length: usize) -> (&[u8], bool) {
+    let input = input.get(..max_length).unwrap_or(input);
     match memchr::memchr(b'\n', input) {
         Some(at) => (input.get(..=at).unwrap_or(input), true),
         None => (input, false),

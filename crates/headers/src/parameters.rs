@@ -57,7 +57,7 @@ pub(crate) fn rewrite(value: &[u8], names: Names) -> Option<Vec<u8>> {
 fn name_of_a_file(segment: &[u8]) -> Option<Vec<u8>> {
     /// Octets of the encoded name, at most: a line has 998 (RFC 5322 2.1.1), and no real file name
     /// is longer.
-    const LONGEST: usize = 900;
+    const MAX_ENCODED_NAME_LENGTH: usize = 900;
     let equals = memchr::memchr(b'=', segment)?;
     let (before, value) = segment.split_at_checked(equals)?;
     let key = before.trim_ascii();
@@ -78,7 +78,7 @@ fn name_of_a_file(segment: &[u8]) -> Option<Vec<u8>> {
             encoded.extend_from_slice(format!("%{octet:02X}").as_bytes());
         }
     }
-    (encoded.len() <= LONGEST).then_some(encoded)
+    (encoded.len() <= MAX_ENCODED_NAME_LENGTH).then_some(encoded)
 }
 
 /// Tracks whether octets, one after the other, are in quotes or in comments.

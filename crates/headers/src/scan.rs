@@ -43,10 +43,10 @@ pub struct SeenFields {
 }
 
 /// The longest field name that matters, in octets. No more of other lines is kept.
-const LONGEST_NAME: usize = 12;
+const MAX_NAME_LENGTH: usize = 12;
 
 /// At most this many octets of a `Message-ID` are kept, which is enough for a search.
-const LONGEST_ID: usize = 250;
+const MAX_MESSAGE_ID_LENGTH: usize = 250;
 
 const MESSAGE_ID: &[u8] = b"Message-ID";
 
@@ -101,14 +101,14 @@ impl HeaderScan {
     }
 
     fn keep(&mut self, part: &[u8]) {
-        let rest = self.keep_up_to(LONGEST_NAME + 2, part);
+        let rest = self.keep_up_to(MAX_NAME_LENGTH + 2, part);
         if !rest.is_empty() && self.is_message_id() {
-            self.keep_up_to(LONGEST_ID, rest);
+            self.keep_up_to(MAX_MESSAGE_ID_LENGTH, rest);
         }
     }
 
-    fn keep_up_to<'p>(&mut self, most: usize, part: &'p [u8]) -> &'p [u8] {
-        let room = most.saturating_sub(self.line.len());
+    fn keep_up_to<'p>(&mut self, max_length: usize, part: &'p [u8]) -> &'p [u8] {
+        let room = max_length.saturating_sub(self.line.len());
         let (kept, rest) = part.split_at(part.len().min(room));
         self.line.extend_from_slice(kept);
         rest
@@ -127,7 +127,7 @@ impl HeaderScan {
     /// Ends a line with its last part; says whether it ended the header.
     fn end_line(&mut self, part: &[u8]) -> bool {
         if self.line.is_empty() {
-            return self.line_ended(truncated(part, LONGEST_ID));
+            return self.line_ended(truncated(part, MAX_MESSAGE_ID_LENGTH));
         }
         self.keep(part);
         let line = std::mem::take(&mut self.line);
@@ -143,7 +143,7 @@ impl HeaderScan {
             self.field(line);
         } else if let MessageIdField::Open(value) = &mut self.message_id {
             let line = line.trim_ascii_end();
-            let room = LONGEST_ID.saturating_sub(value.len());
+            let room = MAX_MESSAGE_ID_LENGTH.saturating_sub(value.len());
             value.extend_from_slice(truncated(line, room));
         }
         ends
@@ -156,7 +156,7 @@ impl HeaderScan {
     }
 
     fn field(&mut self, line: &[u8]) {
-        let start = truncated(line, LONGEST_NAME + 2);
+        let start = truncated(line, MAX_NAME_LENGTH + 2);
         let Some(colon) = memchr::memchr(b':', start) else {
             return;
         };
@@ -252,7 +252,11 @@ mod tests {
         }
         let long = [b"Message-ID: <", &[b'x'; 9999][..], b">\r\n\r\n"].concat();
         let found = message_id_of(&long, 5000).unwrap();
-        assert!((200..=LONGEST_ID).contains(&found.len()), "{}", found.len());
+        assert!(
+            (200..=MAX_MESSAGE_ID_LENGTH).contains(&found.len()),
+            "{}",
+            found.len()
+        );
     }
 
     #[test]

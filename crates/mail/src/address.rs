@@ -36,7 +36,7 @@ pub enum AddressError {
     #[error("a local part has letters, digits, dots and !#$%&'*+-/=?^_`{{|}}~, or it is in quotes")]
     BadLocalPart,
     /// It is longer than any useful address.
-    #[error("an address has at most {LONGEST} bytes")]
+    #[error("an address has at most {MAX_ADDRESS_LENGTH} bytes")]
     TooLong,
     /// The part behind the `@` is no domain.
     #[error(transparent)]
@@ -45,7 +45,7 @@ pub enum AddressError {
 
 /// Bytes of an address, at most. RFC 5321 4.5.3.1.3 has 254 octets, and 4.5.3.1 asks for more where
 /// possible: addresses of forwarders contain others.
-const LONGEST: usize = 900;
+const MAX_ADDRESS_LENGTH: usize = 900;
 
 impl LocalPart {
     /// The name of the mailbox, without quotes.
@@ -243,7 +243,7 @@ impl FromStr for Address {
 
     /// Parses `Mailbox` of RFC 5321 4.1.2, without angle brackets.
     fn from_str(text: &str) -> Result<Self, AddressError> {
-        if text.len() > LONGEST {
+        if text.len() > MAX_ADDRESS_LENGTH {
             return Err(AddressError::TooLong);
         }
         let (local, domain) = split_at_sign(text).ok_or(AddressError::NoAt)?;
@@ -252,8 +252,8 @@ impl FromStr for Address {
             domain: domain.parse()?,
         };
         // The printed form may have quotes that the text does not have, and must be readable again.
-        let may_be_too_long = text.len() > LONGEST / 2;
-        if may_be_too_long && address.to_string().len() > LONGEST {
+        let may_be_too_long = text.len() > MAX_ADDRESS_LENGTH / 2;
+        if may_be_too_long && address.to_string().len() > MAX_ADDRESS_LENGTH {
             return Err(AddressError::TooLong);
         }
         Ok(address)
@@ -384,7 +384,7 @@ mod tests {
                 "{text}"
             );
         }
-        let endless = format!("{}@example.org", "a".repeat(LONGEST));
+        let endless = format!("{}@example.org", "a".repeat(MAX_ADDRESS_LENGTH));
         assert_eq!(endless.parse::<Address>(), Err(AddressError::TooLong));
     }
 

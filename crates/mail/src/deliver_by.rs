@@ -35,10 +35,10 @@ impl DeliverBy {
     /// The same when more time has passed.
     #[must_use]
     pub fn after(self, passed: Duration) -> Self {
-        /// The longest time has nine digits.
-        const LONGEST: i32 = 999_999_999;
+        /// Maximum time in seconds: the parameter has at most nine digits.
+        const MAX_SECONDS: i32 = 999_999_999;
         let passed = i32::try_from(passed.as_secs()).unwrap_or(i32::MAX);
-        let seconds = self.seconds.saturating_sub(passed).max(-LONGEST);
+        let seconds = self.seconds.saturating_sub(passed).max(-MAX_SECONDS);
         Self { seconds, ..self }
     }
 }

@@ -174,15 +174,15 @@ impl NodeId {
     /// The same node after its clock was set back (RFC 9562 5.1). The sequence has 14 bits, above
     /// the 48 of the node.
     fn with_next_clock_sequence(self) -> Self {
-        const SEQUENCE: u64 = 0x3FFF_0000_0000_0000;
-        let next = self.0.wrapping_add(0x0001_0000_0000_0000) & SEQUENCE;
-        Self((self.0 & !SEQUENCE) | next)
+        const SEQUENCE_MASK: u64 = 0x3FFF_0000_0000_0000;
+        let next = self.0.wrapping_add(0x0001_0000_0000_0000) & SEQUENCE_MASK;
+        Self((self.0 & !SEQUENCE_MASK) | next)
     }
 }
 
 /// If the clock is set back by more than this, in ticks of 100 ns, it was wrong before, and new IDs
 /// follow it.
-const SET_BACK: u64 = 60 * 60 * 10_000_000;
+const MAX_CLOCK_SETBACK: u64 = 60 * 60 * 10_000_000;
 
 /// Creates IDs that strictly increase within the process, even if the clock goes back a little.
 ///
@@ -222,7 +222,7 @@ impl IdMinter {
             .saturating_mul(10)
             .saturating_add(GREGORIAN_TO_UNIX);
         let mut minted = self.0.lock();
-        if minted.last.saturating_sub(ticks) > SET_BACK {
+        if minted.last.saturating_sub(ticks) > MAX_CLOCK_SETBACK {
             *minted = MinterState {
                 node: minted.node.with_next_clock_sequence(),
                 last: 0,

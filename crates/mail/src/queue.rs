@@ -53,14 +53,14 @@ pub struct QueueHint {
 
 impl QueueHint {
     /// The bits of `sender` that have the priority.
-    const PRIORITY: u64 = 0xff;
+    const PRIORITY_MASK: u64 = 0xff;
 
     /// The digests for mail of an account, or of this server, to a domain.
     pub fn new(domain: &Domain, account: Option<AccountId>) -> Self {
         let account = account.map(AccountId::to_key).unwrap_or_default();
         Self {
             destination: digest(domain.canonical().as_str().as_bytes()),
-            sender: digest(&account) & !Self::PRIORITY,
+            sender: digest(&account) & !Self::PRIORITY_MASK,
         }
     }
 
@@ -92,7 +92,7 @@ impl QueueHint {
     pub fn with_priority(self, priority: Priority) -> Self {
         let priority = u64::from(priority.to_octet());
         Self {
-            sender: (self.sender & !Self::PRIORITY) | priority,
+            sender: (self.sender & !Self::PRIORITY_MASK) | priority,
             ..self
         }
     }
@@ -105,7 +105,7 @@ impl QueueHint {
 
     /// The digest of the sender, whatever the priority.
     pub fn sender_digest(self) -> u64 {
-        self.sender & !Self::PRIORITY
+        self.sender & !Self::PRIORITY_MASK
     }
 }
 

@@ -87,7 +87,7 @@ pub struct RemoteReply {
 }
 
 /// Bytes of a reply that are kept, at most.
-const LONGEST_TEXT: usize = 512;
+const MAX_REPLY_LENGTH: usize = 512;
 
 impl RemoteReply {
     /// A reply with its three-digit code.
@@ -134,7 +134,7 @@ impl RemoteReply {
 
 /// Shortens a text and replaces its control characters.
 fn harmless(text: &str) -> Box<str> {
-    let end = text.floor_char_boundary(LONGEST_TEXT);
+    let end = text.floor_char_boundary(MAX_REPLY_LENGTH);
     let kept = text.get(..end).unwrap_or_default();
     let printable = |c: char| if c.is_control() { ' ' } else { c };
     kept.chars().map(printable).collect()

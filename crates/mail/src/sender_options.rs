@@ -216,7 +216,7 @@ impl fmt::Display for NotifyOn {
 
 impl EnvelopeId {
     /// Octets in the encoded form, at most.
-    const LONGEST: usize = 100;
+    const MAX_ENCODED_LENGTH: usize = 100;
 
     /// The ID as the sender knows it.
     pub fn as_str(&self) -> &str {
@@ -234,7 +234,7 @@ impl FromStr for EnvelopeId {
 
     /// Parses the value of ENVID.
     fn from_str(text: &str) -> Result<Self, ParameterError> {
-        if text.len() > Self::LONGEST {
+        if text.len() > Self::MAX_ENCODED_LENGTH {
             return Err(ParameterError);
         }
         printable(text).map(Self)
@@ -243,7 +243,7 @@ impl FromStr for EnvelopeId {
 
 impl OriginalRecipient {
     /// Octets in the encoded form, at most.
-    const LONGEST: usize = 500;
+    const MAX_ENCODED_LENGTH: usize = 500;
 
     /// The type of addresses that may have any characters (RFC 6533 3).
     const INTERNATIONAL: &str = "utf-8";
@@ -283,7 +283,8 @@ impl OriginalRecipient {
         } else {
             to_xtext(&self.address)
         };
-        Some(format!("{};{address}", self.kind)).filter(|text| text.len() <= Self::LONGEST)
+        Some(format!("{};{address}", self.kind))
+            .filter(|text| text.len() <= Self::MAX_ENCODED_LENGTH)
     }
 
     fn is_international(&self) -> bool {
@@ -297,7 +298,7 @@ impl FromStr for OriginalRecipient {
     /// Parses the value of ORCPT: `addr-type ";" xtext`.
     fn from_str(text: &str) -> Result<Self, ParameterError> {
         let (kind, address) = text.split_once(';').ok_or(ParameterError)?;
-        if text.len() > Self::LONGEST {
+        if text.len() > Self::MAX_ENCODED_LENGTH {
             return Err(ParameterError);
         }
         let address = if kind.eq_ignore_ascii_case(Self::INTERNATIONAL) {

@@ -86,8 +86,8 @@ impl Budget {
 
     /// Counts a new connection; false, and not counted, at the limit.
     pub(crate) fn open_one(&self) -> bool {
-        let most = self.0.connections;
-        let one_more = |open: usize| (open < most).then(|| open.saturating_add(1));
+        let max = self.0.connections;
+        let one_more = |open: usize| (open < max).then(|| open.saturating_add(1));
         let counted = self
             .0
             .open
@@ -120,7 +120,7 @@ impl Budget {
     pub(crate) fn share(&self) -> Share {
         Share {
             budget: self.clone(),
-            held: 0,
+            buffered: 0,
         }
     }
 
@@ -130,9 +130,9 @@ impl Budget {
         let inner = &*self.0;
         let now = self.load();
         let octets = self.in_flight();
-        let is_over = |used: usize, most: usize, mark: &Mark, was: bool| {
+        let is_over = |used: usize, max: usize, mark: &Mark, was: bool| {
             let share = if was { mark.left } else { mark.reached };
-            used.saturating_mul(100) >= most.saturating_mul(share)
+            used.saturating_mul(100) >= max.saturating_mul(share)
         };
         let next = if is_over(octets, inner.octets, &OCTETS_FULL, now == Load::Full) {
             Load::Full
@@ -189,21 +189,25 @@ impl Drop for CountedConnection {
 #[derive(Debug)]
 pub(crate) struct Share {
     budget: Budget,
-    held: usize,
+    buffered: usize,
 }
 
 impl Share {
     /// Sets how many octets the connection holds now. Less than 2048 counts as none: idle
     /// connections hold some, too.
     pub(crate) fn hold(&mut self, octets: usize) {
-        const WORTH: usize = 2048;
-        let octets = if octets < WORTH { 0 } else { octets };
-        if octets == self.held {
+        const MIN_COUNTED_BYTES: usize = 2048;
+        let octets = if octets < MIN_COUNTED_BYTES {
+            0
+        } else {
+            octets
+        };
+        if octets == self.buffered {
             return;
         }
         let gauge = &self.budget.0.in_flight;
-        gauge.inc_by(signed(octets).saturating_sub(signed(self.held)));
-        self.held = octets;
+        gauge.inc_by(signed(octets).saturating_sub(signed(self.buffered)));
+        self.buffered = octets;
         self.budget.update_load();
     }
 }

@@ -120,11 +120,11 @@ pub(crate) struct Driver<'a, IO, D: Handler> {
 /// Octets after which other tasks have their turn. Without this limit, a peer that always has more
 /// to send or to read keeps its thread for as long as the runtime lets a task run, which is a
 /// hundred times this much.
-const TURN: u64 = 64 * 1024;
+const MAX_BYTES_PER_TURN: u64 = 64 * 1024;
 
 /// Octets that are read at most from a server that does not take the output any more. Replies are
 /// short.
-const LAST_INPUT: usize = 64 * 1024;
+const MAX_FINAL_INPUT_SIZE: usize = 64 * 1024;
 
 /// What ended the wait for the peer. The session has what the peer sent already.
 enum Event {
@@ -275,7 +275,7 @@ where
     where
         F: Future<Output = T> + 'h,
     {
-        let held = self.buffered().saturating_add(octets);
+        let buffered = self.buffered().saturating_add(octets);
         let share = &mut self.share;
         let mut work = Box::pin(work(&mut self.handler));
         let link = &mut self.link;
@@ -283,7 +283,7 @@ where
         poll_fn(move |cx| {
             let done = work.as_mut().poll(cx);
             if done.is_pending() {
-                share.hold(held);
+                share.hold(buffered);
             }
             if done.is_pending() && sendable && link.has_unsent() {
                 sendable = !matches!(link.poll_send(cx), Poll::Ready(Err(_)));
@@ -301,7 +301,7 @@ where
         let mut last = Vec::new();
         let link = &mut self.link;
         let hearing = async {
-            while last.len() < LAST_INPUT {
+            while last.len() < MAX_FINAL_INPUT_SIZE {
                 let heard = poll_fn(|cx| link.poll_receive(cx, |bytes| last.extend(bytes))).await;
                 if !matches!(heard, Ok(1..)) {
                     break;
@@ -361,7 +361,7 @@ where
             .traffic
             .received
             .saturating_add(self.link.traffic.sent);
-        if carried.saturating_sub(self.carried) >= TURN {
+        if carried.saturating_sub(self.carried) >= MAX_BYTES_PER_TURN {
             self.carried = carried;
             tokio::task::yield_now().await;
         }

@@ -24,10 +24,10 @@ use crate::outgoing::{connect, not_connected};
 use crate::tls::{TlsClient, tls_failure};
 
 /// How long one address may take to answer, if there are others.
-const PATIENCE: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Larger headers are refused.
-const LONGEST_HEADER: usize = 16 * 1024;
+const MAX_HEADER_SIZE: usize = 16 * 1024;
 
 /// Transfers files over HTTPS, each on a connection of its own: they are few.
 #[derive(Clone)]
@@ -77,7 +77,7 @@ impl WebClient {
     async fn connect(&self, addresses: &[SocketAddr]) -> Result<TcpStream, HttpsError> {
         let mut failure = "the web server has no address".to_owned();
         for &address in addresses {
-            let deadline = self.clock.now().after(PATIENCE);
+            let deadline = self.clock.now().after(CONNECT_TIMEOUT);
             let mut timer = Timer::new(self.clock.clone());
             match timer.within(deadline, connect(address, None)).await {
                 Some(Ok(stream)) => return Ok(stream),
@@ -108,7 +108,7 @@ where
     IO: AsyncRead + AsyncWrite + Unpin,
 {
     let mut options = http1::Builder::new();
-    options.max_buf_size(LONGEST_HEADER);
+    options.max_buf_size(MAX_HEADER_SIZE);
     let begun = options.handshake(TokioIo::new(stream)).await;
     let (mut sender, connection) = begun.map_err(invalid)?;
     let is_sent = sent.is_some();
@@ -149,11 +149,11 @@ fn asked(
     }
 }
 
-async fn read(answer: Response<Incoming>, most: usize) -> Result<HttpsFile, HttpsError> {
+async fn read(answer: Response<Incoming>, max_size: usize) -> Result<HttpsFile, HttpsError> {
     let media_type = answer.headers().get(CONTENT_TYPE);
     let media_type = media_type.and_then(|value| value.to_str().ok());
     let media_type = media_type.unwrap_or_default().to_owned();
-    let content = Limited::new(answer.into_body(), most).collect().await;
+    let content = Limited::new(answer.into_body(), max_size).collect().await;
     let content = content.map_err(|error| {
         if error.is::<LengthLimitError>() {
             HttpsError::TooLarge
@@ -297,7 +297,7 @@ mod tests {
             let fetched = web.answer(&format!("HTTP/1.1 200 OK\r\n{large}")).await;
             assert_eq!(fetched, Err(HttpsError::TooLarge), "{large}");
         }
-        let endless = format!("HTTP/1.1 200 OK\r\nX: {}", "x".repeat(2 * LONGEST_HEADER));
+        let endless = format!("HTTP/1.1 200 OK\r\nX: {}", "x".repeat(2 * MAX_HEADER_SIZE));
         for damaged in [
             "",
             "hello\r\n\r\n",

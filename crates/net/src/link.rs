@@ -14,12 +14,12 @@ use tokio_rustls::TlsStream;
 /// Octets that one read takes at most: a usual mail, pipelined with its envelope, fits.
 const READ_SIZE: usize = 64 * 1024;
 
-/// The same while the process is under load: the session has to keep what it cannot process at
-/// once.
+/// Maximum size of one read in bytes while the process is under load: the session has to buffer
+/// what it cannot process at once.
 const READ_SIZE_UNDER_LOAD: usize = 8 * 1024;
 
 /// Octets of output buffer that a session keeps while it waits for its peer; most replies fit.
-const KEPT_OUTPUT: usize = 512;
+const IDLE_OUTPUT_CAPACITY: usize = 512;
 
 thread_local! {
     /// The buffer for all reads of a thread. It holds bytes only until the session has taken them,
@@ -187,7 +187,7 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> Link<IO> {
 
     /// Releases memory before a wait for the peer.
     pub(crate) fn rest(&mut self) {
-        if self.output.is_empty() && self.output.capacity() > KEPT_OUTPUT {
+        if self.output.is_empty() && self.output.capacity() > IDLE_OUTPUT_CAPACITY {
             self.output = Vec::new();
         }
     }

@@ -29,7 +29,7 @@ const RECORDING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// After a panic of [`ConnectionRequests::next`]: how long it is not asked again, since it may
 /// panic each time.
-const PAUSE_AFTER_PANIC: Duration = Duration::from_secs(10);
+const PANIC_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Opens connections to other servers. They share clock, timeouts, budget and shutdown with all
 /// others of their [`DriverContext`].
@@ -200,7 +200,7 @@ async fn next_request<R: ConnectionRequests>(
             Err(panic) => report_panic(&panic),
         }
         let clock = &context.clock;
-        clock.wait_until(clock.now().after(PAUSE_AFTER_PANIC)).await;
+        clock.wait_until(clock.now().after(PANIC_RETRY_DELAY)).await;
     }
 }
 

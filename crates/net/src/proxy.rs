@@ -9,23 +9,23 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 /// Octets of a version 1 header with its CRLF, at most; the limit of the specification.
-const LONGEST_TEXT: usize = 107;
+const MAX_V1_HEADER_SIZE: usize = 107;
 
 /// Octets that may follow the fixed part of a version 2 header. Addresses need 36 (216 for Unix
 /// sockets); the rest is for extensions, such as details of a TLS certificate.
-const LONGEST_BINARY: usize = 4096;
+const MAX_V2_PAYLOAD_SIZE: usize = 4096;
 
 /// The beginning of a version 2 header. No mail protocol begins like this.
 const SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
 
 /// Octets of the fixed part of a version 2 header: signature, version and command, family, length.
-const FIXED: usize = 16;
+const V2_FIXED_SIZE: usize = 16;
 
 /// The beginning of a version 1 header.
 const WORD: &[u8] = b"PROXY ";
 
 /// Octets after which a header is complete or refused, at most.
-pub const MAX_HEADER_SIZE: usize = FIXED + LONGEST_BINARY;
+pub const MAX_HEADER_SIZE: usize = V2_FIXED_SIZE + MAX_V2_PAYLOAD_SIZE;
 
 /// The result of reading the octets so far.
 #[derive(Debug, PartialEq, Eq)]
@@ -88,9 +88,9 @@ fn begins_alike(input: &[u8], wanted: &[u8]) -> bool {
 
 /// A version 1 header: `PROXY TCP4 192.0.2.7 192.0.2.1 56324 25` and CRLF.
 fn read_text(input: &[u8]) -> Result<ParseProgress, ProxyError> {
-    let searched = input.get(..LONGEST_TEXT).unwrap_or(input);
+    let searched = input.get(..MAX_V1_HEADER_SIZE).unwrap_or(input);
     let Some(end) = searched.windows(2).position(|pair| pair == b"\r\n") else {
-        return if input.len() < LONGEST_TEXT {
+        return if input.len() < MAX_V1_HEADER_SIZE {
             Ok(ParseProgress::Part)
         } else {
             Err(ProxyError::TooLong)
@@ -143,14 +143,14 @@ fn port(word: &str) -> Result<u16, ProxyError> {
 
 /// A version 2 header: the fixed part, addresses, extensions.
 fn read_binary(input: &[u8]) -> Result<ParseProgress, ProxyError> {
-    let Some((fixed, rest)) = input.split_at_checked(FIXED) else {
+    let Some((fixed, rest)) = input.split_at_checked(V2_FIXED_SIZE) else {
         return Ok(ParseProgress::Part);
     };
     let &[.., kind, family, high, low] = fixed else {
         return Err(ProxyError::Malformed);
     };
     let length = usize::from(u16::from_be_bytes([high, low]));
-    if length > LONGEST_BINARY {
+    if length > MAX_V2_PAYLOAD_SIZE {
         return Err(ProxyError::TooLong);
     }
     let command = match kind {
@@ -166,7 +166,7 @@ fn read_binary(input: &[u8]) -> Result<ParseProgress, ProxyError> {
         Command::Proxy => addresses_in_block(family, block)?,
     };
     Ok(ParseProgress::Whole {
-        octets: FIXED.saturating_add(length),
+        octets: V2_FIXED_SIZE.saturating_add(length),
         addresses,
     })
 }
@@ -380,15 +380,18 @@ mod tests {
     #[test]
     fn headers_that_are_too_long_are_refused_before_their_end() {
         let line = [&b"PROXY UNKNOWN "[..], &[b'x'; 200]].concat();
-        assert_eq!(read(&line[..LONGEST_TEXT - 1]), Ok(ParseProgress::Part));
-        assert_eq!(read(&line[..LONGEST_TEXT]), Err(ProxyError::TooLong));
-        let just = [&line[..LONGEST_TEXT - 2], b"\r\n"].concat();
+        assert_eq!(
+            read(&line[..MAX_V1_HEADER_SIZE - 1]),
+            Ok(ParseProgress::Part)
+        );
+        assert_eq!(read(&line[..MAX_V1_HEADER_SIZE]), Err(ProxyError::TooLong));
+        let just = [&line[..MAX_V1_HEADER_SIZE - 2], b"\r\n"].concat();
         assert!(read(&just).is_ok());
-        let over = [&line[..LONGEST_TEXT - 1], b"\r\n"].concat();
+        let over = [&line[..MAX_V1_HEADER_SIZE - 1], b"\r\n"].concat();
         assert_eq!(read(&over), Err(ProxyError::TooLong));
-        let header = binary(0x21, 0x11, &vec![0; LONGEST_BINARY + 1]);
-        assert_eq!(read(&header[..FIXED]), Err(ProxyError::TooLong));
-        let header = binary(0x21, 0x11, &vec![0; LONGEST_BINARY]);
+        let header = binary(0x21, 0x11, &vec![0; MAX_V2_PAYLOAD_SIZE + 1]);
+        assert_eq!(read(&header[..V2_FIXED_SIZE]), Err(ProxyError::TooLong));
+        let header = binary(0x21, 0x11, &vec![0; MAX_V2_PAYLOAD_SIZE]);
         assert!(read(&header).is_ok());
         assert_eq!(header.len(), MAX_HEADER_SIZE);
     }

@@ -21,10 +21,10 @@ use crate::shutdown::{Shutdown, ShutdownStage};
 use crate::tls::{Certificates, TlsService};
 
 /// How long the test session waits for a line.
-pub(crate) const IDLE: Duration = Duration::from_mins(5);
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Octets that `BIG` writes between two flushes.
-const CHUNK: usize = 16 * 1024;
+const CHUNK_SIZE: usize = 16 * 1024;
 
 type ToyStep = Step<String, String>;
 
@@ -101,8 +101,8 @@ impl Toy {
 
     fn deadline(&self) -> Moment {
         self.heard.after(match self.load {
-            Load::Usual => IDLE,
-            Load::High | Load::Full => IDLE / 5,
+            Load::Usual => IDLE_TIMEOUT,
+            Load::High | Load::Full => IDLE_TIMEOUT / 5,
         })
     }
 
@@ -188,7 +188,7 @@ impl ProtocolSession for Toy {
             }
             if self.big > 0 {
                 self.big -= 1;
-                output.resize(output.len() + CHUNK, b'x');
+                output.resize(output.len() + CHUNK_SIZE, b'x');
                 return Step::Flush;
             }
             if let Some(reason) = self.end {
@@ -201,7 +201,7 @@ impl ProtocolSession for Toy {
                 }
                 let until = if self.pouring > 0 {
                     self.pouring -= 1;
-                    output.resize(output.len() + CHUNK, b'x');
+                    output.resize(output.len() + CHUNK_SIZE, b'x');
                     self.now
                 } else {
                     self.deadline()

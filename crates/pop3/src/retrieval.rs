@@ -11,7 +11,7 @@ use crate::tally::Tally;
 use crate::top::TopFilter;
 
 /// Octets of a piece that are written at once, at most.
-const PORTION: usize = 64 * 1024;
+const MAX_WRITE_SIZE: usize = 64 * 1024;
 
 /// The requested message, and how much of it.
 #[derive(Debug)]
@@ -107,7 +107,7 @@ impl Retrieval {
                 note: None,
             },
             Supply::Piece(piece) => {
-                let portion = piece.split_to(piece.len().min(PORTION));
+                let portion = piece.split_to(piece.len().min(MAX_WRITE_SIZE));
                 if piece.is_empty() {
                     self.supply = Supply::Wanting;
                 }

@@ -327,13 +327,13 @@ impl Session {
     /// The reply to an invalid command. If it is one too many, the session ends.
     fn count(&mut self, error: CommandError) -> Reply {
         let limits = &self.options.limits;
-        let most = match self.state {
+        let max_errors = match self.state {
             State::Transaction(_) => limits.errors_after_login,
             _ => limits.errors_before_login,
         };
         self.errors = self.errors.saturating_add(1);
         self.notes.push(Note::CommandError(error));
-        if self.errors < most {
+        if self.errors < max_errors {
             return Reply::command_error(error);
         }
         self.notes.push(Note::TooManyErrors);
@@ -399,11 +399,11 @@ impl Session {
     /// Octets of output after which it has to be sent. Less under load, since a client that does
     /// not read occupies this memory.
     fn output_limit(&self) -> usize {
-        const UNDER_LOAD: usize = 16 * 1024;
+        const MAX_OUTPUT_SIZE_UNDER_LOAD: usize = 16 * 1024;
         let limit = self.options.limits.output;
         match self.load {
             Load::Usual => limit,
-            Load::High | Load::Full => limit.min(UNDER_LOAD),
+            Load::High | Load::Full => limit.min(MAX_OUTPUT_SIZE_UNDER_LOAD),
         }
     }
 
@@ -421,7 +421,7 @@ impl Session {
     /// Octets of a line without its CRLF, at most. AUTH with an initial response may be as long as
     /// a response; it is recognized as AUTH long before the usual limit.
     fn line_limit(&self) -> usize {
-        const CRLF: usize = 2;
+        const CRLF_LENGTH: usize = 2;
         let limits = &self.options.limits;
         let start = self.lines.unread().get(..5).unwrap_or_default();
         let limit = match self.state {
@@ -429,7 +429,7 @@ impl Session {
             State::Authorization(_) if start.eq_ignore_ascii_case(b"AUTH ") => limits.sasl_line,
             _ => limits.command_line,
         };
-        limit.saturating_sub(CRLF)
+        limit.saturating_sub(CRLF_LENGTH)
     }
 
     /// Recognizes other protocols by their first octets, before a line is complete. A web browser

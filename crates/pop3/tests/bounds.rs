@@ -15,7 +15,7 @@ use proptest::prelude::*;
 
 /// The octets that the output may contain: the limit, and a portion of a message that consists
 /// mostly of dots.
-const BOUND: usize = 64 * 1024 + 2 * 64 * 1024;
+const MAX_OUTPUT_SIZE: usize = 64 * 1024 + 2 * 64 * 1024;
 
 /// A driver with a handler that answers at once, like the real ones: output is collected across
 /// questions and sent when the session asks for it or waits.
@@ -175,7 +175,7 @@ fn a_thousand_pipelined_retrievals_cost_a_buffer() {
     connection.keeps = false;
     connection.say(&b"RETR 1\r\n".repeat(1000));
     assert!(
-        connection.largest_output <= BOUND,
+        connection.largest_output <= MAX_OUTPUT_SIZE,
         "{}",
         connection.largest_output
     );
@@ -207,7 +207,7 @@ fn a_thousand_pipelined_listings_cost_a_buffer() {
     connection.keeps = false;
     connection.say(&b"LIST\r\nUIDL\r\nDELE 1\r\n".repeat(300));
     assert!(
-        connection.largest_output <= BOUND,
+        connection.largest_output <= MAX_OUTPUT_SIZE,
         "{}",
         connection.largest_output
     );
@@ -218,7 +218,7 @@ fn a_large_maildrop_is_listed_in_portions() {
     let mut connection = logged_in(100_000, b"x");
     connection.say(b"UIDL\r\nSTAT\r\n");
     assert!(
-        connection.largest_output <= BOUND,
+        connection.largest_output <= MAX_OUTPUT_SIZE,
         "{}",
         connection.largest_output
     );

@@ -5,7 +5,7 @@ use std::io::{self, BufRead, Read as _};
 use crate::header::MAX_HEADER_SIZE;
 
 /// A longer line is read in pieces of this size in bytes, and is too long for a header.
-const MAX_PIECE: u64 = MAX_HEADER_SIZE as u64 + 4;
+const MAX_PIECE_SIZE: u64 = MAX_HEADER_SIZE as u64 + 4;
 
 /// What ends a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -45,7 +45,7 @@ impl<R: BufRead> Lines<R> {
             return Ok(None);
         }
         let mut piece = Vec::new();
-        let mut input = self.input.by_ref().take(MAX_PIECE);
+        let mut input = self.input.by_ref().take(MAX_PIECE_SIZE);
         if input.read_until(b'\n', &mut piece)? == 0 && self.end == InputEnd::Smtp {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }

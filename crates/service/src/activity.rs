@@ -6,7 +6,7 @@ use std::time::Duration;
 use cassmail_mail::Moment;
 
 /// Clients count as being served for this long after an event in a session.
-const RECENT: Duration = Duration::from_secs(1);
+const ACTIVITY_TTL: Duration = Duration::from_secs(1);
 
 /// Until when clients count as being served, in microseconds of the steady time.
 #[derive(Debug, Default)]
@@ -15,7 +15,8 @@ pub(crate) struct Activity(AtomicU64);
 impl Activity {
     /// Notes an event in a session.
     pub(crate) fn note(&self, now: Moment) {
-        self.0.store(micros(now.after(RECENT)), Ordering::Relaxed);
+        self.0
+            .store(micros(now.after(ACTIVITY_TTL)), Ordering::Relaxed);
     }
 
     /// How long a step that began then has to rest now: as long as it took, if clients are being

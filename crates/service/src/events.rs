@@ -359,7 +359,10 @@ fn refused_login(user: &str, failure: &LoginFailure) -> EventKind {
 
 /// The name from a login attempt, shortened and without control characters.
 fn legible(name: &str) -> String {
-    const LONGEST: usize = 100;
+    const MAX_LOGGED_NAME_LENGTH: usize = 100;
     let shown = |c: char| if c.is_control() { '?' } else { c };
-    name.chars().take(LONGEST).map(shown).collect()
+    name.chars()
+        .take(MAX_LOGGED_NAME_LENGTH)
+        .map(shown)
+        .collect()
 }

@@ -241,16 +241,18 @@ impl Pop3Handler {
     async fn wait_for_import(&mut self, account: AccountId) -> Result<(), MaildropRefusal> {
         /// A client waits at most this long after its login. Most clients wait for a minute or
         /// longer.
-        const TIMEOUT: Duration = Duration::from_secs(45);
+        const IMPORT_WAIT_TIMEOUT: Duration = Duration::from_secs(45);
         /// The first pause is short, since many mailboxes are small.
-        const PAUSES: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(1)];
+        const MIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
+        /// The pause doubles up to this.
+        const MAX_POLL_INTERVAL: Duration = Duration::from_secs(1);
         if !self.user.as_ref().is_some_and(|user| user.awaits_import) {
             return Ok(());
         }
         let service = Arc::clone(&self.service);
         let mut waited = service.clock.now().since(self.login_begun_at);
-        let [mut pause, longest] = PAUSES;
-        while waited < TIMEOUT {
+        let mut pause = MIN_POLL_INTERVAL;
+        while waited < IMPORT_WAIT_TIMEOUT {
             let found = service.store.account(account).await;
             let found = found.map_err(|error| {
                 self.store_failed(&error);
@@ -262,10 +264,10 @@ impl Pop3Handler {
             if service.old_mailboxes.has_failed(account) {
                 break;
             }
-            pause = pause.min(TIMEOUT.saturating_sub(waited));
+            pause = pause.min(IMPORT_WAIT_TIMEOUT.saturating_sub(waited));
             service.clock.sleep(pause).await;
             waited += pause;
-            pause = (2 * pause).min(longest);
+            pause = (2 * pause).min(MAX_POLL_INTERVAL);
         }
         Err(MaildropRefusal::TryLater)
     }

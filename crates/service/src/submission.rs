@@ -8,7 +8,7 @@ use cassmail_mail::{Address, MessageId, UnixTime};
 
 /// The longest header that is completed, in octets. A longer one is passed on as it is, so that the
 /// memory per message stays bounded; it has a date anyway.
-const LONGEST_HEADER: usize = 128 * 1024;
+const MAX_HEADER_SIZE: usize = 128 * 1024;
 
 /// Holds a header back until it is known which fields are missing.
 pub struct HeaderCompletion {
@@ -16,7 +16,7 @@ pub struct HeaderCompletion {
     id: MessageId,
     hostname: String,
     date: UnixTime,
-    held: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
 impl HeaderCompletion {
@@ -27,7 +27,7 @@ impl HeaderCompletion {
             id,
             hostname: hostname.to_owned(),
             date,
-            held: Vec::new(),
+            buffer: Vec::new(),
         }
     }
 
@@ -39,8 +39,8 @@ impl HeaderCompletion {
         header_end: Option<usize>,
         seen: SeenFields,
     ) -> Option<Vec<Bytes>> {
-        if header_end.is_none() && self.held.len() + piece.len() <= LONGEST_HEADER {
-            self.held.extend_from_slice(&piece);
+        if header_end.is_none() && self.buffer.len() + piece.len() <= MAX_HEADER_SIZE {
+            self.buffer.extend_from_slice(&piece);
             return None;
         }
         // A header that is too long to be held is not completely known, so nothing may be added.
@@ -49,27 +49,27 @@ impl HeaderCompletion {
         } else {
             String::new()
         };
-        let mut held = std::mem::take(&mut self.held);
+        let mut buffer = std::mem::take(&mut self.buffer);
         if let Some(end) = header_end.filter(|_| seen.for_senders) {
-            held.extend_from_slice(&piece[..end]);
-            let header = for_recipients(&held);
+            buffer.extend_from_slice(&piece[..end]);
+            let header = for_recipients(&buffer);
             return Some(pieces([fields.into(), header.into(), piece.slice(end..)]));
         }
-        Some(pieces([fields.into(), held.into(), piece]))
+        Some(pieces([fields.into(), buffer.into(), piece]))
     }
 
     /// The octets that are held back.
     pub(crate) fn buffered(&self) -> usize {
-        self.held.len()
+        self.buffer.len()
     }
 
     /// What to write of a message that was nothing but a header.
     pub fn finish(self, seen: SeenFields) -> Vec<Bytes> {
         let fields = self.missing(seen);
         let header = if seen.for_senders {
-            for_recipients(&self.held)
+            for_recipients(&self.buffer)
         } else {
-            self.held
+            self.buffer
         };
         pieces([fields.into(), header.into(), Bytes::new()])
     }
@@ -181,10 +181,10 @@ mod tests {
     fn an_endless_header_is_passed_on_as_it_is() {
         let message = [
             b"X: ".as_slice(),
-            &vec![b'y'; 2 * LONGEST_HEADER],
+            &vec![b'y'; 2 * MAX_HEADER_SIZE],
             b"\r\n\r\n",
         ]
         .concat();
-        assert_eq!(submit(&message, LONGEST_HEADER + 9).as_bytes(), message);
+        assert_eq!(submit(&message, MAX_HEADER_SIZE + 9).as_bytes(), message);
     }
 }

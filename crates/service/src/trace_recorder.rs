@@ -18,23 +18,23 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// The time between two batches.
-const EVERY: Duration = Duration::from_secs(1);
+const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// With this many pending events, the next batch is written at once.
-const ENOUGH: usize = 4096;
+const FLUSH_THRESHOLD_EVENTS: usize = 4096;
 
 /// The estimated size of all pending events, in octets, is at most this. A busy node records some
 /// hundred KiB per second.
-const MOST: usize = 8 * 1024 * 1024;
+const MAX_PENDING_BYTES: usize = 8 * 1024 * 1024;
 
 /// At most this many refusals are recorded per second.
-const REFUSALS: u32 = 200;
+const MAX_REFUSALS_PER_SECOND: u32 = 200;
 
 /// The time between two removals of old events.
-const EXPIRY: Duration = Duration::from_mins(10);
+const EXPIRY_INTERVAL: Duration = Duration::from_mins(10);
 
 /// How long shutdown waits for the last batch.
-const LAST: Duration = Duration::from_secs(5);
+const FINAL_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How traces are recorded.
 #[derive(Debug, Clone)]
@@ -102,9 +102,9 @@ impl TraceRecorder {
         (account, user): (AccountId, &Address),
         by: RemovedBy,
     ) {
-        /// No event is too large.
-        const AT_ONCE: usize = 200;
-        for some in ids.chunks(AT_ONCE) {
+        /// Maximum number of messages in one event, so that no event is too large.
+        const MAX_IDS_PER_EVENT: usize = 200;
+        for some in ids.chunks(MAX_IDS_PER_EVENT) {
             let removed = EventKind::Removed {
                 messages: some.to_vec(),
                 account,
@@ -120,7 +120,7 @@ impl TraceRecorder {
         let mut pending = self.pending.lock();
         let octets = weight(&kind);
         let is_refusal = matches!(kind, EventKind::Refused(_));
-        let is_over = pending.octets.saturating_add(octets) > MOST
+        let is_over = pending.octets.saturating_add(octets) > MAX_PENDING_BYTES
             || (is_refusal && pending.is_over_rate(self.clock.now()));
         if is_over {
             self.metrics.trace_events(TraceFate::Dropped, 1);
@@ -136,7 +136,7 @@ impl TraceRecorder {
             source: peer.map(|peer| peer.address.ip()),
             kind,
         });
-        if pending.events.len() == ENOUGH {
+        if pending.events.len() == FLUSH_THRESHOLD_EVENTS {
             self.is_enough.notify_one();
         }
     }
@@ -148,12 +148,12 @@ impl TraceRecorder {
         loop {
             // Either may be dropped when the other is first.
             tokio::select! {
-                () = self.clock.sleep(EVERY) => {}
+                () = self.clock.sleep(FLUSH_INTERVAL) => {}
                 () = self.is_enough.notified() => {}
             }
             let _is_written = self.flush().await;
             let now = self.clock.now();
-            if expired.is_none_or(|at| now.since(at) >= EXPIRY) {
+            if expired.is_none_or(|at| now.since(at) >= EXPIRY_INTERVAL) {
                 expired = Some(now);
                 self.expire().await;
             }
@@ -165,7 +165,7 @@ impl TraceRecorder {
         // Either may be dropped when the other is first.
         tokio::select! {
             _is_written = self.flush() => {}
-            () = self.clock.sleep(LAST) => {}
+            () = self.clock.sleep(FINAL_FLUSH_TIMEOUT) => {}
         }
     }
 
@@ -184,7 +184,7 @@ impl TraceRecorder {
             let recorded = self.store.record(batch, self.options.keep).await;
             let fate = match recorded {
                 Ok(()) => TraceFate::Written,
-                Err(error) if is_for_good(&error) => TraceFate::Dropped,
+                Err(error) if is_permanent(&error) => TraceFate::Dropped,
                 Err(error) => {
                     current.log_error(&error);
                     self.metrics
@@ -237,12 +237,12 @@ impl PendingEvents {
             (*since, *count) = (now, 0);
         }
         *count = count.saturating_add(1);
-        *count > REFUSALS
+        *count > MAX_REFUSALS_PER_SECOND
     }
 }
 
 /// Whether a batch is dropped: the store is full, and mail comes first; or the store is closing.
-fn is_for_good(error: &StoreError) -> bool {
+fn is_permanent(error: &StoreError) -> bool {
     matches!(
         error.kind(),
         ErrorKind::Unavailable(Reason::Full | Reason::Closing)
@@ -251,18 +251,18 @@ fn is_for_good(error: &StoreError) -> bool {
 
 /// The approximate memory of an event, in octets.
 fn weight(kind: &EventKind) -> usize {
-    const LEAST: usize = 400;
-    const RECIPIENT: usize = 150;
-    const MESSAGE: usize = 16;
+    const BASE_SIZE: usize = 400;
+    const RECIPIENT_SIZE: usize = 150;
+    const MESSAGE_ID_SIZE: usize = 16;
     let more = match kind {
-        EventKind::Accepted(accepted) => accepted.recipients.len().saturating_mul(RECIPIENT),
-        EventKind::Refused(refused) => refused.recipients.len().saturating_mul(RECIPIENT),
-        EventKind::Removed { messages, .. } => messages.len().saturating_mul(MESSAGE),
+        EventKind::Accepted(accepted) => accepted.recipients.len().saturating_mul(RECIPIENT_SIZE),
+        EventKind::Refused(refused) => refused.recipients.len().saturating_mul(RECIPIENT_SIZE),
+        EventKind::Removed { messages, .. } => messages.len().saturating_mul(MESSAGE_ID_SIZE),
         EventKind::Sent(of) | EventKind::Deferred(of) | EventKind::Failed(of) => {
-            of.recipients.len().saturating_mul(RECIPIENT)
+            of.recipients.len().saturating_mul(RECIPIENT_SIZE)
         }
-        EventKind::Notified(notice) => notice.recipients.len().saturating_mul(RECIPIENT),
+        EventKind::Notified(notice) => notice.recipients.len().saturating_mul(RECIPIENT_SIZE),
         EventKind::Retrieved { .. } | EventKind::Imported { .. } => 0,
     };
-    LEAST.saturating_add(more)
+    BASE_SIZE.saturating_add(more)
 }

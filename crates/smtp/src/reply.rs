@@ -92,7 +92,7 @@ pub struct Reply {
 
 /// Octets of a reply line with its CRLF, at most (RFC 5321 4.5.3.1.5). Challenges may be longer,
 /// see RFC 4954 4.
-const LINE_LIMIT: usize = 512;
+const MAX_LINE_LENGTH: usize = 512;
 
 impl Reply {
     /// The class.
@@ -153,7 +153,7 @@ impl Reply {
         }
         output.extend_from_slice(text.as_str().as_bytes());
         if self.class != Class::Continue {
-            output.truncate(begin.saturating_add(LINE_LIMIT).saturating_sub(2));
+            output.truncate(begin.saturating_add(MAX_LINE_LENGTH).saturating_sub(2));
         }
         output.extend_from_slice(b"\r\n");
     }
@@ -933,8 +933,8 @@ mod tests {
     fn a_line_has_at_most_512_octets_and_no_controls() {
         let text = "a\r\nb\u{fc}".repeat(400);
         let line = encoded(&Reply::noop().with_text(text));
-        assert_eq!(line.len(), LINE_LIMIT);
+        assert_eq!(line.len(), MAX_LINE_LENGTH);
         assert!(line.starts_with("250 2.0.0 a??b?a"));
-        assert_eq!(line.find('\r'), Some(LINE_LIMIT - 2));
+        assert_eq!(line.find('\r'), Some(MAX_LINE_LENGTH - 2));
     }
 }

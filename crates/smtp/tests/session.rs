@@ -38,7 +38,7 @@ struct Dialogue {
     pieces: usize,
     commits: usize,
     /// The most octets that the session wrote between two flushes.
-    most: usize,
+    peak_output: usize,
     ended: Option<CloseReason>,
 }
 
@@ -50,7 +50,7 @@ impl Dialogue {
             body: Vec::new(),
             pieces: 0,
             commits: 0,
-            most: 0,
+            peak_output: 0,
             ended: None,
         };
         dialogue.settle();
@@ -68,7 +68,7 @@ impl Dialogue {
         let mut sent = Vec::new();
         loop {
             let step = self.session.next(&mut sent);
-            self.most = self.most.max(sent.len());
+            self.peak_output = self.peak_output.max(sent.len());
             match step {
                 Step::Flush => self.output.append(&mut sent),
                 Step::Ask(question) => {
@@ -150,9 +150,9 @@ fn replies_to_many_pipelined_commands_are_sent_in_portions() {
     dialogue.say(&b"EHLO x\r\n".repeat(8000));
     assert!(dialogue.output.len() > 500_000);
     assert!(
-        dialogue.most < 32 * 1024,
+        dialogue.peak_output < 32 * 1024,
         "{} octets at once",
-        dialogue.most
+        dialogue.peak_output
     );
 }
 

@@ -34,13 +34,13 @@ pub enum Format {
 }
 
 /// Octets that may wait for standard error: a few thousand lines.
-const ROOM: usize = 1024 * 1024;
+const BUFFER_CAPACITY: usize = 1024 * 1024;
 
 /// How long lines are collected before they are written together.
-const GATHER: Duration = Duration::from_millis(20);
+const FLUSH_DELAY: Duration = Duration::from_millis(20);
 
 /// How long the end of the process waits for a standard error that is not read.
-const LAST_WAIT: Duration = Duration::from_secs(2);
+const FINAL_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Owns the thread that writes. Dropping it writes the remaining lines.
 pub struct LogGuard {
@@ -74,7 +74,7 @@ impl Levels {
 /// The thread could not be started, or logging was started before.
 pub fn start(format: Format, level: Level, dropped: Counter) -> io::Result<LogGuard> {
     let (level, levels) = reload::Layer::new(level);
-    let buffer = Arc::new(Buffer::new(ROOM, dropped));
+    let buffer = Arc::new(Buffer::new(BUFFER_CAPACITY, dropped));
     tracing_subscriber::registry()
         .with(layer(format, LineWriters(Arc::clone(&buffer))).with_filter(level))
         .try_init()
@@ -107,7 +107,7 @@ where
 
 impl Drop for LogGuard {
     fn drop(&mut self) {
-        let is_written = self.buffer.end(LAST_WAIT);
+        let is_written = self.buffer.end(FINAL_FLUSH_TIMEOUT);
         if let Some(writer) = self.writer.take().filter(|_| is_written) {
             let _ = writer.join();
         }
@@ -188,7 +188,8 @@ impl Buffer {
         self.changed.wait_while(&mut state, idle);
         // More lines do not wake this thread, since the buffer is not empty; the end does.
         let is_open = |state: &mut State| state.phase == Phase::Open;
-        self.changed.wait_while_for(&mut state, is_open, GATHER);
+        self.changed
+            .wait_while_for(&mut state, is_open, FLUSH_DELAY);
         std::mem::swap(&mut state.lines, gathered);
         state.phase
     }
@@ -281,7 +282,7 @@ mod tests {
 
     /// The lines that are written for the events of `log`.
     fn written(format: Format, level: &str, log: impl FnOnce()) -> String {
-        let buffer = buffer(ROOM);
+        let buffer = buffer(BUFFER_CAPACITY);
         let lines = LineWriters(Arc::clone(&buffer));
         let layer = layer(format, lines).with_filter(parse_level(level).unwrap());
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), log);
@@ -312,7 +313,7 @@ mod tests {
 
     #[test]
     fn log_lines_are_written_complete_and_in_order() {
-        let buffer = buffer(ROOM);
+        let buffer = buffer(BUFFER_CAPACITY);
         let lines = LineWriters(Arc::clone(&buffer));
         for number in 0..3 {
             writeln!(lines.make_writer(), "line {number}").unwrap();
@@ -350,7 +351,7 @@ mod tests {
 
     #[test]
     fn shutdown_writes_the_last_log_line() {
-        let buffer = buffer(ROOM);
+        let buffer = buffer(BUFFER_CAPACITY);
         let shared = Arc::clone(&buffer);
         let writer = std::thread::spawn(move || {
             let mut output = Vec::new();

@@ -109,10 +109,10 @@ impl Lines {
 
     /// Releases a large buffer once it is empty, so that an idle connection needs little memory.
     fn release_if_empty(&mut self) {
-        const KEPT_WHEN_EMPTY: usize = 1024;
+        const IDLE_BUFFER_CAPACITY: usize = 1024;
         if self.start >= self.buffer.len() {
             self.buffer.clear();
-            self.buffer.shrink_to(KEPT_WHEN_EMPTY);
+            self.buffer.shrink_to(IDLE_BUFFER_CAPACITY);
             self.start = 0;
         }
     }

@@ -3,7 +3,7 @@
 use memchr::memmem;
 
 /// The most that [`Stuffer::finish`] appends.
-const LONGEST_END: usize = b"\r\n.\r\n".len();
+const MAX_END_LENGTH: usize = b"\r\n.\r\n".len();
 
 /// Writes a message so that no part of it can be taken for its end, and then the end.
 ///
@@ -47,7 +47,7 @@ impl Stuffer {
     /// Appends the next piece of the message.
     pub fn stuff(&mut self, piece: &[u8], output: &mut Vec<u8>) {
         // With room for the end, or the whole text would be moved for it.
-        output.reserve(piece.len().saturating_add(LONGEST_END));
+        output.reserve(piece.len().saturating_add(MAX_END_LENGTH));
         if self.is_at_line_start() && piece.first() == Some(&b'.') {
             output.push(b'.');
         }

@@ -123,8 +123,8 @@ impl Unstuffer {
                 }
             }
         }
-        let held = usize::from(self.position == TextPosition::Cr);
-        self.keep(input, kept, at.saturating_sub(held), text);
+        let buffered = usize::from(self.position == TextPosition::Cr);
+        self.keep(input, kept, at.saturating_sub(buffered), text);
         TextStep::More
     }
 

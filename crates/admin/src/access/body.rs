@@ -14,10 +14,10 @@ use crate::problem::Problem;
 
 /// The largest body in octets. An import of 1000 accounts with the longest passwords, each octet
 /// escaped, is smaller.
-const LARGEST_BODY: usize = 8 << 20;
+const MAX_BODY_SIZE: usize = 8 << 20;
 
 /// The largest body that lists a mailbox, in bytes: enough for 500,000 messages of a Maildir.
-const LARGEST_LIST: usize = 64 << 20;
+const MAX_LISTING_BODY_SIZE: usize = 64 << 20;
 
 /// The time limit for reading a body.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
@@ -29,9 +29,9 @@ pub(super) async fn read(
     clock: &dyn Clock,
 ) -> Result<Bytes, Problem> {
     let limit = if call.lists_mailbox {
-        LARGEST_LIST
+        MAX_LISTING_BODY_SIZE
     } else {
-        LARGEST_BODY
+        MAX_BODY_SIZE
     };
     let whole = Limited::new(body, limit).collect();
     // Both branches are cancel safe: a late body is refused.

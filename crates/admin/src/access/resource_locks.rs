@@ -10,8 +10,8 @@ pub(crate) struct ResourceLocks(Vec<Mutex<()>>);
 
 impl ResourceLocks {
     pub(crate) fn new() -> Self {
-        const COUNT: usize = 64;
-        Self((0..COUNT).map(|_| Mutex::new(())).collect())
+        const LOCK_COUNT: usize = 64;
+        Self((0..LOCK_COUNT).map(|_| Mutex::new(())).collect())
     }
 
     /// Waits for the lock of the resource with this name.

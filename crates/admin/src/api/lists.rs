@@ -8,10 +8,10 @@ use super::field;
 use crate::problem::Problem;
 
 /// The most entries on one page of a list.
-const LARGEST_PAGE: usize = 1000;
+const MAX_PAGE_SIZE: usize = 1000;
 
 pub(crate) fn page_size(limit: Option<usize>) -> usize {
-    limit.unwrap_or(LARGEST_PAGE).clamp(1, LARGEST_PAGE)
+    limit.unwrap_or(MAX_PAGE_SIZE).clamp(1, MAX_PAGE_SIZE)
 }
 
 /// Which page of which domain.

@@ -117,7 +117,7 @@ pub(super) fn usage(
     limits: Option<&LimitsInfo>,
     fullness: Option<&str>,
 ) -> Markup {
-    let most = limits.and_then(|limits| limits.octets);
+    let max = limits.and_then(|limits| limits.octets);
     let most_messages = limits.and_then(|limits| limits.messages);
     let word = match fullness {
         Some("full") => html! { span.bad { "full" } },
@@ -126,15 +126,15 @@ pub(super) fn usage(
     };
     html! {
         @if let Some(used) = used {
-            @if let Some(most) = most {
-                meter min="0" max=(most) value=(used.octets.min(most)) aria-label="Used" {}
-                div { (octets(used.octets)) " of " (octets(most)) }
+            @if let Some(max) = max {
+                meter min="0" max=(max) value=(used.octets.min(max)) aria-label="Used" {}
+                div { (octets(used.octets)) " of " (octets(max)) }
             } @else {
                 div { (octets(used.octets)) ", no limit" }
             }
             div {
                 (used.messages) " messages"
-                @if let Some(most) = most_messages { " of " (most) }
+                @if let Some(max) = most_messages { " of " (max) }
             }
         }
         (word)

@@ -42,7 +42,7 @@ impl AuditFilter {
 }
 
 /// Records on one page.
-const PAGE: usize = 100;
+const PAGE_SIZE: usize = 100;
 
 async fn list(user: PageUser, filter: Query<AuditFilter>) -> Response {
     let field = |name: &str, label: &str, value: &str| {
@@ -76,12 +76,12 @@ async fn records(user: &PageUser, filter: &AuditFilter) -> Result<Markup, Proble
         resource: given(&filter.resource),
         domain: given(&filter.domain),
         after: given(&filter.after),
-        limit: Some(PAGE),
+        limit: Some(PAGE_SIZE),
         ..AuditQuery::default()
     });
     let List(entries) = user.get(&audit::LIST, [], &wanted).await?;
     let rows: Vec<_> = entries.iter().map(row).collect();
-    let last = entries.last().filter(|_| entries.len() == PAGE);
+    let last = entries.last().filter(|_| entries.len() == PAGE_SIZE);
     let next = last.map(|last| {
         let behind = [("after", last.id.as_str())];
         query("/audit", &[&filter.fields()[..], &behind].concat())

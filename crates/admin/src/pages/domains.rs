@@ -283,14 +283,13 @@ async fn quota(user: &PageUser, name: &str, tag: Option<&str>) -> Result<Markup,
 
 /// What each account may have, for those who cannot change it.
 fn limits(limits: &LimitsInfo) -> Markup {
-    let shown = |most: Option<u64>, text: fn(u64) -> String| {
-        most.map_or_else(|| "no limit".to_owned(), text)
-    };
+    let shown =
+        |max: Option<u64>, text: fn(u64) -> String| max.map_or_else(|| "no limit".to_owned(), text);
     html! {
         dl {
             dt { "Size limit per mailbox" } dd { (shown(limits.octets, octets)) }
             dt { "Message limit per mailbox" }
-            dd { (shown(limits.messages, |most| most.to_string())) }
+            dd { (shown(limits.messages, |max| max.to_string())) }
         }
     }
 }

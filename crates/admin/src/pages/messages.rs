@@ -238,7 +238,7 @@ async fn one_shown(user: &PageUser, id: &str) -> Result<Markup, Problem> {
 }
 
 /// Reasons are counted in this number of latest events.
-const COUNTED_EVENTS: usize = 1000;
+const MAX_COUNTED_EVENTS: usize = 1000;
 
 async fn refusals(user: PageUser, filter: Query<TraceFilter>) -> Response {
     let body = refusals_shown(&user, &filter).await;
@@ -246,7 +246,7 @@ async fn refusals(user: PageUser, filter: Query<TraceFilter>) -> Response {
 }
 
 async fn refusals_shown(user: &PageUser, filter: &TraceFilter) -> Result<Markup, Problem> {
-    let wanted = filter.query(user, COUNTED_EVENTS);
+    let wanted = filter.query(user, MAX_COUNTED_EVENTS);
     let Json(TracePage { events, .. }) = user.get(&messages::SEARCH, [], &wanted).await?;
     let refused = events.iter().filter(|event| event.what == "refused");
     let mut reasons: BTreeMap<_, (u64, &TraceEventInfo)> = BTreeMap::new();

@@ -73,7 +73,7 @@ async fn status(user: &PageUser) -> Result<Markup, Problem> {
 }
 
 /// Warn of certificates that expire in fewer days than this: they should have been renewed.
-const SOON: u64 = 14;
+const EXPIRY_WARNING_DAYS: u64 = 14;
 
 /// Lists all present problems, and the checks that failed.
 async fn attention(user: &PageUser) -> Result<Markup, Problem> {
@@ -111,7 +111,7 @@ async fn certificates(user: &PageUser) -> Result<Vec<Markup>, Problem> {
             Some(0) => {
                 Some(html! { "The certificate for " (names) " expires today or has expired" })
             }
-            Some(days) if days < SOON => {
+            Some(days) if days < EXPIRY_WARNING_DAYS => {
                 Some(html! { "The certificate for " (names) " expires in " (days) " days" })
             }
             Some(_) => None,
@@ -121,7 +121,7 @@ async fn certificates(user: &PageUser) -> Result<Vec<Markup>, Problem> {
 }
 
 /// Metrics of full mailboxes that this process knows; the lists of accounts show which these are.
-const FULL: &[(&str, &str)] = &[
+const FULL_MAILBOX_METRICS: &[(&str, &str)] = &[
     ("cassmail_quota_full", "Full mailboxes, which refuse mail"),
     ("cassmail_quota_nearly_full", "Nearly full mailboxes"),
 ];
@@ -130,7 +130,7 @@ async fn full(user: &PageUser) -> Result<Vec<Markup>, Problem> {
     let figures = user.get_raw(&monitoring::METRICS, []).await?;
     let figures = read(figures).await?;
     let figures = String::from_utf8_lossy(&figures);
-    let lines = FULL.iter().filter_map(|(name, how)| {
+    let lines = FULL_MAILBOX_METRICS.iter().filter_map(|(name, how)| {
         let count = figure(&figures, name).filter(|count| *count != "0")?;
         Some(html! { (how) ": " (count) " (known to this node)" })
     });

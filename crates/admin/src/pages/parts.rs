@@ -141,14 +141,14 @@ pub(super) struct PageQuery {
 }
 
 /// Entries of a list on one page.
-const PAGE: usize = 100;
+const PAGE_SIZE: usize = 100;
 
 impl PageQuery {
     /// The part of a list.
     pub(super) fn range(&self) -> Query<ListRange> {
         Query(ListRange {
             after: self.after(),
-            limit: Some(PAGE),
+            limit: Some(PAGE_SIZE),
         })
     }
 
@@ -157,7 +157,7 @@ impl PageQuery {
         Query(DomainPage {
             domain: self.domain.clone(),
             after: self.after(),
-            limit: Some(PAGE),
+            limit: Some(PAGE_SIZE),
         })
     }
 
@@ -165,7 +165,7 @@ impl PageQuery {
     pub(super) fn of_mailbox(&self) -> Query<MailboxPage> {
         Query(MailboxPage {
             after: self.after(),
-            limit: Some(PAGE),
+            limit: Some(PAGE_SIZE),
         })
     }
 
@@ -182,7 +182,7 @@ impl PageQuery {
         last: Option<&str>,
     ) -> Markup {
         let first = query(path, fields);
-        let next = last.filter(|_| count == PAGE).map(|last| {
+        let next = last.filter(|_| count == PAGE_SIZE).map(|last| {
             let behind = [("after", last)];
             query(path, &[fields, &behind].concat())
         });

@@ -29,17 +29,18 @@ const LINES: [PlotLine; 3] = [
     },
 ];
 
+// Dimensions in the units of the SVG view box.
 const WIDTH: usize = 640;
-const LEFT: usize = 8;
-const HEIGHT: u64 = 44;
-const ROW: u64 = 70;
+const LEFT_MARGIN: usize = 8;
+const MAX_BAR_HEIGHT: u64 = 44;
+const ROW_HEIGHT: u64 = 70;
 
 /// Three rows of bars, one for each minute; a row is as high as its greatest minute.
 pub(super) fn plot(minutes: &[Minute]) -> Markup {
     if minutes.is_empty() {
         return html! { p { "The first figures appear after one minute." } };
     }
-    let height = ROW * LINES.len() as u64;
+    let height = ROW_HEIGHT * LINES.len() as u64;
     html! {
         figure {
             svg.plot viewBox=(format!("0 0 {WIDTH} {height}")) role="img"
@@ -55,17 +56,17 @@ pub(super) fn plot(minutes: &[Minute]) -> Markup {
 }
 
 fn bars(row: u64, plot_line: &PlotLine, minutes: &[Minute]) -> Markup {
-    let (total, most) = sums(plot_line, minutes);
-    let base = ROW * row + 20 + HEIGHT;
+    let (total, peak) = sums(plot_line, minutes);
+    let base = ROW_HEIGHT * row + 20 + MAX_BAR_HEIGHT;
     let bars = minutes.iter().enumerate().filter_map(|(place, minute)| {
-        let high = ((plot_line.of)(minute) * HEIGHT).div_ceil(most.max(1));
-        (high > 0).then_some((LEFT + place * 10, high))
+        let high = ((plot_line.of)(minute) * MAX_BAR_HEIGHT).div_ceil(peak.max(1));
+        (high > 0).then_some((LEFT_MARGIN + place * 10, high))
     });
     html! {
-        text x=(LEFT) y=(ROW * row + 14) {
-            (plot_line.name) ": " (total) ", at most " (most) " per minute"
+        text x=(LEFT_MARGIN) y=(ROW_HEIGHT * row + 14) {
+            (plot_line.name) ": " (total) ", at most " (peak) " per minute"
         }
-        plot_line.base x1=(LEFT) x2=(LEFT + 600) y1=(base) y2=(base) {}
+        plot_line.base x1=(LEFT_MARGIN) x2=(LEFT_MARGIN + 600) y1=(base) y2=(base) {}
         @for (x, high) in bars {
             rect class=(plot_line.class) x=(x) y=(base - high) width="8" height=(high) {}
         }
@@ -79,8 +80,8 @@ fn sums(plot_line: &PlotLine, minutes: &[Minute]) -> (u64, u64) {
 
 fn words(minutes: &[Minute]) -> String {
     let lines = LINES.iter().map(|plot_line| {
-        let (total, most) = sums(plot_line, minutes);
-        format!("{}: {total}, at most {most} per minute.", plot_line.name)
+        let (total, peak) = sums(plot_line, minutes);
+        format!("{}: {total}, at most {peak} per minute.", plot_line.name)
     });
     let lines: Vec<_> = lines.collect();
     let count = minutes.len();

@@ -29,7 +29,7 @@ pub(super) fn routes() -> Router<PageState> {
 }
 
 /// Entries on one page.
-const PAGE: usize = 100;
+const PAGE_SIZE: usize = 100;
 
 /// Which entries are shown.
 #[derive(Default, Deserialize)]
@@ -57,7 +57,7 @@ impl EntryFilter {
             from: given(&self.from),
             held: Some(!self.held.is_empty()),
             after: given(&self.after),
-            limit: Some(PAGE),
+            limit: Some(PAGE_SIZE),
             ..QueueQuery::default()
         })
     }

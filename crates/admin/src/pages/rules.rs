@@ -91,7 +91,7 @@ fn shown(bound: Option<u64>, limit: fn(u64) -> String) -> String {
     match bound {
         None => "default".to_owned(),
         Some(0) => "none".to_owned(),
-        Some(most) => limit(most),
+        Some(max) => limit(max),
     }
 }
 

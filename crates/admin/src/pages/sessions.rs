@@ -27,16 +27,16 @@ use crate::access::LoginRefusal;
 use crate::listen::Transport;
 
 /// A session ends after this time without a request.
-const IDLE: Duration = Duration::from_mins(30);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// A session ends after this time in any case.
-const LONGEST: Duration = Duration::from_hours(12);
+const MAX_SESSION_AGE: Duration = Duration::from_hours(12);
 
 /// Open sessions of this process. Above that the least recently used one ends.
-const MOST: usize = 1000;
+const MAX_SESSIONS: usize = 1000;
 
 /// Open sessions of one administrator. Above that the least recently used one ends.
-const MOST_OF_ONE: usize = 20;
+const MAX_SESSIONS_PER_ADMIN: usize = 20;
 
 type Digest = [u8; 32];
 
@@ -102,8 +102,8 @@ impl Sessions {
         };
         let mut open = self.lock();
         open.retain(|_, one| one.is_valid(now));
-        make_room(&mut open, |one| one.name == *name, MOST_OF_ONE);
-        make_room(&mut open, |_| true, MOST);
+        make_room(&mut open, |one| one.name == *name, MAX_SESSIONS_PER_ADMIN);
+        make_room(&mut open, |_| true, MAX_SESSIONS);
         open.insert(digest(&secret), session);
         Ok(secret)
     }
@@ -195,19 +195,19 @@ impl ResumedSession {
 
 impl Session {
     fn is_valid(&self, now: Moment) -> bool {
-        now.since(self.used_at) < IDLE && now.since(self.begun) < LONGEST
+        now.since(self.used_at) < IDLE_TIMEOUT && now.since(self.begun) < MAX_SESSION_AGE
     }
 }
 
 /// Ends the least recently used sessions until there is room for one more.
-fn make_room(open: &mut HashMap<Digest, Session>, counts: impl Fn(&Session) -> bool, most: usize) {
+fn make_room(open: &mut HashMap<Digest, Session>, counts: impl Fn(&Session) -> bool, max: usize) {
     let mut counted: Vec<_> = open
         .iter()
         .filter(|(_, one)| counts(one))
         .map(|(key, one)| (one.used_at, *key))
         .collect();
     counted.sort_unstable();
-    let too_many = (counted.len() + 1).saturating_sub(most);
+    let too_many = (counted.len() + 1).saturating_sub(max);
     for (_, key) in counted.into_iter().take(too_many) {
         open.remove(&key);
     }
@@ -240,7 +240,7 @@ pub(super) fn cookie(transport: Transport, secret: Option<&str>) -> String {
 /// further ones.
 fn cookies(headers: &HeaderMap, transport: Transport) -> impl Iterator<Item = &str> {
     /// More values than this are no accident, and are ignored.
-    const MOST: usize = 4;
+    const MAX_COOKIE_VALUES: usize = 4;
     let fields = headers.get_all(header::COOKIE).into_iter();
     let pairs = fields
         .filter_map(|field| field.to_str().ok())
@@ -249,7 +249,7 @@ fn cookies(headers: &HeaderMap, transport: Transport) -> impl Iterator<Item = &s
         let (name, value) = pair.trim().split_once('=')?;
         (name == cookie_name(transport)).then_some(value)
     });
-    own.take(MOST)
+    own.take(MAX_COOKIE_VALUES)
 }
 
 fn digest(secret: &str) -> Digest {

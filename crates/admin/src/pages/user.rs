@@ -57,7 +57,7 @@ pub(super) struct BrowserConnection {
 }
 
 /// The largest form, in octets.
-const LARGEST_FORM: usize = 256 * 1024;
+const MAX_FORM_SIZE: usize = 256 * 1024;
 
 /// The form field that proves that the form is from a page of this session.
 pub(super) const FORM_TOKEN: &str = "form_token";
@@ -316,7 +316,7 @@ impl SubmittedForm {
 impl Form {
     /// Reads a form, if it is complete within 30 seconds.
     pub(super) async fn read(body: axum::body::Body, state: &PageState) -> Result<Self, Problem> {
-        let whole = Limited::new(body, LARGEST_FORM).collect();
+        let whole = Limited::new(body, MAX_FORM_SIZE).collect();
         let timeout = std::time::Duration::from_secs(30);
         // Both branches are cancel safe: a late form is refused.
         let read = tokio::select! {
@@ -328,7 +328,7 @@ impl Form {
             }
         };
         let whole = read.map_err(|_| {
-            let text = format!("expected a form of at most {LARGEST_FORM} bytes");
+            let text = format!("expected a form of at most {MAX_FORM_SIZE} bytes");
             Problem::new(StatusCode::PAYLOAD_TOO_LARGE, text)
         })?;
         Ok(Self::of(&whole.to_bytes()))

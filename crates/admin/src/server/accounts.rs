@@ -162,7 +162,7 @@ pub(super) async fn import_all(
     mode: ImportMode,
 ) -> List<ImportResult> {
     // Enough to share syncs of the store, without delaying logins by password hashes for long.
-    const AT_ONCE: usize = 16;
+    const MAX_CONCURRENT_IMPORTS: usize = 16;
     let mut seen = HashSet::new();
     let of = &call.by.rights.domain_access;
     let imported = futures_util::stream::iter(call.input.0).map(|new| {
@@ -183,7 +183,7 @@ pub(super) async fn import_all(
             }
         }
     });
-    List(imported.buffered(AT_ONCE).collect().await)
+    List(imported.buffered(MAX_CONCURRENT_IMPORTS).collect().await)
 }
 
 async fn remove(api: Api, call: Call<Address, ()>) -> ApiResult<()> {

@@ -20,7 +20,7 @@ use crate::problem::Problem;
 const BUFFER_SIZE: usize = 64 * 1024;
 
 /// Messages that are opened ahead: on a cluster, each is a request.
-const READ_AHEAD: usize = 8;
+const READ_AHEAD_MESSAGES: usize = 8;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes.serve(EXPORT, export)
@@ -71,7 +71,7 @@ impl Exporter {
         let (mut unopened, mut opened) = (mailbox.entries.iter(), VecDeque::new());
         loop {
             // As tasks, they do not time out while the client is slow.
-            for entry in unopened.by_ref().take(READ_AHEAD - opened.len()) {
+            for entry in unopened.by_ref().take(READ_AHEAD_MESSAGES - opened.len()) {
                 opened.push_back((entry, tokio::spawn(mailbox.open(entry.id))));
             }
             let Some((entry, body)) = opened.pop_front() else {

@@ -18,10 +18,10 @@ use crate::api::{List, RawMessage, field, optional};
 use crate::problem::Problem;
 
 /// Messages on one page. Each page costs a listing of the whole mailbox, so pages are large.
-const LARGEST_PAGE: usize = 10_000;
+const MAX_PAGE_SIZE: usize = 10_000;
 
 /// Messages that one request can remove.
-const MOST_REMOVED: usize = 10_000;
+const MAX_REMOVALS_PER_REQUEST: usize = 10_000;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -63,7 +63,7 @@ async fn show(api: Api, call: Call<Address, ()>) -> ApiResult<Json<MailboxInfo>>
 
 async fn list(api: Api, call: Call<Address, Query<MailboxPage>>) -> ApiResult<List<MessageInfo>> {
     let after = optional("after", call.input.after.as_deref())?;
-    let limit = call.input.limit.unwrap_or(1000).clamp(1, LARGEST_PAGE);
+    let limit = call.input.limit.unwrap_or(1000).clamp(1, MAX_PAGE_SIZE);
     let lines = api.administration.messages(&call.at, after, limit).await?;
     Ok(List(lines.into_iter().map(MessageInfo::from).collect()))
 }
@@ -120,8 +120,8 @@ async fn remove_many(
     call: Call<Address, Json<MessageRemoval>>,
 ) -> ApiResult<Json<RemovedMessages>> {
     let count = call.input.ids.len();
-    if count > MOST_REMOVED {
-        let text = format!("expected at most {MOST_REMOVED} messages, got {count}");
+    if count > MAX_REMOVALS_PER_REQUEST {
+        let text = format!("expected at most {MAX_REMOVALS_PER_REQUEST} messages, got {count}");
         return Err(Problem::invalid("ids", text));
     }
     let ids = call.input.ids.iter().map(|text| field("ids", text));

@@ -24,10 +24,10 @@ use crate::api::{List, field, optional, page_size};
 use crate::problem::Problem;
 
 /// Entries that one request may name.
-const MOST_IDS: usize = 1000;
+const MAX_IDS_PER_REQUEST: usize = 1000;
 
 /// The octets of a domain name, at most (RFC 1035 2.3.4).
-const LONGEST_NAME: usize = 255;
+const MAX_DOMAIN_LENGTH: usize = 255;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -111,7 +111,7 @@ async fn change_provider(
     call: Call<String, Json<ProviderChange>>,
 ) -> ApiResult<Json<ProviderInfo>> {
     let is_name = |c: char| c.is_alphanumeric() || matches!(c, '.' | '-' | '_' | ':');
-    if call.at.is_empty() || call.at.len() > LONGEST_NAME || !call.at.chars().all(is_name) {
+    if call.at.is_empty() || call.at.len() > MAX_DOMAIN_LENGTH || !call.at.chars().all(is_name) {
         let text = "expected the name of a provider, as the queue shows it, or of a domain";
         return Err(Problem::invalid("name", text));
     }
@@ -150,8 +150,11 @@ async fn end_suppression(api: Api, call: Call<Address, ()>) -> ApiResult<()> {
 }
 
 fn entry_ids(texts: &[String]) -> ApiResult<Vec<EntryId>> {
-    if texts.len() > MOST_IDS {
-        let text = format!("expected at most {MOST_IDS} entries, got {}", texts.len());
+    if texts.len() > MAX_IDS_PER_REQUEST {
+        let text = format!(
+            "expected at most {MAX_IDS_PER_REQUEST} entries, got {}",
+            texts.len()
+        );
         return Err(Problem::invalid("ids", text));
     }
     texts.iter().map(|text| field("ids", text)).collect()

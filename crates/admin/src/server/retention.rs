@@ -15,7 +15,7 @@ use crate::api::{DomainPage, List, bound, page_size};
 use crate::problem::Problem;
 
 /// Accounts on one page: each of them costs a listing of its mailbox.
-const LARGEST_PAGE: usize = 100;
+const MAX_PAGE_SIZE: usize = 100;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -87,7 +87,7 @@ async fn list_due(api: Api, call: Call<(), Query<DomainPage>>) -> ApiResult<List
     let (domain, after) = call.input.place()?;
     // Its rule is kept under the name that it was added with.
     let domain = api.administration.domain(&domain).await?.name;
-    let limit = page_size(call.input.limit).min(LARGEST_PAGE);
+    let limit = page_size(call.input.limit).min(MAX_PAGE_SIZE);
     let lines = api.administration.accounts(&domain, after, limit).await?;
     let addresses = lines.into_iter().map(|line| line.address).collect();
     let due = api.retention_worker.due(&domain, addresses).await?;

@@ -15,7 +15,7 @@ use crate::api::{List, ListRange};
 use crate::problem::Problem;
 
 /// A token is valid for at most ten years, so that forgotten ones end.
-const MOST_DAYS: u32 = 3650;
+const MAX_VALIDITY_DAYS: u32 = 3650;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -51,8 +51,8 @@ async fn show(api: Api, call: Call<TokenId, ()>) -> ApiResult<Json<TokenInfo>> {
 
 async fn add(api: Api, call: Call<(), Json<NewToken>>) -> ApiResult<Json<CreatedToken>> {
     let new = call.input.0;
-    if !(1..=MOST_DAYS).contains(&new.days) {
-        let text = format!("expected 1 to {MOST_DAYS} days, got {}", new.days);
+    if !(1..=MAX_VALIDITY_DAYS).contains(&new.days) {
+        let text = format!("expected 1 to {MAX_VALIDITY_DAYS} days, got {}", new.days);
         return Err(Problem::invalid("days", text));
     }
     let rights = RequestedRights {

@@ -13,9 +13,9 @@ async fn copies_are_added_listed_and_removed() {
     let new = json!({ "to": "carol@here.example", "until": "2027-01-10" });
     assert_eq!(api.post(BOBS, &new).await.status, 201);
     assert_eq!(api.get(BOBS).await.json(), json!([new]));
-    let for_good = json!({ "to": "carol@here.example" });
-    assert_eq!(api.post(BOBS, &for_good).await.status, 201);
-    assert_eq!(api.get(BOBS).await.json(), json!([for_good]));
+    let permanent = json!({ "to": "carol@here.example" });
+    assert_eq!(api.post(BOBS, &permanent).await.status, 201);
+    assert_eq!(api.get(BOBS).await.json(), json!([permanent]));
     let carols = format!("{BOBS}/carol%40here.example");
     assert_eq!(api.delete(&carols).await.status, 204);
     let problem = api.delete(&carols).await.problem(404);

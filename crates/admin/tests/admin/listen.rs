@@ -20,7 +20,7 @@ struct OpenPort {
 }
 
 impl OpenPort {
-    async fn with_connections(most: usize) -> Self {
+    async fn with_connections(max: usize) -> Self {
         let api = TestApi::with_open_health();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -30,7 +30,7 @@ impl OpenPort {
             tls: Arc::new(NoTls {
                 transport: Transport::Clear,
             }),
-            connections: Arc::new(Semaphore::new(most)),
+            connections: Arc::new(Semaphore::new(max)),
             handshake: Duration::from_secs(30),
         };
         let served = tokio::spawn(serve_administrators(admin, api.remote, stopped));
@@ -60,15 +60,15 @@ async fn exchange(stream: &mut TcpStream, words: &str) -> String {
     String::from_utf8(answer).unwrap()
 }
 
-const LAST: &str = "GET /healthz HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
+const CLOSING_REQUEST: &str = "GET /healthz HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
 
 #[tokio::test]
 async fn requests_over_tcp_have_the_address_of_their_peer() {
     let open = OpenPort::with_connections(2).await;
-    let answer = exchange(&mut open.connect().await, LAST).await;
+    let answer = exchange(&mut open.connect().await, CLOSING_REQUEST).await;
     assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
     assert!(answer.ends_with("\r\n\r\nok\n"), "{answer}");
-    let words = LAST.replace("/healthz", "/v1/self");
+    let words = CLOSING_REQUEST.replace("/healthz", "/v1/self");
     let refused = exchange(&mut open.connect().await, &words).await;
     assert!(refused.starts_with("HTTP/1.1 401 "), "{refused}");
     assert!(refused.contains("application/problem+json"), "{refused}");
@@ -83,13 +83,16 @@ async fn connections_above_the_limit_are_closed_until_one_ends() {
         .write_all(b"GET /healthz HTTP/1.1\r\nHost: x\r\n")
         .await
         .unwrap();
-    assert_eq!(exchange(&mut open.connect().await, LAST).await, "");
+    assert_eq!(
+        exchange(&mut open.connect().await, CLOSING_REQUEST).await,
+        ""
+    );
     let answer = exchange(&mut first, "Connection: close\r\n\r\n").await;
     assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
     // Polls until the server has noticed the end of the connection.
     let mut tries = 0;
     loop {
-        let answer = exchange(&mut open.connect().await, LAST).await;
+        let answer = exchange(&mut open.connect().await, CLOSING_REQUEST).await;
         if answer.starts_with("HTTP/1.1 200 ") {
             break;
         }
@@ -119,7 +122,7 @@ async fn too_large_request_heads_are_refused() {
 async fn shutdown_does_not_wait_for_idle_connections() {
     let open = OpenPort::with_connections(8).await;
     let mut idle = open.connect().await;
-    let keep = LAST.replace("Connection: close\r\n", "");
+    let keep = CLOSING_REQUEST.replace("Connection: close\r\n", "");
     idle.write_all(keep.as_bytes()).await.unwrap();
     let mut first = [0; 12];
     idle.read_exact(&mut first).await.unwrap();

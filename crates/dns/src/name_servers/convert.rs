@@ -14,7 +14,7 @@ use crate::record::{DnsRecord, RecordData, RecordKind, ServerAnswer};
 pub(super) type Response = Result<DnsResponse, NoRecords>;
 
 /// A name in the DNS has at most this many characters, without the dot at its end.
-const LONGEST_NAME: usize = 253;
+const MAX_NAME_LENGTH: usize = 253;
 
 /// The question; none if no name in the DNS can be like this.
 pub(super) fn query_for(name: &str, kind: RecordKind) -> Option<Query> {
@@ -27,7 +27,7 @@ pub(super) fn query_for(name: &str, kind: RecordKind) -> Option<Query> {
         RecordKind::Text => RecordType::TXT,
         RecordKind::Tlsa => RecordType::TLSA,
     };
-    if name.is_empty() || name.len() > LONGEST_NAME {
+    if name.is_empty() || name.len() > MAX_NAME_LENGTH {
         return None;
     }
     let name = Name::from_labels(name.split('.').map(str::as_bytes)).ok()?;

@@ -24,19 +24,19 @@ use hickory_resolver::proto::rr::{Name, RecordType};
 use hickory_resolver::{NameServerPool, PoolContext, ResponseCache, TlsConfig, TtlConfig};
 use tokio::time::{sleep, timeout};
 
-use crate::answer::{DnsFailure, LONGEST, ProofError};
+use crate::answer::{DnsFailure, MAX_TTL, ProofError};
 use crate::dns_resolver::DnsLimits;
 use crate::record::{Proof, RecordKind, ServerAnswer};
 use convert::{Response, answer_of, query_for};
 use responses::Responses;
 
 /// The answers of at most this many questions are cached.
-const CACHED_ANSWERS: u64 = 2048;
+const CACHE_CAPACITY: u64 = 2048;
 
 /// Larger answers are not cached, which limits the memory. They are rare, since they do not fit
 /// into a packet; those with signatures are larger.
-const LARGEST_CACHED: usize = 1232;
-const LARGEST_PROVED: usize = 4096;
+const MAX_CACHED_ANSWER_SIZE: usize = 1232;
+const MAX_CACHED_DNSSEC_ANSWER_SIZE: usize = 4096;
 
 const RESOLV_CONF: &str = "/etc/resolv.conf";
 
@@ -88,8 +88,8 @@ impl NameServers {
     ) -> Self {
         let mut options = ResolverOpts::default();
         options.timeout = limits.for_question();
-        options.positive_max_ttl = Some(LONGEST);
-        options.negative_max_ttl = Some(LONGEST);
+        options.positive_max_ttl = Some(MAX_TTL);
+        options.negative_max_ttl = Some(MAX_TTL);
         let resolv_conf = configured.is_empty().then_some(resolv_conf);
         let addresses = match &resolv_conf {
             Some(path) => resolv_conf::name_servers(path),
@@ -97,8 +97,8 @@ impl NameServers {
         };
         Self {
             servers: ArcSwap::from_pointee(connect(&addresses, &options)),
-            cache: ResponseCache::new(CACHED_ANSWERS, TtlConfig::from_opts(&options)),
-            proved: ResponseCache::new(CACHED_ANSWERS, TtlConfig::from_opts(&options)),
+            cache: ResponseCache::new(CACHE_CAPACITY, TtlConfig::from_opts(&options)),
+            proved: ResponseCache::new(CACHE_CAPACITY, TtlConfig::from_opts(&options)),
             could_prove: AtomicBool::new(false),
             options,
             limits: *limits,
@@ -133,7 +133,7 @@ impl NameServers {
             return Ok(ServerAnswer {
                 exists: false,
                 records: Vec::new(),
-                keep: LONGEST,
+                keep: MAX_TTL,
                 is_proved: false,
             });
         };
@@ -141,9 +141,9 @@ impl NameServers {
     }
 
     async fn ask_query(&self, query: Query, proof: Proof) -> Result<ServerAnswer, DnsFailure> {
-        let (cache, largest) = match proof {
-            Proof::NotNeeded => (&self.cache, LARGEST_CACHED),
-            Proof::Needed => (&self.proved, LARGEST_PROVED),
+        let (cache, max_size) = match proof {
+            Proof::NotNeeded => (&self.cache, MAX_CACHED_ANSWER_SIZE),
+            Proof::Needed => (&self.proved, MAX_CACHED_DNSSEC_ANSWER_SIZE),
         };
         match cache.get(&query, now()) {
             Some(Ok(message)) => return Ok(answer_of(Ok(message))),
@@ -157,7 +157,7 @@ impl NameServers {
         let response = response.map(DnsResponse::into_message);
         // An administrator who publishes a text wants to see it, and looks more than once.
         let is_missing_text = query.query_type() == RecordType::TXT && response.is_err();
-        if size <= largest && !is_missing_text {
+        if size <= max_size && !is_missing_text {
             let cached = response.clone().map_err(NetError::from);
             cache.insert(query, cached, now());
         }

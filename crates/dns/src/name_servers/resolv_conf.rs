@@ -5,10 +5,10 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 /// The port of name servers, if the file has none.
-const PORT: u16 = 53;
+const DEFAULT_PORT: u16 = 53;
 
 /// At most this many name servers are used, as by the system itself.
-const MOST_SERVERS: usize = 3;
+const MAX_NAME_SERVERS: usize = 3;
 
 /// At most this many domains of the search list are tried: each costs a question.
 const MAX_SEARCH_DOMAINS: usize = 6;
@@ -58,16 +58,16 @@ fn written_servers(text: &str) -> impl Iterator<Item = &str> {
 
 fn address_of(written: &str) -> Option<SocketAddr> {
     let with_port = written.parse().ok();
-    let address = with_port.or_else(|| Some(SocketAddr::new(written.parse().ok()?, PORT)));
+    let address = with_port.or_else(|| Some(SocketAddr::new(written.parse().ok()?, DEFAULT_PORT)));
     address.filter(|address| !needs_interface(address))
 }
 
 fn servers_in(text: &str) -> Vec<SocketAddr> {
     let servers = written_servers(text).filter_map(address_of);
-    let servers = servers.take(MOST_SERVERS);
+    let servers = servers.take(MAX_NAME_SERVERS);
     let servers: Vec<SocketAddr> = servers.collect();
     if servers.is_empty() {
-        return vec![SocketAddr::new(Ipv4Addr::LOCALHOST.into(), PORT)];
+        return vec![SocketAddr::new(Ipv4Addr::LOCALHOST.into(), DEFAULT_PORT)];
     }
     servers
 }

@@ -7,7 +7,7 @@ use super::FROM;
 pub struct Quoting {
     is_adding: bool,
     /// None after the beginning of a line.
-    held: Option<LineStart>,
+    buffered: Option<LineStart>,
 }
 
 /// The beginning of a line that is not written yet.
@@ -32,7 +32,7 @@ impl Quoting {
     pub fn remove() -> Self {
         Self {
             is_adding: false,
-            held: Some(LineStart::default()),
+            buffered: Some(LineStart::default()),
         }
     }
 
@@ -40,20 +40,20 @@ impl Quoting {
     pub fn convert(&mut self, piece: &[u8], output: &mut Vec<u8>) {
         for part in piece.split_inclusive(|&byte| byte == b'\n') {
             let mut rest = part;
-            while let Some(held) = &mut self.held
+            while let Some(buffered) = &mut self.buffered
                 && let Some((&byte, others)) = rest.split_first()
             {
-                if held.matched == 0 && byte == b'>' {
-                    output.extend(held.is_quoted.then_some(b'>'));
-                    held.is_quoted = true;
-                } else if FROM.get(held.matched) == Some(&byte) {
-                    held.matched = held.matched.saturating_add(1);
+                if buffered.matched == 0 && byte == b'>' {
+                    output.extend(buffered.is_quoted.then_some(b'>'));
+                    buffered.is_quoted = true;
+                } else if FROM.get(buffered.matched) == Some(&byte) {
+                    buffered.matched = buffered.matched.saturating_add(1);
                 } else {
                     self.finish(output);
                     break;
                 }
-                if held.matched == FROM.len() {
-                    held.is_quoted &= self.is_adding;
+                if buffered.matched == FROM.len() {
+                    buffered.is_quoted &= self.is_adding;
                     output.extend(self.is_adding.then_some(b'>'));
                     self.finish(output);
                 }
@@ -61,16 +61,16 @@ impl Quoting {
             }
             output.extend_from_slice(rest);
             if part.ends_with(b"\n") {
-                self.held = Some(LineStart::default());
+                self.buffered = Some(LineStart::default());
             }
         }
     }
 
     /// Writes what is held back.
     pub fn finish(&mut self, output: &mut Vec<u8>) {
-        if let Some(held) = self.held.take() {
-            output.extend(held.is_quoted.then_some(b'>'));
-            output.extend_from_slice(FROM.get(..held.matched).unwrap_or_default());
+        if let Some(buffered) = self.buffered.take() {
+            output.extend(buffered.is_quoted.then_some(b'>'));
+            output.extend_from_slice(FROM.get(..buffered.matched).unwrap_or_default());
         }
     }
 }

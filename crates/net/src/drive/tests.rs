@@ -8,7 +8,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadBuf, duplex};
 
 use super::*;
 use crate::shutdown::Shutdown;
-use crate::toy::{IDLE, Pem, Toy, ToyHandler, arrived, connector, mx, pem, poll_once, service};
+use crate::toy::{
+    IDLE_TIMEOUT, Pem, Toy, ToyHandler, arrived, connector, mx, pem, poll_once, service,
+};
 
 /// A peer that sends its pieces one after the other, without waiting, and then nothing.
 struct Script {
@@ -182,13 +184,13 @@ async fn a_silent_peer_is_closed_at_its_deadline_and_not_before() {
     let (mut peer, ours) = duplex(1000);
     let mut driver = pin!(test.drive(ours));
     assert!(poll_once(driver.as_mut()).await.is_none());
-    test.time.advance(IDLE / 2);
+    test.time.advance(IDLE_TIMEOUT / 2);
     peer.write_all(b"ECHO a\r\n").await.unwrap();
     assert!(poll_once(driver.as_mut()).await.is_none());
-    test.time.advance(IDLE / 2);
+    test.time.advance(IDLE_TIMEOUT / 2);
     assert!(poll_once(driver.as_mut()).await.is_none());
     assert_eq!(arrived(&mut peer).await, "hello\r\na\r\n");
-    test.time.advance(IDLE / 2);
+    test.time.advance(IDLE_TIMEOUT / 2);
     assert_eq!(driver.await.reason, CloseReason::TimedOut);
     assert_eq!(arrived(&mut peer).await, "late\r\n");
 }
@@ -200,7 +202,7 @@ async fn an_open_question_has_no_deadline() {
     let mut driver = pin!(test.drive(ours));
     peer.write_all(b"ASK gate\r\n").await.unwrap();
     assert!(poll_once(driver.as_mut()).await.is_none());
-    test.time.advance(10 * IDLE);
+    test.time.advance(10 * IDLE_TIMEOUT);
     test.handler.gate.add_permits(1);
     assert!(poll_once(driver.as_mut()).await.is_none());
     assert_eq!(arrived(&mut peer).await, "hello\r\nGATE\r\n");
@@ -265,27 +267,27 @@ async fn a_peer_that_never_pauses_does_not_block_other_tasks() {
 #[tokio::test]
 async fn load_shortens_the_timeout_of_a_peer_that_is_already_silent() {
     let test = DriverTest::new();
-    test.time.advance(IDLE);
+    test.time.advance(IDLE_TIMEOUT);
     let (_peer, ours) = duplex(1000);
     let mut driver = pin!(test.drive(ours));
     assert!(poll_once(driver.as_mut()).await.is_none());
     test.shutdown().load_sender().send(Load::High);
     assert!(poll_once(driver.as_mut()).await.is_none());
-    test.time.advance(IDLE / 5);
+    test.time.advance(IDLE_TIMEOUT / 5);
     assert_eq!(driver.await.reason, CloseReason::TimedOut);
 }
 
 #[tokio::test]
 async fn the_usual_timeout_returns_when_the_load_falls() {
     let test = DriverTest::new();
-    test.time.advance(IDLE);
+    test.time.advance(IDLE_TIMEOUT);
     test.shutdown().load_sender().send(Load::Full);
     let (_peer, ours) = duplex(1000);
     let mut driver = pin!(test.drive(ours));
     assert!(poll_once(driver.as_mut()).await.is_none());
     test.shutdown().load_sender().send(Load::Usual);
     assert!(poll_once(driver.as_mut()).await.is_none());
-    test.time.advance(IDLE / 2);
+    test.time.advance(IDLE_TIMEOUT / 2);
     assert!(poll_once(driver.as_mut()).await.is_none());
 }
 

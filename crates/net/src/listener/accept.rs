@@ -50,9 +50,9 @@ pub(crate) struct Listener<R> {
 const SUMMARY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long accepting pauses when the system has no files or memory for a connection: the first
-/// pause. It doubles up to `LAST_PAUSE`.
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const LAST_PAUSE: Duration = Duration::from_secs(1);
+/// pause. It doubles up to `MAX_ACCEPT_RETRY_DELAY`.
+const MIN_ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
+const MAX_ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Accepts connections until the shutdown, then waits for them to end. Returns how many had to be
 /// cut off.
@@ -63,7 +63,7 @@ pub(crate) async fn accept_connections<R: Acceptor>(
     let clock = listener.context.clock.clone();
     let mut shutdown = listener.context.shutdown.clone();
     let mut tasks = ConnectionTasks::default();
-    let mut pause = FIRST_PAUSE;
+    let mut pause = MIN_ACCEPT_RETRY_DELAY;
     loop {
         // All branches are cancel safe: what has not happened yet happens again.
         tokio::select! {
@@ -72,13 +72,13 @@ pub(crate) async fn accept_connections<R: Acceptor>(
             () = tasks.reap() => {}
             accepted = socket.accept() => match accepted {
                 Ok((stream, peer)) => {
-                    pause = FIRST_PAUSE;
+                    pause = MIN_ACCEPT_RETRY_DELAY;
                     listener.accept(stream, peer, &mut tasks);
                 }
                 Err(error) => if needs_pause(&error) {
                     listener.report_exhaustion(&error, pause);
                     rest(&clock, &mut shutdown, pause).await;
-                    pause = LAST_PAUSE.min(pause.saturating_mul(2));
+                    pause = MAX_ACCEPT_RETRY_DELAY.min(pause.saturating_mul(2));
                 }
             }
         }
@@ -252,7 +252,7 @@ impl<R: Acceptor> Listener<R> {
 
     fn report_exhaustion(&self, error: &io::Error, pause: Duration) {
         self.observer.observe(Event::AcceptFailed);
-        if pause == FIRST_PAUSE {
+        if pause == MIN_ACCEPT_RETRY_DELAY {
             tracing::error!(
                 event = event::SERVICE_ADVICE,
                 listener = self.name.as_str(),

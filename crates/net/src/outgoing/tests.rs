@@ -15,7 +15,7 @@ use crate::drive::Timeouts;
 use crate::server::{Server, ServerOptions};
 use crate::shutdown::Shutdown;
 use crate::tls::Authorities;
-use crate::toy::{IDLE, Pem, Toy, ToyHandler, arrived, pem, poll_once, service};
+use crate::toy::{IDLE_TIMEOUT, Pem, Toy, ToyHandler, arrived, pem, poll_once, service};
 
 const LOOPBACK: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
@@ -163,11 +163,11 @@ async fn a_handshake_that_the_server_does_not_answer_times_out() {
 #[tokio::test]
 async fn a_silent_server_is_waited_for_until_the_deadline_of_the_session() {
     let test = OutgoingTest::new();
-    test.time.advance(IDLE);
+    test.time.advance(IDLE_TIMEOUT);
     let (_server, pipe) = duplex(1000);
     let mut driving = pin!(test.drive(pipe));
     assert!(poll_once(driving.as_mut()).await.is_none());
-    test.time.advance(IDLE);
+    test.time.advance(IDLE_TIMEOUT);
     assert_eq!(driving.await, closed(CloseReason::TimedOut));
 }
 
@@ -506,7 +506,7 @@ async fn a_panic_of_the_requests_only_delays_the_next_one() {
     while *requests.panics.lock() {
         tokio::task::yield_now().await;
     }
-    time.advance(PAUSE_AFTER_PANIC);
+    time.advance(PANIC_RETRY_DELAY);
     listener.accept().await.unwrap();
 }
 

@@ -48,7 +48,7 @@ struct ServerTest {
 
 const LOOPBACK: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
-const STOP_WITHIN: Duration = Duration::from_secs(30);
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl ServerTest {
     fn new(limits: Limits, tls: TlsUse) -> Self {
@@ -65,7 +65,7 @@ impl ServerTest {
         let mut server = Server::new(ServerOptions {
             clock,
             limits,
-            stop_within: STOP_WITHIN,
+            stop_within: STOP_TIMEOUT,
             ..ServerOptions::default()
         });
         let counts = Arc::new(Counts::default());
@@ -193,7 +193,7 @@ async fn sessions_are_cut_off_at_the_shutdown_deadline() {
     let report = loop {
         match crate::toy::poll_once(stopped.as_mut()).await {
             Some(report) => break report,
-            None => time.advance(STOP_WITHIN),
+            None => time.advance(STOP_TIMEOUT),
         }
         tokio::task::yield_now().await;
     };

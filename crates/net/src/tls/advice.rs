@@ -8,7 +8,7 @@ use super::outline::Outline;
 const DAY: u64 = 24 * 60 * 60;
 
 /// Warns this long before a certificate expires, in seconds: authorities renew it a month before.
-const SOON: u64 = 14 * DAY;
+const EXPIRY_WARNING_SECONDS: u64 = 14 * DAY;
 
 /// What is wrong with a certificate at a time in seconds since 1970. `wanted` is the host name that
 /// it should have and does not have.
@@ -70,7 +70,7 @@ fn validity(own: &Outline<'_>, now: u64) -> Option<String> {
         return Some(format!("expired {ago} ago; replace it and send SIGHUP"));
     }
     let left = own.not_after - now;
-    (left < SOON).then(|| {
+    (left < EXPIRY_WARNING_SECONDS).then(|| {
         let left = days(left);
         format!("expires in {left}; replace it and send SIGHUP")
     })

@@ -12,10 +12,10 @@ use super::advice::days;
 use super::key_proof::UnprovedKey;
 
 /// At most this many names of a certificate are mentioned.
-const NAMES: usize = 5;
+const MAX_LISTED_NAMES: usize = 5;
 
 /// Octets of a host name (RFC 1035 2.3.4).
-const LONGEST: usize = 253;
+const MAX_HOST_LENGTH: usize = 253;
 
 /// A certificate that was refused, in words for administrators.
 #[derive(Debug, thiserror::Error)]
@@ -139,12 +139,12 @@ fn listed(presented: &[String]) -> String {
         let host = host.or_else(|| name.strip_prefix("IpAddress("))?;
         let host = host.strip_suffix(')')?.trim_matches('"');
         let is_plain = host.bytes().all(|byte| byte.is_ascii_graphic());
-        (is_plain && host.len() <= LONGEST).then_some(host)
+        (is_plain && host.len() <= MAX_HOST_LENGTH).then_some(host)
     });
     let names: Vec<_> = names.collect();
-    match names.get(..NAMES) {
-        Some(first) if names.len() > NAMES => {
-            let others = names.len().saturating_sub(NAMES);
+    match names.get(..MAX_LISTED_NAMES) {
+        Some(first) if names.len() > MAX_LISTED_NAMES => {
+            let others = names.len().saturating_sub(MAX_LISTED_NAMES);
             format!("{} and {others} others", first.join(", "))
         }
         _ if names.is_empty() => "no name at all".to_owned(),

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use cassmail_wire::{BareLf, Lines, TextStep, Unstuffer};
 
 /// The octets of a piece, at most.
-const PIECE: usize = 64 * 1024;
+const MAX_PIECE_SIZE: usize = 64 * 1024;
 
 /// The messages that are still needed.
 #[derive(Debug)]
@@ -78,7 +78,7 @@ impl Retrieval {
             None => return TextPart::None,
         };
         let unread = lines.unread();
-        let input = unread.get(..PIECE).unwrap_or(unread);
+        let input = unread.get(..MAX_PIECE_SIZE).unwrap_or(unread);
         let mut piece = Vec::with_capacity(input.len());
         let used = match unstuffer.read(input, &mut piece) {
             TextStep::More => input.len(),

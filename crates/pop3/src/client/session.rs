@@ -15,16 +15,16 @@ use super::retrieval::{Retrieval, TextPart};
 
 /// Octets of a line without its CRLF, at most. Replies have 512 (RFC 2449 4); some servers send
 /// longer ones.
-const LINE_LIMIT: usize = 4096;
+const MAX_LINE_LENGTH: usize = 4096;
 
 /// The largest number of messages in a listing.
-const MOST_MESSAGES: usize = 2_000_000;
+const MAX_LISTED_MESSAGES: usize = 2_000_000;
 
 /// Octets of a listing, at most: a server that lists without end must not fill the memory.
-const LISTING_LIMIT: usize = 32 << 20;
+const MAX_LISTING_SIZE: usize = 32 << 20;
 
 /// Commands that are sent before their replies arrive, if the server allows that.
-const WINDOW: usize = 16;
+const MAX_PIPELINED_COMMANDS: usize = 16;
 
 /// A POP3 session with another server. [`ProtocolSession`] describes how to use it.
 #[derive(Debug)]
@@ -252,10 +252,13 @@ impl Session {
                 return self.take_text(part);
             }
         }
-        let line = self.lines.next_line(LINE_LIMIT).map(|line| match line {
-            InputLine::Whole(line) => Some(String::from_utf8_lossy(line).into_owned()),
-            InputLine::TooLong => None,
-        });
+        let line = self
+            .lines
+            .next_line(MAX_LINE_LENGTH)
+            .map(|line| match line {
+                InputLine::Whole(line) => Some(String::from_utf8_lossy(line).into_owned()),
+                InputLine::TooLong => None,
+            });
         match line {
             Some(Some(line)) => self.take_line(&line, output),
             Some(None) => self.break_off(CloseReason::Abuse, "the server sent a line without end"),
@@ -430,7 +433,7 @@ impl Session {
             return self.ask(Question::Choose(messages));
         }
         self.listing = self.listing.saturating_add(line.len());
-        let has_room = messages.len() < MOST_MESSAGES && self.listing <= LISTING_LIMIT;
+        let has_room = messages.len() < MAX_LISTED_MESSAGES && self.listing <= MAX_LISTING_SIZE;
         let listed = ListedMessage::read(line).filter(|_| has_room);
         match listed {
             Some(listed) => {
@@ -451,7 +454,7 @@ impl Session {
         match (&self.state, answer) {
             (State::Choosing, Answer::Needed(numbers)) => {
                 let window = if self.server.has_pipelining {
-                    WINDOW
+                    MAX_PIPELINED_COMMANDS
                 } else {
                     1
                 };
@@ -567,8 +570,8 @@ mod tests {
         let mut session = session();
         // The greeting, and the answers to CAPA, USER, PASS and UIDL.
         session.receive(b"+OK\r\n-ERR\r\n+OK\r\n+OK\r\n+OK\r\n");
-        let line = format!("1 {}\r\n", "x".repeat(LINE_LIMIT - 10));
-        let fitting = LISTING_LIMIT / line.trim_end().len();
+        let line = format!("1 {}\r\n", "x".repeat(MAX_LINE_LENGTH - 10));
+        let fitting = MAX_LISTING_SIZE / line.trim_end().len();
         let lines = (0..).take_while(|_| {
             session.receive(line.as_bytes());
             matches!(session.next(&mut Vec::new()), Step::Idle { .. })

@@ -10,7 +10,7 @@ use rustix::fs::{AtFlags, Mode, OFlags, mkdirat, renameat, syncfs, unlinkat};
 use rustix::io::Errno;
 
 use super::{
-    DRAFT_SUFFIX, DropFolder, FILE_MODE, FOLDER_MODE, MAX_LISTED, MAX_WAITING_BYTES,
+    DRAFT_SUFFIX, DropFolder, FILE_MODE, FOLDER_MODE, MAX_LISTED_NAMES, MAX_WAITING_BYTES,
     MAX_WAITING_MESSAGES, UserFolder, folder_names, metadata_in, names_in, new_name, open_in,
     spare_name, this_user,
 };
@@ -107,7 +107,7 @@ impl DropFolder {
 impl UserFolder {
     /// The bytes that are left for the draft with this name, next to all other files.
     fn room(&self, draft: &str) -> Result<u64, SendmailError> {
-        let others = names_in(&self.handle)?.take(MAX_LISTED);
+        let others = names_in(&self.handle)?.take(MAX_LISTED_NAMES);
         let others = others.filter(|name| name != draft);
         // The server may remove a file meanwhile.
         let files = others.filter_map(|name| metadata_in(&self.handle, &name).ok());

@@ -37,11 +37,11 @@ pub const MAX_WAITING_MESSAGES: usize = 1000;
 pub const MAX_WAITING_BYTES: u64 = 256 << 20;
 
 /// At most this number of names is read from the folders of one user, whatever they have put there.
-const MAX_LISTED: usize = 4 * MAX_WAITING_MESSAGES;
+const MAX_LISTED_NAMES: usize = 4 * MAX_WAITING_MESSAGES;
 
 /// Number of predictable names for the folder of a user. Only folders with such a name are found
 /// again by `sendmail` and `mailq`, since users cannot list the drop folder.
-const FOLDER_NAMES: usize = 4;
+const FOLDER_NAME_COUNT: usize = 4;
 
 /// The permissions of the folder of a user, and of a message.
 const FOLDER_MODE: u32 = 0o770;
@@ -142,7 +142,7 @@ fn names_in(folder: &File) -> io::Result<impl Iterator<Item = OsString> + use<>>
 
 /// The names that a user tries for their folder: `33`, then `33.1` and so on.
 fn folder_names(user: u32) -> impl Iterator<Item = String> {
-    let others = (1..FOLDER_NAMES).map(move |number| format!("{user}.{number}"));
+    let others = (1..FOLDER_NAME_COUNT).map(move |number| format!("{user}.{number}"));
     std::iter::once(user.to_string()).chain(others)
 }
 

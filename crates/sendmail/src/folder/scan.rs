@@ -12,8 +12,8 @@ use cassmail_mail::UnixTime;
 use rustix::fs::{AtFlags, OFlags, renameat, unlinkat};
 
 use super::{
-    DRAFT_SUFFIX, DropFolder, MAX_LISTED, UserFolder, folder_names, foreign, metadata_in, names_in,
-    open_in, spare_name, this_user, time_in,
+    DRAFT_SUFFIX, DropFolder, MAX_LISTED_NAMES, UserFolder, folder_names, foreign, metadata_in,
+    names_in, open_in, spare_name, this_user, time_in,
 };
 
 /// A draft without a lock, or an empty spare folder, is removed at this age. A younger one may be
@@ -159,7 +159,7 @@ impl Scan {
     fn may_list(&mut self, user: u32) -> bool {
         let listed = self.listed.entry(user).or_default();
         *listed += 1;
-        *listed <= MAX_LISTED
+        *listed <= MAX_LISTED_NAMES
     }
 
     fn add(

@@ -26,7 +26,7 @@ use crate::relays::Relays;
 use crate::trace_recorder::TraceRecorder;
 
 /// At most this many accounts of a page are read at once: in a cluster each read is a request.
-pub(super) const READS_AT_ONCE: usize = 16;
+pub(super) const MAX_CONCURRENT_READS: usize = 16;
 
 /// Manages domains, accounts and aliases.
 #[derive(Clone)]
@@ -161,7 +161,7 @@ pub struct AppPasswordSummary {
 
 /// The maximum number of app passwords per account. A SCRAM login tries all of them, which costs
 /// two hashes each.
-pub(super) const MOST_APP_PASSWORDS: usize = 50;
+pub(super) const MAX_APP_PASSWORDS: usize = 50;
 
 /// The result of a change or a question.
 pub(crate) type AdminResult<T> = Result<T, AdministrationError>;
@@ -321,7 +321,7 @@ impl Administration {
                 name,
             ));
         }
-        if apps.len() >= MOST_APP_PASSWORDS {
+        if apps.len() >= MAX_APP_PASSWORDS {
             return Err(AdministrationError::TooManyAppPasswords(profile.address));
         }
         let password = app_password::draw()?;
@@ -406,7 +406,7 @@ impl Administration {
             }
         }
         let lines: Vec<_> = stream::iter(reads)
-            .buffered(READS_AT_ONCE)
+            .buffered(MAX_CONCURRENT_READS)
             .try_collect()
             .await?;
         Ok(lines.into_iter().flatten().collect())

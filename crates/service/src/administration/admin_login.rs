@@ -100,7 +100,7 @@ pub struct AdminLogins {
 }
 
 /// At most this many verified passwords are remembered.
-const REMEMBERED: usize = 1000;
+const PASSWORD_CACHE_CAPACITY: usize = 1000;
 
 /// The stored data that a login refers to.
 enum StoredLogin {
@@ -157,7 +157,7 @@ impl AdminLogins {
         Ok(Self {
             store,
             passwords,
-            verified: PasswordCache::new(REMEMBERED)?,
+            verified: PasswordCache::new(PASSWORD_CACHE_CAPACITY)?,
             throttle: LoginThrottle::new(options)?,
             clock,
             options,

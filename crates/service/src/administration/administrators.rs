@@ -62,7 +62,7 @@ pub enum AdminAccountsError {
     #[error("tokens and local commands have no password; log in as an administrator")]
     NoPassword,
     /// The maximum number of tokens exists already.
-    #[error("there are {MOST_TOKENS} tokens already, the maximum; revoke some first")]
+    #[error("there are {MAX_TOKENS} tokens already, the maximum; revoke some first")]
     TooManyTokens,
     /// The system gave no random number.
     #[error("failed to generate a token: {0}")]
@@ -76,10 +76,10 @@ pub enum AdminAccountsError {
 }
 
 /// Fewest characters of an administrator's password, whatever accounts may have.
-const MIN_LENGTH: usize = 10;
+const MIN_PASSWORD_LENGTH: usize = 10;
 
 /// The maximum number of tokens. A list reads all of them.
-const MOST_TOKENS: usize = 10_000;
+const MAX_TOKENS: usize = 10_000;
 
 type AdminAccountsResult<T> = Result<T, AdminAccountsError>;
 
@@ -169,7 +169,7 @@ impl AdminAccounts {
     }
 
     fn check_password(&self, password: &Secret) -> AdminAccountsResult<()> {
-        let min_length = self.passwords.min_length().max(MIN_LENGTH);
+        let min_length = self.passwords.min_length().max(MIN_PASSWORD_LENGTH);
         let text = password.expose();
         let is_carried = text.len() <= 1024 && !text.contains(char::is_control);
         if is_carried && text.chars().count() >= min_length {
@@ -231,7 +231,7 @@ impl AdminAccounts {
         if !fits {
             return Err(AdminAccountsError::BadLabel);
         }
-        if self.store.list_records::<Token>().await?.len() >= MOST_TOKENS {
+        if self.store.list_records::<Token>().await?.len() >= MAX_TOKENS {
             return Err(AdminAccountsError::TooManyTokens);
         }
         let id = draw_id()?;

@@ -56,13 +56,13 @@ pub struct AuditFilter {
     pub limit: usize,
 }
 
-/// Records per read. One search makes at most `MOST_PAGES` reads.
-const PAGE: usize = 500;
-const MOST_PAGES: usize = 100;
+/// Records per read. One search makes at most `MAX_PAGES_PER_SEARCH` reads.
+const PAGE_SIZE: usize = 500;
+const MAX_PAGES_PER_SEARCH: usize = 100;
 
 /// The longest value that is kept, in bytes, since a record is one cell of a database. A longer one
 /// is replaced by a note of its size.
-const LONGEST: usize = 128 * 1024;
+const MAX_VALUE_SIZE: usize = 128 * 1024;
 
 impl AuditLog {
     /// Creates a log that keeps its records for `kept_for`.
@@ -113,8 +113,8 @@ impl AuditLog {
     }
 
     /// Finds the records of the domains in `domain_access`, newest first. It reads at most
-    /// `MOST_PAGES` pages, so the result may be incomplete if few records match; its last record
-    /// shows how far the search got.
+    /// `MAX_PAGES_PER_SEARCH` pages, so the result may be incomplete if few records match; its last
+    /// record shows how far the search got.
     pub async fn read(
         &self,
         filter: &AuditFilter,
@@ -129,12 +129,12 @@ impl AuditLog {
             from: filter.from.map_or(oldest, |from| from.max(oldest)),
             until: filter.until.unwrap_or(newest),
             behind: filter.behind,
-            limit: PAGE,
+            limit: PAGE_SIZE,
         };
         let mut found = Vec::new();
-        for _ in 0..MOST_PAGES {
+        for _ in 0..MAX_PAGES_PER_SEARCH {
             let page = self.store.audit(span).await?;
-            let is_last = page.len() < PAGE;
+            let is_last = page.len() < PAGE_SIZE;
             span.behind = page.last().map(|record| record.id);
             let asked = page
                 .into_iter()
@@ -171,7 +171,7 @@ fn matches(record: &AuditRecord, filter: &AuditFilter) -> bool {
 
 /// Replaces a text that is too long by a note, which is valid JSON, too.
 fn shortened(text: String) -> String {
-    if text.len() <= LONGEST {
+    if text.len() <= MAX_VALUE_SIZE {
         return text;
     }
     format!("\"{} bytes, too large for the audit log\"", text.len())
@@ -184,7 +184,7 @@ mod tests {
     #[test]
     fn values_that_are_too_long_are_replaced_by_a_note() {
         assert_eq!(shortened("{}".to_owned()), "{}");
-        let long = "x".repeat(LONGEST + 1);
+        let long = "x".repeat(MAX_VALUE_SIZE + 1);
         assert_eq!(
             shortened(long),
             "\"131073 bytes, too large for the audit log\""

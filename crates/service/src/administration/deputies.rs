@@ -9,7 +9,7 @@ use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 
 /// At most this many deputies of an account: each delivery looks them up.
-const MOST: usize = 20;
+const MAX_DEPUTIES: usize = 20;
 
 impl Administration {
     /// Those who get copies of an account's mail now, in the order in which they were added.
@@ -41,8 +41,11 @@ impl Administration {
         self.check_all_nodes_know(NewerSetting::Deputy).await?;
         let mut deputies = self.present_deputies(profile.deputies);
         deputies.retain(|there| !self.is_same(&there.address, &deputy.address));
-        if deputies.len() >= MOST {
-            return Err(AdministrationError::TooManyDeputies(profile.address, MOST));
+        if deputies.len() >= MAX_DEPUTIES {
+            return Err(AdministrationError::TooManyDeputies(
+                profile.address,
+                MAX_DEPUTIES,
+            ));
         }
         deputies.push(Deputy {
             address: self.directory.new_name(&deputy.address),

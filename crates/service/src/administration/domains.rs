@@ -12,7 +12,7 @@ use cassmail_store::{
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::accounts::{AdminResult, Administration, READS_AT_ONCE, RetentionChange};
+use super::accounts::{AdminResult, Administration, MAX_CONCURRENT_READS, RetentionChange};
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 
@@ -203,7 +203,7 @@ impl Administration {
         let removals = entries
             .into_iter()
             .map(|(address, entry)| self.remove_address(address, entry));
-        let removals = stream::iter(removals).buffer_unordered(READS_AT_ONCE);
+        let removals = stream::iter(removals).buffer_unordered(MAX_CONCURRENT_READS);
         removals.try_collect::<()>().await?;
         self.remove_domain(name).await?;
         Ok(counts)
@@ -233,7 +233,7 @@ impl Administration {
                 reads.push(self.quotas.counted(Receiver::new(*id, Quota::default())));
             }
         }
-        let mut reads = stream::iter(reads).buffer_unordered(READS_AT_ONCE);
+        let mut reads = stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS);
         while let Some(counted) = reads.try_next().await? {
             let used = counted.used.unwrap_or_default();
             total.messages += used.messages;

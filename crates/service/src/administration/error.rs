@@ -3,7 +3,7 @@
 use cassmail_mail::{Address, Domain, EntryId, MessageId, Uidl};
 use cassmail_store::StoreError;
 
-use super::accounts::MOST_APP_PASSWORDS;
+use super::accounts::MAX_APP_PASSWORDS;
 use crate::login::password::{HashError, PasswordError};
 
 /// Why a change was refused. Each text says what was expected and how to fix it.
@@ -146,7 +146,7 @@ pub enum AdministrationError {
     #[error("{0} has no app password {1:?}; list all with: cassmail account app-password list {0}")]
     NoSuchAppPassword(Address, String),
     /// The account has the maximum number of app passwords.
-    #[error("{0} has {MOST_APP_PASSWORDS} app passwords already, the maximum; remove one first")]
+    #[error("{0} has {MAX_APP_PASSWORDS} app passwords already, the maximum; remove one first")]
     TooManyAppPasswords(Address),
     /// An app password that would be valid for no service.
     #[error("expected pop3, submission, or both as services of the app password")]

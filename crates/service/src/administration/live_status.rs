@@ -86,7 +86,7 @@ pub struct SessionSummary {
 }
 
 /// At most this many accounts are looked up for a list: each is a read.
-const MOST: usize = 1000;
+const MAX_LISTED_ACCOUNTS: usize = 1000;
 
 impl LiveStatus {
     /// Failed logins, those for mail first, each in the order of their number. Access to some
@@ -156,7 +156,7 @@ impl LiveStatus {
         let sending = self.smtp.sessions().into_iter();
         let sending = sending.map(|(id, open)| (id, LoginService::Submission, open));
         let mut lines = Vec::new();
-        for (id, service, open) in fetching.chain(sending).take(MOST) {
+        for (id, service, open) in fetching.chain(sending).take(MAX_LISTED_ACCOUNTS) {
             let address = self.address(id).await?;
             lines.extend(address.map(|address| SessionSummary {
                 address,
@@ -177,7 +177,7 @@ impl LiveStatus {
 
 fn sorted(mut throttled: Vec<Throttled>) -> Vec<Throttled> {
     throttled.sort_by_key(|one| std::cmp::Reverse(one.used));
-    throttled.truncate(MOST);
+    throttled.truncate(MAX_LISTED_ACCOUNTS);
     throttled
 }
 

@@ -21,10 +21,10 @@ use crate::import::{ListedImports, list_mailbox};
 use crate::policy::quota::QuotaUsage;
 
 /// How long a removal may take.
-const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
 /// A longer header is cut to this many bytes.
-const LARGEST_HEADER: usize = 256 * 1024;
+const MAX_HEADER_SIZE: usize = 256 * 1024;
 
 /// A mailbox as a whole.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -158,7 +158,7 @@ impl Administration {
                 octets.truncate(end);
                 break;
             }
-            if octets.len() > LARGEST_HEADER {
+            if octets.len() > MAX_HEADER_SIZE {
                 break;
             }
             match body.next().await? {
@@ -166,8 +166,8 @@ impl Administration {
                 None => break,
             }
         }
-        let is_cut = octets.len() > LARGEST_HEADER;
-        octets.truncate(LARGEST_HEADER);
+        let is_cut = octets.len() > MAX_HEADER_SIZE;
+        octets.truncate(MAX_HEADER_SIZE);
         Ok(MessageHeader { octets, is_cut })
     }
 
@@ -219,7 +219,10 @@ impl Administration {
             let imports = ListedImports::of(&entries);
             imports.note_removal(&*self.store, account, &ids).await?;
         }
-        let removed = self.store.remove(account, ids.clone(), TIMEOUT).await;
+        let removed = self
+            .store
+            .remove(account, ids.clone(), REMOVAL_TIMEOUT)
+            .await;
         let outcome = Outcome::of(&removed);
         if let Some(mut listed_sizes) = listed_sizes {
             self.quotas.removed(&mut listed_sizes, &ids, outcome);

@@ -15,10 +15,10 @@ use super::accounts::AdminResult;
 use super::error::AdministrationError;
 
 /// Entries that are listed at once.
-const PAGE: usize = 1000;
+const PAGE_SIZE: usize = 1000;
 
-/// At most this many pages are searched for one answer; the next one continues behind them.
-const PAGES: usize = 20;
+/// At most this many pages are searched for one answer; the next one continues after them.
+const MAX_PAGES_PER_SEARCH: usize = 20;
 
 /// Shows and changes the queue. Administrators of single domains see what these send or forward.
 #[derive(Clone)]
@@ -120,9 +120,9 @@ impl MailQueue {
     ) -> StoreResult<QueuePage> {
         let now = self.outbound.time();
         let (mut after, mut entries) = (range.after, Vec::new());
-        for _ in 0..PAGES {
-            let listed = self.outbound.list(after, PAGE).await?;
-            let is_last = listed.len() < PAGE;
+        for _ in 0..MAX_PAGES_PER_SEARCH {
+            let listed = self.outbound.list(after, PAGE_SIZE).await?;
+            let is_last = listed.len() < PAGE_SIZE;
             for due in listed {
                 after = Some(due.position);
                 if filter.may_match(&due, now) {
@@ -267,7 +267,7 @@ impl QueueFilter {
         let age = now.since(message.minted_at());
         let to = self.to.as_ref().map(AddressPattern::domain);
         self.message.is_none_or(|wanted| wanted == message)
-            && self.older_than.is_none_or(|least| age >= least)
+            && self.older_than.is_none_or(|min_age| age >= min_age)
             && to.is_none_or(|domain| hint_may_match_domain(domain, due.hint))
     }
 

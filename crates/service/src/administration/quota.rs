@@ -88,9 +88,9 @@ impl Administration {
         new: Quota,
     ) -> AdminResult<()> {
         let domain = self.served(domain).await?;
-        let most = self.quotas.limits(domain.quota);
-        let is_raised = (new.messages != old.messages && is_above(new.messages, most.messages))
-            || (new.octets != old.octets && is_above(new.octets, most.octets));
+        let max = self.quotas.limits(domain.quota);
+        let is_raised = (new.messages != old.messages && is_above(new.messages, max.messages))
+            || (new.octets != old.octets && is_above(new.octets, max.octets));
         if is_raised {
             return Err(AdministrationError::AboveDomainQuota(domain.name));
         }

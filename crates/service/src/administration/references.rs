@@ -12,7 +12,7 @@ use cassmail_store::{
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::accounts::{AdminResult, Administration, READS_AT_ONCE};
+use super::accounts::{AdminResult, Administration, MAX_CONCURRENT_READS};
 
 /// An entry that names an address as a target of mail.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,7 +86,7 @@ impl Administration {
             Ok::<_, StoreError>(dead_end.map(|dead_end| (target, dead_end)))
         };
         let reads = stream::iter(targets.into_iter().map(read));
-        let found: Vec<_> = reads.buffered(READS_AT_ONCE).try_collect().await?;
+        let found: Vec<_> = reads.buffered(MAX_CONCURRENT_READS).try_collect().await?;
         Ok(found.into_iter().flatten().collect())
     }
 
@@ -218,7 +218,7 @@ impl Administration {
             };
             let entries = self.addresses_of(&domain.name, filter).await?.into_iter();
             let reads = entries.map(|(address, entry)| self.references_of(address, entry));
-            let mut reads = stream::iter(reads).buffered(READS_AT_ONCE);
+            let mut reads = stream::iter(reads).buffered(MAX_CONCURRENT_READS);
             while let Some(references) = reads.try_next().await? {
                 all.extend(references);
             }

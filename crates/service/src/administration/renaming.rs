@@ -18,10 +18,10 @@ use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 
 /// Addresses that are read at once.
-const PAGE: usize = 500;
+const PAGE_SIZE: usize = 500;
 
 /// Addresses that are changed at the same time, so that they share syncs of the store.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT_CHANGES: usize = 16;
 
 /// The result of renaming a domain.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -259,7 +259,7 @@ impl Administration {
             let (targets, senders) = (vec![address], entry.senders());
             self.store.put_alias(own, NewAlias { targets, senders })
         });
-        let mut puts = stream::iter(puts).buffer_unordered(AT_ONCE);
+        let mut puts = stream::iter(puts).buffer_unordered(MAX_CONCURRENT_CHANGES);
         while let Some(put) = puts.next().await {
             match put {
                 // An account is there already.
@@ -276,13 +276,13 @@ impl Administration {
             let new = address.with_domain(to.clone());
             self.move_account(address, new)
         });
-        let moves = stream::iter(moves).buffer_unordered(AT_ONCE);
+        let moves = stream::iter(moves).buffer_unordered(MAX_CONCURRENT_CHANGES);
         let accounts: Vec<()> = moves.try_collect().await?;
         let aliases = self.addresses_of(from, AddressFilter::Aliases).await?;
         let moves = aliases
             .into_iter()
             .map(|(address, entry)| self.move_alias(address, entry, to));
-        let moves = stream::iter(moves).buffer_unordered(AT_ONCE);
+        let moves = stream::iter(moves).buffer_unordered(MAX_CONCURRENT_CHANGES);
         let aliases: Vec<bool> = moves.try_collect().await?;
         Ok(AddressCounts {
             accounts: accounts.len() as u64,
@@ -325,7 +325,7 @@ impl Administration {
         let all = self.addresses_of(domain, AddressFilter::Aliases).await?;
         let removals = all.into_iter();
         let removals = removals.map(|(address, _)| self.store.remove_alias(address));
-        let mut removals = stream::iter(removals).buffer_unordered(AT_ONCE);
+        let mut removals = stream::iter(removals).buffer_unordered(MAX_CONCURRENT_CHANGES);
         while let Some(removed) = removals.next().await {
             match removed {
                 Err(error) if error.kind() == ErrorKind::Missing => {}
@@ -344,7 +344,9 @@ impl Administration {
         let mut all: Vec<(Address, AddressEntry)> = Vec::new();
         loop {
             let after = all.last().map(|(address, _)| address.local().clone());
-            let page = self.store.addresses(domain.clone(), filter, after, PAGE);
+            let page = self
+                .store
+                .addresses(domain.clone(), filter, after, PAGE_SIZE);
             let page = page.await?;
             if page.is_empty() {
                 return Ok(all);

@@ -7,8 +7,8 @@ use cassmail_store::{further_senders, put_further_senders};
 use super::accounts::{AdminResult, Administration};
 use super::error::AdministrationError;
 
-/// At most this many further senders of an account.
-const MOST: usize = 100;
+/// Maximum number of additional sender addresses of an account.
+const MAX_SENDERS: usize = 100;
 
 /// A change of the further senders of an account.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -55,8 +55,11 @@ impl Administration {
                 senders.push(self.directory.new_name(&added));
             }
         }
-        if senders.len() > MOST {
-            return Err(AdministrationError::TooManySenders(profile.address, MOST));
+        if senders.len() > MAX_SENDERS {
+            return Err(AdministrationError::TooManySenders(
+                profile.address,
+                MAX_SENDERS,
+            ));
         }
         put_further_senders(&*self.store, id, &senders).await?;
         Ok(senders)

@@ -4,7 +4,7 @@ use cassmail_mail::{Address, Domain, LocalPart, Secret};
 use cassmail_store::{AccountState, AddressEntry, AddressFilter, DomainEntry, StoreError};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::accounts::{AdminResult, Administration, READS_AT_ONCE};
+use super::accounts::{AdminResult, Administration, MAX_CONCURRENT_READS};
 use crate::login::password::with_scheme;
 
 /// An account with its password hash.
@@ -55,7 +55,7 @@ impl Administration {
             }))
         };
         let reads = stream::iter(found.into_iter().map(read));
-        let read: Vec<_> = reads.buffered(READS_AT_ONCE).try_collect().await?;
+        let read: Vec<_> = reads.buffered(MAX_CONCURRENT_READS).try_collect().await?;
         Ok(read.into_iter().flatten().collect())
     }
 }

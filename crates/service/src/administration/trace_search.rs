@@ -15,19 +15,19 @@ use cassmail_store::{
 };
 
 /// Events per read.
-const PAGE: usize = 200;
+const PAGE_SIZE: usize = 200;
 
-/// At most this many pages are read for one answer; the next one continues behind them.
-const PAGES: usize = 50;
+/// At most this many pages are read for one answer; the next one continues after them.
+const MAX_PAGES_PER_SEARCH: usize = 50;
 
 /// At most this many events of one message are shown.
-const OF_A_MESSAGE: usize = 1000;
+const MAX_EVENTS_PER_MESSAGE: usize = 1000;
 
 /// At most this many accounts of one message are checked.
-const MOST_LOCATIONS: usize = 20;
+const MAX_LOCATIONS: usize = 20;
 
 /// An address can have had several accounts over time. At most this many are searched, the latest.
-const GENERATIONS: u64 = 8;
+const MAX_GENERATIONS: u64 = 8;
 
 /// A search in the message trace.
 #[derive(Debug, Clone, Default)]
@@ -156,7 +156,7 @@ impl TraceSearch {
         };
         let mut query = self.range(criteria);
         let mut events = Vec::new();
-        for _ in 0..PAGES {
+        for _ in 0..MAX_PAGES_PER_SEARCH {
             let page = self.page(&keys, &query).await?;
             let last = page.last().map(|event| event.id);
             let is_last = page.len() < query.limit;
@@ -183,13 +183,13 @@ impl TraceSearch {
     pub async fn message(&self, id: MessageId) -> StoreResult<MessageTrace> {
         let query = TraceQuery {
             key: Some(TraceKey::Message(id)),
-            limit: OF_A_MESSAGE,
+            limit: MAX_EVENTS_PER_MESSAGE,
             ..self.range(&TraceCriteria::default())
         };
         let mut events = self.store.find_traces(query).await?;
         events.reverse();
         let mut locations = Vec::new();
-        for account in accounts_of(&events).into_iter().take(MOST_LOCATIONS) {
+        for account in accounts_of(&events).into_iter().take(MAX_LOCATIONS) {
             locations.push(self.location(account, id).await?);
         }
         Ok(MessageTrace { events, locations })
@@ -200,9 +200,9 @@ impl TraceSearch {
         &self,
         events: &[TraceEvent],
     ) -> StoreResult<BTreeMap<AccountId, Address>> {
-        const MOST: usize = 200;
+        const MAX_ACCOUNT_LOOKUPS: usize = 200;
         let mut addresses = BTreeMap::new();
-        for account in accounts_of(events).into_iter().take(MOST) {
+        for account in accounts_of(events).into_iter().take(MAX_ACCOUNT_LOOKUPS) {
             if let Some((profile, _)) = self.store.account(account).await? {
                 addresses.insert(account, profile.address);
             }
@@ -223,18 +223,18 @@ impl TraceSearch {
     /// The requested time, within the time that is kept. The clock of another node may be a little
     /// ahead.
     fn range(&self, criteria: &TraceCriteria) -> TraceQuery {
-        const AHEAD: Duration = Duration::from_mins(10);
+        const MAX_CLOCK_SKEW: Duration = Duration::from_mins(10);
         let now = self.clock.wall();
         let shifted = |by: Duration| u64::try_from(by.as_micros()).unwrap_or(u64::MAX);
         let keep = self.keep.unwrap_or(Duration::from_hours(14 * 24));
         let first = UnixTime::from_micros(now.as_micros().saturating_sub(shifted(keep)));
-        let last = UnixTime::from_micros(now.as_micros().saturating_add(shifted(AHEAD)));
+        let last = UnixTime::from_micros(now.as_micros().saturating_add(shifted(MAX_CLOCK_SKEW)));
         TraceQuery {
             key: None,
             from: criteria.from.map_or(first, |from| from.max(first)),
             until: criteria.until.map_or(last, |until| until.min(last)),
             before: criteria.before,
-            limit: PAGE,
+            limit: PAGE_SIZE,
         }
     }
 
@@ -262,7 +262,9 @@ impl TraceSearch {
         let mut keys: Vec<_> = spellings.iter().map(TraceKey::address).collect();
         if let Some((kept, entry)) = self.directory.entry(address).await? {
             let generations = entry.generation();
-            let first = generations.saturating_sub(GENERATIONS).saturating_add(1);
+            let first = generations
+                .saturating_sub(MAX_GENERATIONS)
+                .saturating_add(1);
             let mut accounts: BTreeSet<_> = (first..=generations)
                 .map(|life| AccountId::of(&kept, life))
                 .collect();

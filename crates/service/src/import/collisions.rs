@@ -17,7 +17,7 @@ use super::inventory::stored_header;
 use super::removals::digest;
 
 /// How long the store may take to remove the hidden messages.
-const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
 /// Removes the messages that a listing hides behind another one with their unique ID, and the
 /// origins that may be wrong. Returns the number of these messages.
@@ -64,7 +64,7 @@ pub(super) async fn resolve(
     }
     let number = hidden.len();
     if number > 0 {
-        let _removed = store.remove(account, hidden, TIMEOUT).await?;
+        let _removed = store.remove(account, hidden, REMOVAL_TIMEOUT).await?;
     }
     Ok(number)
 }

@@ -18,7 +18,7 @@ use super::inventory::Inventory;
 use super::{ImportPlan, ImportState, OldMailbox, OldMessage, ReusedIds, Vanished, may_be_counter};
 
 /// Up to this many messages may disappear from the list of a mailbox without any doubt about it.
-const FEW: usize = 20;
+const MAX_UNSUSPICIOUS_LOSSES: usize = 20;
 
 /// The result of a comparison, with what has to be changed in the store.
 #[derive(Default)]
@@ -341,7 +341,7 @@ impl Matcher<'_> {
 
 /// Whether a list may be wrong: a faulty one must not empty a large mailbox.
 fn is_doubtful(gone: usize, listed: usize) -> bool {
-    gone > FEW && gone.saturating_mul(10) > listed
+    gone > MAX_UNSUSPICIOUS_LOSSES && gone.saturating_mul(10) > listed
 }
 
 #[cfg(test)]

@@ -109,7 +109,7 @@ pub enum Opening {
 
 /// A message may be this much in the future, in microseconds: messages that follow each other are
 /// some time apart, and clocks differ.
-const LEEWAY: u64 = 3_600_000_000;
+const MAX_FUTURE_MICROS: u64 = 3_600_000_000;
 
 impl Importer {
     /// An importer over the same store.
@@ -188,7 +188,7 @@ impl Importer {
     ) -> AdminResult<ImportWriter> {
         let target = self.target(address).await?;
         let now = self.administration.clock.wall();
-        let latest = UnixTime::from_micros(now.as_micros() + LEEWAY);
+        let latest = UnixTime::from_micros(now.as_micros() + MAX_FUTURE_MICROS);
         let received_at = received_at.min(latest);
         if target.may_lose(received_at, now) {
             self.spare(address, received_at).await?;

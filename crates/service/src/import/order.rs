@@ -20,7 +20,7 @@ pub struct ImportOrder {
 
 /// The distance between two messages whose times say nothing about their order. It leaves room for
 /// others between them.
-const STEP: u64 = 1000;
+const SPACING_MICROS: u64 = 1000;
 
 impl ImportOrder {
     /// Begins with the times of the messages that are here already; `now` is the time of day.
@@ -47,7 +47,9 @@ impl ImportOrder {
         let before = self.last_before(place);
         let after = self.following.get(place).copied().flatten();
         let received_at = received_at.filter(|time| *time <= self.now);
-        let first = before.map_or(UnixTime::default(), |before| later_by(before, STEP));
+        let first = before.map_or(UnixTime::default(), |before| {
+            later_by(before, SPACING_MICROS)
+        });
         let time = match (received_at, after) {
             (Some(received_at), _) => received_at.max(first),
             (None, _) if before.is_some() => first,
@@ -90,7 +92,7 @@ fn later_by(time: UnixTime, micros: u64) -> UnixTime {
 fn between(before: Option<UnixTime>, after: UnixTime) -> UnixTime {
     match before {
         Some(before) => later_by(before, micros(after.since(before)) / 2),
-        None => UnixTime::from_micros(after.as_micros().saturating_sub(STEP)),
+        None => UnixTime::from_micros(after.as_micros().saturating_sub(SPACING_MICROS)),
     }
 }
 

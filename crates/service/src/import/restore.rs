@@ -13,7 +13,7 @@ use super::{Importer, list_mailbox};
 use crate::administration::{AdminResult, AdministrationError, MessageSummary};
 
 /// Messages that are made durable at once.
-const COMMITS: usize = 16;
+const MAX_CONCURRENT_COMMITS: usize = 16;
 
 /// Which messages of a backup are restored.
 #[derive(Debug, Clone, Default)]
@@ -74,7 +74,7 @@ impl Importer {
             messages.push(BackupMessage { line, outcome });
         }
         let now = self.administration.clock.wall().as_micros();
-        for group in missing.chunks(COMMITS) {
+        for group in missing.chunks(MAX_CONCURRENT_COMMITS) {
             let mut copies = Vec::new();
             for (place, unique_id) in group {
                 // Each has a time of its own, so that they keep their order.

@@ -10,7 +10,7 @@ use cassmail_store::{ErrorKind, MessageWriter, Timeout};
 use crate::administration::{AdminResult, AdministrationError};
 
 /// How long the store may take to make a message durable.
-const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+const COMMIT_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
 /// A message that is being imported. Dropping it leaves nothing.
 pub struct ImportWriter {
@@ -62,7 +62,7 @@ impl ImportWriter {
             owners: vec![self.owner],
             remote: None,
         };
-        match self.writer.commit(delivery, TIMEOUT).await {
+        match self.writer.commit(delivery, COMMIT_TIMEOUT).await {
             Ok(_stored) => Ok(()),
             Err(error) => Err(match (error.kind(), unique_id) {
                 (ErrorKind::Conflict, Some(unique_id)) => {

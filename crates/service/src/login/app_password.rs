@@ -12,12 +12,12 @@ use subtle::ConstantTimeEq as _;
 /// 32 letters and digits that are hard to confuse; each is worth five bits.
 const ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 
-/// 120 bits.
-const LETTERS: usize = 24;
+/// Number of letters of an app password: 120 bits.
+const PASSWORD_LENGTH: usize = 24;
 
 /// Draws a password, such as `k3ft9xwq...`.
 pub(crate) fn draw() -> Result<Secret, getrandom::Error> {
-    let mut random = [0; LETTERS];
+    let mut random = [0; PASSWORD_LENGTH];
     getrandom::fill(&mut random)?;
     let letter = |octet: &u8| char::from(ALPHABET[usize::from(octet % 32)]);
     Ok(Secret::new(random.iter().map(letter).collect::<String>()))
@@ -74,7 +74,7 @@ mod tests {
         assert_ne!(drawn[0], drawn[1]);
         for password in drawn {
             let letters = password.expose().as_bytes();
-            assert_eq!(letters.len(), LETTERS);
+            assert_eq!(letters.len(), PASSWORD_LENGTH);
             assert!(letters.iter().all(|letter| ALPHABET.contains(letter)));
         }
     }

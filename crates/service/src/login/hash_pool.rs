@@ -36,7 +36,7 @@ struct PoolState {
 }
 
 /// How long memory is kept when no hash needs it.
-const KEPT_FOR: Duration = Duration::from_secs(10);
+const IDLE_MEMORY_TTL: Duration = Duration::from_secs(10);
 
 impl HashPool {
     /// Starts this many threads, unless hashes are computed in place.
@@ -45,7 +45,7 @@ impl HashPool {
     /// The system has no more threads.
     pub(crate) fn start(threads: usize, cpu_work: CpuWork) -> io::Result<Self> {
         match cpu_work {
-            CpuWork::OffThread => Self::start_keeping(threads, KEPT_FOR),
+            CpuWork::OffThread => Self::start_keeping(threads, IDLE_MEMORY_TTL),
             CpuWork::InPlace => Ok(Self { jobs: None }),
         }
     }

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 /// At most this many accounts are remembered. Then those whose delay is over are removed, and all
 /// if that does not help, so that no account has to wait.
-const MOST: usize = 100_000;
+const MAX_TRACKED_ACCOUNTS: usize = 100_000;
 
 /// The time of the last login of each account.
 pub(crate) struct LoginDelay {
@@ -36,10 +36,10 @@ impl LoginDelay {
     /// The account has logged in: its delay begins.
     pub(crate) fn begin(&self, account: AccountId, now: Moment) {
         let mut last = self.last.lock();
-        if last.len() >= MOST {
+        if last.len() >= MAX_TRACKED_ACCOUNTS {
             last.retain(|_, last| !self.is_over(*last, now));
         }
-        if last.len() >= MOST {
+        if last.len() >= MAX_TRACKED_ACCOUNTS {
             last.clear();
         }
         last.insert(account, now);
@@ -75,10 +75,10 @@ mod tests {
     #[test]
     fn the_number_of_remembered_accounts_is_limited() {
         let login_delay = LoginDelay::new(Duration::from_mins(1));
-        for generation in 0..(MOST as u64 + 10) {
+        for generation in 0..(MAX_TRACKED_ACCOUNTS as u64 + 10) {
             login_delay.begin(account(generation), seconds(0));
         }
-        assert!(login_delay.last.lock().len() <= MOST);
+        assert!(login_delay.last.lock().len() <= MAX_TRACKED_ACCOUNTS);
         login_delay.begin(account(1), seconds(70));
         assert!(login_delay.has_to_wait(account(1), seconds(71)));
     }

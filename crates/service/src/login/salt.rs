@@ -43,7 +43,7 @@ pub(crate) struct Salts {
     iterations: u32,
 }
 
-const SALT_OCTETS: usize = 16;
+const SALT_SIZE: usize = 16;
 
 impl Salts {
     pub(crate) fn new(options: Option<&ScramOptions>) -> Self {
@@ -71,7 +71,7 @@ impl Salts {
         hash.update(b"salt of ");
         hash.update(name.as_bytes());
         let digest: [u8; 32] = hash.finalize().into();
-        digest.iter().copied().take(SALT_OCTETS).collect()
+        digest.iter().copied().take(SALT_SIZE).collect()
     }
 }
 
@@ -104,7 +104,7 @@ mod tests {
         let (one, other) = (salts(b"a"), salts(b"b"));
         let begin = one.begin("bob@here.example", None);
         assert_eq!(begin, salts(b"a").begin("bob@here.example", None));
-        assert_eq!((begin.salt.len(), begin.iterations), (SALT_OCTETS, 5000));
+        assert_eq!((begin.salt.len(), begin.iterations), (SALT_SIZE, 5000));
         assert_ne!(begin.salt, one.begin("rob@here.example", None).salt);
         assert_ne!(begin.salt, other.begin("bob@here.example", None).salt);
     }

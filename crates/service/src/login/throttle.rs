@@ -155,7 +155,7 @@ struct KnownSource {
 }
 
 /// Wrong passwords that are remembered for each name, so that an owner's devices count once.
-const KNOWN_WRONG: usize = 16;
+const MAX_KNOWN_WRONG_PASSWORDS: usize = 16;
 
 impl LoginThrottle {
     /// Creates an empty login throttle.
@@ -391,7 +391,7 @@ impl LoginThrottle {
         let known = wrong.iter().position(|(known, _)| *known == fingerprint);
         if let Some(place) = known {
             wrong.remove(place);
-        } else if wrong.len() >= KNOWN_WRONG {
+        } else if wrong.len() >= MAX_KNOWN_WRONG_PASSWORDS {
             wrong.remove(0);
         }
         wrong.push((fingerprint, now));

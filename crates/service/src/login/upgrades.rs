@@ -32,14 +32,14 @@ pub(super) struct CredentialUpgrades {
 }
 
 /// At most this many upgrades are running or waiting. Each takes a few kilobytes.
-const MOST: u32 = 1000;
+const MAX_PENDING_UPGRADES: u32 = 1000;
 
 impl CredentialUpgrades {
     pub(super) fn new(store: Arc<dyn Store>, passwords: Arc<Passwords>) -> Self {
         Self {
             store,
             passwords,
-            queue: Arc::new(Semaphore::new(MOST as usize)),
+            queue: Arc::new(Semaphore::new(MAX_PENDING_UPGRADES as usize)),
             turn: Arc::new(Semaphore::new(1)),
         }
     }
@@ -66,7 +66,7 @@ impl CredentialUpgrades {
 
     /// Waits until no upgrade is running or waiting.
     pub(super) async fn finish(&self) {
-        let _ = self.queue.acquire_many(MOST).await;
+        let _ = self.queue.acquire_many(MAX_PENDING_UPGRADES).await;
     }
 }
 

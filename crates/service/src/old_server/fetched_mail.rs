@@ -83,10 +83,10 @@ impl From<StoreError> for FetchError {
 }
 
 /// The largest message, in octets.
-const LARGEST: u64 = 1 << 30;
+const MAX_MESSAGE_SIZE: u64 = 1 << 30;
 
 /// Messages that are made durable at once.
-const COMMITS: usize = 16;
+const MAX_CONCURRENT_COMMITS: usize = 16;
 
 impl FetchedMail {
     pub(super) fn new(
@@ -273,7 +273,7 @@ impl ImportSink for FetchedMail {
             }
             if let Some((message, octets)) = &mut running.message {
                 *octets += piece.len() as u64;
-                if *octets > LARGEST {
+                if *octets > MAX_MESSAGE_SIZE {
                     return Err(FetchError::TooLarge);
                 }
                 message.write(piece).await?;
@@ -296,7 +296,7 @@ impl ImportSink for FetchedMail {
         };
         match (running.message.take(), result) {
             (Some((message, _)), Ok(())) => {
-                while running.commits.len() >= COMMITS {
+                while running.commits.len() >= MAX_CONCURRENT_COMMITS {
                     running.store_one().await?;
                 }
                 running.commits.spawn(message.commit());

@@ -12,10 +12,10 @@ use cassmail_store::{RecordKind, Store, StoreError};
 use serde::{Deserialize, Serialize};
 
 /// A holder that has not renewed its lease for this long has ended.
-const LEASE: Duration = Duration::from_mins(2);
+const LEASE_TTL: Duration = Duration::from_mins(2);
 
-/// It is renewed this often, while messages arrive.
-const RENEWED_EVERY: Duration = Duration::from_secs(30);
+/// How often the lease is renewed while messages arrive.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The lease as it is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ impl LeaseRecord {
     /// Whether another import is running. A time far in the future comes from a wrong clock.
     fn excludes(self, holder: u64, now: UnixTime) -> bool {
         let at = UnixTime::from_micros(self.at);
-        self.holder != holder && now.since(at) < LEASE && at.since(now) < LEASE
+        self.holder != holder && now.since(at) < LEASE_TTL && at.since(now) < LEASE_TTL
     }
 }
 
@@ -70,7 +70,7 @@ impl ImportLease {
     /// Renews it if that is due. Returns false if it has expired and another import has taken it.
     pub(super) async fn renew(&mut self) -> Result<bool, StoreError> {
         let now = self.clock.wall();
-        if now.since(UnixTime::from_micros(self.note.at)) < RENEWED_EVERY {
+        if now.since(UnixTime::from_micros(self.note.at)) < RENEWAL_INTERVAL {
             return Ok(true);
         }
         if self.is_lost(now).await? {

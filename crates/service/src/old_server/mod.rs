@@ -105,15 +105,15 @@ pub struct OldServerError {
     why: String,
 }
 
-/// Connections to old servers at once. Many providers limit them.
-const CONNECTIONS: u32 = 30;
+/// Maximum number of concurrent connections to old servers. Many providers limit them.
+const MAX_CONNECTIONS: u32 = 30;
 
 /// Maximum number of first logins of one account at once, including those that wait for a
 /// connection: one for each device of its owner.
 const MAX_FIRST_LOGINS: usize = 4;
 
-/// Accounts whose last fetch is remembered.
-const REMEMBERED: usize = 10_000;
+/// Maximum number of accounts whose last fetch is remembered.
+const FETCH_CACHE_CAPACITY: usize = 10_000;
 
 /// A first login waits at most this long until the old server has checked it.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -121,12 +121,12 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// A later login waits at most this long for new mail from there; then it lists what is here.
 const NEW_MAIL_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Other nodes may change the old server of a domain.
-const RELOADED_EVERY: Duration = Duration::from_secs(30);
+/// How often the old servers are read again: other nodes may change that of a domain.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(30);
 
 // After a fetch has ended like this, the next one begins after this time at the earliest.
-const AFTER_SUCCESS: Duration = Duration::from_mins(1);
-const AFTER_FAILURE: Duration = Duration::from_mins(5);
+const REFETCH_DELAY: Duration = Duration::from_mins(1);
+const RETRY_DELAY: Duration = Duration::from_mins(5);
 
 impl OldMailboxes {
     pub(crate) fn new(
@@ -141,9 +141,9 @@ impl OldMailboxes {
             clock,
             table,
             servers: OnceLock::new(),
-            connections: Semaphore::new(CONNECTIONS as usize),
+            connections: Semaphore::new(MAX_CONNECTIONS as usize),
             running: Arc::default(),
-            last: Mutex::new(LruMap::with_capacity(REMEMBERED)),
+            last: Mutex::new(LruMap::with_capacity(FETCH_CACHE_CAPACITY)),
             refused: RefusedLogins::new(),
         }
     }
@@ -165,13 +165,13 @@ impl OldMailboxes {
     pub async fn run(&self) {
         loop {
             let _ = self.reload().await;
-            self.clock.sleep(RELOADED_EVERY).await;
+            self.clock.sleep(RELOAD_INTERVAL).await;
         }
     }
 
     /// Waits until no connection is open.
     pub async fn finish(&self) {
-        let _ = self.connections.acquire_many(CONNECTIONS).await;
+        let _ = self.connections.acquire_many(MAX_CONNECTIONS).await;
     }
 
     /// The old server of an account without a password here.
@@ -267,12 +267,12 @@ impl OldMailboxes {
             return true;
         };
         let pause = match end {
-            FetchEnd::Complete | FetchEnd::Elsewhere => AFTER_SUCCESS,
+            FetchEnd::Complete | FetchEnd::Elsewhere => REFETCH_DELAY,
             // A refused login has a pause of its own.
             FetchEnd::WrongLogin => Duration::ZERO,
             // Its owner waits for it.
             FetchEnd::Failed(_) if user.awaits_import => Duration::ZERO,
-            FetchEnd::Failed(_) => AFTER_FAILURE,
+            FetchEnd::Failed(_) => RETRY_DELAY,
         };
         self.clock.now().since(at) >= pause
     }
@@ -311,11 +311,11 @@ impl OldMailboxes {
         password: Secret,
         reason: FetchReason,
     ) -> Option<watch::Receiver<FetchProgress>> {
-        let most = match reason {
+        let max_running = match reason {
             FetchReason::FirstLogin => MAX_FIRST_LOGINS,
             FetchReason::NewMail => 1,
         };
-        let running = self.running.begin(account.id, most)?;
+        let running = self.running.begin(account.id, max_running)?;
         let (progress, receiver) = watch::channel(FetchProgress::default());
         let mailboxes = Arc::clone(self);
         tokio::spawn(async move {

@@ -9,7 +9,7 @@ use cassmail_pop3::client::{Failure, FailureKind};
 use parking_lot::Mutex;
 
 /// Maximum number of refused logins that are remembered.
-const CAPACITY: usize = 10_000;
+const REFUSAL_CACHE_CAPACITY: usize = 10_000;
 
 /// The pause after a refusal that is not about the password.
 const MIN_PAUSE: Duration = Duration::from_mins(1);
@@ -37,7 +37,7 @@ impl RefusedLogins {
     pub(super) fn new() -> Self {
         Self {
             key: RandomState::new(),
-            refusals: Mutex::new(LruMap::with_capacity(CAPACITY)),
+            refusals: Mutex::new(LruMap::with_capacity(REFUSAL_CACHE_CAPACITY)),
         }
     }
 

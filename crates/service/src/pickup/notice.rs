@@ -14,10 +14,10 @@ use super::session::{LocalSession, Mail, Reply};
 use super::submission::Submission;
 
 /// Maximum number of bytes of the message in a notice.
-const MAX_RETURNED: u64 = 1 << 20;
+const MAX_RETURNED_BYTES: u64 = 1 << 20;
 
 /// Maximum number of recipients that a notice names.
-const MAX_NAMED: usize = 20;
+const MAX_NAMED_RECIPIENTS: usize = 20;
 
 impl Submission<'_> {
     /// Stores a notice about the recipients with these indexes and replies.
@@ -26,7 +26,7 @@ impl Submission<'_> {
         message: &WaitingMessage,
         rejected: &[(usize, Reply)],
     ) -> Result<(), Deferral> {
-        let returned = MAX_RETURNED.min(self.options.limits.message_octets / 2);
+        let returned = MAX_RETURNED_BYTES.min(self.options.limits.message_octets / 2);
         let mut text = self.explanation(message, rejected, returned).into_bytes();
         message.text().take(returned).read_to_end(&mut text)?;
         // They may be the reason of the rejection.
@@ -62,14 +62,17 @@ impl Submission<'_> {
         returned: u64,
     ) -> String {
         let (owner, user) = (&self.owner.address, self.owner.address.local());
-        let named = rejected.iter().take(MAX_NAMED).map(|(index, reply)| {
-            format!(
-                "  {}\n    {reply}\n",
-                message.envelope.recipients[*index].address
-            )
-        });
-        let total =
-            (rejected.len() > MAX_NAMED).then(|| format!("  ({} in all)\n", rejected.len()));
+        let named = rejected
+            .iter()
+            .take(MAX_NAMED_RECIPIENTS)
+            .map(|(index, reply)| {
+                format!(
+                    "  {}\n    {reply}\n",
+                    message.envelope.recipients[*index].address
+                )
+            });
+        let total = (rejected.len() > MAX_NAMED_RECIPIENTS)
+            .then(|| format!("  ({} in all)\n", rejected.len()));
         let recipients: String = named.chain(total).collect();
         let sends_as = self
             .relay

@@ -17,7 +17,7 @@ use crate::policy::retention::RetentionOptions;
 const CACHE_TTL: Duration = Duration::from_secs(30);
 
 /// At most this many domains are cached; then the cache is cleared.
-const MOST: usize = 10_000;
+const CACHE_CAPACITY: usize = 10_000;
 
 /// The rules of a domain for its accounts.
 #[derive(Debug, Clone, Copy, Default)]
@@ -92,7 +92,7 @@ impl AccountPolicies {
 
     fn cache(&self, name: Domain, found: DomainPolicy, now: Moment) {
         let mut domains = self.domains.lock();
-        if domains.len() >= MOST {
+        if domains.len() >= CACHE_CAPACITY {
             domains.clear();
         }
         domains.insert(name, (found, now));

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 /// Messages that one return address passes on in a day. Everyone who gets forwarded mail knows
 /// such an address, and could use it to reach its owner through this server.
-const RETURNED_PER_DAY: u32 = 100;
+const MAX_RETURNS_PER_DAY: u32 = 100;
 
 /// Rate limits of messages and recipients.
 #[derive(Debug, Clone, Copy)]
@@ -282,7 +282,7 @@ impl RateLimits {
             .with_local(original.local().to_lowercase())
             .canonical();
         let used = tables.return_addresses.entry(&key);
-        let is_allowed = used.spend(&Rate::per_day(RETURNED_PER_DAY), now);
+        let is_allowed = used.spend(&Rate::per_day(MAX_RETURNS_PER_DAY), now);
         is_allowed
             .then_some(())
             .ok_or(Limit::MessagesPerReturnAddress)

@@ -18,11 +18,15 @@ pub(crate) struct SessionGuard {
 }
 
 impl SessionCounter {
-    /// Counts a session, if the account has fewer than `most`.
-    pub(crate) fn begin(self: &Arc<Self>, account: AccountId, most: usize) -> Option<SessionGuard> {
+    /// Counts a session, if the account has fewer than `max_sessions`.
+    pub(crate) fn begin(
+        self: &Arc<Self>,
+        account: AccountId,
+        max_sessions: usize,
+    ) -> Option<SessionGuard> {
         let mut sessions = self.0.lock();
         let open = sessions.get(&account).copied().unwrap_or_default();
-        if open >= most {
+        if open >= max_sessions {
             return None;
         }
         sessions.insert(account, open.saturating_add(1));

@@ -18,8 +18,8 @@ use super::connection::SmtpHandler;
 use super::transaction::{AcceptedRecipient, Transaction};
 use crate::events::Event;
 
-/// The client waits for its 250 meanwhile.
-const TIMEOUT: Timeout = Timeout(Duration::from_secs(10));
+/// How long the store may take for a report. The client waits for its 250 meanwhile.
+const REPORT_TIMEOUT: Timeout = Timeout(Duration::from_secs(10));
 
 impl AcceptedRecipient {
     /// What the sender is told when the message is stored; none if they have not asked for it, or
@@ -146,7 +146,7 @@ impl SmtpService {
             returned: ReturnedContent::Header(header),
         };
         let (body, delivery) = dsn_for_accounts(&report, &[account], now);
-        store_generated_message(&*self.store, id, body, delivery, TIMEOUT).await?;
+        store_generated_message(&*self.store, id, body, delivery, REPORT_TIMEOUT).await?;
         Ok(Some(SenderNotice {
             message: transaction.id,
             report: id,

@@ -177,8 +177,8 @@ impl SmtpHandler {
     fn count_session(&mut self, user: LoggedIn) -> Result<Login, LoginRefusal> {
         self.session_guard = None;
         if !self.peer.source.is_exempt() {
-            let most = self.service.options.sessions_per_account;
-            self.session_guard = self.service.session_counter.begin(user.id, most);
+            let max_sessions = self.service.options.sessions_per_account;
+            self.session_guard = self.service.session_counter.begin(user.id, max_sessions);
             if self.session_guard.is_none() {
                 self.emit(Event::TooManySessions(Some(&user.address)));
                 return Err(LoginRefusal::TooMany);
@@ -322,7 +322,7 @@ impl SmtpHandler {
             return false;
         };
         // With fewer recipients, no mailbox can have that many copies.
-        open.recipients.len() >= copies::MOST
+        open.recipients.len() >= copies::MAX_COPIES_PER_MAILBOX
             && receivers.iter().any(|receiver| {
                 let accepted = open
                     .distinct_recipients()
@@ -330,7 +330,7 @@ impl SmtpHandler {
                 accepted
                     .filter(|other| other.account == receiver.account)
                     .count()
-                    >= copies::MOST
+                    >= copies::MAX_COPIES_PER_MAILBOX
             })
     }
 

@@ -11,7 +11,7 @@ use cassmail_mail::{AccountId, Address};
 
 /// A mailbox gets at most this many copies of one message. Further recipients are refused, and the
 /// client is asked to send another message.
-pub(crate) const MOST: usize = 20;
+pub(crate) const MAX_COPIES_PER_MAILBOX: usize = 20;
 
 /// One copy: its receiver, and the address from RCPT; none for `<Postmaster>`.
 pub(crate) type RecipientCopy<'a> = (Receiver, Option<&'a Address>);

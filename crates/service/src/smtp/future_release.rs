@@ -15,16 +15,16 @@ use super::connection::SmtpHandler;
 
 /// Messages are held back for this time at most. With the time for attempts, that is less than
 /// stores keep a queued message.
-const LONGEST: Duration = Duration::from_hours(48);
+const MAX_HOLD_TIME: Duration = Duration::from_hours(48);
 
 impl SmtpService {
     /// What is offered to users who send now; none if there is no queue for mail to other servers.
     pub fn future_release(&self) -> Option<FutureRelease> {
         self.recipient_check()?;
-        let latest = self.clock.wall().after(LONGEST).as_secs();
+        let latest = self.clock.wall().after(MAX_HOLD_TIME).as_secs();
         let latest = Timestamp::from_second(i64::try_from(latest).ok()?).ok()?;
         Some(FutureRelease {
-            max_interval: LONGEST,
+            max_interval: MAX_HOLD_TIME,
             latest: latest.to_string(),
         })
     }
@@ -40,7 +40,7 @@ impl SmtpService {
         let by = sender.options.deliver_by;
         let deadline = by.filter(|by| by.late == LateMail::Return);
         let is_late = deadline.is_some_and(|by| now.after(by.left()) <= release_at);
-        if release_at.since(now) > LONGEST || is_late {
+        if release_at.since(now) > MAX_HOLD_TIME || is_late {
             return Err(SenderRefusal::BadRelease);
         }
         Ok(Some(release_at).filter(|release_at| *release_at > now))

@@ -8,12 +8,12 @@ use bytes::Bytes;
 
 /// At most this many bytes of a line are checked: no field has a longer name, and no mailbox file a
 /// longer line.
-const MAX_CHECKED: usize = 1000;
+const MAX_CHECKED_LINE_LENGTH: usize = 1000;
 
 /// Reads a header in pieces, and holds the beginning of a line back until its kind is known.
 #[derive(Debug, Default)]
 pub struct HeaderEnd {
-    held: Vec<u8>,
+    buffer: Vec<u8>,
     place: Place,
 }
 
@@ -47,14 +47,14 @@ impl HeaderEnd {
 
     /// The bytes that are held back.
     pub(crate) fn buffered(&self) -> usize {
-        self.held.len()
+        self.buffer.len()
     }
 
     fn read(&mut self, piece: Bytes, is_last: bool) -> Pieces {
         let mut text = piece;
-        if !self.held.is_empty() {
-            self.held.extend_from_slice(&text);
-            text = std::mem::take(&mut self.held).into();
+        if !self.buffer.is_empty() {
+            self.buffer.extend_from_slice(&text);
+            text = std::mem::take(&mut self.buffer).into();
         }
         let [mut field_name, mut empty_line, mut body] = <[Bytes; 3]>::default();
         let mut start = 0;
@@ -62,12 +62,12 @@ impl HeaderEnd {
             let rest = &text[start..];
             let end = memchr::memchr(b'\n', rest);
             if self.place != Place::InField {
-                if end.is_none() && rest.len() < MAX_CHECKED && !is_last {
-                    self.held = rest.to_vec();
+                if end.is_none() && rest.len() < MAX_CHECKED_LINE_LENGTH && !is_last {
+                    self.buffer = rest.to_vec();
                     text.truncate(start);
                     break;
                 }
-                let line = &rest[..end.unwrap_or(rest.len()).min(MAX_CHECKED)];
+                let line = &rest[..end.unwrap_or(rest.len()).min(MAX_CHECKED_LINE_LENGTH)];
                 let line = line.strip_suffix(b"\r").unwrap_or(line);
                 let is_first = self.place == Place::FirstLine;
                 let is_fold = !is_first && matches!(line.first(), Some(b' ' | b'\t'));
@@ -130,7 +130,7 @@ mod tests {
 
     #[test]
     fn the_header_ends_at_the_first_line_that_is_no_field() {
-        let long = format!("To: {}\r\n", "x".repeat(MAX_CHECKED));
+        let long = format!("To: {}\r\n", "x".repeat(MAX_CHECKED_LINE_LENGTH));
         for (header, text) in [
             ("Subject: alarm\r\n", "UPS on battery\r\nLoad: 80 %\r\n"),
             (
@@ -184,7 +184,7 @@ mod tests {
     #[test]
     fn a_long_first_line_is_not_held_back() {
         let mut end = HeaderEnd::default();
-        let piece = Bytes::from(vec![b'x'; MAX_CHECKED - 1]);
+        let piece = Bytes::from(vec![b'x'; MAX_CHECKED_LINE_LENGTH - 1]);
         assert_eq!(end.feed(piece.clone()).concat(), b"");
         assert!(end.feed(piece).concat().starts_with(b"\r\nxx"));
         assert_eq!(end.buffered(), 0);

@@ -5,7 +5,7 @@ use cassmail_dkim::Signer;
 use cassmail_outbound::{LineFolder, TextToSign};
 
 /// Octets that are kept, at most. Most messages are smaller, most octets are in larger ones.
-const LARGEST: usize = 64 * 1024;
+const MAX_BUFFERED_SIZE: usize = 64 * 1024;
 
 /// A message while it is received. A small one is kept whole, and is not hashed before it is known
 /// whether a key signs it. A larger one is hashed as it arrives.
@@ -40,7 +40,7 @@ impl OutgoingCopy {
 
     pub(super) fn feed(&mut self, piece: &Bytes) {
         if let Some(text) = &mut self.text
-            && text.len() + piece.len() <= LARGEST
+            && text.len() + piece.len() <= MAX_BUFFERED_SIZE
         {
             return text.extend_from_slice(piece);
         }
@@ -77,15 +77,15 @@ mod tests {
     #[test]
     fn a_small_text_is_kept_and_a_large_one_dropped() {
         let mut copy = OutgoingCopy::new(false);
-        copy.feed(&vec![b'x'; LARGEST - 1].into());
+        copy.feed(&vec![b'x'; MAX_BUFFERED_SIZE - 1].into());
         copy.feed(&"y".into());
-        assert_eq!(copy.buffered(), LARGEST);
+        assert_eq!(copy.buffered(), MAX_BUFFERED_SIZE);
         let texts = copy.finish();
         assert!(texts.whole.unwrap().ends_with(b"xy"));
         assert!(texts.to_sign.is_none());
 
         let mut copy = OutgoingCopy::new(false);
-        copy.feed(&vec![b'x'; LARGEST].into());
+        copy.feed(&vec![b'x'; MAX_BUFFERED_SIZE].into());
         copy.feed(&"y".into());
         copy.feed(&"z".into());
         assert_eq!(copy.buffered(), 0);
@@ -107,7 +107,12 @@ mod tests {
 
     #[test]
     fn small_and_large_texts_have_the_hashes_of_what_is_sent() {
-        for octets in [10, LARGEST - 40, LARGEST, 3 * LARGEST] {
+        for octets in [
+            10,
+            MAX_BUFFERED_SIZE - 40,
+            MAX_BUFFERED_SIZE,
+            3 * MAX_BUFFERED_SIZE,
+        ] {
             let [own, expected] = hashes(octets);
             assert_eq!(own, expected, "{octets}");
         }

@@ -7,7 +7,7 @@ use cassmail_smtp::server::{AuthorRefusal, ForeignAuthor};
 use cassmail_store::{RecordRows, StoreResult, further_senders};
 
 /// At most this many addresses in `From`: each is looked up.
-const MOST: usize = 20;
+const MAX_AUTHORS: usize = 20;
 
 /// Whether a message of this account may have these authors. Each must deliver to the account (RFC
 /// 6409 6.1). Addresses in domains that are not served here may be listed as its further senders
@@ -23,7 +23,7 @@ pub(crate) async fn check_authors(
     directory: &Directory,
     store: &(impl RecordRows + ?Sized),
 ) -> StoreResult<Result<Option<Domain>, AuthorRefusal>> {
-    if authors.is_empty() || authors.len() > MOST {
+    if authors.is_empty() || authors.len() > MAX_AUTHORS {
         return Ok(Err(AuthorRefusal::Malformed));
     }
     if is_local_user(id, account) {

@@ -23,7 +23,7 @@ fn days(count: i64) -> SignedDuration {
 }
 
 /// Six years in days, as after a restart without a battery for the clock.
-const YEARS: i64 = 6 * 365;
+const SIX_YEARS_IN_DAYS: i64 = 6 * 365;
 
 /// A service that has run for ten days, with a message of each of them.
 async fn in_use() -> TestNode {
@@ -79,7 +79,7 @@ async fn ids(node: &TestNode) -> Vec<MessageId> {
 async fn a_clock_that_is_years_ahead_at_the_start_removes_nothing() {
     let mut node = in_use().await;
     for _ in 0..3 {
-        node = node.restarted(HOUR, days(YEARS)).await;
+        node = node.restarted(HOUR, days(SIX_YEARS_IN_DAYS)).await;
         assert_eq!(doubt(&node).await, Some(ClockDoubt::Ahead));
         deliver(&node).await;
         assert_eq!(run_for(&node, 2 * HOUR).await, 0);
@@ -95,7 +95,7 @@ async fn a_clock_that_is_years_ahead_at_the_start_removes_nothing() {
 async fn mail_of_a_clock_that_is_years_behind_is_not_old_when_the_clock_is_corrected() {
     let node = in_use().await;
     let newest = *ids(&node).await.last().unwrap();
-    let node = node.restarted(DAY, days(-YEARS)).await;
+    let node = node.restarted(DAY, days(-SIX_YEARS_IN_DAYS)).await;
     assert_eq!(doubt(&node).await, Some(ClockDoubt::Behind));
     deliver(&node).await;
     let came = *ids(&node).await.last().unwrap();
@@ -112,7 +112,7 @@ async fn mail_of_a_clock_that_is_years_behind_is_not_old_when_the_clock_is_corre
 
 #[tokio::test]
 async fn a_clock_that_is_corrected_while_the_service_runs_needs_no_restart() {
-    for wrong_by in [YEARS, -YEARS, 3, -3] {
+    for wrong_by in [SIX_YEARS_IN_DAYS, -SIX_YEARS_IN_DAYS, 3, -3] {
         let node = in_use().await;
         let node = node.restarted(DAY, days(wrong_by)).await;
         deliver(&node).await;
@@ -135,7 +135,7 @@ async fn a_clock_that_is_corrected_while_the_service_runs_needs_no_restart() {
 
 #[tokio::test]
 async fn a_clock_that_is_set_while_the_service_runs_removes_nothing() {
-    for wrong_by in [YEARS, -YEARS] {
+    for wrong_by in [SIX_YEARS_IN_DAYS, -SIX_YEARS_IN_DAYS] {
         let node = in_use().await;
         set_clock(&node, days(wrong_by));
         assert_eq!(pass(&node.retention_worker).await, PassReport::default());
@@ -171,7 +171,7 @@ async fn after_a_long_time_off_the_clock_has_to_be_confirmed() {
 
 #[tokio::test]
 async fn the_first_clock_of_a_store_may_be_wrong() {
-    for wrong_by in [YEARS, -YEARS] {
+    for wrong_by in [SIX_YEARS_IN_DAYS, -SIX_YEARS_IN_DAYS] {
         for is_restarted in [true, false] {
             let node = retaining(RetentionMode::Remove).await;
             let mut node = node.restarted(DAY, days(wrong_by)).await;
@@ -198,8 +198,8 @@ async fn the_first_clock_of_a_store_may_be_wrong() {
 #[tokio::test]
 async fn a_store_without_a_note_is_compared_with_its_newest_message() {
     for (wrong_by, expected) in [
-        (days(YEARS), Some(ClockDoubt::Ahead)),
-        (days(-YEARS), Some(ClockDoubt::Behind)),
+        (days(SIX_YEARS_IN_DAYS), Some(ClockDoubt::Ahead)),
+        (days(-SIX_YEARS_IN_DAYS), Some(ClockDoubt::Behind)),
         (RIGHT, None),
     ] {
         let node = in_use().await;
@@ -214,7 +214,7 @@ async fn a_store_without_a_note_is_compared_with_its_newest_message() {
 
 #[tokio::test]
 async fn of_two_nodes_only_the_one_whose_clock_is_wrong_removes_nothing() {
-    for wrong_by in [YEARS, -YEARS] {
+    for wrong_by in [SIX_YEARS_IN_DAYS, -SIX_YEARS_IN_DAYS] {
         let node = in_use().await;
         let other = node.restarted(Duration::ZERO, days(wrong_by)).await;
         deliver(&other).await;

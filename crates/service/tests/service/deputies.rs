@@ -93,9 +93,9 @@ async fn a_deputy_may_not_write_as_the_owner() {
 async fn only_the_mailbox_of_the_owner_refuses_mail() {
     let node = TestNode::build().await;
     add(&node, BOB, CAROL, None).await.unwrap();
-    let limit = async |who: &str, most: u64| {
+    let limit = async |who: &str, max: u64| {
         let change = QuotaChange {
-            messages: Some(Some(Bound::from(most))),
+            messages: Some(Some(Bound::from(max))),
             octets: None,
         };
         let who = address(who);

@@ -12,7 +12,7 @@ use cassmail_telemetry::{Duty, Protocol};
 use crate::node::{TestNode, address};
 
 /// The default limit of messages per minute for a source.
-const MESSAGES: usize = 600;
+const MAX_MESSAGES_PER_MINUTE: usize = 600;
 
 fn messages(count: usize) -> Vec<u8> {
     let one = "MAIL FROM:<a@far.example>\r\nRCPT TO:<bob@here.example>\r\nDATA\r\n\
@@ -25,7 +25,7 @@ fn messages(count: usize) -> Vec<u8> {
 #[tokio::test]
 async fn a_source_over_its_message_limit_is_deferred() {
     let node = TestNode::build().await;
-    for _ in 0..MESSAGES / 50 {
+    for _ in 0..MAX_MESSAGES_PER_MINUTE / 50 {
         let told = node.mx(&messages(50)).await;
         assert_eq!(told.matches("stored as").count(), 50);
     }
@@ -93,7 +93,7 @@ async fn refusals_by_policy_are_not_counted_as_server_errors() {
     let told = node.pop3(LOG_IN).await;
     assert!(told.contains("-ERR [IN-USE] "), "{told}");
     let mut refusals = Vec::new();
-    for _ in 0..=MESSAGES / 50 {
+    for _ in 0..=MAX_MESSAGES_PER_MINUTE / 50 {
         refusals.push(node.mx(&messages(50)).await);
     }
     let one = QuotaChange {

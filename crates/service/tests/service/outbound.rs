@@ -199,10 +199,10 @@ async fn a_dead_destination_leads_to_one_notice_and_then_to_one_report() {
 /// Most of them are put off together and without being read.
 #[tokio::test]
 async fn each_message_for_a_dead_destination_leads_to_one_notice_and_one_report() {
-    const MESSAGES: usize = 30;
+    const MESSAGE_COUNT: usize = 30;
     let mut world = World::new().await;
     world.servers.set_down("11.0.0.1", true);
-    for _ in 0..MESSAGES {
+    for _ in 0..MESSAGE_COUNT {
         world.send(&[ANN]).await;
     }
     world.pass(24 * HOUR, 10 * MINUTE);
@@ -211,11 +211,11 @@ async fn each_message_for_a_dead_destination_leads_to_one_notice_and_one_report(
         reports.iter().filter(|one| one.contains(&field)).count()
     };
     let reports = world.mailbox(BOB).await;
-    assert_eq!(about(&reports, "delayed"), MESSAGES);
+    assert_eq!(about(&reports, "delayed"), MESSAGE_COUNT);
     world.pass(100 * HOUR, HOUR);
     let reports = world.mailbox(BOB).await;
-    assert_eq!(about(&reports, "delayed"), MESSAGES);
-    assert_eq!(about(&reports, "failed"), MESSAGES);
+    assert_eq!(about(&reports, "delayed"), MESSAGE_COUNT);
+    assert_eq!(about(&reports, "failed"), MESSAGE_COUNT);
     assert_eq!(world.waiting().await, 0);
 }
 
@@ -477,9 +477,9 @@ async fn a_fenced_process_sends_no_final_dot() {
 
 #[tokio::test]
 async fn a_newsletter_that_does_not_fit_into_memory_is_sent_and_delays_no_one() {
-    const SUBSCRIBERS: usize = 600;
+    const SUBSCRIBER_COUNT: usize = 600;
     let mut world = World::new().await;
-    for _ in 0..SUBSCRIBERS {
+    for _ in 0..SUBSCRIBER_COUNT {
         world.send(&[ANN]).await;
     }
     world
@@ -492,7 +492,7 @@ async fn a_newsletter_that_does_not_fit_into_memory_is_sent_and_delays_no_one() 
     assert_eq!(world.servers.copies("b@far.example"), 1);
     later.open();
     world.pass(MINUTE, MINUTE);
-    assert_eq!(world.servers.copies(ANN), SUBSCRIBERS);
+    assert_eq!(world.servers.copies(ANN), SUBSCRIBER_COUNT);
     assert_eq!(world.waiting().await, 0);
 }
 

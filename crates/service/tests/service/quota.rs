@@ -17,17 +17,17 @@ const BOB: &str = "bob@here.example";
 const CAROL: &str = "carol@here.example";
 const MESSAGE: &str = "Subject: hello\r\n\r\nIt works.\r\n";
 
-fn messages(most: u64) -> QuotaChange {
+fn messages(max: u64) -> QuotaChange {
     QuotaChange {
-        messages: Some(Some(Bound::from(most))),
+        messages: Some(Some(Bound::from(max))),
         octets: None,
     }
 }
 
-fn octets(most: u64) -> QuotaChange {
+fn octets(max: u64) -> QuotaChange {
     QuotaChange {
         messages: None,
-        octets: Some(Some(Bound::from(most))),
+        octets: Some(Some(Bound::from(max))),
     }
 }
 
@@ -409,18 +409,18 @@ async fn nearly_full_mailboxes_are_shown() {
 /// With n nodes, at most n/20 of the limit too much, and one message for each session.
 #[tokio::test]
 async fn four_nodes_that_deliver_at_once_exceed_the_limit_by_a_bounded_number() {
-    for most in [1, 3, 20, 100, 400] {
+    for max in [1, 3, 20, 100, 400] {
         for seed in 0..8 {
             let node = estimating().await;
-            limit(&node, BOB, messages(most)).await;
+            limit(&node, BOB, messages(max)).await;
             let others = [(); 3].map(|()| TestNode::beside(&node));
             let nodes: Vec<_> = std::iter::once(&node).chain(&others).collect();
-            let taken = race(&nodes, seed, most).await;
+            let taken = race(&nodes, seed, max).await;
             assert_eq!(count(&node, BOB).await as u64, taken, "none is lost");
-            let bound = most + 4 * (most / 20 + 1);
+            let bound = max + 4 * (max / 20 + 1);
             assert!(
-                (most..=bound).contains(&taken),
-                "{taken} of {most}, seed {seed}"
+                (max..=bound).contains(&taken),
+                "{taken} of {max}, seed {seed}"
             );
         }
     }
@@ -428,11 +428,11 @@ async fn four_nodes_that_deliver_at_once_exceed_the_limit_by_a_bounded_number() 
 
 /// Delivers through random nodes until all of them refuse. Some nodes get far more mail than
 /// others, and all begin without figures.
-async fn race(nodes: &[&TestNode], seed: u64, most: u64) -> u64 {
+async fn race(nodes: &[&TestNode], seed: u64, max: u64) -> u64 {
     let mut random = Random::new(seed);
     let mut taken = 0;
     let mut refused = vec![false; nodes.len()];
-    for _ in 0..most * 40 + 200 {
+    for _ in 0..max * 40 + 200 {
         let bias = random.below(16);
         let node = if bias < nodes.len() {
             bias
@@ -451,7 +451,7 @@ async fn race(nodes: &[&TestNode], seed: u64, most: u64) -> u64 {
             return taken;
         }
     }
-    panic!("no node ever refuses: {taken} of {most}");
+    panic!("no node ever refuses: {taken} of {max}");
 }
 
 /// If the usage figures cannot be written or read, no mail is lost, neither new nor acknowledged.

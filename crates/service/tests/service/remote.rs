@@ -27,7 +27,7 @@ pub(crate) const BOB: &str = "EHLO [192.0.2.7]\r\nAUTH PLAIN AGJvYgBvcGVuIHNlc2F
 const MESSAGE: &str = "From: bob@here.example\r\nSubject: hello\r\n\r\nIt works.\r\n";
 
 /// Later than everything.
-const EVER: UnixTime = UnixTime::from_micros(u64::MAX);
+const END_OF_TIME: UnixTime = UnixTime::from_micros(u64::MAX);
 
 /// The DNS of these tests.
 const DNS: &str = "
@@ -71,7 +71,7 @@ pub(crate) fn is_stored(answers: &str) -> bool {
 pub(crate) async fn queued(node: &TestNode) -> Vec<QueueEntry> {
     let queue = node.store.queue().unwrap();
     let mut entries = Vec::new();
-    for due in queue.due(None, EVER, 1000).await.unwrap() {
+    for due in queue.due(None, END_OF_TIME, 1000).await.unwrap() {
         let entry = queue.entry(due.position.id).await.unwrap();
         entries.push(entry.unwrap());
     }
@@ -424,7 +424,7 @@ async fn the_message_trace_names_recipients_at_other_servers_and_the_client() {
     let query = TraceQuery {
         key: Some(TraceKey::address(&address("ann@far.example"))),
         from: UnixTime::from_micros(0),
-        until: EVER,
+        until: END_OF_TIME,
         before: None,
         limit: 10,
     };

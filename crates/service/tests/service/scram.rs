@@ -125,7 +125,7 @@ async fn the_scram_challenge_does_not_reveal_which_accounts_exist() {
 /// A phone with an old password is no attack, whatever its mechanism is.
 #[tokio::test]
 async fn a_device_with_an_old_password_does_not_block_the_account() {
-    const OFTEN: usize = 150;
+    const LOGIN_COUNT: usize = 150;
     let node = TestNode::build().await;
     let bob = address(BOB);
     let both = vec![LoginService::Pop3, LoginService::Submission];
@@ -141,7 +141,7 @@ async fn a_device_with_an_old_password_does_not_block_the_account() {
     let new = NewPassword::Clear(Secret::new("a new one".to_owned()));
     node.administration.set_password(&bob, new).await.unwrap();
     for old in [PASSWORD, &phone] {
-        for _ in 0..OFTEN {
+        for _ in 0..LOGIN_COUNT {
             assert_eq!(scram(&node, "bob", old).await, "wrong password");
         }
     }

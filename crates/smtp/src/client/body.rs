@@ -6,7 +6,7 @@ use cassmail_wire::Stuffer;
 use super::recipients::Recipients;
 
 /// Octets that are written at once, at most.
-const PORTION: usize = 64 * 1024;
+const MAX_WRITE_SIZE: usize = 64 * 1024;
 
 /// A message whose text is being sent.
 #[derive(Debug)]
@@ -47,14 +47,14 @@ impl Body {
 
     /// Writes a portion of the text.
     pub(super) fn write(&mut self, output: &mut Vec<u8>) -> BodyStep {
-        if self.written >= PORTION {
+        if self.written >= MAX_WRITE_SIZE {
             self.written = 0;
             return BodyStep::Pause;
         }
         if self.piece.is_empty() {
             return BodyStep::NeedsPiece;
         }
-        let portion = self.piece.split_to(self.piece.len().min(PORTION));
+        let portion = self.piece.split_to(self.piece.len().min(MAX_WRITE_SIZE));
         self.stuffer.stuff(&portion, output);
         self.written = self.written.saturating_add(portion.len());
         BodyStep::Written

@@ -222,7 +222,7 @@ fn name_recipients(
     server: &Capabilities,
     form: AddressForm,
 ) -> Vec<(EnvelopeCommand, String)> {
-    let most = server.recipients.unwrap_or(usize::MAX);
+    let max_recipients = server.recipients.unwrap_or(usize::MAX);
     let mut named = Vec::new();
     let mut postponed = Vec::new();
     let mut refused = Vec::new();
@@ -231,7 +231,7 @@ fn name_recipients(
         let passed_on = options.filter(|_| server.offers(Extension::Dsn));
         match parameters::rcpt(address, passed_on, form) {
             Err(reason) => refused.push((number, reason)),
-            Ok(_) if named.len() >= most => postponed.push(number),
+            Ok(_) if named.len() >= max_recipients => postponed.push(number),
             Ok(line) => named.push((EnvelopeCommand::Rcpt(number), line)),
         }
     }

@@ -13,7 +13,7 @@ use crate::reply::Class;
 
 /// The bytes of a command, at most (RFC 5321 4.5.3.1.4). An initial response that does not fit
 /// follows after the server's reply (RFC 4954 4).
-const LONGEST_COMMAND: usize = 512;
+const MAX_COMMAND_LENGTH: usize = 512;
 
 /// A login that waits for a reply.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ impl LoginAttempts {
         let mut command = format!("AUTH {}\r\n", mechanism.as_str());
         if let Some(response) = &initial {
             let whole = format!("AUTH {} {response}\r\n", mechanism.as_str());
-            if whole.len() <= LONGEST_COMMAND {
+            if whole.len() <= MAX_COMMAND_LENGTH {
                 (command, initial) = (whole, None);
             }
         }

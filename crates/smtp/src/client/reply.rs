@@ -7,13 +7,13 @@ use crate::reply::Class;
 
 /// Octets of a line without its CRLF, at most. Replies have 512 (RFC 5321 4.5.3.1.5), challenges
 /// 12288 (RFC 4954 4).
-pub(super) const LINE_LIMIT: usize = 12_288 - 2;
+pub(super) const MAX_LINE_LENGTH: usize = 12_288 - 2;
 
 /// Lines of a reply, at most.
-const MOST_LINES: usize = 100;
+const MAX_LINES: usize = 100;
 
 /// Octets of a reply that are kept. The rest is read and discarded.
-const KEPT: usize = 16 * 1024;
+const MAX_TEXT_SIZE: usize = 16 * 1024;
 
 /// A complete reply.
 #[derive(Debug, PartialEq, Eq)]
@@ -48,7 +48,7 @@ impl ReplyReader {
     /// the caller may ignore the error.
     pub(super) fn feed(&mut self, line: &InputLine<'_>) -> Result<Option<ServerReply>, ReplyError> {
         self.lines = self.lines.saturating_add(1);
-        if self.lines > MOST_LINES {
+        if self.lines > MAX_LINES {
             return Err(ReplyError::Endless);
         }
         let InputLine::Whole(line) = line else {
@@ -67,7 +67,7 @@ impl ReplyReader {
             Some(_) => return Err(ReplyError::Malformed),
         };
         let text = String::from_utf8_lossy(text);
-        if self.text.len().saturating_add(text.len()) < KEPT {
+        if self.text.len().saturating_add(text.len()) < MAX_TEXT_SIZE {
             self.text.push_str(&text);
             self.text.push('\n');
         }
@@ -147,7 +147,7 @@ mod tests {
         let mut lines = Lines::default();
         lines.receive(input);
         let mut reader = ReplyReader::default();
-        while let Some(line) = lines.next_line(LINE_LIMIT) {
+        while let Some(line) = lines.next_line(MAX_LINE_LENGTH) {
             match reader.feed(&line) {
                 Ok(None) => {}
                 read => return read,
@@ -203,7 +203,7 @@ mod tests {
                 "{input:?}"
             );
         }
-        let long = format!("250 {}\r\n", "x".repeat(LINE_LIMIT));
+        let long = format!("250 {}\r\n", "x".repeat(MAX_LINE_LENGTH));
         assert_eq!(read(long.as_bytes()), Err(ReplyError::Malformed));
         assert_eq!(read(&b"250-x\r\n".repeat(101)), Err(ReplyError::Endless));
         assert_eq!(read(b"250-x\r\n"), Ok(None));
@@ -212,10 +212,14 @@ mod tests {
     #[test]
     fn an_endless_reply_needs_little_memory() {
         let mut reader = ReplyReader::default();
-        let line = [b"250-".to_vec(), vec![0xff; LINE_LIMIT - 4]].concat();
-        for _ in 0..MOST_LINES {
+        let line = [b"250-".to_vec(), vec![0xff; MAX_LINE_LENGTH - 4]].concat();
+        for _ in 0..MAX_LINES {
             assert_eq!(reader.feed(&InputLine::Whole(&line)), Ok(None));
         }
-        assert!(reader.buffered() <= 4 * KEPT, "{}", reader.buffered());
+        assert!(
+            reader.buffered() <= 4 * MAX_TEXT_SIZE,
+            "{}",
+            reader.buffered()
+        );
     }
 }

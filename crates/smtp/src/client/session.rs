@@ -16,14 +16,14 @@ use super::login::{LoginAttempts, LoginStep};
 use super::note::Note;
 use super::question::{Answer, Failure, Outcome, Permission, Question, Stage, Transaction};
 use super::recipients::Recipients;
-use super::reply::{LINE_LIMIT, ReplyError, ReplyReader, ServerReply};
+use super::reply::{MAX_LINE_LENGTH, ReplyError, ReplyReader, ServerReply};
 use super::state::{AfterRecord, Handshake, HelloCommand, State};
 use crate::reply::Class;
 
 const QUIT: &[u8] = b"QUIT\r\n";
 
 /// The code of a server that closes the connection (RFC 5321 3.8).
-const CLOSING: u16 = 421;
+const CLOSING_CODE: u16 = 421;
 
 /// The status of a connection that broke or timed out.
 pub const BAD_CONNECTION: EnhancedStatus = EnhancedStatus::new(4, 4, 2);
@@ -245,7 +245,7 @@ impl Session {
     /// Does the next thing that is possible. If there is none, returns the moment up to which the
     /// session waits for the server.
     fn advance(&mut self, output: &mut Vec<u8>) -> Option<Moment> {
-        if let Some(line) = self.lines.next_line(LINE_LIMIT) {
+        if let Some(line) = self.lines.next_line(MAX_LINE_LENGTH) {
             let read = self.reader.feed(&line);
             self.take_line(read, output);
             return None;
@@ -274,8 +274,8 @@ impl Session {
         if self.clock.sending {
             return Some(self.clock.now);
         }
-        let patience = self.state.patience(&self.options.limits);
-        let deadline = self.clock.since.after(patience);
+        let timeout = self.state.timeout(&self.options.limits);
+        let deadline = self.clock.since.after(timeout);
         if self.clock.now < deadline {
             return Some(deadline);
         }
@@ -327,7 +327,7 @@ impl Session {
             }
             State::Body(body) => self.interrupted_by(body, reply),
             State::Quit => self.close(CloseReason::Quit),
-            state if reply.code() == CLOSING => {
+            state if reply.code() == CLOSING_CODE => {
                 self.state = state;
                 self.end(CloseReason::Dropped, &reply.to_remote());
             }
@@ -414,7 +414,7 @@ impl Session {
 /// What follows a reply that ends a transaction.
 fn after(reply: &ServerReply) -> AfterRecord {
     match reply.class() {
-        _ if reply.code() == CLOSING => AfterRecord::Close(CloseReason::Dropped),
+        _ if reply.code() == CLOSING_CODE => AfterRecord::Close(CloseReason::Dropped),
         Class::Continue => AfterRecord::Close(CloseReason::Abuse),
         Class::Done | Class::TryLater | Class::Never => AfterRecord::Continue,
     }
@@ -580,8 +580,8 @@ impl Session {
     }
 
     fn ask_for_a_transaction(&mut self, output: &mut Vec<u8>) {
-        let most = self.server.transactions.unwrap_or(usize::MAX);
-        if self.counts.transactions < most {
+        let max_transactions = self.server.transactions.unwrap_or(usize::MAX);
+        if self.counts.transactions < max_transactions {
             self.ask(Question::Next(Arc::clone(&self.server)));
         } else {
             self.quit(output);

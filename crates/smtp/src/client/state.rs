@@ -92,7 +92,7 @@ impl State {
     }
 
     /// How long the server may take for the awaited reply.
-    pub(super) fn patience(&self, limits: &Limits) -> Duration {
+    pub(super) fn timeout(&self, limits: &Limits) -> Duration {
         match self {
             Self::Greeting => limits.greeting,
             Self::Envelope(envelope) if envelope.awaits_data() => limits.data,

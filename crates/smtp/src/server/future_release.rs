@@ -36,9 +36,9 @@ impl Hold {
     /// Takes the value of HOLDUNTIL.
     pub(crate) fn parse_until(value: &str) -> Result<Self, ParameterError> {
         /// Octets of a time with fractions of a second and a time zone.
-        const LONGEST: usize = 40;
+        const MAX_TIME_LENGTH: usize = 40;
         let is_part = |octet: u8| octet.is_ascii_digit() || b"-+:.TZtz".contains(&octet);
-        let is_valid = value.len() <= LONGEST && value.bytes().all(is_part);
+        let is_valid = value.len() <= MAX_TIME_LENGTH && value.bytes().all(is_part);
         let until = is_valid.then(|| Self::Until(value.into()));
         until.ok_or(ParameterError)
     }

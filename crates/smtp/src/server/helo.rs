@@ -8,7 +8,7 @@ use cassmail_mail::Domain;
 use super::Helo;
 
 /// Characters that are kept of a name that is no domain.
-const LONGEST: usize = 255;
+const MAX_NAME_LENGTH: usize = 255;
 
 impl Helo {
     /// Accepts any argument of EHLO or HELO; UTF-8 is not allowed there (RFC 6531 3.7.1).
@@ -38,7 +38,7 @@ fn harmless(name: &str) -> String {
         '!'..='~' => c,
         _ => '?',
     };
-    name.chars().take(LONGEST).map(safe).collect()
+    name.chars().take(MAX_NAME_LENGTH).map(safe).collect()
 }
 
 impl fmt::Display for Helo {
@@ -70,6 +70,9 @@ mod tests {
         ] {
             assert_eq!(Helo::new(name).to_string(), written);
         }
-        assert_eq!(Helo::new(&"@".repeat(1000)).to_string().len(), LONGEST);
+        assert_eq!(
+            Helo::new(&"@".repeat(1000)).to_string().len(),
+            MAX_NAME_LENGTH
+        );
     }
 }

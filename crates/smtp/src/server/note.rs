@@ -29,10 +29,14 @@ impl fmt::Display for Note {
 
 /// A client's bytes as a log can show them: printable, at most 100.
 pub(crate) fn legible(bytes: &[u8]) -> String {
-    const LONGEST: usize = 100;
+    const MAX_LOGGED_LENGTH: usize = 100;
     let printable = |&byte: &u8| match byte {
         b' '..=b'~' => char::from(byte),
         _ => '?',
     };
-    bytes.iter().take(LONGEST).map(printable).collect()
+    bytes
+        .iter()
+        .take(MAX_LOGGED_LENGTH)
+        .map(printable)
+        .collect()
 }

@@ -22,10 +22,10 @@ use crate::command::{Command, CommandError, Verb};
 use crate::reply::{Class, Reply};
 
 /// Octets in one piece of a message's text, at most.
-const PIECE: usize = 64 * 1024;
+const MAX_PIECE_SIZE: usize = 64 * 1024;
 
 /// Octets of replies to pipelined commands that are collected before they have to be sent.
-const GATHERED: usize = 16 * 1024;
+const MAX_BUFFERED_OUTPUT_SIZE: usize = 16 * 1024;
 
 /// An SMTP session with one client. [`ProtocolSession`] describes how to use it.
 #[derive(Debug)]
@@ -202,7 +202,7 @@ impl ProtocolSession for Session {
                 self.go_on_after(answer, output);
             } else if !self.waits_for_input() {
                 return Step::Idle { until: None };
-            } else if output.len() >= GATHERED {
+            } else if output.len() >= MAX_BUFFERED_OUTPUT_SIZE {
                 return Step::Flush;
             } else if !self.advance(output) {
                 let until = Some(self.clock.deadline(&self.options));
@@ -347,10 +347,10 @@ impl Session {
 
     /// Whether the input begins with a TLS handshake record. No command begins with this octet.
     fn begins_with_tls(&self) -> bool {
-        const HANDSHAKE: u8 = 22;
+        const TLS_HANDSHAKE: u8 = 22;
         matches!(self.state, State::Start)
             && self.lines.is_at_line_start()
-            && self.lines.unread().first() == Some(&HANDSHAKE)
+            && self.lines.unread().first() == Some(&TLS_HANDSHAKE)
     }
 
     fn line_limit(&self) -> usize {
@@ -427,7 +427,7 @@ impl Session {
     /// Reads text from the start of the input if text is expected; returns how many octets were
     /// used.
     fn take_text(&mut self, input: &[u8]) -> usize {
-        let input = input.get(..PIECE).unwrap_or(input);
+        let input = input.get(..MAX_PIECE_SIZE).unwrap_or(input);
         let limits = &self.options.limits;
         let mut piece = None;
         let used = match &mut self.state {
@@ -442,7 +442,7 @@ impl Session {
                 }
             }
             State::Chunk(chunk) => {
-                let input = at_most(input, chunk.remaining);
+                let input = truncated(input, chunk.remaining);
                 if !input.is_empty() {
                     (_, piece) = chunk.message.body.feed(input, limits);
                 }
@@ -450,7 +450,7 @@ impl Session {
                 input.len()
             }
             State::Discarding(discarding) => {
-                let input = at_most(input, discarding.remaining);
+                let input = truncated(input, discarding.remaining);
                 discarding.remaining = less(discarding.remaining, input.len());
                 input.len()
             }
@@ -490,7 +490,7 @@ impl Session {
     }
 }
 
-fn at_most(input: &[u8], count: u64) -> &[u8] {
+fn truncated(input: &[u8], count: u64) -> &[u8] {
     let count = usize::try_from(count).unwrap_or(usize::MAX);
     input.get(..count).unwrap_or(input)
 }
@@ -630,7 +630,7 @@ impl Clock {
 
     fn progress_by(&mut self, octets: usize) {
         self.octets = self.octets.saturating_add(octets);
-        if self.octets >= PIECE {
+        if self.octets >= MAX_PIECE_SIZE {
             self.progress();
         }
     }
@@ -646,7 +646,7 @@ mod tests {
     use crate::server::AuthOffer;
 
     /// Receives the same piece repeatedly; returns the most bytes and steps that were held.
-    fn most_held(before: &[u8], endless: &[u8]) -> (usize, usize) {
+    fn peak_buffered(before: &[u8], endless: &[u8]) -> (usize, usize) {
         let address = SocketAddr::from(([192, 0, 2, 1], 25));
         let mut options = Options::mx("here.example".parse().unwrap());
         options.auth = AuthOffer::Always;
@@ -660,15 +660,15 @@ mod tests {
             accepted_at: Moment::default(),
         };
         let mut session = Session::new(Arc::new(options), &peer);
-        let mut held = (0, 0);
-        settle(&mut session, &mut held);
+        let mut peak = (0, 0);
+        settle(&mut session, &mut peak);
         session.receive(before);
-        settle(&mut session, &mut held);
+        settle(&mut session, &mut peak);
         for _ in 0..200 {
             session.receive(endless);
-            settle(&mut session, &mut held);
+            settle(&mut session, &mut peak);
         }
-        held
+        peak
     }
 
     fn settle(session: &mut Session, (bytes, steps): &mut (usize, usize)) {
@@ -704,7 +704,7 @@ mod tests {
             ([OPEN, b"BDAT 50000000\r\n"].concat(), &[0; 8192]),
             (b"EHLO c\r\nBDAT 50000000\r\n".to_vec(), &[0; 8192]),
         ] {
-            let (bytes, steps) = most_held(&before, endless);
+            let (bytes, steps) = peak_buffered(&before, endless);
             assert!(
                 bytes <= 12_288,
                 "{bytes} bytes after {:?}",

@@ -117,7 +117,7 @@ pub enum HashError {
 }
 
 /// Maximum length of a hash in bytes. Those of all schemes are shorter.
-const MOST_OCTETS: usize = 512;
+const MAX_HASH_LENGTH: usize = 512;
 
 // Maximum costs of hashes from other servers: about a second of one processor, and a few seconds
 // for the largest argon2. They share one thread, which no import may block for longer.
@@ -126,9 +126,9 @@ const IMPORTED_ARGON2: Argon2Limits = Argon2Limits {
     passes: 8,
     text: "1 GiB of memory and 8 passes",
 };
-const MOST_ROUNDS: u32 = 1_000_000;
-const MOST_BCRYPT_COST: u32 = 14;
-const MOST_YESCRYPT_OCTETS: u64 = 256 << 20;
+const MAX_ROUNDS: u32 = 1_000_000;
+const MAX_BCRYPT_COST: u32 = 14;
+const MAX_YESCRYPT_BYTES: u64 = 256 << 20;
 
 /// The highest cost that `login.memory` and `login.iterations` can have.
 const OWN_ARGON2: Argon2Limits = Argon2Limits {
@@ -144,7 +144,7 @@ struct Argon2Limits {
 }
 
 /// The smallest block count of yescrypt that crypt(3) creates.
-const LEAST_YESCRYPT_BLOCKS: u64 = 1024;
+const MIN_YESCRYPT_BLOCKS: u64 = 1024;
 
 /// The scheme of Passlib, which Dovecot does not know.
 pub(crate) const BCRYPT_SHA256: &str = "bcrypt-sha256";
@@ -192,7 +192,7 @@ impl<'a> Hash<'a> {
     }
 
     fn read(text: &'a str) -> Result<Self, HashError> {
-        if text.len() > MOST_OCTETS {
+        if text.len() > MAX_HASH_LENGTH {
             return Err(HashError::NotAHash);
         }
         if let Some((scheme, rest)) = split_scheme(text) {
@@ -240,12 +240,12 @@ impl<'a> Hash<'a> {
                 argon2.text,
             ),
             Self::ShaCrypt { rounds, .. } | Self::Pbkdf2 { rounds, .. } => {
-                (*rounds <= MOST_ROUNDS, "1000000 rounds")
+                (*rounds <= MAX_ROUNDS, "1000000 rounds")
             }
-            Self::Scram(keys) => (keys.iterations() <= MOST_ROUNDS, "1000000 rounds"),
-            Self::Bcrypt { cost, .. } => (*cost <= MOST_BCRYPT_COST, "cost 14"),
+            Self::Scram(keys) => (keys.iterations() <= MAX_ROUNDS, "1000000 rounds"),
+            Self::Bcrypt { cost, .. } => (*cost <= MAX_BCRYPT_COST, "cost 14"),
             Self::Yescrypt { params, .. } => (
-                yescrypt_octets(params) <= MOST_YESCRYPT_OCTETS,
+                yescrypt_octets(params) <= MAX_YESCRYPT_BYTES,
                 "256 MiB of memory",
             ),
             Self::Md5Crypt { .. } | Self::Digest { .. } => return Ok(()),
@@ -389,11 +389,12 @@ pub fn usual_spelling(text: &str) -> Cow<'_, str> {
 /// The id of `$id$...`. A short text with an unknown id is none: it may be a password.
 fn crypt_id(text: &str) -> Option<&str> {
     const KNOWN: [&str; 9] = ["1", "2a", "2b", "2y", "5", "6", "y", "argon2i", "argon2id"];
-    const SHORTEST: usize = 20;
+    const MIN_UNKNOWN_HASH_LENGTH: usize = 20;
     let (id, rest) = text.strip_prefix('$')?.split_once('$')?;
     let is_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
     let is_id = (1..=32).contains(&id.len()) && id.chars().all(is_name);
-    let is_long = rest.len() >= SHORTEST && rest.chars().all(|c| c.is_ascii_graphic());
+    let is_long =
+        rest.len() >= MIN_UNKNOWN_HASH_LENGTH && rest.chars().all(|c| c.is_ascii_graphic());
     (is_id && (is_long || KNOWN.contains(&id) && !rest.is_empty())).then_some(id)
 }
 
@@ -474,7 +475,7 @@ fn yescrypt(text: &str) -> Option<Hash<'_>> {
     let (blocks, size) = (params.n(), params.r());
     let usual = yescrypt::Params::new(yescrypt::Mode::default(), blocks, size, 1).ok()?;
     let digest = crypt64::decode(digest).filter(|digest| digest.len() == 32)?;
-    (params == usual && blocks >= LEAST_YESCRYPT_BLOCKS).then_some(Hash::Yescrypt {
+    (params == usual && blocks >= MIN_YESCRYPT_BLOCKS).then_some(Hash::Yescrypt {
         params,
         salt: crypt64::decode(salt)?,
         digest,

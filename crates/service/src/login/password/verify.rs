@@ -15,7 +15,7 @@ use super::{Memory, PasswordError, argon2id, crypt64};
 
 /// Maximum length in bytes of a password for crypt(3), which refuses longer ones. The time of
 /// SHA-crypt grows with the length.
-const MOST_CRYPT_OCTETS: usize = 512;
+const MAX_CRYPT_PASSWORD_BYTES: usize = 512;
 
 /// Compares a password with a stored hash.
 pub(super) fn verify(
@@ -60,7 +60,7 @@ impl Hash<'_> {
                     .map_err(not_computed)?;
                 computed.ct_eq(output.as_bytes())
             }
-            Self::ShaCrypt { .. } if password.len() > MOST_CRYPT_OCTETS => return Ok(false),
+            Self::ShaCrypt { .. } if password.len() > MAX_CRYPT_PASSWORD_BYTES => return Ok(false),
             Self::ShaCrypt {
                 function,
                 rounds,

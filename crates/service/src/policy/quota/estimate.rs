@@ -12,10 +12,10 @@ use super::ReservedRoom;
 use super::rule::{Fullness, QuotaLimits};
 
 /// A message is refused only if this node has counted the mailbox within this time.
-const COUNT_TRUSTED_FOR: Duration = Duration::from_mins(1);
+const MAX_COUNT_AGE_TO_REFUSE: Duration = Duration::from_mins(1);
 
 /// Near a limit, the mailbox is counted again after this time.
-const COUNT_AGAIN: Duration = Duration::from_mins(10);
+const RECOUNT_INTERVAL: Duration = Duration::from_mins(10);
 
 /// The usage of one mailbox, as far as this node knows it.
 #[derive(Debug, Default)]
@@ -142,8 +142,8 @@ impl UsageEstimate {
         let would_refuse = self.limits.judge(used, octets).is_err();
         let certain = self.certain(own);
         let is_certain = certain.is_some_and(|used| self.limits.judge(used, octets).is_err());
-        let is_due = would_refuse && (!is_certain || is_older_than(COUNT_TRUSTED_FOR))
-            || self.limits.are_near(used) && is_older_than(COUNT_AGAIN);
+        let is_due = would_refuse && (!is_certain || is_older_than(MAX_COUNT_AGE_TO_REFUSE))
+            || self.limits.are_near(used) && is_older_than(RECOUNT_INTERVAL);
         if is_due {
             Needs::Count
         } else {
@@ -377,10 +377,10 @@ mod tests {
         }
     }
 
-    fn limited(most: u64) -> UsageEstimate {
+    fn limited(max: u64) -> UsageEstimate {
         UsageEstimate {
             limits: QuotaLimits {
-                messages: Some(most),
+                messages: Some(max),
                 octets: None,
             },
             ..UsageEstimate::default()

@@ -12,11 +12,11 @@ use super::rule::QuotaLimits;
 use super::{IncomingCopy, ListedSizes, Quotas, ReservedRoom as _, RoomCheck, entry};
 
 /// The notes of at most this many mailboxes are written at once.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT_WRITES: usize = 16;
 
 /// At most this many times notes are read or messages counted before a message is judged by what is
 /// known.
-const TRIES: usize = 4;
+const MAX_REFRESH_ATTEMPTS: usize = 4;
 
 impl Quotas {
     /// Judges a message after reading notes and counting, where that is needed.
@@ -54,7 +54,7 @@ impl Quotas {
         octets: u64,
     ) -> StoreResult<()> {
         let own = self.options.node;
-        for _ in 0..TRIES {
+        for _ in 0..MAX_REFRESH_ATTEMPTS {
             let needs = self.with(account, limits, |estimate| {
                 estimate.needs(own, octets, self.clock.now(), self.options.cache_ttl)
             });
@@ -182,7 +182,7 @@ impl Quotas {
         };
         let mut tasks = JoinSet::new();
         for account in unsaved {
-            if tasks.len() >= AT_ONCE {
+            if tasks.len() >= MAX_CONCURRENT_WRITES {
                 tasks.join_next().await;
             }
             let quotas = Arc::clone(self);

@@ -204,10 +204,10 @@ mod tests {
         }
     }
 
-    fn mailbox(most: u64) -> ExactMailbox {
+    fn mailbox(max: u64) -> ExactMailbox {
         ExactMailbox {
             limits: QuotaLimits {
-                messages: Some(most),
+                messages: Some(max),
                 octets: None,
             },
             ..ExactMailbox::default()

@@ -13,7 +13,7 @@ use cassmail_store::{
 use super::rule::{Fullness, QuotaLimits};
 
 /// Address records per page.
-const PAGE: usize = 100;
+const PAGE_SIZE: usize = 100;
 
 /// What a recount found.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub async fn recount(
         if go_on(found).is_break() {
             return Ok(found);
         }
-        let page = store.records(after, PAGE).await?;
+        let page = store.records(after, PAGE_SIZE).await?;
         let Some((last, _)) = page.last() else {
             return Ok(found);
         };

@@ -60,7 +60,7 @@ impl QuotaLimits {
     pub fn fullness(self, used: Usage) -> Fullness {
         let is_at = |part: u64, whole: u64| {
             self.each(used)
-                .any(|(used, most)| used.saturating_mul(whole) >= most.saturating_mul(part))
+                .any(|(used, max)| used.saturating_mul(whole) >= max.saturating_mul(part))
         };
         if is_at(1, 1) {
             Fullness::Full
@@ -74,38 +74,38 @@ impl QuotaLimits {
     /// Whether four fifths of a limit are used, so that an estimate is no longer enough.
     pub(super) fn are_near(self, used: Usage) -> bool {
         self.each(used)
-            .any(|(used, most)| used.saturating_mul(5) >= most.saturating_mul(4))
+            .any(|(used, max)| used.saturating_mul(5) >= max.saturating_mul(4))
     }
 
     /// Whether 19 twentieths of a limit are used, which counts as being full for long: the last
     /// octets of a large limit are seldom used up.
     pub(super) fn are_as_good_as_reached(self, used: Usage) -> bool {
         self.each(used)
-            .any(|(used, most)| used.saturating_mul(20) >= most.saturating_mul(19))
+            .any(|(used, max)| used.saturating_mul(20) >= max.saturating_mul(19))
     }
 
     /// Whether this is a twentieth of a limit. After that amount a node writes its notes and reads
     /// those of the others again.
     pub(super) fn needs_exchange(self, taken: Usage) -> bool {
         self.each(taken)
-            .any(|(taken, most)| taken > 0 && taken.saturating_mul(20) >= most)
+            .any(|(taken, max)| taken > 0 && taken.saturating_mul(20) >= max)
     }
 
     /// Whether a message fits; one of unknown size counts as one octet.
     pub(super) fn judge(self, used: Usage, octets: u64) -> Result<(), NoRoom> {
-        if self.octets.is_some_and(|most| octets > most) {
+        if self.octets.is_some_and(|max| octets > max) {
             return Err(NoRoom::MessageTooLarge);
         }
         let with_it = used.plus(Usage::of_one(octets.max(1)));
-        if self.each(with_it).any(|(used, most)| used > most) {
+        if self.each(with_it).any(|(used, max)| used > max) {
             return Err(NoRoom::Full);
         }
         Ok(())
     }
 
     fn each(self, used: Usage) -> impl Iterator<Item = (u64, u64)> {
-        let messages = self.messages.map(|most| (used.messages, most));
-        let octets = self.octets.map(|most| (used.octets, most));
+        let messages = self.messages.map(|max| (used.messages, max));
+        let octets = self.octets.map(|max| (used.octets, max));
         messages.into_iter().chain(octets)
     }
 }

@@ -11,10 +11,10 @@ use cassmail_store::{RecordKind, Store, StoreError};
 use serde::{Deserialize, Serialize};
 
 /// The name of the note in the store.
-const NAME: &str = "retention";
+const RECORD_NAME: &str = "retention";
 
 /// A holder that has not renewed its lease for this long has ended. A page takes less time.
-const LEASE: Duration = Duration::from_mins(10);
+const LEASE_TTL: Duration = Duration::from_mins(10);
 
 /// The lease as it is stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,13 +46,17 @@ pub(super) enum NextStep {
 impl RetentionLease {
     /// Reads the note.
     pub(super) async fn read(store: &dyn Store) -> Result<Self, StoreError> {
-        let row = store.get_row(RecordKind::WorkerState, NAME.to_owned());
+        let row = store.get_row(RecordKind::WorkerState, RECORD_NAME.to_owned());
         Ok(Self::decode(&row.await?.unwrap_or_default()))
     }
 
     /// Writes the note.
     pub(super) async fn write(&self, store: &dyn Store) -> Result<(), StoreError> {
-        let put = store.put_row(RecordKind::WorkerState, NAME.to_owned(), self.encode());
+        let put = store.put_row(
+            RecordKind::WorkerState,
+            RECORD_NAME.to_owned(),
+            self.encode(),
+        );
         put.await
     }
 
@@ -87,8 +91,8 @@ impl RetentionLease {
             };
         }
         let silent_for = passed_since(self.at, now);
-        if self.holder != node && silent_for < LEASE {
-            return NextStep::Rest(LEASE.saturating_sub(silent_for));
+        if self.holder != node && silent_for < LEASE_TTL {
+            return NextStep::Rest(LEASE_TTL.saturating_sub(silent_for));
         }
         NextStep::Work(self.after.as_ref().and_then(|after| after.parse().ok()))
     }
@@ -98,7 +102,7 @@ impl RetentionLease {
 /// as long ago, so that no node waits for it.
 fn passed_since(noted: u64, now: UnixTime) -> Duration {
     let noted = UnixTime::from_micros(noted);
-    if noted.since(now) > LEASE {
+    if noted.since(now) > LEASE_TTL {
         return Duration::MAX;
     }
     now.since(noted)

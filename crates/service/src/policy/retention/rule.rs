@@ -49,7 +49,7 @@ pub struct RetentionLimits {
     pub octets: Option<u64>,
 }
 
-/// The rule of an account, with the shortest time, which applies to all.
+/// The rule of an account, with the minimum age, which applies to all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RetentionRule {
     limits: RetentionLimits,

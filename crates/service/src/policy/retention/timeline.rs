@@ -11,13 +11,13 @@ use cassmail_mail::UnixTime;
 use serde::{Deserialize, Serialize};
 
 /// A wall clock that is behind the proven time by more than this is wrong. Less is drift.
-const DRIFT: Duration = Duration::from_hours(1);
+const MAX_DRIFT: Duration = Duration::from_hours(1);
 
 /// A smaller difference between the clocks, in microseconds, is no jump: reading them takes time.
-const NOTHING: u64 = 1_000_000;
+const MIN_JUMP_MICROS: u64 = 1_000_000;
 
-/// Jumps within the shortest time divided by this are kept as one, which bounds their number.
-const PARTS: u32 = 64;
+/// Jumps within the minimum age divided by this are kept as one, which bounds their number.
+const JUMP_INTERVALS_PER_MIN_AGE: u32 = 64;
 
 /// The time by the wall clock, and what of it is not proven. All times are in microseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,13 +97,13 @@ impl Timeline {
         if is_far && is_anything_known {
             return Some(ClockDoubt::Ahead);
         }
-        (proven.since(clock) > DRIFT).then_some(ClockDoubt::Behind)
+        (proven.since(clock) > MAX_DRIFT).then_some(ClockDoubt::Behind)
     }
 
     /// Takes the time from the wall clock.
     pub(super) fn follow(&mut self, clock: UnixTime, trust: &ClockTrust) {
         let clock = clock.as_micros();
-        if clock.abs_diff(self.time) < NOTHING {
+        if clock.abs_diff(self.time) < MIN_JUMP_MICROS {
             return;
         }
         match clock.checked_sub(self.time) {
@@ -141,7 +141,7 @@ impl Timeline {
     }
 
     fn jump(&mut self, to: u64, by: u64, trust: &ClockTrust) {
-        let part = micros(trust.min_age / PARTS).max(1);
+        let part = micros(trust.min_age / JUMP_INTERVALS_PER_MIN_AGE).max(1);
         match self.jumps.last_mut() {
             Some(last) if last.to / part == to / part => {
                 last.to = to;
@@ -175,7 +175,7 @@ mod tests {
     const MONTH: Duration = Duration::from_hours(24 * 30);
     const YEAR: Duration = Duration::from_hours(24 * 365);
 
-    const TRUST: ClockTrust = ClockTrust {
+    const CLOCK_TRUST: ClockTrust = ClockTrust {
         min_age: MONTH,
         farthest: Some(MONTH),
     };
@@ -186,20 +186,20 @@ mod tests {
     }
 
     fn doubt(timeline: &Timeline, clock: UnixTime) -> Option<ClockDoubt> {
-        timeline.doubt(clock, &TRUST)
+        timeline.doubt(clock, &CLOCK_TRUST)
     }
 
     #[test]
     fn time_off_is_proven_when_the_shortest_time_has_passed_since() {
         let mut timeline = Timeline::since(at(Duration::ZERO));
         assert_eq!(doubt(&timeline, at(5 * DAY)), None);
-        timeline.follow(at(5 * DAY), &TRUST);
+        timeline.follow(at(5 * DAY), &CLOCK_TRUST);
         assert_eq!(timeline.time(), at(5 * DAY));
-        assert_eq!(timeline.proven(&TRUST), at(Duration::ZERO));
+        assert_eq!(timeline.proven(&CLOCK_TRUST), at(Duration::ZERO));
         timeline.pass(29 * DAY);
-        assert_eq!(timeline.proven(&TRUST), at(29 * DAY));
+        assert_eq!(timeline.proven(&CLOCK_TRUST), at(29 * DAY));
         timeline.pass(DAY);
-        assert_eq!(timeline.proven(&TRUST), at(MONTH + 5 * DAY));
+        assert_eq!(timeline.proven(&CLOCK_TRUST), at(MONTH + 5 * DAY));
     }
 
     #[test]
@@ -210,23 +210,23 @@ mod tests {
         assert_eq!(doubt(&timeline, far), Some(ClockDoubt::Ahead));
         let any = ClockTrust {
             farthest: None,
-            ..TRUST
+            ..CLOCK_TRUST
         };
         assert_eq!(timeline.doubt(far, &any), None);
-        assert_eq!(doubt(&timeline, at(YEAR + 23 * DRIFT)), None);
+        assert_eq!(doubt(&timeline, at(YEAR + 23 * MAX_DRIFT)), None);
         assert_eq!(doubt(&timeline, at(YEAR)), Some(ClockDoubt::Behind));
     }
 
     #[test]
     fn a_jump_that_is_taken_back_did_not_happen() {
         let mut timeline = Timeline::since(at(Duration::ZERO));
-        timeline.follow(at(6 * DAY), &TRUST);
+        timeline.follow(at(6 * DAY), &CLOCK_TRUST);
         timeline.pass(DAY);
         // Five of the six days were wrong.
         assert_eq!(doubt(&timeline, at(2 * DAY)), None);
-        timeline.follow(at(2 * DAY), &TRUST);
+        timeline.follow(at(2 * DAY), &CLOCK_TRUST);
         assert_eq!(timeline.time(), at(2 * DAY));
-        assert_eq!(timeline.proven(&TRUST), at(DAY));
+        assert_eq!(timeline.proven(&CLOCK_TRUST), at(DAY));
     }
 
     #[test]
@@ -235,11 +235,11 @@ mod tests {
             let mut timeline = Timeline::unproven(at(10 * YEAR));
             timeline.pass(DAY);
             assert_eq!(doubt(&timeline, at(right)), None);
-            timeline.follow(at(right), &TRUST);
+            timeline.follow(at(right), &CLOCK_TRUST);
             assert_eq!(timeline.time(), at(right));
-            assert_eq!(timeline.proven(&TRUST).as_micros(), micros(DAY));
+            assert_eq!(timeline.proven(&CLOCK_TRUST).as_micros(), micros(DAY));
             timeline.pass(MONTH);
-            assert_eq!(timeline.proven(&TRUST), at(right + MONTH));
+            assert_eq!(timeline.proven(&CLOCK_TRUST), at(right + MONTH));
         }
     }
 
@@ -250,9 +250,9 @@ mod tests {
         // It runs for an hour and is off for an hour.
         for start in 1..=2000 {
             timeline.pass(hour);
-            timeline.follow(at(start * 2 * hour), &TRUST);
+            timeline.follow(at(start * 2 * hour), &CLOCK_TRUST);
         }
-        assert!(timeline.jumps.len() <= 2 * PARTS as usize + 2);
+        assert!(timeline.jumps.len() <= 2 * JUMP_INTERVALS_PER_MIN_AGE as usize + 2);
         assert_eq!(timeline.time(), at(4000 * hour));
     }
 }

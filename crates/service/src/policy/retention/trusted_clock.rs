@@ -20,10 +20,10 @@ use super::rule::{RetentionMode, RetentionOptions};
 use super::timeline::{ClockDoubt, ClockTrust, Timeline, Today};
 
 /// The name of the note in the store.
-const NAME: &str = "clock";
+const RECORD_NAME: &str = "clock";
 
 /// How often the time is noted. After a crash, at most this much of the running time is not proven.
-pub(super) const EVERY: Duration = Duration::from_hours(1);
+pub(super) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The clock of this machine, as far as the store agrees with it.
 pub struct TrustedClock {
@@ -111,7 +111,7 @@ impl TrustedClock {
     pub async fn check(&self) -> Result<ClockCheck, StoreError> {
         let noted = self
             .store
-            .get_row(RecordKind::WorkerState, NAME.to_owned())
+            .get_row(RecordKind::WorkerState, RECORD_NAME.to_owned())
             .await?;
         let noted: Option<ClockRecord> = noted.and_then(|note| serde_json::from_slice(&note).ok());
         let begin = match &noted {
@@ -153,7 +153,7 @@ impl TrustedClock {
 
     async fn put(&self, note: &ClockRecord) -> Result<(), StoreError> {
         let (name, row) = (
-            NAME.to_owned(),
+            RECORD_NAME.to_owned(),
             serde_json::to_vec(note).unwrap_or_default(),
         );
         self.store.put_row(RecordKind::WorkerState, name, row).await
@@ -281,6 +281,7 @@ impl ClockRecord {
     /// Whether this note differs enough from the stored one to be written.
     fn replaces(&self, noted: &Self) -> bool {
         let [own, other] = [self, noted].map(|note| note.timeline.time());
-        own.since(other).max(other.since(own)) >= EVERY || self.confirmed > noted.confirmed
+        own.since(other).max(other.since(own)) >= CLOCK_CHECK_INTERVAL
+            || self.confirmed > noted.confirmed
     }
 }

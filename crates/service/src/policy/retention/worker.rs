@@ -19,22 +19,22 @@ use cassmail_telemetry::{Metrics, Outcome, chain, event};
 use super::lease::{NextStep, RetentionLease};
 use super::rule::{RetentionLimits, RetentionMode, RetentionOptions, RetentionRule};
 use super::timeline::Today;
-use super::trusted_clock::{EVERY as CLOCK_CHECKED_EVERY, TrustedClock};
+use super::trusted_clock::{CLOCK_CHECK_INTERVAL, TrustedClock};
 use crate::import::ListedImports;
 use crate::policy::quota::{ListedSizes, QuotaLimits, Quotas};
 use crate::trace_recorder::TraceRecorder;
 
 /// Address records per page.
-const PAGE: usize = 100;
+const PAGE_SIZE: usize = 100;
 
 /// At most this many messages are removed by one call.
-const AT_ONCE: usize = 100;
+const REMOVAL_BATCH_SIZE: usize = 100;
 
-/// How long a call may take.
-const TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+/// How long the store may take to remove one batch.
+const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
 /// How long the worker rests when the store failed.
-const AFTER_A_FAULT: Duration = Duration::from_mins(5);
+const RETRY_DELAY: Duration = Duration::from_mins(5);
 
 /// Removes mail that is due.
 pub struct RetentionWorker {
@@ -159,10 +159,10 @@ impl RetentionWorker {
         loop {
             let rest = match self.step(&mut total).await {
                 // The clock is checked even if there is nothing else to do.
-                Ok(rest) => rest.min(CLOCK_CHECKED_EVERY),
+                Ok(rest) => rest.min(CLOCK_CHECK_INTERVAL),
                 Err(error) => {
                     tracing::warn!(event = event::RETENTION_FAILED, error = %chain(&error));
-                    AFTER_A_FAULT
+                    RETRY_DELAY
                 }
             };
             self.clock.sleep(rest).await;
@@ -173,14 +173,14 @@ impl RetentionWorker {
     pub async fn step(&self, total: &mut PassReport) -> Result<Duration, StoreError> {
         let checked = self.trusted_clock.check().await?;
         if self.options.mode == RetentionMode::Off {
-            return Ok(CLOCK_CHECKED_EVERY);
+            return Ok(CLOCK_CHECK_INTERVAL);
         }
         let lease = RetentionLease::read(&*self.store).await?;
         let last_pass = lease.last_pass().unwrap_or(checked.known);
         let last_pass = last_pass.min(checked.known);
         self.metrics.retention_passed(last_pass.as_secs());
         if checked.doubt.is_some() {
-            return Ok(AFTER_A_FAULT);
+            return Ok(RETRY_DELAY);
         }
         let today = checked.today;
         match lease.next_step(self.node, today.time, self.options.pass_interval) {
@@ -209,7 +209,7 @@ impl RetentionWorker {
         // Written before the work, so that other nodes leave it to this one.
         at_work.write(&*self.store).await?;
         let domains = self.domains().await?;
-        let page = self.store.records(after, PAGE).await?;
+        let page = self.store.records(after, PAGE_SIZE).await?;
         let last = page.last().map(|(address, _)| address.to_string());
         for (address, entry) in page {
             if let AddressEntry::Account { id, .. } = entry {
@@ -320,8 +320,8 @@ impl RetentionWorker {
         mut listed_sizes: Option<&mut ListedSizes>,
         total: &mut PassReport,
     ) -> Result<(), StoreError> {
-        for some in due.ids.chunks(AT_ONCE) {
-            let removed = self.store.remove(id, some.to_vec(), TIMEOUT).await;
+        for some in due.ids.chunks(REMOVAL_BATCH_SIZE) {
+            let removed = self.store.remove(id, some.to_vec(), REMOVAL_TIMEOUT).await;
             let outcome = Outcome::of(&removed);
             self.metrics.retention_removed(outcome, some.len());
             if let Some(listed_sizes) = &mut listed_sizes {

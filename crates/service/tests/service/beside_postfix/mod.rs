@@ -25,10 +25,10 @@ use cassmail_wire::sasl::Credentials;
 use crate::node::{PASSWORD, StillClock, TestNode, address, let_others_work, read_bytes};
 
 /// How long a silent server is waited for.
-const TIMEOUT: Duration = Duration::from_secs(5);
+const SMTP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An entry that is due later than this has had its attempt.
-const SOON: Duration = Duration::from_secs(30);
+const DUE_SOON_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The whole queue on one page.
 const ALL: QueueRange = QueueRange {
@@ -65,7 +65,7 @@ impl Sender {
     async fn new() -> Self {
         let mut options = OutboundOptions::new(DOMAIN.parse().unwrap());
         options.connections = 1_000;
-        options.smtp_timeout = TIMEOUT;
+        options.smtp_timeout = SMTP_TIMEOUT;
         options.routes = cases().iter().filter_map(route).collect();
         let everywhere = AllowedNetworks::only(|_| true);
         let resolver = DnsResolver::from_table(&dns_table(), everywhere, DnsLimits::default());
@@ -139,14 +139,16 @@ impl Sender {
         let entries = loop {
             let_others_work().await;
             let (entries, now) = (self.entries().await, self.node.clock.wall());
-            let is_due =
-                |line: &QueueEntrySummary| line.next_attempt.is_some_and(|at| at.since(now) < SOON);
+            let is_due = |line: &QueueEntrySummary| {
+                line.next_attempt
+                    .is_some_and(|at| at.since(now) < DUE_SOON_INTERVAL)
+            };
             if !entries.iter().any(is_due) {
                 break entries;
             }
             let passed = self.node.clock.now().since(began);
-            assert!(passed < 20 * TIMEOUT, "the attempts do not end");
-            self.node.advance(TIMEOUT);
+            assert!(passed < 20 * SMTP_TIMEOUT, "the attempts do not end");
+            self.node.advance(SMTP_TIMEOUT);
         };
         let mut state = SenderState::new(refused, &self.servers);
         for recipient in entries.iter().flat_map(|line| line.entry.waiting()) {

@@ -12,7 +12,7 @@ use cassmail_wire::{
     Handler as _, ProtocolSession as _, Step, TlsFailure,
 };
 
-use super::TIMEOUT;
+use super::SMTP_TIMEOUT;
 use crate::node::{StillClock, tls};
 
 type Request = ConnectionRequest<Session, OutboundHandler>;
@@ -39,7 +39,7 @@ async fn run(request: &mut Request, servers: &Arc<Servers>, clock: &StillClock) 
         Reach::Listens => return drive(request, host, servers.accept(host), clock).await,
         Reach::Refuses => ConnectFailure::Refused,
         Reach::Silent => {
-            clock.sleep(TIMEOUT).await;
+            clock.sleep(SMTP_TIMEOUT).await;
             ConnectFailure::TimedOut
         }
         Reach::NoRoute | Reach::NoAddress | Reach::LookupFails => ConnectFailure::NoRoute,
@@ -111,7 +111,7 @@ async fn handshake(
     }
     server.receive(b"ClientHello");
     if server.next() == Next::Receive {
-        clock.sleep(TIMEOUT).await;
+        clock.sleep(SMTP_TIMEOUT).await;
     }
     Err(TlsFailure::Handshake)
 }

@@ -35,8 +35,8 @@ async fn play(world: &mut World) {
     world.settle();
 }
 
-/// Checks the result after all faults are over: `most` messages may have arrived twice.
-async fn check(mut world: World, most: usize, scene: &str) {
+/// Checks the result after all faults are over: `max_extra_copies` messages may have arrived twice.
+async fn check(mut world: World, max_extra_copies: usize, scene: &str) {
     world.pass(Duration::from_mins(20), Duration::from_mins(1));
     world.pass(Duration::from_hours(3), Duration::from_mins(10));
     let copies = [ANN, OTHER].map(|recipient| world.servers.copies(recipient));
@@ -45,7 +45,7 @@ async fn check(mut world: World, most: usize, scene: &str) {
         "{scene}: {copies:?}"
     );
     assert!(
-        copies.iter().sum::<usize>() <= 2 + most,
+        copies.iter().sum::<usize>() <= 2 + max_extra_copies,
         "{scene}: {copies:?}"
     );
     let reports = world.mailbox("bob@here.example").await;

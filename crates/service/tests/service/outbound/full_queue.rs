@@ -41,9 +41,9 @@ async fn due_now(world: &World) -> usize {
 
 #[tokio::test]
 async fn entries_for_a_dead_server_are_deferred_together_and_unread() {
-    const MESSAGES: usize = 2000;
+    const MESSAGE_COUNT: usize = 2000;
     for (recipient, wait) in [(ANN, Duration::ZERO), (ANN, 5 * MINUTE), (NO_DNS, HOUR)] {
-        let mut world = all_due(MESSAGES, recipient, wait).await;
+        let mut world = all_due(MESSAGE_COUNT, recipient, wait).await;
         world.settle();
         assert_eq!(due_now(&world).await, 0, "{recipient} {wait:?}");
         let verbs = [Verb::Entry, Verb::RecordAttempt, Verb::Postpone, Verb::Due];
@@ -57,14 +57,14 @@ async fn entries_for_a_dead_server_are_deferred_together_and_unread() {
 
 #[tokio::test]
 async fn the_store_has_time_for_other_work_between_two_steps() {
-    const TENTH: Duration = Duration::from_millis(100);
+    const TENTH_OF_A_SECOND: Duration = Duration::from_millis(100);
     let mut world = all_due(400, ANN, HOUR).await;
     let first = world.script.hold(At::Nth(Verb::Postpone, 1), Side::Before);
-    world.pass(TENTH, TENTH);
+    world.pass(TENTH_OF_A_SECOND, TENTH_OF_A_SECOND);
     first.open();
-    world.pass(18 * TENTH, TENTH);
+    world.pass(18 * TENTH_OF_A_SECOND, TENTH_OF_A_SECOND);
     assert_eq!(world.script.operations_of(Verb::Postpone), 1);
-    world.pass(TENTH, TENTH);
+    world.pass(TENTH_OF_A_SECOND, TENTH_OF_A_SECOND);
     assert_eq!(due_now(&world).await, 0);
 }
 

@@ -93,8 +93,8 @@ pub(super) fn refuse(
     context: &Context<'_>,
 ) -> Turn {
     let limits = &context.options.limits;
-    let most = limits.message_octets.saturating_add(limits.overrun_octets);
-    if octets > most {
+    let max_size = limits.message_octets.saturating_add(limits.overrun_octets);
+    if octets > max_size {
         return Turn::new(
             state,
             CommandOutcome::Close(Reply::too_large(), CloseReason::Abuse),

@@ -12,7 +12,7 @@ use crate::sasl::mechanism::Gs2Header;
 
 /// Hash iterations that a server may ask for, at most. These take a few tenths of a second, during
 /// which the thread does nothing else.
-const MOST_ITERATIONS: u32 = 600_000;
+const MAX_ITERATIONS: u32 = 600_000;
 
 /// Waits for the server's first message (RFC 5802 5).
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl ServerFirst {
         if added.is_none_or(str::is_empty) {
             return Err(ChallengeError::OtherNonce);
         }
-        if first.iterations > MOST_ITERATIONS {
+        if first.iterations > MAX_ITERATIONS {
             return Err(ChallengeError::TooManyIterations);
         }
         let binding = STANDARD.encode(&self.binding);

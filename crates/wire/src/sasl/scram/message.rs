@@ -57,7 +57,7 @@ pub(super) enum Verdict<'a> {
 }
 
 /// Octets of a nonce, at most; random ones are far shorter.
-const LONGEST_NONCE: usize = 256;
+const MAX_NONCE_LENGTH: usize = 256;
 
 /// ```text
 /// gs2-header "n=" saslname ",r=" nonce ["," extensions]
@@ -173,7 +173,7 @@ pub(in crate::sasl) fn write_saslname(name: &str) -> String {
 /// Printable ASCII without commas, which separate attributes.
 fn is_nonce(text: &str) -> bool {
     let printable = text.bytes().all(|byte| matches!(byte, b'!'..=b'~'));
-    printable && (1..=LONGEST_NONCE).contains(&text.len())
+    printable && (1..=MAX_NONCE_LENGTH).contains(&text.len())
 }
 
 /// `attr-val`: a letter, an equals sign, a value. Optional extensions are ignored.
