@@ -96,7 +96,7 @@ impl IntoResponse for Problem {
     }
 }
 
-/// What a problem says beside its sentence.
+/// What a problem says besides its sentence.
 type ProblemParts = (StatusCode, Kind, Option<&'static str>);
 
 const fn missing() -> ProblemParts {

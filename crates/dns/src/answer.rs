@@ -69,7 +69,7 @@ pub enum ProofError {
     /// The name server does not verify signatures.
     #[error("the name server on this machine does not validate signatures (DNSSEC)")]
     NotValidating,
-    /// It is unknown now.
+    /// A look-up failed, so it is unknown for now whether the name server validates.
     #[error("{0}")]
     Failed(DnsFailure),
 }

@@ -132,7 +132,7 @@ impl DnsResolver {
         self.search(name, kind, Proof::NotNeeded).await.answer
     }
 
-    /// The same, and how it was found.
+    /// Asks for the records of a name, following aliases; also returns how the answer was found.
     pub(crate) async fn search(
         &self,
         name: String,

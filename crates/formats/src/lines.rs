@@ -11,7 +11,7 @@ const MAX_LINES: usize = 5_000_000;
 /// A list of unique IDs cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ListError {
-    /// It cannot be read.
+    /// The list cannot be read.
     #[error(transparent)]
     Read(#[from] io::Error),
     /// A line has another form.

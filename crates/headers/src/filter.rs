@@ -3,7 +3,7 @@
 use crate::entity::{Entity, Media};
 use crate::field::{self, Rewritten};
 
-/// Octets of a field that are held in memory, at most. In a longer field, non-ASCII octets become
+/// Octets of a field that are buffered, at most. In a longer field, non-ASCII octets become
 /// question marks.
 const MAX_FIELD_SIZE: usize = 64 * 1024;
 
@@ -59,7 +59,7 @@ pub enum Names {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Header,
-    /// In a field that is too long to be held.
+    /// In a field that is too long to be buffered.
     LongField(LineStart),
     /// In a body, at the start of a line that may be a delimiter.
     LineOfBody,
@@ -123,7 +123,7 @@ impl Surrogate {
         }
     }
 
-    /// Ends the message: appends what is still held. Later input is not part of it.
+    /// Ends the message: appends what is still buffered. Later input is not part of it.
     pub fn finish(&mut self, output: &mut Vec<u8>) {
         if self.state == State::Header {
             if !self.last_line_continues() {
@@ -145,7 +145,7 @@ impl Surrogate {
 
 /// Reading headers.
 impl Surrogate {
-    /// Takes at most one line, or as much as may be held.
+    /// Takes at most one line, or as much as may be buffered.
     fn take_header<'a>(&mut self, input: &'a [u8], output: &mut Vec<u8>) -> &'a [u8] {
         let room = MAX_FIELD_SIZE.saturating_sub(self.buffer.len());
         let (line, is_whole) = up_to_line_feed(input, room.saturating_add(1));

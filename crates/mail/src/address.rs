@@ -35,7 +35,7 @@ pub enum AddressError {
     /// The local part is neither a dot-string nor a quoted string (RFC 5321 4.1.2).
     #[error("a local part has letters, digits, dots and !#$%&'*+-/=?^_`{{|}}~, or it is in quotes")]
     BadLocalPart,
-    /// It is longer than any useful address.
+    /// The text is longer than any useful address.
     #[error("an address has at most {MAX_ADDRESS_LENGTH} bytes")]
     TooLong,
     /// The part behind the `@` is no domain.
@@ -71,7 +71,7 @@ impl LocalPart {
         self.0.len() <= 64 && (!is_plain || is_dot_string(&self.0))
     }
 
-    /// The same name with composed characters (NFC, RFC 6532 3.1), which most keyboards produce.
+    /// This name with composed characters (NFC, RFC 6532 3.1), which most keyboards produce.
     #[must_use]
     pub fn composed(&self) -> Self {
         if self.0.is_ascii() {
@@ -102,7 +102,7 @@ impl LocalPart {
         self.0.len().saturating_add(backslashes).saturating_add(2)
     }
 
-    /// The same name in lower case, for directories that ignore case.
+    /// This name in lower case, for directories that ignore case.
     #[must_use]
     pub fn to_lowercase(&self) -> Self {
         Self(self.0.to_lowercase().into_boxed_str())
@@ -160,7 +160,7 @@ impl Address {
         all
     }
 
-    /// The same address in another domain.
+    /// This address in another domain.
     #[must_use]
     pub fn with_domain(&self, domain: Domain) -> Self {
         Self {
@@ -169,7 +169,7 @@ impl Address {
         }
     }
 
-    /// The same address with another local part.
+    /// This address with another local part.
     #[must_use]
     pub fn with_local(&self, local: LocalPart) -> Self {
         Self {

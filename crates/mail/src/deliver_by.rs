@@ -20,7 +20,7 @@ pub struct DeliverBy {
 /// What happens to a message that is late.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum LateMail {
-    /// It is not delivered any more.
+    /// The message is not delivered any more.
     Return,
     /// The sender is told, and it is delivered later.
     Notify,
@@ -32,7 +32,7 @@ impl DeliverBy {
         Duration::from_secs(u64::try_from(self.seconds).unwrap_or_default())
     }
 
-    /// The same when more time has passed.
+    /// This deadline after more time has passed.
     #[must_use]
     pub fn after(self, passed: Duration) -> Self {
         /// Maximum time in seconds: the parameter has at most nine digits.

@@ -17,7 +17,7 @@ pub struct Domain(Box<str>);
 /// Why a text is not a domain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DomainError {
-    /// It is empty, or nothing is between two dots.
+    /// The text is empty, or nothing is between two dots.
     #[error("a domain needs at least one character between dots")]
     EmptyLabel,
     /// More than 255 octets, or a label of more than 63 (RFC 5321 4.5.3.1.2, RFC 1035 2.3.4).

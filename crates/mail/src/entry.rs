@@ -11,9 +11,9 @@ pub struct MaildropEntry {
     pub id: MessageId,
     /// The octets that RETR sends before dot-stuffing, `Delivered-To` included.
     pub size: u64,
-    /// The same for its surrogate (RFC 6858), which is sent to clients that do not support UTF-8 in
-    /// headers. None if no client needs one: the message was not sent as internationalized mail, or
-    /// its headers are ASCII anyway.
+    /// The size of the message's surrogate (RFC 6858), which is sent to clients that do not support
+    /// UTF-8 in headers. None if no client needs one: the message was not sent as internationalized
+    /// mail, or its headers are ASCII anyway.
     pub surrogate_size: Option<SurrogateSize>,
     /// The unique ID from another server, if the message was imported.
     pub imported_uidl: Option<Box<Uidl>>,

@@ -87,7 +87,7 @@ impl MessageId {
     }
 
     /// The ID of a message that the server creates itself at this time, such as a delivery report.
-    /// The same origin always gives the same ID, so creating the message again is a repetition.
+    /// One origin always gives one ID, so creating the message again is a repetition.
     pub fn of_origin(time: UnixTime, origin: &[&[u8]]) -> Self {
         Self {
             rest: rest_of(origin),
@@ -171,7 +171,7 @@ impl NodeId {
         Self((random & 0x3FFF_FFFF_FFFF_FFFF) | VARIANT | MULTICAST)
     }
 
-    /// The same node after its clock was set back (RFC 9562 5.1). The sequence has 14 bits, above
+    /// This node ID after its clock was set back (RFC 9562 5.1). The sequence has 14 bits, above
     /// the 48 of the node.
     fn with_next_clock_sequence(self) -> Self {
         const SEQUENCE_MASK: u64 = 0x3FFF_0000_0000_0000;

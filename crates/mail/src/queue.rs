@@ -45,9 +45,9 @@ impl QueuePart {
 /// entries. Stores keep them and do not interpret them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct QueueHint {
-    /// The same for all entries that go to the same servers.
+    /// A digest that is equal for all entries that go to the same servers.
     pub destination: u64,
-    /// The same for all entries of a sender with one priority.
+    /// A digest that is equal for all entries of a sender with one priority.
     pub sender: u64,
 }
 
@@ -64,7 +64,7 @@ impl QueueHint {
         }
     }
 
-    /// The same for mail that needs connections of its own, because of what its sender has said
+    /// This hint for mail that needs connections of its own, because of what its sender has said
     /// about TLS.
     #[must_use]
     pub fn for_tls(self, need: TlsNeed) -> Self {
@@ -87,7 +87,7 @@ impl QueueHint {
             .any(|need| usual.for_tls(need).destination == self.destination)
     }
 
-    /// The same for mail with another priority.
+    /// This hint for mail with another priority.
     #[must_use]
     pub fn with_priority(self, priority: Priority) -> Self {
         let priority = u64::from(priority.to_octet());

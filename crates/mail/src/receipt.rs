@@ -25,7 +25,7 @@ impl Stored {
     }
 }
 
-/// The messages are removed for good: no crash restores them.
+/// The messages are removed permanently: no crash restores them.
 #[derive(Debug, PartialEq, Eq)]
 #[must_use = "a removal must be acknowledged"]
 pub struct Removed {

@@ -8,7 +8,7 @@ use std::str::FromStr;
 /// converted, since that would break its signatures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Needs {
-    /// It has bytes above 127: 8BITMIME (RFC 6152 3).
+    /// The message has bytes above 127: 8BITMIME (RFC 6152 3).
     pub eight_bit: bool,
     /// Its header has UTF-8, and it came with SMTPUTF8, which it then needs (RFC 6531 3.1).
     pub utf8_header: bool,
@@ -24,7 +24,7 @@ pub enum TlsNeed {
     Usual,
     /// Only servers get it that are verified and pass this on: REQUIRETLS (RFC 8689 2).
     Required,
-    /// It is rather sent in clear than not at all: `TLS-Required: No` (RFC 8689 3).
+    /// Sending in clear is better than not sending at all: `TLS-Required: No` (RFC 8689 3).
     Optional,
 }
 
@@ -33,7 +33,7 @@ pub enum TlsNeed {
 pub enum RecipientResult {
     /// The other server has the message.
     Sent(Sent),
-    /// It rejected the recipient or the message: another attempt would fail, too.
+    /// The server rejected the recipient or the message: another attempt would fail, too.
     Rejected(RemoteReply),
     /// The attempt failed for now. The other server does not have the message.
     Deferred(RemoteReply),

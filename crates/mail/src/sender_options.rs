@@ -67,9 +67,9 @@ pub enum ReturnedPart {
 pub struct NotifyOn {
     /// The message was delivered.
     pub success: bool,
-    /// It cannot be delivered.
+    /// The message cannot be delivered.
     pub failure: bool,
-    /// It still waits.
+    /// The message still waits.
     pub delay: bool,
 }
 
@@ -96,7 +96,7 @@ impl SenderOptions {
         *self == Self::default()
     }
 
-    /// The same for some of the recipients.
+    /// These options for some of the recipients.
     #[must_use]
     pub fn for_recipients(&self, recipients: &[Address]) -> Self {
         fn kept<T: Clone>(

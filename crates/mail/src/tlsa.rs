@@ -40,9 +40,9 @@ pub enum TlsaSelector {
 pub enum TlsaMatching {
     /// As it is.
     Exact,
-    /// By its digest.
+    /// By its SHA-256 digest.
     Sha256,
-    /// The same.
+    /// By its SHA-512 digest.
     Sha512,
 }
 

@@ -30,7 +30,7 @@ pub struct Timeouts {
     /// sent at once may take ten times as long; a peer that takes an octet now and then does not
     /// get more.
     pub write: Duration,
-    /// The same while the process is under load.
+    /// Replaces `write` while the process is under load.
     pub write_under_load: Duration,
     /// After the last reply, for a peer that still sends: it is read from for this long so that it
     /// can see that reply. The same for the last reply of a server that takes no more output.

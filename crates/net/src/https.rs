@@ -121,7 +121,7 @@ where
         }
         read(answer, request.max_size).await
     };
-    // It moves the octets until the answer has been read, and may end a little earlier.
+    // The connection moves the bytes until the answer has been read, and may end a little earlier.
     let moving = async {
         // What has failed is also the result of the request.
         let _ = connection.await;

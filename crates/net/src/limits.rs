@@ -22,7 +22,8 @@ pub struct Limits {
     pub octets_in_flight: usize,
     /// The length of the network prefix that makes one source of IPv4 addresses.
     pub ipv4_prefix: u8,
-    /// The same for IPv6 addresses: a host has a /64 to itself.
+    /// The length of the network prefix that makes one source of IPv6 addresses: a host has a /64
+    /// to itself.
     pub ipv6_prefix: u8,
     /// Open connections from one source.
     pub per_source: usize,

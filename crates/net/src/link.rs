@@ -54,7 +54,8 @@ enum Transport<IO> {
     Clear(IO),
     /// Boxed, so that connections in clear do not pay for its size.
     Tls(Box<TlsStream<IO>>),
-    /// It is closed: it was abandoned, or a TLS handshake failed and did not return the stream.
+    /// The connection is closed: it was abandoned, or a TLS handshake failed and did not return the
+    /// stream.
     Lost,
 }
 

@@ -326,7 +326,8 @@ pub(crate) fn connector(trusted: &[&Pem], alpn: &[&str]) -> TlsConnector {
     connector_of(rustls::ALL_VERSIONS, trusted, alpn)
 }
 
-/// The same with only these versions of TLS.
+/// A client that trusts these certificates, and offers these protocols and only these versions of
+/// TLS.
 pub(crate) fn connector_of(
     versions: &[&'static rustls::SupportedProtocolVersion],
     trusted: &[&Pem],

@@ -19,7 +19,7 @@ pub struct Limits {
     pub refused_logins: u32,
     /// How long a client may be silent between commands. RFC 1939 3: at least 10 minutes.
     pub idle: Duration,
-    /// The same before login while the process is under load.
+    /// How long a client may be silent before login while the process is under load.
     pub idle_before_login_under_load: Duration,
     /// Octets of output that are collected before they have to be sent.
     pub output: usize,

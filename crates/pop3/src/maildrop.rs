@@ -31,7 +31,7 @@ pub(crate) struct Totals {
 /// Why a number does not name a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Absent {
-    /// It is 0 or greater than the number of messages.
+    /// The number is 0 or greater than the number of messages.
     NoSuchMessage,
     /// The message was deleted in this session.
     Marked,

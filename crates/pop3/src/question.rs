@@ -26,7 +26,7 @@ pub enum Question {
     NextPiece,
     /// Close the open message before its end (TOP has enough). Answer: [`Answer::BodyClosed`].
     CloseBody,
-    /// Remove these messages for good. Answer: [`Answer::Removed`].
+    /// Remove these messages permanently. Answer: [`Answer::Removed`].
     Remove(Vec<MessageId>),
 }
 

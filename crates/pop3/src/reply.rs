@@ -105,7 +105,7 @@ impl Reply {
 
 /// Replies in AUTHORIZATION.
 impl Reply {
-    /// The same for all names, so that it reveals nothing (RFC 1939 13).
+    /// The reply to USER. All names get it, so that it reveals nothing (RFC 1939 13).
     pub(crate) fn name_noted() -> Self {
         Self::ok(Text::SendPass)
     }

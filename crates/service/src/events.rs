@@ -1,6 +1,6 @@
 //! Reports what happens in SMTP and POP3 sessions. Each event is counted, logged and recorded in
 //! the message trace here, and nowhere else. Mail to other servers has its own events, in
-//! `outbound/events.rs`.
+//! `events.rs` of the crate `outbound`.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -121,12 +121,12 @@ impl Events {
                 copies,
             } => {
                 metrics.message_accepted(Outcome::Ok, message.size, self.since(begun_at));
+                let named = message.recipients.iter().map(|to| to.named.as_ref());
                 tracing::info!(
                     event = name::SMTP_MESSAGE_STORED, session.id = %peer.session,
                     message.id = %message.message, client.address = %client,
                     mail.from = %message.reverse_path,
-                    mail.to = %recipient_list(message.recipients.iter().map(|to| to.named.as_ref())),
-                    mail.size = message.size
+                    mail.to = %recipient_list(named), mail.size = message.size
                 );
                 // Each copy is a message of its own when it is fetched and removed.
                 for (id, recipients) in copies {

@@ -32,7 +32,7 @@ impl HeaderCompletion {
     }
 
     /// Takes a piece. Once the header has ended in it, returns what to write: the fields that are
-    /// missing, the header, the rest. Until then the piece is held.
+    /// missing, the header, the rest. Until then the piece is buffered.
     pub fn feed(
         &mut self,
         piece: Bytes,
@@ -43,7 +43,8 @@ impl HeaderCompletion {
             self.buffer.extend_from_slice(&piece);
             return None;
         }
-        // A header that is too long to be held is not completely known, so nothing may be added.
+        // A header that is too long to be buffered is not completely known, so nothing may be
+        // added.
         let fields = if header_end.is_some() {
             self.missing(seen)
         } else {
@@ -58,7 +59,7 @@ impl HeaderCompletion {
         Some(pieces([fields.into(), buffer.into(), piece]))
     }
 
-    /// The octets that are held back.
+    /// The octets that are buffered.
     pub(crate) fn buffered(&self) -> usize {
         self.buffer.len()
     }

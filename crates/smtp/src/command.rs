@@ -421,7 +421,8 @@ fn set<T: FromStr>(option: &mut Option<T>, value: &str) -> Result<bool, CommandE
     Ok(option.replace(value).is_some())
 }
 
-/// The same for the time of release, which two parameters can set (RFC 4865).
+/// Sets the time of release, which two parameters can set (RFC 4865); returns whether it was set
+/// before.
 fn hold(
     option: &mut Option<Hold>,
     value: Result<Hold, ParameterError>,

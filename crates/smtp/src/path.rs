@@ -19,7 +19,7 @@ use crate::server::Recipient;
 /// Why a text is no path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PathError {
-    /// It is empty.
+    /// The text is empty.
     #[error("missing address")]
     Missing,
     /// An angle bracket is missing, or there are too many.

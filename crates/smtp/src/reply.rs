@@ -21,7 +21,7 @@ pub enum Class {
     Continue,
     /// 4yz: failed for now; the client may try again.
     TryLater,
-    /// 5yz: refused for good.
+    /// 5yz: refused permanently.
     Never,
 }
 
@@ -197,7 +197,7 @@ impl Reply {
         }
     }
 
-    /// The same refusal for another reason than a rule of the protocol.
+    /// Gives this refusal another reason than a rule of the protocol.
     #[must_use]
     pub(crate) fn because(self, reason: RejectReason) -> Self {
         Self { reason, ..self }

@@ -52,7 +52,7 @@ impl Dialogue {
         dialogue
     }
 
-    /// The same, up to the reply to DATA.
+    /// A dialogue that has got as far as the reply to DATA.
     fn before_data(pieces: usize) -> Self {
         let mut dialogue = Self::new(pieces);
         for replies in BEFORE_DATA {
@@ -74,7 +74,8 @@ impl Dialogue {
         self.run();
     }
 
-    /// The same if the server is silent until this moment.
+    /// The server is silent until this moment; returns the moment up to which the session waits for
+    /// more.
     fn reach(&mut self, now: Moment) -> Option<Moment> {
         self.now = now;
         self.session.tick(now);

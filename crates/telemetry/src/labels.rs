@@ -53,17 +53,17 @@ labels! {
 
     /// Whether something succeeded.
     Outcome "outcome" {
-        /// It succeeded.
+        /// The operation succeeded.
         Ok = "ok",
-        /// It failed.
+        /// The operation failed.
         Failed = "failed",
     }
 
     /// What happened to an event of the message trace.
     TraceFate "outcome" {
-        /// It was stored.
+        /// The event was stored.
         Written = "written",
-        /// It was dropped, since the buffer or the store was full.
+        /// The event was dropped, since the buffer or the store was full.
         Dropped = "dropped",
     }
 
@@ -164,7 +164,7 @@ labels! {
 
     /// What happens to an entry of the queue for other servers.
     QueueState "state" {
-        /// It is sent when it is due.
+        /// The entry is sent when it is due.
         Waiting = "waiting",
         /// An administrator or a limit holds it back.
         Held = "held",
@@ -174,9 +174,9 @@ labels! {
     DeliveryResult "outcome" {
         /// The other server has the message.
         Sent = "sent",
-        /// It failed for now.
+        /// The attempt failed for now.
         Deferred = "deferred",
-        /// It failed for good.
+        /// The attempt failed permanently.
         Rejected = "rejected",
     }
 
@@ -206,11 +206,11 @@ labels! {
 
     /// Why the store failed.
     StoreFault "fault" {
-        /// It is full.
+        /// The store is full.
         NoRoom = "no_room",
         /// Too many operations are waiting.
         Overloaded = "overloaded",
-        /// It is closing.
+        /// The store is closing.
         Closing = "closing",
         /// The storage engine failed.
         Engine = "engine",

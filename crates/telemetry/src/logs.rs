@@ -63,7 +63,7 @@ pub struct Levels(reload::Handle<Level, Registry>);
 impl Levels {
     /// Sets the log level.
     pub fn set(&self, level: Level) {
-        // It fails only after logging has ended.
+        // Reloading fails only after logging has ended.
         let _ = self.0.reload(level);
     }
 }

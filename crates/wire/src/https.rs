@@ -61,7 +61,7 @@ pub enum HttpsError {
     /// The answer is damaged or incomplete.
     #[error("invalid answer of the web server: {0}")]
     Invalid(String),
-    /// It took too long.
+    /// The transfer took too long.
     #[error("the web server did not answer in time")]
     TimedOut,
 }

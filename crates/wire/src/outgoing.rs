@@ -63,7 +63,7 @@ pub enum CertificateCheck {
     /// Any certificate will do. This protects from those who only listen, as much as servers that
     /// receive mail from everywhere allow (RFC 7435 3).
     None,
-    /// The same, but the session learns what is wrong with the certificate
+    /// Any certificate will do, but the session learns what is wrong with it
     /// ([`TlsParameters::flaw`](crate::TlsParameters::flaw)): the domain of the server tries out a
     /// policy.
     Observed,
@@ -82,11 +82,11 @@ pub enum CertificateCheck {
 /// Why a connection ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConnectionEnd {
-    /// It could not be opened, as the text says.
+    /// The connection could not be opened, as the text says.
     NotConnected(ConnectFailure, String),
     /// TLS did not begin, as the text says.
     TlsFailed(TlsFailure, String),
-    /// It was open. The text says more, if there is more to say.
+    /// The connection was open. The text says more, if there is more to say.
     /// [`CloseReason::Stopped`] is also the reason if the shutdown came before the connection was
     /// open: nothing is known about the server then.
     Closed(CloseReason, Option<String>),

@@ -53,7 +53,7 @@ impl Source {
         }
     }
 
-    /// The same network without limits, for a peer that was admitted by other rules.
+    /// This network without limits, for a peer that was admitted by other rules.
     #[must_use]
     pub fn exempted(self) -> Self {
         Self {

@@ -213,7 +213,7 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
         self
     }
 
-    /// It is a POST only because its question needs a body.
+    /// Marks a call that is a POST only because its question needs a body.
     pub(super) const fn changes_nothing(mut self) -> Self {
         self.definition.changes_nothing = true;
         self

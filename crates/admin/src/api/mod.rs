@@ -72,7 +72,7 @@ where
         .map_err(|error| Problem::invalid(name, format!("{text:?}: {error}")))
 }
 
-/// The same for a field that may be missing.
+/// Parses a field that may be missing; an error names the field and what was expected.
 pub(crate) fn optional<T>(name: &str, text: Option<&str>) -> Result<Option<T>, Problem>
 where
     T: FromStr,

@@ -30,7 +30,7 @@ impl Client {
         };
         let connected = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (sender, connection) = connected.map_err(invalid_answer)?;
-        // It ends with the sender, which gets its errors.
+        // The connection ends with the sender, which gets its errors.
         tokio::spawn(connection);
         Ok(Uploads(Target::Socket(sender)))
     }

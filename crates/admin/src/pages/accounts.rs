@@ -118,7 +118,7 @@ pub(super) fn usage(
     fullness: Option<&str>,
 ) -> Markup {
     let max = limits.and_then(|limits| limits.octets);
-    let most_messages = limits.and_then(|limits| limits.messages);
+    let max_messages = limits.and_then(|limits| limits.messages);
     let word = match fullness {
         Some("full") => html! { span.bad { "full" } },
         Some("nearly_full") => html! { span.warn { "nearly full" } },
@@ -134,7 +134,7 @@ pub(super) fn usage(
             }
             div {
                 (used.messages) " messages"
-                @if let Some(max) = most_messages { " of " (max) }
+                @if let Some(max) = max_messages { " of " (max) }
             }
         }
         (word)

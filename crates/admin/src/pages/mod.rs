@@ -1,4 +1,4 @@
-//! The web pages for administrators, beside `/v1` on TCP: HTML from the server, one style and one
+//! The web pages for administrators, next to `/v1` on TCP: HTML from the server, one style and one
 //! small script.
 //!
 //! A page is a client of the API in the same process. [`ApiClient`] calls the router behind

@@ -154,7 +154,7 @@ impl PageUser {
         api.call(&self.caller, request, None).await
     }
 
-    /// The same without the tag.
+    /// Makes a call of the API that shows something; returns it without its tag.
     pub(super) async fn get<At: PathVariables, In: Input, Out: Answer>(
         &self,
         endpoint: &Endpoint<At, In, Out>,
@@ -164,7 +164,7 @@ impl PageUser {
         Ok(self.get_tagged(endpoint, at, input).await?.shown)
     }
 
-    /// The same, without reading the answer.
+    /// Makes a call of the API that shows something; returns the response with its body unread.
     pub(super) async fn get_raw<At: PathVariables, Out>(
         &self,
         endpoint: &Endpoint<At, (), Out>,

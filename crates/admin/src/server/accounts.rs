@@ -41,29 +41,29 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 impl AccountInfo {
-    fn of(line: &AccountSummary, mode: Mode) -> Self {
-        let (limits, used, fullness) = match line.quota_usage.and_then(QuotaUsageInfo::of) {
+    fn of(summary: &AccountSummary, mode: Mode) -> Self {
+        let (limits, used, fullness) = match summary.quota_usage.and_then(QuotaUsageInfo::of) {
             Some(usage) => (Some(usage.limits), usage.used, Some(usage.fullness)),
             None => (None, None, None),
         };
-        let forwarding = line.forwarding.as_ref();
+        let forwarding = summary.forwarding.as_ref();
         let forward_to = forwarding.into_iter().flat_map(|one| &one.targets);
         Self {
-            address: line.address.to_string(),
-            state: line.state,
-            retention: RetentionInfo::of(line.retention),
+            address: summary.address.to_string(),
+            state: summary.state,
+            retention: RetentionInfo::of(summary.retention),
             retention_mode: mode,
-            quota: QuotaInfo::of(line.quota),
+            quota: QuotaInfo::of(summary.quota),
             limits,
             used,
             fullness,
-            awaits_import: line.awaits_import,
-            old_login: line.old_login.as_ref().map(ToString::to_string),
-            old_hash: line.old_hash.map(str::to_owned),
-            logins_disabled: line.logins_disabled,
+            awaits_import: summary.awaits_import,
+            old_login: summary.old_login.as_ref().map(ToString::to_string),
+            old_hash: summary.old_hash.map(str::to_owned),
+            logins_disabled: summary.logins_disabled,
             forward_to: forward_to.map(ToString::to_string).collect(),
             keep_copy: forwarding.is_some_and(|one| one.keeps_copy),
-            sending_limits: SendingLimitsInfo::of(line.sending_limits),
+            sending_limits: SendingLimitsInfo::of(summary.sending_limits),
         }
     }
 }
@@ -71,19 +71,19 @@ impl AccountInfo {
 async fn list(api: Api, call: Call<(), Query<DomainPage>>) -> ApiResult<List<AccountInfo>> {
     let (domain, after) = call.input.place()?;
     let limit = page_size(call.input.limit);
-    let lines = api.administration.accounts(&domain, after, limit).await?;
+    let summaries = api.administration.accounts(&domain, after, limit).await?;
     let mode = api.retention_mode();
     Ok(List(
-        lines
+        summaries
             .iter()
-            .map(|line| AccountInfo::of(line, mode))
+            .map(|summary| AccountInfo::of(summary, mode))
             .collect(),
     ))
 }
 
 async fn show(api: Api, call: Call<Address, ()>) -> ApiResult<Json<AccountInfo>> {
-    let line = api.administration.account_line(&call.at).await?;
-    Ok(Json(AccountInfo::of(&line, api.retention_mode())))
+    let summary = api.administration.account_summary(&call.at).await?;
+    Ok(Json(AccountInfo::of(&summary, api.retention_mode())))
 }
 
 impl From<StoredPassword> for StoredPasswordInfo {
@@ -123,7 +123,7 @@ async fn add(api: Api, call: Call<(), Json<NewAccount>>) -> ApiResult<()> {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum ImportMode {
     Create,
-    /// It only gives the results.
+    /// The import changes nothing and only gives the results.
     Check,
 }
 
@@ -193,14 +193,14 @@ async fn remove(api: Api, call: Call<Address, ()>) -> ApiResult<()> {
 async fn rename(api: Api, call: Call<Address, Json<Renaming>>) -> ApiResult<Json<AccountInfo>> {
     let to: Address = field("to", &call.input.to)?;
     if let DomainAccess::Domains(_) = call.by.rights.domain_access {
-        let account = api.administration.account_line(&call.at).await?;
+        let account = api.administration.account_summary(&call.at).await?;
         let checked = api
             .administration
             .check_new_quota(to.domain(), account.quota);
         checked.await?;
     }
     api.administration.rename_account(&call.at, &to).await?;
-    let renamed = api.administration.account_line(&to).await?;
+    let renamed = api.administration.account_summary(&to).await?;
     Ok(Json(AccountInfo::of(&renamed, api.retention_mode())))
 }
 

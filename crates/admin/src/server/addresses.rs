@@ -19,7 +19,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(LIST_DOMAIN_REFERENCES, list_domain_references)
 }
 
-/// Those of the targets that get no mail for this reason.
+/// The targets that get no mail for this reason.
 pub(super) fn dead_ends<'a>(
     targets: impl IntoIterator<Item = &'a Address>,
     all: &BTreeMap<Address, DeadEnd>,
@@ -41,7 +41,7 @@ async fn show(api: Api, call: Call<Address, ()>) -> ApiResult<Json<DeliveryInfo>
     }))
 }
 
-/// Those in the domains of the caller.
+/// Lists the references to an address that are in the domains of the caller.
 async fn list_references(api: Api, call: Call<Address, ()>) -> ApiResult<List<ReferenceInfo>> {
     let mut references = api.administration.references_to(&call.at).await?;
     references.retain(|one| call.by.rights.domain_access.has(one.holder.domain()));

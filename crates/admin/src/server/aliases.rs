@@ -23,13 +23,13 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 impl AliasInfo {
-    fn of(line: &AliasSummary, dead: &BTreeMap<Address, DeadEnd>) -> Self {
+    fn of(summary: &AliasSummary, dead: &BTreeMap<Address, DeadEnd>) -> Self {
         Self {
-            address: line.address.to_string(),
-            targets: line.targets.iter().map(ToString::to_string).collect(),
-            missing: dead_ends(&line.targets, dead, DeadEnd::Missing),
-            disabled: dead_ends(&line.targets, dead, DeadEnd::Disabled),
-            senders: Some(line.senders).filter(|senders| *senders != AliasSenders::Anyone),
+            address: summary.address.to_string(),
+            targets: summary.targets.iter().map(ToString::to_string).collect(),
+            missing: dead_ends(&summary.targets, dead, DeadEnd::Missing),
+            disabled: dead_ends(&summary.targets, dead, DeadEnd::Disabled),
+            senders: Some(summary.senders).filter(|senders| *senders != AliasSenders::Anyone),
         }
     }
 }
@@ -37,10 +37,14 @@ impl AliasInfo {
 async fn list(api: Api, call: Call<(), Query<DomainPage>>) -> ApiResult<List<AliasInfo>> {
     let (domain, after) = call.input.place()?;
     let limit = page_size(call.input.limit);
-    let lines = api.administration.aliases(&domain, after, limit).await?;
-    let targets = lines.iter().flat_map(|line| line.targets.iter().cloned());
+    let summaries = api.administration.aliases(&domain, after, limit).await?;
+    let targets = summaries
+        .iter()
+        .flat_map(|summary| summary.targets.iter().cloned());
     let dead = api.administration.dead_ends(targets.collect()).await?;
-    let shown = lines.iter().map(|line| AliasInfo::of(line, &dead));
+    let shown = summaries
+        .iter()
+        .map(|summary| AliasInfo::of(summary, &dead));
     Ok(List(shown.collect()))
 }
 

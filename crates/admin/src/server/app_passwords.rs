@@ -18,18 +18,20 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 impl From<AppPasswordSummary> for AppPasswordInfo {
-    fn from(line: AppPasswordSummary) -> Self {
+    fn from(summary: AppPasswordSummary) -> Self {
         Self {
-            name: line.name,
-            services: line.services,
-            created_at: line.created_at.as_secs(),
+            name: summary.name,
+            services: summary.services,
+            created_at: summary.created_at.as_secs(),
         }
     }
 }
 
 async fn list(api: Api, call: Call<Address, ()>) -> ApiResult<List<AppPasswordInfo>> {
-    let lines = api.administration.app_passwords(&call.at).await?;
-    Ok(List(lines.into_iter().map(AppPasswordInfo::from).collect()))
+    let summaries = api.administration.app_passwords(&call.at).await?;
+    Ok(List(
+        summaries.into_iter().map(AppPasswordInfo::from).collect(),
+    ))
 }
 
 async fn add(

@@ -59,7 +59,7 @@ fn fallback_recipients(entry: &DomainEntry) -> impl Iterator<Item = &Address> {
     entry.postmaster.iter().chain(&entry.catch_all)
 }
 
-/// Those of the caller.
+/// Lists the domains of the caller.
 async fn list(api: Api, call: Call<(), Query<ListRange>>) -> ApiResult<List<DomainInfo>> {
     let after: Option<Domain> = optional("after", call.input.after.as_deref())?;
     let domains = api.administration.domains().await?;

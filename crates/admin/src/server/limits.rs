@@ -26,8 +26,8 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 impl From<ThrottleSummary> for ThrottledInfo {
-    fn from(line: ThrottleSummary) -> Self {
-        let (kind, name, of) = match line.target {
+    fn from(summary: ThrottleSummary) -> Self {
+        let (kind, name, of) = match summary.target {
             ThrottleTarget::Source(network) => ("source", network.to_string(), None),
             ThrottleTarget::Account(address) => ("account", address.to_string(), None),
             ThrottleTarget::Administrator(name) => ("administrator", name.to_string(), None),
@@ -38,7 +38,7 @@ impl From<ThrottleSummary> for ThrottledInfo {
                 ("friend", network.to_string(), Some(name.to_string()))
             }
         };
-        let at = match line.at {
+        let at = match summary.at {
             LoginKind::Mail => "mail",
             LoginKind::Administration => "administration",
         };
@@ -47,19 +47,19 @@ impl From<ThrottleSummary> for ThrottledInfo {
             name,
             of,
             at: at.to_owned(),
-            used: line.used,
-            most: line.limit,
-            blocked: line.used >= line.limit,
+            used: summary.used,
+            most: summary.limit,
+            blocked: summary.used >= summary.limit,
         }
     }
 }
 
 impl From<SessionSummary> for SessionInfo {
-    fn from(line: SessionSummary) -> Self {
+    fn from(summary: SessionSummary) -> Self {
         Self {
-            address: line.address.to_string(),
-            service: line.service,
-            open: line.open,
+            address: summary.address.to_string(),
+            service: summary.service,
+            open: summary.open,
         }
     }
 }
@@ -102,7 +102,7 @@ fn unblocked(was_anything: bool) -> ApiResult<()> {
 
 async fn list_sessions(api: Api, call: Call<(), Query<ListRange>>) -> ApiResult<List<SessionInfo>> {
     let visible = &call.by.rights.domain_access;
-    let lines = live_status(&api)?.sessions(visible).await?;
-    let shown = lines.into_iter().map(SessionInfo::from).collect();
+    let summaries = live_status(&api)?.sessions(visible).await?;
+    let shown = summaries.into_iter().map(SessionInfo::from).collect();
     Ok(List(call.input.page(shown, |one| &one.address)))
 }

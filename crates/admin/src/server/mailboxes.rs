@@ -47,12 +47,12 @@ impl From<MailboxReport> for MailboxInfo {
 }
 
 impl From<MessageSummary> for MessageInfo {
-    fn from(line: MessageSummary) -> Self {
+    fn from(summary: MessageSummary) -> Self {
         Self {
-            id: line.id.to_string(),
-            uidl: line.uidl.to_string(),
-            octets: line.size,
-            came_at: line.came_at.as_secs(),
+            id: summary.id.to_string(),
+            uidl: summary.uidl.to_string(),
+            octets: summary.size,
+            came_at: summary.came_at.as_secs(),
         }
     }
 }
@@ -64,8 +64,8 @@ async fn show(api: Api, call: Call<Address, ()>) -> ApiResult<Json<MailboxInfo>>
 async fn list(api: Api, call: Call<Address, Query<MailboxPage>>) -> ApiResult<List<MessageInfo>> {
     let after = optional("after", call.input.after.as_deref())?;
     let limit = call.input.limit.unwrap_or(1000).clamp(1, MAX_PAGE_SIZE);
-    let lines = api.administration.messages(&call.at, after, limit).await?;
-    Ok(List(lines.into_iter().map(MessageInfo::from).collect()))
+    let summaries = api.administration.messages(&call.at, after, limit).await?;
+    Ok(List(summaries.into_iter().map(MessageInfo::from).collect()))
 }
 
 async fn show_header(

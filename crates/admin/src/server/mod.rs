@@ -172,8 +172,8 @@ pub fn administration(
     as_owner(all_routes(services, store_control, monitoring))
 }
 
-/// The same API with logins and permissions, for people and programs over TCP, and the web pages in
-/// front of it.
+/// The whole API with logins and permissions, for people and programs over TCP, and the web pages
+/// in front of it.
 pub fn remote_administration(
     services: AdminServices,
     store_control: Arc<dyn StoreControl>,

@@ -75,8 +75,8 @@ async fn list_entries(api: Api, call: Call<(), Query<QueueQuery>>) -> ApiResult<
 
 async fn show_entry(api: Api, call: Call<EntryId, ()>) -> ApiResult<Json<QueueEntryInfo>> {
     let visible = &call.by.rights.domain_access;
-    let line = queue(&api)?.entry(call.at, visible).await?;
-    Ok(Json(line.into()))
+    let summary = queue(&api)?.entry(call.at, visible).await?;
+    Ok(Json(summary.into()))
 }
 
 async fn change(
@@ -217,8 +217,8 @@ impl From<WaitingByAge> for WaitingInfo {
 }
 
 impl From<DestinationSummary> for DestinationInfo {
-    fn from(line: DestinationSummary) -> Self {
-        let (state, connections, next_at, reason) = match line.state {
+    fn from(summary: DestinationSummary) -> Self {
+        let (state, connections, next_at, reason) = match summary.state {
             DestinationState::Sending(connections) => {
                 (DestinationWord::Sending, connections, None, None)
             }
@@ -230,8 +230,8 @@ impl From<DestinationSummary> for DestinationInfo {
             }
         };
         Self {
-            to: line.to,
-            waiting: line.waiting.into(),
+            to: summary.to,
+            waiting: summary.waiting.into(),
             state,
             connections,
             next_at: next_at.map(UnixTime::as_secs),
@@ -241,8 +241,8 @@ impl From<DestinationSummary> for DestinationInfo {
 }
 
 impl From<QueueEntrySummary> for QueueEntryInfo {
-    fn from(line: QueueEntrySummary) -> Self {
-        let entry = line.entry;
+    fn from(summary: QueueEntrySummary) -> Self {
+        let entry = summary.entry;
         Self {
             id: entry.id.to_string(),
             message: entry.id.message.to_string(),
@@ -258,9 +258,9 @@ impl From<QueueEntrySummary> for QueueEntryInfo {
                 EntryState::Held => EntryWord::Held,
                 EntryState::Cancelled(_) => EntryWord::Cancelled,
             },
-            next_at: line.next_attempt.map(UnixTime::as_secs),
-            waits_for: line.waits_for,
-            expires_at: line.expires_at.as_secs(),
+            next_at: summary.next_attempt.map(UnixTime::as_secs),
+            waits_for: summary.waits_for,
+            expires_at: summary.expires_at.as_secs(),
             attempts: entry.attempts,
             history: entry.history.iter().map(Into::into).collect(),
         }

@@ -19,23 +19,23 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 impl From<RelaySummary> for RelayInfo {
-    fn from(line: RelaySummary) -> Self {
-        let (network, user) = match line.client {
+    fn from(summary: RelaySummary) -> Self {
+        let (network, user) = match summary.client {
             RelayClient::Network(network) => (Some(network.to_string()), None),
             RelayClient::User(user) => (None, Some(user.to_string())),
         };
         Self {
             network,
             user,
-            account: line.account.to_string(),
-            may_send: line.may_send,
+            account: summary.account.to_string(),
+            may_send: summary.may_send,
         }
     }
 }
 
 async fn list(api: Api, _: Call<(), ()>) -> ApiResult<List<RelayInfo>> {
-    let lines = api.administration.relays().await?;
-    Ok(List(lines.into_iter().map(RelayInfo::from).collect()))
+    let summaries = api.administration.relays().await?;
+    Ok(List(summaries.into_iter().map(RelayInfo::from).collect()))
 }
 
 async fn set_network(api: Api, call: Call<RelayNetwork, Json<RelayRequest>>) -> ApiResult<()> {

@@ -15,7 +15,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
 impl From<BackupMessage> for BackupMessageInfo {
     fn from(saved: BackupMessage) -> Self {
         Self {
-            message: saved.line.into(),
+            message: saved.summary.into(),
             outcome: match saved.outcome {
                 RestoreOutcome::Restored => RestoreOutcomeInfo::Restored,
                 RestoreOutcome::Present => RestoreOutcomeInfo::Present,

@@ -88,8 +88,11 @@ async fn list_due(api: Api, call: Call<(), Query<DomainPage>>) -> ApiResult<List
     // Its rule is kept under the name that it was added with.
     let domain = api.administration.domain(&domain).await?.name;
     let limit = page_size(call.input.limit).min(MAX_PAGE_SIZE);
-    let lines = api.administration.accounts(&domain, after, limit).await?;
-    let addresses = lines.into_iter().map(|line| line.address).collect();
+    let summaries = api.administration.accounts(&domain, after, limit).await?;
+    let addresses = summaries
+        .into_iter()
+        .map(|summary| summary.address)
+        .collect();
     let due = api.retention_worker.due(&domain, addresses).await?;
     let shown = due.iter().map(|due| DueInfo::of(due, api.retention_mode()));
     Ok(List(shown.collect()))

@@ -446,7 +446,7 @@ async fn new_mail_does_not_invalidate_the_form_of_an_account() {
     api.get(&format!("{of_api}/quota")).await;
     let answer = browser.post(&action, &old).await;
     assert_eq!(done(&mut browser, answer).await, "Account disabled.");
-    // The same form again: it was created for an enabled account.
+    // Sends the old form again: it was created for an enabled account.
     let answer = browser.post(&action, &old).await;
     assert_eq!(answer.status, 412, "{answer:?}");
 }

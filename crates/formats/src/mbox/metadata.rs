@@ -9,9 +9,10 @@ use crate::{MessageNumbers, UidlFormat, receipt_time};
 /// Why the owner of a file would not expect one of its messages in the inbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mark {
-    /// It is no mail: UW-IMAP and Dovecot keep the numbers of a mailbox in its first message.
+    /// The message is no mail: UW-IMAP and Dovecot keep the numbers of a mailbox in its first
+    /// message.
     FolderData,
-    /// It was deleted in Thunderbird, or is in the trash or the spam of Gmail.
+    /// The message was deleted in Thunderbird, or is in the trash or the spam of Gmail.
     Deleted,
 }
 

@@ -66,7 +66,7 @@ impl Quoting {
         }
     }
 
-    /// Writes what is held back.
+    /// Writes what is buffered.
     pub fn finish(&mut self, output: &mut Vec<u8>) {
         if let Some(buffered) = self.buffered.take() {
             output.extend(buffered.is_quoted.then_some(b'>'));

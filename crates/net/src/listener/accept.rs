@@ -282,13 +282,13 @@ fn listed(networks: &[Network], peer: SocketAddr) -> bool {
 /// Why a connection from a proxy is not served.
 #[derive(Debug, thiserror::Error)]
 enum HeaderFailure {
-    /// It was closed before it sent anything.
+    /// The connection was closed before it sent anything.
     #[error("the connection was closed before the PROXY header")]
     Gone,
     /// The header did not arrive in time.
     #[error("the PROXY header did not arrive in time")]
     TooSlow,
-    /// It does not begin with a valid header.
+    /// The connection does not begin with a valid header.
     #[error(transparent)]
     Wrong(#[from] ProxyError),
 }

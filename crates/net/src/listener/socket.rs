@@ -150,7 +150,8 @@ mod tests {
     async fn a_stale_socket_is_replaced() {
         let folder = tempfile::tempdir().unwrap();
         let socket = at(&folder);
-        // It never listens: a process that another test starts could keep it open until exec.
+        // The socket never listens: a process that another test starts could keep it open until
+        // exec.
         let stale = Socket::new(Domain::UNIX, Type::STREAM, None).unwrap();
         stale.bind(&SockAddr::unix(&socket.path).unwrap()).unwrap();
         drop(stale);

@@ -387,7 +387,7 @@ mod tests {
         };
         assert!(expiry.is_over(1_700_000_000_000_000));
         assert!(!expiry.is_over(900_000_000_000_000));
-        // It expires at 978 307 200.
+        // The certificate expires at 978 307 200.
         assert_eq!(expiry.days_left(978_134_400_000_000), Some(2));
         assert_eq!(expiry.days_left(978_134_401_000_000), Some(1));
         assert_eq!(expiry.days_left(1_700_000_000_000_000), Some(0));

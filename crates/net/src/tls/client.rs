@@ -28,11 +28,11 @@ use crate::clock::ProcessClock;
 /// The authorities that may confirm the names of servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Authorities {
-    /// Those that the operating system trusts, or those at the places in the environment variables
-    /// `SSL_CERT_FILE` and `SSL_CERT_DIR`.
+    /// The authorities that the operating system trusts, or those at the places in the environment
+    /// variables `SSL_CERT_FILE` and `SSL_CERT_DIR`.
     System,
-    /// Those in this file, in PEM form, besides those of the system. A server's own certificate can
-    /// be there, too.
+    /// The authorities in this file, in PEM form, besides those of the system. A server's own
+    /// certificate can be there, too.
     File(PathBuf),
     /// None at all: only the certificate with this fingerprint (SHA-256) is accepted, whatever its
     /// names and dates are.

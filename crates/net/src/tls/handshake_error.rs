@@ -25,7 +25,7 @@ struct CertificateRefusal {
     text: String,
 }
 
-/// The same error with a text for administrators. `server` is the name that was expected.
+/// Gives a handshake error a text for administrators. `server` is the name that was expected.
 pub(super) fn explained(error: io::Error, server: &str) -> io::Error {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
     let text = match inner {

@@ -61,7 +61,7 @@ pub enum NewPassword {
 
 /// A new password that is acceptable.
 enum CheckedPassword {
-    /// It still has to be hashed.
+    /// The password still has to be hashed.
     Clear(Secret),
     /// A hash of another server, or no password.
     Hashed(Credentials),
@@ -345,12 +345,12 @@ impl Administration {
     pub async fn app_passwords(&self, address: &Address) -> AdminResult<Vec<AppPasswordSummary>> {
         let (_, _, credentials) = self.account(address).await?;
         let apps = credentials.app_passwords.into_iter();
-        let line = |app: AppPassword| AppPasswordSummary {
+        let summary = |app: AppPassword| AppPasswordSummary {
             name: app.name,
             services: app.services,
             created_at: UnixTime::from_micros(app.created_at),
         };
-        Ok(apps.map(line).collect())
+        Ok(apps.map(summary).collect())
     }
 
     /// Removes an app password, and ends the sessions that have logged in with it.
@@ -405,11 +405,11 @@ impl Administration {
                 reads.push(self.listed_account(address, id, of_domain));
             }
         }
-        let lines: Vec<_> = stream::iter(reads)
+        let summaries: Vec<_> = stream::iter(reads)
             .buffered(MAX_CONCURRENT_READS)
             .try_collect()
             .await?;
-        Ok(lines.into_iter().flatten().collect())
+        Ok(summaries.into_iter().flatten().collect())
     }
 
     /// None if it was removed since it was listed.
@@ -433,7 +433,7 @@ impl Administration {
     }
 
     /// One account without its usage, which changes even if the account is not changed.
-    pub async fn account_line(&self, address: &Address) -> AdminResult<AccountSummary> {
+    pub async fn account_summary(&self, address: &Address) -> AdminResult<AccountSummary> {
         let (_, profile, credentials) = self.account(address).await?;
         Ok(AccountSummary::of(profile, &credentials))
     }
@@ -450,8 +450,8 @@ impl Administration {
         }
     }
 
-    /// The same for an address that is to be created, in a domain that has to be served and no
-    /// alias.
+    /// The spelling and the entry of an address that is to be created. Its domain has to be served
+    /// and no alias.
     pub(super) async fn kept_in_served_domain(
         &self,
         address: &Address,

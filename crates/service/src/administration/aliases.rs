@@ -70,8 +70,8 @@ impl Administration {
     /// One alias.
     pub async fn alias(&self, address: &Address) -> AdminResult<AliasSummary> {
         let (address, entry) = self.kept(address).await?;
-        let line = entry.and_then(|entry| AliasSummary::of((address.clone(), entry)));
-        line.ok_or(AdministrationError::NoSuchAlias(address))
+        let summary = entry.and_then(|entry| AliasSummary::of((address.clone(), entry)));
+        summary.ok_or(AdministrationError::NoSuchAlias(address))
     }
 
     /// Creates an alias. If it exists with other targets, it is not changed: a caller who wants to
@@ -206,7 +206,7 @@ impl Administration {
     ) -> AdminResult<Vec<AliasSummary>> {
         let domain = self.served(domain).await?;
         if domain.alias_of.is_some() {
-            // Those that are left since the domain was renamed have no effect.
+            // Aliases that are left since the domain was renamed have no effect.
             return Ok(Vec::new());
         }
         let found = self

@@ -12,7 +12,7 @@ use super::older_nodes::NewerSetting;
 const MAX_DEPUTIES: usize = 20;
 
 impl Administration {
-    /// Those who get copies of an account's mail now, in the order in which they were added.
+    /// The deputies who get copies of an account's mail now, in the order in which they were added.
     pub async fn deputies(&self, address: &Address) -> AdminResult<Vec<Deputy>> {
         let (_, profile, _) = self.account(address).await?;
         Ok(self.present_deputies(profile.deputies))

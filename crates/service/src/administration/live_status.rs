@@ -61,7 +61,7 @@ pub enum ThrottleTarget {
     /// A known source of this account: a network from which it has logged in before. The failed
     /// logins may be those of another client there.
     KnownSourceOf(IpAddr, Address),
-    /// The same for an administrator.
+    /// A known source of this administrator: a network from which they have logged in before.
     KnownSourceOfAdministrator(IpAddr, AdminName),
 }
 
@@ -96,7 +96,7 @@ impl LiveStatus {
         domain_access: &DomainAccess,
     ) -> StoreResult<Vec<ThrottleSummary>> {
         let now = self.clock.now();
-        let mut lines = Vec::new();
+        let mut summaries = Vec::new();
         for throttled in sorted(self.logins.throttle().throttled(now)) {
             let target = match throttled.key {
                 ThrottleKey::Source(network) => Some(ThrottleTarget::Source(network)),
@@ -106,7 +106,7 @@ impl LiveStatus {
                     address.map(|address| ThrottleTarget::KnownSourceOf(network, address))
                 }
             };
-            lines.extend(target.map(|target| line(target, LoginKind::Mail, throttled)));
+            summaries.extend(target.map(|target| summary(target, LoginKind::Mail, throttled)));
         }
         let administrators = self.store.list_records::<Administrator>().await?;
         let name_of = |id| {
@@ -120,10 +120,11 @@ impl LiveStatus {
                 ThrottleKey::KnownSource(network, id) => name_of(id)
                     .map(|name| ThrottleTarget::KnownSourceOfAdministrator(network, name)),
             };
-            lines.extend(target.map(|target| line(target, LoginKind::Administration, throttled)));
+            summaries
+                .extend(target.map(|target| summary(target, LoginKind::Administration, throttled)));
         }
-        lines.retain(|line| is_visible(&line.target, domain_access));
-        Ok(lines)
+        summaries.retain(|summary| is_visible(&summary.target, domain_access));
+        Ok(summaries)
     }
 
     /// Unblocks a network; returns whether it had failed logins.
@@ -155,18 +156,18 @@ impl LiveStatus {
         let fetching = fetching.map(|(id, open)| (id, LoginService::Pop3, open));
         let sending = self.smtp.sessions().into_iter();
         let sending = sending.map(|(id, open)| (id, LoginService::Submission, open));
-        let mut lines = Vec::new();
+        let mut summaries = Vec::new();
         for (id, service, open) in fetching.chain(sending).take(MAX_LISTED_ACCOUNTS) {
             let address = self.address(id).await?;
-            lines.extend(address.map(|address| SessionSummary {
+            summaries.extend(address.map(|address| SessionSummary {
                 address,
                 service,
                 open,
             }));
         }
-        lines.retain(|line| domain_access.has(line.address.domain()));
-        lines.sort_by(|one, other| one.address.cmp(&other.address));
-        Ok(lines)
+        summaries.retain(|summary| domain_access.has(summary.address.domain()));
+        summaries.sort_by(|one, other| one.address.cmp(&other.address));
+        Ok(summaries)
     }
 
     async fn address(&self, id: AccountId) -> StoreResult<Option<Address>> {
@@ -181,7 +182,7 @@ fn sorted(mut throttled: Vec<Throttled>) -> Vec<Throttled> {
     throttled
 }
 
-fn line(target: ThrottleTarget, at: LoginKind, throttled: Throttled) -> ThrottleSummary {
+fn summary(target: ThrottleTarget, at: LoginKind, throttled: Throttled) -> ThrottleSummary {
     ThrottleSummary {
         target,
         at,

@@ -84,7 +84,7 @@ impl MailboxExport {
 /// Whether an import may store a removed message again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Removal {
-    /// It never comes back.
+    /// The message never comes back.
     Permanent,
     /// An import takes it back, and may store it again.
     Withdrawal,
@@ -95,7 +95,7 @@ pub(crate) enum Removal {
 pub struct MessageHeader {
     /// Its octets, without the empty line.
     pub octets: Vec<u8>,
-    /// It was too long and is cut.
+    /// The header was too long and is cut.
     pub is_cut: bool,
 }
 
@@ -128,8 +128,8 @@ impl Administration {
         let (_, receiver) = self.receiver(address).await?;
         let entries = self.listing(receiver).await?;
         let is_behind = |entry: &&MaildropEntry| after.is_none_or(|after| entry.id > after);
-        let lines = entries.iter().filter(is_behind).take(limit);
-        Ok(lines.map(MessageSummary::of).collect())
+        let page = entries.iter().filter(is_behind).take(limit);
+        Ok(page.map(MessageSummary::of).collect())
     }
 
     /// Lists a mailbox for an export. That leaves one line in the log, instead of one for each
@@ -187,7 +187,7 @@ impl Administration {
         }
     }
 
-    /// Removes messages for good; if one of them does not exist, removes none.
+    /// Removes messages permanently; if one of them does not exist, removes none.
     pub async fn remove_messages(
         &self,
         address: &Address,

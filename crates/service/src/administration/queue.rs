@@ -91,9 +91,10 @@ pub struct QueueEntrySummary {
 pub struct QueueChange {
     /// The number of entries that were changed.
     pub changed: usize,
-    /// The number of those whose state did not allow it, such as a retry of one that is held.
+    /// The number of entries whose state did not allow the action, such as a retry of one that is
+    /// held.
     pub unchanged: usize,
-    /// Those that are not in the queue, at least not for this administrator.
+    /// The entries that are not in the queue, at least not for this administrator.
     pub missing: Vec<EntryId>,
     /// If set, there may be more entries that match, behind this place.
     pub more: Option<DuePosition>,
@@ -128,7 +129,7 @@ impl MailQueue {
                 if filter.may_match(&due, now) {
                     let entry = self.find(due.position.id, visible).await?;
                     let entry = entry.filter(|entry| filter.matches(entry));
-                    entries.extend(entry.map(|entry| self.line(entry)));
+                    entries.extend(entry.map(|entry| self.summary(entry)));
                 }
                 if entries.len() >= range.limit {
                     let more = after;
@@ -152,7 +153,7 @@ impl MailQueue {
     ) -> AdminResult<QueueEntrySummary> {
         let entry = self.find(id, visible).await?;
         let entry = entry.ok_or(AdministrationError::NoSuchEntry(id))?;
-        Ok(self.line(entry))
+        Ok(self.summary(entry))
     }
 
     /// Changes these entries.
@@ -184,7 +185,11 @@ impl MailQueue {
         visible: &DomainAccess,
     ) -> StoreResult<QueueChange> {
         let page = self.list(filter, range, visible).await?;
-        let entries: Vec<_> = page.entries.into_iter().map(|line| line.entry).collect();
+        let entries: Vec<_> = page
+            .entries
+            .into_iter()
+            .map(|summary| summary.entry)
+            .collect();
         let change = self.act(action, &entries).await?;
         let more = page.more;
         Ok(QueueChange { more, ..change })
@@ -238,7 +243,7 @@ impl MailQueue {
         Ok(entry.filter(|entry| is_visible(entry, visible)))
     }
 
-    fn line(&self, entry: QueueEntry) -> QueueEntrySummary {
+    fn summary(&self, entry: QueueEntry) -> QueueEntrySummary {
         QueueEntrySummary {
             next_attempt: self.outbound.next_attempt(&entry),
             waits_for: self.outbound.waits_for(&entry),

@@ -59,9 +59,9 @@ impl Administration {
         Ok(self.changed(self.store.put_profile(id, profile).await)?)
     }
 
-    /// The same for a domain administrator, who cannot exceed the quota of the domain: customers
-    /// buy that. A higher quota that an administrator of the whole service has set stays if it is
-    /// sent again.
+    /// Changes the quota of an account for a domain administrator, who cannot exceed the quota of
+    /// the domain: customers buy that. A higher quota that an administrator of the whole service
+    /// has set stays if it is sent again.
     pub async fn set_quota_within_domain(
         &self,
         address: &Address,

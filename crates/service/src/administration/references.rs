@@ -45,9 +45,9 @@ pub enum ReferenceKind {
 /// Why mail for an address is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeadEnd {
-    /// It leads to no account and to no other server.
+    /// The address leads to no account and to no other server.
     Missing,
-    /// It leads only to accounts or domains that are disabled.
+    /// The address leads only to accounts or domains that are disabled.
     Disabled,
 }
 

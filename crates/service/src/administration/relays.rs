@@ -20,15 +20,15 @@ pub struct RelaySummary {
 impl Administration {
     /// All relays, networks first.
     pub async fn relays(&self) -> AdminResult<Vec<RelaySummary>> {
-        let mut lines = Vec::new();
+        let mut summaries = Vec::new();
         for (client, id) in &*self.relays.read().await? {
-            lines.extend(self.relays.account(*id).await?.map(|account| RelaySummary {
+            summaries.extend(self.relays.account(*id).await?.map(|account| RelaySummary {
                 client: client.clone(),
                 account: account.address,
                 may_send: account.may_send,
             }));
         }
-        Ok(lines)
+        Ok(summaries)
     }
 
     /// Lets a client send as an account, in place of the one that it may have had.

@@ -145,7 +145,7 @@ impl Administration {
         let alias_of = there.as_ref().and_then(|there| there.alias_of.as_ref());
         match (&old.alias_of, alias_of) {
             _ if name == old.name => Err(AdministrationError::DomainExists(name)),
-            // It was renamed before.
+            // The domain was renamed before.
             (Some(original), _) if *original == name => Ok((name, Vec::new())),
             (Some(original), _) => Err(AdministrationError::DomainIsAlias(
                 old.name.clone(),

@@ -1,8 +1,8 @@
 //! Repairs what two imports have left that gave one unique ID to different messages.
 //!
 //! No lock can prevent that on two nodes: both may find an ID free. So the stored message decides.
-//! The notes that contradict it are removed, and the next run of the other source finds its message
-//! missing.
+//! The records that contradict it are removed, and the next run of the other source finds its
+//! message missing.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;

@@ -8,7 +8,7 @@ use cassmail_store::{ErrorKind, ImportDigest, ImportOrigin, ImportedMessages, St
 
 use super::ImportState;
 
-/// The messages of a mailbox and the notes of its imports, by the digests of their unique IDs.
+/// The messages of a mailbox and the records of its imports, by the digests of their unique IDs.
 pub(super) struct Inventory<'a> {
     store: &'a dyn Store,
     account: AccountId,
@@ -84,13 +84,13 @@ impl<'a> Inventory<'a> {
         &rest[..rest.partition_point(|one| one.message == message)]
     }
 
-    /// The digest of the header of a message, from the notes or from the store. None if the message
-    /// was removed without such a note.
+    /// The digest of the header of a message, from the records or from the store. None if the
+    /// message was removed without such a record.
     pub(super) async fn header(&self, message: ImportDigest) -> StoreResult<Option<u32>> {
-        let noted = self.origins_of(message).iter().find_map(|one| one.header);
-        match (noted, self.entry(message)) {
+        let recorded = self.origins_of(message).iter().find_map(|one| one.header);
+        match (recorded, self.entry(message)) {
             (None, Some(entry)) => stored_header(self.store, self.account, entry).await,
-            _ => Ok(noted),
+            _ => Ok(recorded),
         }
     }
 }

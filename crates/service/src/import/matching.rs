@@ -113,8 +113,8 @@ impl Matcher<'_> {
         self.taken.insert(message);
     }
 
-    /// Whether it is noted that the source has this message under this unique ID.
-    fn is_noted(&self, message: &OldMessage, id: ImportDigest) -> bool {
+    /// Whether it is recorded that the source has this message under this unique ID.
+    fn is_recorded(&self, message: &OldMessage, id: ImportDigest) -> bool {
         let (source, key) = (self.source, self.old.key(message));
         let mut origins = self.here.origins_of(id).iter();
         origins.any(|origin| origin.source == source && origin.key == key)
@@ -124,7 +124,9 @@ impl Matcher<'_> {
     async fn match_unchanged(&mut self) -> StoreResult<()> {
         for (place, message) in self.old.messages.iter().enumerate() {
             let id = ImportDigest::of(&message.unique_id);
-            if self.here.knows(id) && self.is_noted(message, id) && self.fits_key(place, id).await?
+            if self.here.knows(id)
+                && self.is_recorded(message, id)
+                && self.fits_key(place, id).await?
             {
                 self.assign(place, id);
             }
@@ -163,8 +165,8 @@ impl Matcher<'_> {
         Ok(())
     }
 
-    /// Whether the message at this place is the one that was noted with its key. A server may give
-    /// a counter to another message later.
+    /// Whether the message at this place is the one that was recorded with its key. A server may
+    /// give a counter to another message later.
     async fn fits_key(&mut self, place: usize, id: ImportDigest) -> StoreResult<bool> {
         let message = &self.old.messages[place];
         if self.taken.contains(&id) {
@@ -319,10 +321,10 @@ impl Matcher<'_> {
                 is_inbox: self.old.is_whole,
                 header: message.digest.map(MessageDigest::header),
             };
-            // With a note, the next run would have no doubt.
+            // With a record, the next run would have no doubt.
             let is_certain = self.result.plan.uncertain.binary_search(&place).is_err();
-            // The note of an interrupted run may have the header of another message.
-            if is_certain && (state == ImportState::Missing || !self.is_noted(message, id)) {
+            // The record of an interrupted run may have the header of another message.
+            if is_certain && (state == ImportState::Missing || !self.is_recorded(message, id)) {
                 self.result.new_origins.push(origin);
             }
             if state == ImportState::Missing {

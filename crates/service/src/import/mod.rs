@@ -75,11 +75,11 @@ pub struct ImportPlan {
 /// The state of a message of the old server in the mailbox here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ImportState {
-    /// It has to be imported.
+    /// The message has to be imported.
     Missing,
-    /// It is here, with this time of receipt.
+    /// The message is here, with this time of receipt.
     Listed(UnixTime),
-    /// It was imported before and is no longer here: its owner has removed it.
+    /// The message was imported before and is no longer here: its owner has removed it.
     Removed,
 }
 
@@ -103,7 +103,7 @@ pub struct ImportReport {
 pub enum Opening {
     /// Its owner can fetch mail from now on.
     Now,
-    /// It stays as it is.
+    /// The mailbox stays as it is.
     Later,
 }
 
@@ -133,13 +133,13 @@ impl Importer {
         Ok(self.administration.changed(put.await)?)
     }
 
-    /// Compares a mailbox with the list of a source, and notes what comes from there. Messages that
-    /// were removed there are removed here, as long as the owner cannot fetch mail from here.
+    /// Compares a mailbox with the list of a source, and records what comes from there. Messages
+    /// that were removed there are removed here, as long as the owner cannot fetch mail from here.
     pub async fn begin(&self, address: &Address, old: &OldMailbox) -> AdminResult<ImportPlan> {
         let (account, profile, _) = self.administration.account(address).await?;
         let store = &*self.administration.store;
         let (_, entries) = self.administration.contents(address).await?;
-        let (imported, _) = self.note_imported(address, &entries).await?;
+        let (imported, _) = self.record_imported(address, &entries).await?;
         collisions::resolve(store, account, &imported).await?;
         let origins = import_origins(store, account).await?;
         let here = Inventory::new(store, account, &entries, imported, origins);
@@ -223,12 +223,12 @@ impl Importer {
     /// Fails if another import has given the same unique IDs to other messages meanwhile.
     pub async fn end(&self, address: &Address, opening: Opening) -> AdminResult<ImportReport> {
         let (quota_usage, entries) = self.administration.contents(address).await?;
-        let (all, imported) = self.note_imported(address, &entries).await?;
+        let (all, imported) = self.record_imported(address, &entries).await?;
         let (account, mut profile, _) = self.administration.account(address).await?;
         if collisions::resolve(&*self.administration.store, account, &all).await? > 0 {
             return Err(AdministrationError::ConcurrentImport(address.clone()));
         }
-        self.note_headers(account, &entries).await?;
+        self.record_headers(account, &entries).await?;
         if profile.awaits_import && opening == Opening::Now {
             profile.awaits_import = false;
             let put = self
@@ -246,9 +246,9 @@ impl Importer {
         })
     }
 
-    /// Notes which messages were imported: those that are listed, and those that were removed.
+    /// Records which messages were imported: those that are listed, and those that were removed.
     /// Returns all of them, and the number of new ones, which the message trace gets.
-    async fn note_imported(
+    async fn record_imported(
         &self,
         address: &Address,
         entries: &[MaildropEntry],
@@ -276,9 +276,13 @@ impl Importer {
         Ok((imported, new))
     }
 
-    /// Notes the headers of messages whose unique IDs other sources may use, too: they have to be
+    /// Records the headers of messages whose unique IDs other sources may use, too: they have to be
     /// told apart also after their owner has removed them.
-    async fn note_headers(&self, account: AccountId, entries: &[MaildropEntry]) -> AdminResult<()> {
+    async fn record_headers(
+        &self,
+        account: AccountId,
+        entries: &[MaildropEntry],
+    ) -> AdminResult<()> {
         let mut counters = HashMap::new();
         for entry in entries {
             if let Some(unique_id) = entry
@@ -342,7 +346,7 @@ impl Importer {
     }
 }
 
-/// Removes the notes about the mailbox of an account that was removed. If that fails, they stay
+/// Removes the records about the mailbox of an account that was removed. If that fails, they stay
 /// without an effect, since no other account gets its ID.
 pub(crate) async fn forget_imported(store: &dyn Store, removed: AccountId) {
     let _ = ItemSet::ImportedMessages(removed).clear(store).await;

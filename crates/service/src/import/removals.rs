@@ -1,8 +1,8 @@
 //! Keeps imported messages from coming back after they were removed here.
 //!
 //! An import cannot ensure that alone: it may be killed, or be paused while another one runs, or
-//! run on the other side of a cut. So each removal of an imported message is noted before it is
-//! made. Imports leave noted messages out, and a listing removes those that were stored anyway.
+//! run on the other side of a cut. So each removal of an imported message is recorded before it is
+//! made. Imports leave recorded messages out, and a listing removes those that were stored anyway.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -26,8 +26,8 @@ impl ListedImports {
         Self(entries.iter().filter_map(imported).collect())
     }
 
-    /// Notes the imported ones among these messages; call it before they are removed. Without any,
-    /// the store is not asked.
+    /// Records the imported ones among these messages; call it before they are removed. Without
+    /// any, the store is not asked.
     pub(crate) async fn note_removal(
         &self,
         store: &dyn Store,
@@ -40,7 +40,7 @@ impl ListedImports {
         };
         let removed: ImportedMessages = ids.iter().filter_map(digest).collect();
         match put_removed_imports(store, account, &removed).await {
-            // Removing mail is the way out of a full store, so it must work without the note.
+            // Removing mail is the way out of a full store, so it must work without the record.
             Err(error) if error.kind() == ErrorKind::Unavailable(Reason::Full) => Ok(()),
             noted => noted,
         }

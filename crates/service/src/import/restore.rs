@@ -32,7 +32,7 @@ pub struct RestoreRequest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackupMessage {
     /// The message as the backup lists it.
-    pub line: MessageSummary,
+    pub summary: MessageSummary,
     /// What became of it.
     pub outcome: RestoreOutcome,
 }
@@ -40,11 +40,11 @@ pub struct BackupMessage {
 /// What became of a message of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RestoreOutcome {
-    /// It was restored now, or would be without a dry run.
+    /// The message was restored now, or would be without a dry run.
     Restored,
     /// The mailbox has it.
     Present,
-    /// It was restored before, and removed since then.
+    /// The message was restored before, and removed since then.
     RemovedAgain,
     /// The backup cannot read it.
     Damaged,
@@ -62,7 +62,7 @@ impl Importer {
         let account = self.account_in(backup, address, request).await?;
         let saved = selected(list_mailbox(backup, account).await?, &request.ids)?;
         let (_, entries) = self.administration.contents(address).await?;
-        let (imported, _) = self.note_imported(address, &entries).await?;
+        let (imported, _) = self.record_imported(address, &entries).await?;
         let listed: HashSet<_> = entries.iter().map(MaildropEntry::uidl).collect();
         let (mut messages, mut missing) = (Vec::new(), Vec::new());
         for (place, entry) in saved.iter().enumerate() {
@@ -70,8 +70,8 @@ impl Importer {
             if outcome == RestoreOutcome::Restored && !request.is_dry_run {
                 missing.push((place, unique_id));
             }
-            let line = MessageSummary::of(entry);
-            messages.push(BackupMessage { line, outcome });
+            let summary = MessageSummary::of(entry);
+            messages.push(BackupMessage { summary, outcome });
         }
         let now = self.administration.clock.wall().as_micros();
         for group in missing.chunks(MAX_CONCURRENT_COMMITS) {
@@ -87,7 +87,7 @@ impl Importer {
             }
         }
         let (_, entries) = self.administration.contents(address).await?;
-        self.note_imported(address, &entries).await?;
+        self.record_imported(address, &entries).await?;
         Ok(messages)
     }
 

@@ -57,9 +57,9 @@ pub enum Vanished {
 /// which nothing else is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReusedIds {
-    /// It is another message, and gets a new unique ID.
+    /// The message is another one, and gets a new unique ID.
     Import,
-    /// It is the one that was removed.
+    /// The message is the one that was removed.
     Skip,
 }
 

@@ -294,7 +294,7 @@ impl Logins {
     }
 
     /// For a login with a token: the user that the token names (RFC 7628 3.2.1), or why it is not
-    /// accepted. A user name beside the token has to mean the same account.
+    /// accepted. A user name next to the token has to mean the same account.
     async fn token_owner(
         &self,
         login: &LoginAttempt,

@@ -42,7 +42,7 @@ impl PasswordCache {
         self.digests.lock().contains(digest)
     }
 
-    /// When the memory is full it is cleared. Then each password is verified once more; no login is
+    /// When the cache is full it is cleared. Then each password is verified once more; no login is
     /// refused.
     pub(crate) fn remember(&self, digest: [u8; 32]) {
         let mut digests = self.digests.lock();

@@ -1,6 +1,6 @@
 //! Ensures that one process at a time imports the mailbox of an account.
 //!
-//! Two logins can begin an import at the same moment, on one node or on two. The lease is a note
+//! Two logins can begin an import at the same moment, on one node or on two. The lease is a record
 //! that all nodes share. If two processes read it before either has written, both import: then they
 //! derive the same IDs from the same list, and the store keeps each message once.
 
@@ -32,7 +32,7 @@ pub(super) struct ImportLease {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
     account: AccountId,
-    note: LeaseRecord,
+    record: LeaseRecord,
 }
 
 impl LeaseRecord {
@@ -57,7 +57,7 @@ impl ImportLease {
             store,
             clock,
             account,
-            note: LeaseRecord { holder, at },
+            record: LeaseRecord { holder, at },
         };
         if lease.is_lost(now).await? {
             return Ok(None);
@@ -70,13 +70,13 @@ impl ImportLease {
     /// Renews it if that is due. Returns false if it has expired and another import has taken it.
     pub(super) async fn renew(&mut self) -> Result<bool, StoreError> {
         let now = self.clock.wall();
-        if now.since(UnixTime::from_micros(self.note.at)) < RENEWAL_INTERVAL {
+        if now.since(UnixTime::from_micros(self.record.at)) < RENEWAL_INTERVAL {
             return Ok(true);
         }
         if self.is_lost(now).await? {
             return Ok(false);
         }
-        self.note.at = now.as_micros();
+        self.record.at = now.as_micros();
         self.write().await.map(|()| true)
     }
 
@@ -91,12 +91,12 @@ impl ImportLease {
         let row = self.store.get_row(RecordKind::WorkerState, self.name());
         let row = row.await?.unwrap_or_default();
         let there: Option<LeaseRecord> = serde_json::from_slice(&row).ok();
-        Ok(there.is_some_and(|there| there.excludes(self.note.holder, now)))
+        Ok(there.is_some_and(|there| there.excludes(self.record.holder, now)))
     }
 
     async fn write(&self) -> Result<(), StoreError> {
-        let note = serde_json::to_vec(&self.note).unwrap_or_default();
-        self.put(note).await
+        let record = serde_json::to_vec(&self.record).unwrap_or_default();
+        self.put(record).await
     }
 
     async fn put(&self, row: Vec<u8>) -> Result<(), StoreError> {
@@ -116,13 +116,13 @@ mod tests {
     #[test]
     fn a_lease_ends_if_it_is_not_renewed() {
         let at = |seconds: u64| UnixTime::from_micros(seconds * 1_000_000);
-        let note = LeaseRecord {
+        let record = LeaseRecord {
             holder: 1,
             at: at(1000).as_micros(),
         };
-        assert!(note.excludes(2, at(1119)) && note.excludes(2, at(990)));
-        assert!(!note.excludes(1, at(1000)), "its own");
-        assert!(!note.excludes(2, at(1120)), "expired");
-        assert!(!note.excludes(2, at(500)), "from a wrong clock");
+        assert!(record.excludes(2, at(1119)) && record.excludes(2, at(990)));
+        assert!(!record.excludes(1, at(1000)), "its own");
+        assert!(!record.excludes(2, at(1120)), "expired");
+        assert!(!record.excludes(2, at(500)), "from a wrong clock");
     }
 }

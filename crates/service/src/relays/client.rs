@@ -39,7 +39,7 @@ pub struct LocalUser(pub(super) LocalPart);
 /// Why a text is no relay client.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RelayClientError {
-    /// It is no network.
+    /// The text is no network.
     #[error("expected an IP address, or a network such as 192.0.2.0/24 or 2001:db8::/64")]
     NoNetwork,
     /// The network has a shorter prefix than this one.
@@ -51,7 +51,7 @@ pub enum RelayClientError {
     /// The address is not the first one of this network.
     #[error("ambiguous; write the address alone for one device, or {0} for its whole network")]
     HostBits(RelayNetwork),
-    /// It is no name of a user.
+    /// The text is no name of a user.
     #[error("expected the name of a user of the machine, such as www-data")]
     NoUser,
 }

@@ -81,7 +81,7 @@ impl SmtpService {
 }
 
 impl SmtpHandler {
-    /// The same destinations, or the queue if the message is held back.
+    /// Returns the destinations unchanged, or the queue if the message is held back.
     pub(super) async fn hold_back(
         &mut self,
         recipient: &Recipient,

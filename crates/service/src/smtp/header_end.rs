@@ -45,7 +45,7 @@ impl HeaderEnd {
         self.place == Place::Body
     }
 
-    /// The bytes that are held back.
+    /// The bytes that are buffered.
     pub(crate) fn buffered(&self) -> usize {
         self.buffer.len()
     }

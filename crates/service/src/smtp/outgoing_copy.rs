@@ -19,7 +19,7 @@ pub(super) struct OutgoingCopy {
     folder: LineFolder,
 }
 
-/// The same when the message is complete.
+/// What an [`OutgoingCopy`] has kept of a complete message.
 #[derive(Debug, Default)]
 pub(super) struct OutgoingTexts {
     /// All of it, if it is small.

@@ -23,11 +23,11 @@ const ANN: &str = "ann@here.example";
 /// What the server does instead of the right answer to a command.
 #[derive(Clone, Copy)]
 enum Fault {
-    /// It answers only after [`ScriptedServer::wake`].
+    /// The server answers only after [`ScriptedServer::wake`].
     Hang,
-    /// It sends this and closes the connection.
+    /// The server sends this and closes the connection.
     Cut(&'static str),
-    /// It sends this.
+    /// The server sends this.
     Say(&'static str),
 }
 

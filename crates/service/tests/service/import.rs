@@ -270,7 +270,7 @@ async fn messages_disappear_with_those_of_the_old_server_until_the_mailbox_is_op
     assert_eq!(listed(&node).await, ["a", "c"]);
 }
 
-/// Versions up to 0730511 noted no origins.
+/// Versions up to 0730511 recorded no origins.
 #[tokio::test]
 async fn messages_of_unknown_origin_are_neither_removed_nor_imported_again() {
     let (node, importer) = with_ann(TestNode::build().await).await;
@@ -337,7 +337,7 @@ async fn retention_removes_no_imported_mail() {
     let day = 24 * 3600;
     add(&importer, &unique_ids[1], seconds(NOW - day)).await;
     let retention = async || {
-        let line = node.administration.account_line(&address(ANN)).await;
+        let line = node.administration.account_summary(&address(ANN)).await;
         line.unwrap().retention
     };
     assert_eq!(retention().await, Retention::default());
@@ -421,7 +421,7 @@ async fn of_two_imports_at_once_one_fails_and_a_repetition_adds_what_is_missing(
     }
 }
 
-/// Versions up to 0730511 noted no headers.
+/// Versions up to 0730511 recorded no headers.
 #[tokio::test]
 async fn a_counter_of_an_unknown_removed_message_is_uncertain_until_that_is_decided() {
     for decision in [ReusedIds::Import, ReusedIds::Skip] {

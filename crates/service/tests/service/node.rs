@@ -148,7 +148,7 @@ impl TestNode {
         Self::adjusted_over(Arc::new(MemoryStore::default()), adjust).await
     }
 
-    /// The same over this store.
+    /// A node with other options, over this store.
     pub(crate) async fn adjusted_over(
         store: Arc<dyn Store>,
         adjust: impl FnOnce(&mut ServiceOptions),
@@ -229,7 +229,7 @@ impl TestNode {
         self.clock.advance(by);
     }
 
-    /// The same service after its machine was off for this time, with a clock that is wrong by
+    /// This service after its machine was off for this time, with a clock that is wrong by
     /// `wrong_by`.
     pub(crate) async fn restarted(&self, off: Duration, wrong_by: SignedDuration) -> Self {
         let clock = StillClock {

@@ -75,7 +75,7 @@ async fn a_message_that_a_user_submits_is_sent_with_the_250() {
         answers.contains("\r\n250 2.0.0 OK: stored as "),
         "{answers}"
     );
-    // It is small, so nothing has to be read from the store.
+    // The message is small, so nothing has to be read from the store.
     for verb in [Verb::Entry, Verb::OpenQueued] {
         let fault = InjectedFault::Before(ErrorKind::Corrupt);
         world.script.fail(At::Every(verb), fault);
@@ -196,7 +196,7 @@ async fn a_dead_destination_leads_to_one_notice_and_then_to_one_report() {
     assert!((25..45).contains(&attempts), "{attempts}");
 }
 
-/// Most of them are put off together and without being read.
+/// Most of them are deferred together and without being read.
 #[tokio::test]
 async fn each_message_for_a_dead_destination_leads_to_one_notice_and_one_report() {
     const MESSAGE_COUNT: usize = 30;

@@ -279,7 +279,7 @@ async fn a_mailbox_that_has_been_full_for_long_is_refused_for_good() {
             let answers = node.deliver(&[BOB], MESSAGE).await;
             assert_eq!(codes(&answers)[0], expected, "after {hours} more hours");
         }
-        // Another node knows it from the notes.
+        // Another node knows it from the records.
         node.quotas.flush().await;
         let other = TestNode::beside(&node);
         other.advance(Duration::from_hours(25));
@@ -363,10 +363,10 @@ async fn the_usage_is_exact_when_all_nodes_have_noted_their_deliveries() {
         node.quotas.flush().await;
     }
     let account = receiver(&node, BOB).await.account;
-    let notes = node.store.usage(account).await.unwrap();
+    let records = node.store.usage(account).await.unwrap();
     let there = Usage::of(&node.store.list(account).await.unwrap());
     assert_eq!(there.messages, 12);
-    assert_eq!(notes.estimate(), Some(there));
+    assert_eq!(records.estimate(), Some(there));
 }
 
 #[tokio::test]
@@ -519,7 +519,7 @@ async fn scene(at: At, fault: InjectedFault) -> bool {
     unknown > 0
 }
 
-/// The same for all other faults: a refusal is temporary, and acknowledged mail is still there.
+/// With every other fault, too, a refusal is temporary, and acknowledged mail is still there.
 #[tokio::test]
 async fn after_any_store_error_the_quota_holds_and_no_mail_is_lost() {
     for fault in [
@@ -562,8 +562,8 @@ async fn a_recount_corrects_the_stored_usage() {
     node.deliver(&[BOB], MESSAGE).await;
     node.quotas.flush().await;
     let account = receiver(&node, BOB).await.account;
-    let notes = node.store.usage(account).await.unwrap();
-    let mut wrong = notes.counted.unwrap();
+    let records = node.store.usage(account).await.unwrap();
+    let mut wrong = records.counted.unwrap();
     wrong.usage.messages = 7;
     node.store.put_counted(account, wrong).await.unwrap();
     let now = cassmail_mail::UnixTime::from_micros(5);
@@ -584,7 +584,7 @@ async fn a_recount_corrects_the_stored_usage() {
     );
 }
 
-/// With the exact usage, nothing is listed or noted, but since when a mailbox has been full.
+/// With the exact usage, nothing is listed or recorded, but since when a mailbox has been full.
 #[tokio::test]
 async fn a_store_that_knows_the_exact_usage_costs_no_notes_and_no_listings() {
     let script = Script::new();

@@ -76,7 +76,7 @@ async fn an_account_takes_the_address_of_its_alias_in_any_spelling() {
     rename(&node, "Bob@here.example", "Robert@here.example")
         .await
         .unwrap();
-    let line = node.administration.account_line(&alias).await.unwrap();
+    let line = node.administration.account_summary(&alias).await.unwrap();
     assert_eq!(line.address, alias);
     assert_eq!(
         node.administration

@@ -149,7 +149,7 @@ async fn a_better_hash_after_the_login_ends_no_session() {
     node.logins.finish_upgrades().await;
     assert_eq!(
         node.administration
-            .account_line(&bob)
+            .account_summary(&bob)
             .await
             .unwrap()
             .old_hash,

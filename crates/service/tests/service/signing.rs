@@ -430,7 +430,7 @@ const NOT_FOR_DKIMPY: [&str; 5] = [
     "header-space-before-colon",
 ];
 
-/// The same keys as in a real server: RSA.
+/// Uses RSA keys, as a real server does.
 #[tokio::test]
 #[ignore = "needs dkimpy: cargo xtask ci runs it"]
 async fn dkimpy_verifies_what_is_sent() {

@@ -158,7 +158,7 @@ impl Envelope {
         match (command, reply.class()) {
             (EnvelopeCommand::Rset, Class::Done) => {}
             (EnvelopeCommand::Mail, Class::Done) => self.mail = MailReply::Accepted,
-            // The sender or the declared size, for now or for good (RFC 1870 6.2).
+            // The sender or the declared size, temporarily or permanently (RFC 1870 6.2).
             (EnvelopeCommand::Mail, Class::TryLater | Class::Never) => {
                 self.mail = MailReply::Refused;
                 self.recipients

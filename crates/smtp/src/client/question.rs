@@ -74,9 +74,10 @@ pub struct BodyError;
 /// Whether the final dot may be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Permission {
-    /// It may.
+    /// The final dot may be sent.
     Granted,
-    /// It must not: the connection is closed without it, and nothing is delivered.
+    /// The final dot must not be sent: the connection is closed without it, and nothing is
+    /// delivered.
     Denied,
 }
 

@@ -22,7 +22,7 @@ enum RecipientState {
     Open,
     /// The server accepts mail for it.
     Accepted,
-    /// It belongs to a further transaction, since this one has enough recipients.
+    /// The recipient belongs to another transaction, since this one has enough recipients.
     Postponed,
     Refused(Stage, RemoteReply),
 }
@@ -113,7 +113,7 @@ impl Recipients {
             Some(match reply.class() {
                 Class::Done => RecipientResult::Sent(Sent::asserted_accepted(remote)),
                 Class::TryLater | Class::Never => RecipientResult::refused(remote),
-                // It has no meaning here (RFC 5321 4.3.2).
+                // The reply has no meaning here (RFC 5321 4.3.2).
                 Class::Continue => RecipientResult::Unanswered(remote),
             })
         })

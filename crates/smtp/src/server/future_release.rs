@@ -8,9 +8,9 @@ use cassmail_mail::ParameterError;
 /// How far ahead the release of a message can be.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FutureRelease {
-    /// From now on.
+    /// The maximum time from now until the release.
     pub max_interval: Duration,
-    /// The same as a time of RFC 3339, in UTC.
+    /// The latest time of release, as a time of RFC 3339, in UTC.
     pub latest: String,
 }
 

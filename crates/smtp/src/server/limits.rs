@@ -122,9 +122,9 @@ pub struct Limits {
     pub command_line: usize,
     /// Octets of AUTH and of responses without their CRLF: 500 5.5.6. At least 12286 (RFC 4954 4).
     pub auth_line: usize,
-    /// Commands refused for good since the last message, after which the connection is closed with
-    /// 421 (RFC 5321 7.8). A refused recipient counts only while most recipients of its transaction
-    /// are refused: lists have stale members.
+    /// Commands refused permanently since the last message, after which the connection is closed
+    /// with 421 (RFC 5321 7.8). A refused recipient counts only while most recipients of its
+    /// transaction are refused: lists have stale members.
     pub errors: u32,
     /// Junk commands (NOOP, RSET, EHLO and the like) since the last message. Each further one
     /// counts as an error.
@@ -137,9 +137,9 @@ pub struct Limits {
     /// How long the client may take for a whole command, or for 64 KiB of a message, even if it
     /// keeps sending single octets: 421 4.4.2.
     pub stall: Duration,
-    /// The same as `idle` while the process is under load.
+    /// Replaces `idle` while the process is under load.
     pub idle_under_load: Duration,
-    /// The same as `stall` while the process is under load.
+    /// Replaces `stall` while the process is under load.
     pub stall_under_load: Duration,
 }
 

@@ -33,8 +33,8 @@ pub enum Question {
     /// The text is complete and was passed on: make the message durable for all recipients. Answer:
     /// [`Answer::Commit`].
     Commit,
-    /// The same with a reply for each recipient (RFC 2033 4.2): make it durable for all that still
-    /// exist. Answer: [`Answer::CommitEach`].
+    /// The text is complete, and each recipient gets a reply (RFC 2033 4.2): make the message
+    /// durable for all that still exist. Answer: [`Answer::CommitEach`].
     CommitEach,
     /// The transaction ended without a commit (RSET, a refused text): discard it. Answer:
     /// [`Answer::Forgotten`].
@@ -200,7 +200,7 @@ pub enum RemoteRefusal {
     NullMx,
     /// Its server has rejected it several times, since it does not exist: 550 5.1.1.
     Suppressed,
-    /// It is an address literal, not a domain: 550 5.1.2.
+    /// The address has an address literal, not a domain: 550 5.1.2.
     AddressLiteral,
     /// The sender demands TLS on the whole way, which cannot be guaranteed: 550 5.7.30.
     RequireTls,
@@ -216,9 +216,10 @@ pub enum RemoteRefusal {
 /// Why an existing mailbox refuses a message (RFC 3463 3.3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum NoRoom {
-    /// It is full, or would be with this message: 452 4.2.2. The owner can remove messages.
+    /// The mailbox is full, or would be with this message: 452 4.2.2. The owner can remove
+    /// messages.
     Full,
-    /// It has been full for a long time: 552 5.2.2.
+    /// The mailbox has been full for a long time: 552 5.2.2.
     FullForLong,
     /// The message is larger than the whole quota: 552 5.2.3.
     MessageTooLarge,
@@ -258,11 +259,11 @@ pub enum CommitRefusal {
 /// Why the `From` header of a message to other servers is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum AuthorRefusal {
-    /// It is missing, or a part of it is no address.
+    /// The field is missing, or a part of it is no address.
     Malformed,
-    /// It has an address of this server that does not deliver to the account.
+    /// The field has an address of this server that does not deliver to the account.
     NotYours,
-    /// It has an address in another domain that the account may not use.
+    /// The field has an address in another domain that the account may not use.
     NotAllowed(Box<ForeignAuthor>),
 }
 

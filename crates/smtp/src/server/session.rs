@@ -645,7 +645,7 @@ mod tests {
     use super::*;
     use crate::server::AuthOffer;
 
-    /// Receives the same piece repeatedly; returns the most bytes and steps that were held.
+    /// Receives the same piece repeatedly; returns the most bytes and steps that were buffered.
     fn peak_buffered(before: &[u8], endless: &[u8]) -> (usize, usize) {
         let address = SocketAddr::from(([192, 0, 2, 1], 25));
         let mut options = Options::mx("here.example".parse().unwrap());

@@ -121,7 +121,7 @@ pub(crate) enum Replies {
 }
 
 impl Replies {
-    /// The same reply for all recipients.
+    /// Gives all recipients this reply.
     pub(crate) fn all(self, reply: Reply) -> CommandOutcome {
         match self {
             Self::One => CommandOutcome::Reply(reply),
@@ -230,7 +230,7 @@ pub(crate) struct LoginExchange {
 /// The purpose of the response.
 #[derive(Debug)]
 pub(crate) enum LoginStage {
-    /// It belongs to the mechanism.
+    /// The response belongs to the mechanism.
     Exchange(Exchange),
     /// The result is known. Its last part was sent as a challenge, which the client confirms with
     /// an empty response or by cancelling.

@@ -85,8 +85,8 @@ impl ClientExchange {
         }
     }
 
-    /// The same with an access token (OAuth 2) instead of a password. None for a mechanism that
-    /// needs a password.
+    /// Begins an exchange with an access token (OAuth 2) instead of a password. None for a
+    /// mechanism that needs a password.
     pub fn begin_with_token(
         mechanism: Mechanism,
         user: &str,

@@ -51,7 +51,8 @@ impl Mechanism {
         best.into_iter().flatten().collect()
     }
 
-    /// The same for a client with a token. More servers have XOAUTH2.
+    /// The mechanisms that a client with a token tries, of those that a server offers. More servers
+    /// have XOAUTH2.
     pub fn for_token(offered: &[Self]) -> Vec<Self> {
         let mut kinds = [Self::XOAuth2, Self::OAuthBearer].into_iter();
         let best = kinds.find(|one| offered.contains(one));
@@ -83,13 +84,13 @@ pub struct Offer {
 /// Whether SCRAM is offered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ScramOffer {
-    /// It is. The mechanism with channel binding works, but is not announced: some clients take the
-    /// strongest name of the list and then find that they cannot bind.
+    /// SCRAM is offered. The mechanism with channel binding works, but is not announced: some
+    /// clients take the strongest name of the list and then find that they cannot bind.
     #[default]
     Offered,
-    /// The same, and the mechanism with channel binding is announced.
+    /// SCRAM is offered, and the mechanism with channel binding is announced.
     WithBinding,
-    /// It is switched off in the configuration.
+    /// SCRAM is switched off in the configuration.
     Absent,
 }
 

@@ -14,7 +14,7 @@ pub(super) struct KeySet(Vec<PublicKey>);
 /// Why a JWKS is not used.
 #[derive(Debug, thiserror::Error)]
 pub enum JwksError {
-    /// It is no JWKS.
+    /// The text is no JWKS.
     #[error("expected a JSON object with a list of keys")]
     Malformed(#[source] serde_json::Error),
     /// Nothing in it could verify a token.

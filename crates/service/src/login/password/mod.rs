@@ -2,7 +2,7 @@
 //!
 //! A hash takes tens of milliseconds and as many megabytes on purpose. So that this does not slow
 //! down everything else, threads and waiting logins are limited, and further logins are told to try
-//! later. SCRAM keys (RFC 5802) are created beside the hash, on the same threads.
+//! later. SCRAM keys (RFC 5802) are created next to the hash, on the same threads.
 //!
 //! Hashes of other servers are verified, too, until the next login replaces them. Their cost is not
 //! chosen here, so they have one thread and a queue of their own: they delay no other login, and

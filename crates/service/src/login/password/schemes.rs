@@ -2,7 +2,7 @@
 //!
 //! There are three formats: `$6$...` of crypt(5), `{SSHA}...` of LDAP and Dovecot, and hexadecimal
 //! digits of hMailServer. Reading computes nothing, so thousands of hashes take no time.
-//! `verify.rs` beside this file compares them with a password.
+//! `verify.rs` next to this file compares them with a password.
 
 use std::borrow::Cow;
 
@@ -94,7 +94,7 @@ pub(super) enum DigestSalt {
 /// Why a text is not accepted as a password hash. The messages never repeat the hash.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HashError {
-    /// It has the format of no scheme.
+    /// The text has the format of no scheme.
     #[error("expected a password hash, such as $6$... or {{SSHA}}...")]
     NotAHash,
     /// A scheme that is not implemented.

@@ -22,27 +22,28 @@ const RECOUNT_INTERVAL: Duration = Duration::from_mins(10);
 pub(super) struct UsageEstimate {
     /// The limits at the last call.
     pub(super) limits: QuotaLimits,
-    /// The notes that were last read from the store, with the counts made here since; none before
-    /// that. This node's own note in it is ignored.
-    notes: Option<UsageRecords>,
+    /// The records that were last read from the store, with the counts made here since; none before
+    /// that. This node's own record in it is ignored.
+    records: Option<UsageRecords>,
     read_at: Moment,
     /// When this node last counted.
     counted_at: Option<Moment>,
-    /// What this node has delivered; before the notes are read, only since this entry exists.
+    /// What this node has delivered; before the records are read, only since this entry exists.
     delivered: Usage,
-    /// The part of it that the store has as a note.
-    noted: Usage,
-    /// The part of it that existed when the notes were last read.
+    /// The part of it that the store has as a record.
+    recorded: Usage,
+    /// The part of it that existed when the records were last read.
     delivered_when_read: Usage,
     /// Messages that are being stored.
     under_way: Usage,
     /// The count was made here and is not in the store yet.
     has_unsaved_count: bool,
-    /// A count that waits until the notes are read, and what this node had delivered when it began.
+    /// A count that waits until the records are read, and what this node had delivered when it
+    /// began.
     waiting: Option<(MailboxCount, Usage)>,
     /// The count that the store has, as far as is known.
     kept: Option<MailboxCount>,
-    /// The count comes from a listing of this node, not from the note of another one.
+    /// The count comes from a listing of this node, not from the record of another one.
     is_own_count: bool,
     /// Since when this node refuses mail for the full mailbox, in microseconds since 1970.
     refused_since: Option<u64>,
@@ -57,8 +58,8 @@ pub(super) struct UsageEstimate {
 pub(super) enum Needs {
     /// Nothing; this is the usage.
     Nothing(Usage),
-    /// The notes have to be read, after this node's own note is written.
-    Notes,
+    /// The records have to be read, after this node's own record is written.
+    Records,
     /// The mailbox has to be counted.
     Count,
 }
@@ -81,18 +82,18 @@ pub(super) struct Unsaved {
 impl UsageEstimate {
     /// The estimated usage; none if the mailbox was never counted.
     pub(super) fn used(&self, own: CountingNode) -> Option<Usage> {
-        let Some(notes) = &self.notes else {
+        let Some(records) = &self.records else {
             let (counted, delivered) = self.waiting.as_ref()?;
             let since = self.delivered.minus(*delivered);
             return Some(counted.usage.plus(since).plus(self.under_way));
         };
-        Some(estimate(notes, own, self.delivered)?.plus(self.under_way))
+        Some(estimate(records, own, self.delivered)?.plus(self.under_way))
     }
 
     /// The usage that is certain: what this node has counted, and what it has delivered since; none
     /// if it has not counted.
     fn certain(&self, own: CountingNode) -> Option<Usage> {
-        let counted = self.notes.as_ref()?.counted.as_ref()?;
+        let counted = self.records.as_ref()?.counted.as_ref()?;
         let seen = counted.seen.get(&own).copied().unwrap_or_default();
         let delivered = self.delivered.minus(seen).plus(self.under_way);
         self.is_own_count.then(|| counted.usage.plus(delivered))
@@ -106,14 +107,14 @@ impl UsageEstimate {
         cache_ttl: Duration,
     ) -> Option<Usage> {
         let is_fresh =
-            now.since(self.read_at) < cache_ttl || self.has_unsaved_count || self.notes.is_none();
+            now.since(self.read_at) < cache_ttl || self.has_unsaved_count || self.records.is_none();
         self.used(own).filter(|_| is_fresh && !self.is_invalid)
     }
 
-    /// Replaces the stored note of this node by what it has delivered by now.
-    pub(super) fn correct(&self, notes: &mut UsageRecords, own: CountingNode) {
-        if self.notes.is_some() {
-            notes.delivered.insert(own, self.delivered);
+    /// Replaces the stored record of this node by what it has delivered by now.
+    pub(super) fn correct(&self, records: &mut UsageRecords, own: CountingNode) {
+        if self.records.is_some() {
+            records.delivered.insert(own, self.delivered);
         }
     }
 
@@ -126,14 +127,14 @@ impl UsageEstimate {
         cache_ttl: Duration,
     ) -> Needs {
         let taken = self.delivered.minus(self.delivered_when_read);
-        let is_old = self.notes.is_none() || now.since(self.read_at) >= cache_ttl;
+        let is_old = self.records.is_none() || now.since(self.read_at) >= cache_ttl;
         if is_old || self.limits.needs_exchange(taken) {
-            return Needs::Notes;
+            return Needs::Records;
         }
         self.needs_count(own, octets, now)
     }
 
-    /// The same when the notes are fresh.
+    /// What has to be done before a message of this size is judged, when the records are fresh.
     pub(super) fn needs_count(&self, own: CountingNode, octets: u64, now: Moment) -> Needs {
         let Some(used) = self.used(own).filter(|_| !self.is_invalid) else {
             return Needs::Count;
@@ -153,8 +154,8 @@ impl UsageEstimate {
 
     /// The basis of a count that begins now. Messages that are being stored may be in it or not.
     pub(super) fn basis(&self, own: CountingNode) -> CountBasis {
-        let others = self.notes.as_ref().map(|notes| {
-            let mut others = notes.delivered.clone();
+        let others = self.records.as_ref().map(|records| {
+            let mut others = records.delivered.clone();
             others.remove(&own);
             others
         });
@@ -174,7 +175,10 @@ impl UsageEstimate {
         now: Moment,
     ) {
         let is_as_good_as_full = self.limits.are_as_good_as_reached(usage);
-        let before = self.notes.as_ref().and_then(|notes| notes.counted.as_ref());
+        let before = self
+            .records
+            .as_ref()
+            .and_then(|records| records.counted.as_ref());
         let before = before.and_then(|before| before.full_since);
         let full_since = before.or(self.refused_since);
         if !is_as_good_as_full {
@@ -188,23 +192,24 @@ impl UsageEstimate {
         };
         self.is_invalid = false;
         self.counted_at = Some(now);
-        let (Some(others), Some(notes)) = (basis.others, self.notes.as_mut()) else {
+        let (Some(others), Some(records)) = (basis.others, self.records.as_mut()) else {
             self.waiting = Some((counted, basis.own));
             return;
         };
-        let before = estimate(notes, own, basis.own);
-        let stored = notes.counted.as_ref().and_then(|count| count.full_since);
+        let before = estimate(records, own, basis.own);
+        let stored = records.counted.as_ref().and_then(|count| count.full_since);
         let is_news = before != Some(usage) || stored != counted.full_since;
         counted.seen = others;
         counted.seen.insert(own, basis.own);
-        notes.counted = Some(counted);
+        records.counted = Some(counted);
         self.is_own_count = true;
-        // Other nodes do not need a count that their notes already give.
+        // Other nodes do not need a count that their records already give.
         self.has_unsaved_count |= is_news;
     }
 
-    /// Takes the notes that were read; `asked` is what this node had noted when the read began.
-    pub(super) fn take(
+    /// Merges the records that were read; `asked` is what this node had recorded when the read
+    /// began.
+    pub(super) fn merge(
         &mut self,
         own: CountingNode,
         mut read: UsageRecords,
@@ -212,18 +217,18 @@ impl UsageEstimate {
         now: Moment,
     ) {
         let of_own = read.delivered.remove(&own).unwrap_or_default();
-        if self.notes.is_none() {
+        if self.records.is_none() {
             // What this node had delivered before a restart, or before its entry was dropped
             // here.
             self.delivered = self.delivered.plus(of_own);
             self.delivered_when_read = self.delivered_when_read.plus(of_own);
-            self.noted = of_own;
+            self.recorded = of_own;
             self.kept.clone_from(&read.counted);
             if let Some((mut counted, delivered)) = self.waiting.take() {
                 counted.seen.clone_from(&read.delivered);
                 counted.seen.insert(own, delivered.plus(of_own));
                 let before = estimate(&read, own, delivered.plus(of_own));
-                // If the notes were right, there is nothing to write.
+                // If the records were right, there is nothing to write.
                 if before != Some(counted.usage) || counted.full_since.is_some() {
                     let known_since = read.counted.as_ref().and_then(|count| count.full_since);
                     let is_full = self.limits.are_as_good_as_reached(counted.usage);
@@ -236,7 +241,7 @@ impl UsageEstimate {
             }
         } else {
             self.delivered_when_read = asked;
-            let ours = self.notes.take().and_then(|notes| notes.counted);
+            let ours = self.records.take().and_then(|records| records.counted);
             let is_unchanged = read.counted == self.kept;
             self.kept.clone_from(&read.counted);
             if self.has_unsaved_count || is_unchanged && self.is_own_count {
@@ -246,27 +251,30 @@ impl UsageEstimate {
                 self.is_own_count = false;
             }
         }
-        self.notes = Some(read);
+        self.records = Some(read);
         self.read_at = now;
     }
 
-    /// What has to be written; nothing before the notes are read.
+    /// What has to be written; nothing before the records are read.
     pub(super) fn unsaved(&self) -> Unsaved {
-        let Some(notes) = &self.notes else {
+        let Some(records) = &self.records else {
             return Unsaved::default();
         };
         Unsaved {
-            delivered: (self.delivered != self.noted).then_some(self.delivered),
-            counted: notes.counted.clone().filter(|_| self.has_unsaved_count),
+            delivered: (self.delivered != self.recorded).then_some(self.delivered),
+            counted: records.counted.clone().filter(|_| self.has_unsaved_count),
         }
     }
 
-    /// Takes note that `unsaved` has been written.
+    /// Registers that `unsaved` has been written.
     pub(super) fn written(&mut self, unsaved: &Unsaved) {
         if let Some(delivered) = unsaved.delivered {
-            self.noted = delivered;
+            self.recorded = delivered;
         }
-        let now_counted = self.notes.as_ref().and_then(|notes| notes.counted.as_ref());
+        let now_counted = self
+            .records
+            .as_ref()
+            .and_then(|records| records.counted.as_ref());
         if unsaved.counted.is_some() {
             self.has_unsaved_count &= unsaved.counted.as_ref() != now_counted;
             self.kept.clone_from(&unsaved.counted);
@@ -275,7 +283,7 @@ impl UsageEstimate {
 
     /// Whether this node knows something that is missing in the store.
     pub(super) fn has_unsaved(&self) -> bool {
-        self.delivered != self.noted || self.has_unsaved_count || self.waiting.is_some()
+        self.delivered != self.recorded || self.has_unsaved_count || self.waiting.is_some()
     }
 
     /// Whether this entry must not be dropped.
@@ -286,12 +294,12 @@ impl UsageEstimate {
     }
 
     /// What other nodes can read of this node's deliveries.
-    pub(super) fn noted(&self) -> Usage {
-        self.noted
+    pub(super) fn recorded(&self) -> Usage {
+        self.recorded
     }
 
     pub(super) fn is_read(&self) -> bool {
-        self.notes.is_some()
+        self.records.is_some()
     }
 
     /// A message is refused because the mailbox is full; returns since when it is full.
@@ -305,7 +313,7 @@ impl UsageEstimate {
 
     /// Since when the mailbox has been practically full, by the last count.
     fn full_since(&self) -> Option<u64> {
-        let counted = self.notes.as_ref()?.counted.as_ref()?;
+        let counted = self.records.as_ref()?.counted.as_ref()?;
         counted.full_since
     }
 
@@ -335,11 +343,11 @@ impl ReservedRoom for UsageEstimate {
     }
 }
 
-/// The usage by the notes, with `delivered` for this node; none without a count.
-fn estimate(notes: &UsageRecords, own: CountingNode, delivered: Usage) -> Option<Usage> {
-    let counted = notes.counted.as_ref()?;
+/// The usage by the records, with `delivered` for this node; none without a count.
+fn estimate(records: &UsageRecords, own: CountingNode, delivered: Usage) -> Option<Usage> {
+    let counted = records.counted.as_ref()?;
     let seen = |node| counted.seen.get(node).copied().unwrap_or_default();
-    let others = notes.delivered.iter().filter(|(node, _)| **node != own);
+    let others = records.delivered.iter().filter(|(node, _)| **node != own);
     let since = others.map(|(node, delivered)| delivered.minus(seen(node)));
     let of_own = delivered.minus(seen(&own));
     Some(since.fold(counted.usage.plus(of_own), Usage::plus))
@@ -364,7 +372,7 @@ mod tests {
         Moment::default().after(Duration::from_secs(seconds))
     }
 
-    fn notes(counted: Option<u64>, delivered: &[(CountingNode, u64)]) -> UsageRecords {
+    fn records(counted: Option<u64>, delivered: &[(CountingNode, u64)]) -> UsageRecords {
         UsageRecords {
             counted: counted.map(|messages| MailboxCount {
                 usage: usage(messages),
@@ -387,12 +395,12 @@ mod tests {
         }
     }
 
-    /// An entry whose notes were read, with this count and a limit of 100.
+    /// An entry whose records were read, with this count and a limit of 100.
     fn read(counted: u64, delivered: &[(CountingNode, u64)]) -> UsageEstimate {
         let mut estimate = limited(100);
-        estimate.take(
+        estimate.merge(
             OWN,
-            notes(Some(counted), delivered),
+            records(Some(counted), delivered),
             Usage::default(),
             at(100),
         );
@@ -407,18 +415,18 @@ mod tests {
     }
 
     #[test]
-    fn notes_are_read_again_after_their_time_or_a_twentieth_of_the_limit() {
+    fn records_are_read_again_after_their_time_or_a_twentieth_of_the_limit() {
         let mut estimate = limited(100);
-        assert_eq!(estimate.needs(OWN, 0, at(100), CACHE_TTL), Needs::Notes);
+        assert_eq!(estimate.needs(OWN, 0, at(100), CACHE_TTL), Needs::Records);
         estimate = read(10, &[(OTHER, 5)]);
         let needs =
             |estimate: &UsageEstimate, seconds| estimate.needs(OWN, 0, at(seconds), CACHE_TTL);
         assert_eq!(needs(&estimate, 129), Needs::Nothing(usage(15)));
-        assert_eq!(needs(&estimate, 130), Needs::Notes);
+        assert_eq!(needs(&estimate, 130), Needs::Records);
         bring(&mut estimate, 4);
         assert_eq!(needs(&estimate, 129), Needs::Nothing(usage(19)));
         bring(&mut estimate, 1);
-        assert_eq!(needs(&estimate, 129), Needs::Notes, "a twentieth");
+        assert_eq!(needs(&estimate, 129), Needs::Records, "a twentieth");
     }
 
     #[test]
@@ -483,8 +491,8 @@ mod tests {
             Unsaved::default(),
             "nothing is overwritten unseen"
         );
-        let before = notes(Some(3), &[(OWN, 4), (OTHER, 5)]);
-        estimate.take(OWN, before, Usage::default(), at(101));
+        let before = records(Some(3), &[(OWN, 4), (OTHER, 5)]);
+        estimate.merge(OWN, before, Usage::default(), at(101));
         assert_eq!(estimate.used(OWN), Some(usage(30)));
         let unsaved = estimate.unsaved();
         assert_eq!(
@@ -504,12 +512,12 @@ mod tests {
         assert_eq!(estimate.needs_count(OWN, 0, at(102)), refuses);
         let unsaved = estimate.unsaved();
         estimate.written(&unsaved);
-        let mut stored = notes(None, &[(OTHER, 1)]);
+        let mut stored = records(None, &[(OTHER, 1)]);
         stored.counted.clone_from(&unsaved.counted);
-        estimate.take(OWN, stored, Usage::default(), at(103));
+        estimate.merge(OWN, stored, Usage::default(), at(103));
         let more = Needs::Nothing(usage(101));
         assert_eq!(estimate.needs_count(OWN, 0, at(103)), more, "it is ours");
-        estimate.take(OWN, notes(Some(100), &[]), Usage::default(), at(104));
+        estimate.merge(OWN, records(Some(100), &[]), Usage::default(), at(104));
         assert_eq!(estimate.needs_count(OWN, 0, at(104)), Needs::Count);
         assert_eq!(estimate.used(OWN), Some(usage(100)));
     }
@@ -519,9 +527,9 @@ mod tests {
         let mut estimate = read(10, &[]);
         estimate.count(OWN, estimate.basis(OWN), usage(90), 7, at(101));
         estimate.written(&estimate.unsaved());
-        let mut stored = notes(None, &[(OTHER, 10)]);
+        let mut stored = records(None, &[(OTHER, 10)]);
         stored.counted.clone_from(&estimate.kept);
-        estimate.take(OWN, stored, Usage::default(), at(102));
+        estimate.merge(OWN, stored, Usage::default(), at(102));
         assert_eq!(estimate.used(OWN), Some(usage(100)));
         assert_eq!(estimate.needs_count(OWN, 0, at(102)), Needs::Count);
     }

@@ -1,4 +1,4 @@
-//! Quotas in a store that several nodes share: the usage is estimated from notes and counts.
+//! Quotas in a store that several nodes share: the usage is estimated from records and counts.
 
 use std::sync::Arc;
 
@@ -11,15 +11,15 @@ use super::estimate::{Needs, Unsaved, UsageEstimate};
 use super::rule::QuotaLimits;
 use super::{IncomingCopy, ListedSizes, Quotas, ReservedRoom as _, RoomCheck, entry};
 
-/// The notes of at most this many mailboxes are written at once.
+/// The records of at most this many mailboxes are written at once.
 const MAX_CONCURRENT_WRITES: usize = 16;
 
-/// At most this many times notes are read or messages counted before a message is judged by what is
-/// known.
+/// At most this many times records are read or messages counted before a message is judged by what
+/// is known.
 const MAX_REFRESH_ATTEMPTS: usize = 4;
 
 impl Quotas {
-    /// Judges a message after reading notes and counting, where that is needed.
+    /// Judges a message after reading records and counting, where that is needed.
     pub(super) async fn judge_by_estimate(
         &self,
         IncomingCopy { receiver, octets }: IncomingCopy,
@@ -45,8 +45,8 @@ impl Quotas {
         Ok(judged.unwrap_or(RoomCheck::Fits))
     }
 
-    /// Reads notes and counts until the usage is known. Other nodes may deliver in between; after a
-    /// few tries the message is judged by what is known.
+    /// Reads records and counts until the usage is known. Other nodes may deliver in between; after
+    /// a few tries the message is judged by what is known.
     async fn get_ready(
         &self,
         account: AccountId,
@@ -71,7 +71,7 @@ impl Quotas {
             });
             match needs {
                 None | Some(Needs::Nothing(_)) => return Ok(()),
-                Some(Needs::Notes) => self.exchange(account).await?,
+                Some(Needs::Records) => self.exchange(account).await?,
                 Some(Needs::Count) => {
                     self.exchange(account).await?;
                     self.count(account, limits).await?;
@@ -81,18 +81,18 @@ impl Quotas {
         Ok(())
     }
 
-    /// Writes the notes of this node, then reads those of all nodes.
+    /// Writes the records of this node, then reads those of all nodes.
     async fn exchange(&self, account: AccountId) -> StoreResult<()> {
         self.write(account).await?;
         let asked = self
             .estimates
             .lock()
             .get(&account)
-            .map(UsageEstimate::noted);
+            .map(UsageEstimate::recorded);
         let read = self.store.usage(account).await?;
         let now = self.clock.now();
         if let (Some(asked), Some(estimate)) = (asked, self.estimates.lock().get_mut(&account)) {
-            estimate.take(self.options.node, read, asked, now);
+            estimate.merge(self.options.node, read, asked, now);
         }
         Ok(())
     }
@@ -148,7 +148,7 @@ impl Quotas {
         Some(step(estimate))
     }
 
-    /// The usage by the notes, which are read if this node does not know it; none if the mailbox
+    /// The usage by the records, which are read if this node does not know it; none if the mailbox
     /// was never counted.
     pub(super) async fn estimated_usage(&self, account: AccountId) -> StoreResult<Option<Usage>> {
         let (own, now) = (self.options.node, self.clock.now());
@@ -157,11 +157,11 @@ impl Quotas {
         if let Some(used) = self.estimates.lock().get(&account).and_then(estimate) {
             return Ok(Some(used));
         }
-        let mut notes = self.store.usage(account).await?;
+        let mut records = self.store.usage(account).await?;
         if let Some(estimate) = self.estimates.lock().get(&account) {
-            estimate.correct(&mut notes, own);
+            estimate.correct(&mut records, own);
         }
-        Ok(notes.estimate())
+        Ok(records.estimate())
     }
 
     pub(super) fn save_count(&self, listed_sizes: &ListedSizes) {
@@ -173,7 +173,7 @@ impl Quotas {
         });
     }
 
-    /// Writes the notes that are missing in the store.
+    /// Writes the records that are missing in the store.
     pub(super) async fn flush_estimates(self: &Arc<Self>) {
         let unsaved: Vec<_> = {
             let all = self.estimates.lock();
@@ -186,24 +186,24 @@ impl Quotas {
                 tasks.join_next().await;
             }
             let quotas = Arc::clone(self);
-            tasks.spawn(async move { quotas.note(account).await });
+            tasks.spawn(async move { quotas.save_or_log(account).await });
         }
         while tasks.join_next().await.is_some() {}
     }
 
-    async fn note(&self, account: AccountId) {
+    async fn save_or_log(&self, account: AccountId) {
         let Some(exchange_lock) = self.exchange_lock(account) else {
             return;
         };
         let _lock = exchange_lock.lock_owned().await;
-        if let Err(error) = self.save_notes(account).await {
+        if let Err(error) = self.save_records(account).await {
             self.log_unknown(&error);
         }
     }
 
-    /// Writes the notes of a mailbox. Those of other nodes are read first, if that was not done
+    /// Writes the records of a mailbox. Those of other nodes are read first, if that was not done
     /// yet.
-    async fn save_notes(&self, account: AccountId) -> StoreResult<()> {
+    async fn save_records(&self, account: AccountId) -> StoreResult<()> {
         let is_read = self
             .estimates
             .lock()

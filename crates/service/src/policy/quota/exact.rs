@@ -1,7 +1,7 @@
 //! Quotas in a store that knows the exact usage of its mailboxes.
 //!
 //! The store is asked for each message, and answers from memory. This node adds the messages that
-//! are being stored. It notes one thing: since when a mailbox has been full.
+//! are being stored. It records one thing: since when a mailbox has been full.
 
 use cassmail_mail::AccountId;
 use cassmail_smtp::server::NoRoom;
@@ -10,7 +10,7 @@ use cassmail_store::{MailboxCount, StoreFuture, StoreResult, Usage};
 use super::rule::{Fullness, QuotaLimits};
 use super::{IncomingCopy, Quotas, ReservedRoom, RoomCheck, entry};
 
-/// What this node knows of a mailbox, beside its usage.
+/// What this node knows of a mailbox, besides its usage.
 #[derive(Debug, Default)]
 pub(super) struct ExactMailbox {
     /// The limits at the last call.
@@ -23,8 +23,8 @@ pub(super) struct ExactMailbox {
     stored: Usage,
     /// Since when it has been as good as full, in microseconds since 1970.
     full_since: Option<u64>,
-    /// The same as the store has it.
-    noted_full_since: Option<u64>,
+    /// The value of `full_since` that the store has.
+    recorded_full_since: Option<u64>,
     /// Whether the store was asked for that.
     is_read: bool,
 }
@@ -51,7 +51,7 @@ impl ExactMailbox {
     }
 
     fn has_unsaved(&self) -> bool {
-        self.is_read && self.full_since != self.noted_full_since
+        self.is_read && self.full_since != self.recorded_full_since
     }
 
     /// Whether this entry must not be dropped.
@@ -96,7 +96,7 @@ impl Quotas {
             self.with_exact(account, limits, |mailbox| {
                 if !std::mem::replace(&mut mailbox.is_read, true) {
                     mailbox.full_since = full_since;
-                    mailbox.noted_full_since = full_since;
+                    mailbox.recorded_full_since = full_since;
                 }
             });
         }
@@ -119,13 +119,13 @@ impl Quotas {
         Ok(judged.unwrap_or_else(|| limits.judge(exact, octets).into()))
     }
 
-    /// Notes the usage that a listing shows, for the metrics.
-    pub(super) fn note_exact(&self, account: AccountId, limits: QuotaLimits, used: Usage) {
+    /// Records the usage that a listing shows, for the metrics.
+    pub(super) fn record_exact(&self, account: AccountId, limits: QuotaLimits, used: Usage) {
         self.with_exact(account, limits, |mailbox| mailbox.used = used);
     }
 
     /// Asks again for the mailboxes that were nearly full, since mail may have been removed; then
-    /// notes since when mailboxes have been full, where that has changed.
+    /// records since when mailboxes have been full, where that has changed.
     pub(super) async fn flush_exact(&self) -> StoreResult<()> {
         let is_near = |mailbox: &ExactMailbox| mailbox.fullness() != Fullness::Ample;
         for account in self.exact_accounts(is_near) {
@@ -143,12 +143,12 @@ impl Quotas {
             }
         }
         for account in self.exact_accounts(ExactMailbox::has_unsaved) {
-            self.note_full_since(account).await?;
+            self.record_full_since(account).await?;
         }
         Ok(())
     }
 
-    async fn note_full_since(&self, account: AccountId) -> StoreResult<()> {
+    async fn record_full_since(&self, account: AccountId) -> StoreResult<()> {
         let known = self
             .exact
             .lock()
@@ -158,16 +158,16 @@ impl Quotas {
             return Ok(());
         };
         // Nodes of an earlier version estimate the usage by this count.
-        let notes = self.store.usage(account).await?;
+        let records = self.store.usage(account).await?;
         let counted = MailboxCount {
             usage,
             at: self.clock.wall().as_micros(),
             full_since,
-            seen: notes.delivered,
+            seen: records.delivered,
         };
         self.store.put_counted(account, counted).await?;
         if let Some(mailbox) = self.exact.lock().get_mut(&account) {
-            mailbox.noted_full_since = full_since;
+            mailbox.recorded_full_since = full_since;
         }
         Ok(())
     }

@@ -3,16 +3,16 @@
 //! A store that only one process uses knows the usage exactly (`exact.rs`). For a store that
 //! several nodes share, it is a cheap estimate (`estimating.rs`), as follows.
 //!
-//! A listing is exact, and a node that has listed a mailbox notes the result in the store. Each
-//! node also notes what it has delivered since, and adds the notes of the others. So a delivery
-//! needs no request, as long as this node has read the notes lately and has accepted less than a
-//! twentieth of the limit since. Before a message is refused, and when four fifths of a limit are
+//! A listing is exact, and a node that has listed a mailbox records the result in the store. Each
+//! node also records what it has delivered since, and adds the records of the others. So a delivery
+//! needs no request, as long as this node has read the records recently and has accepted less than
+//! a twentieth of the limit since. Before a message is refused, and when four fifths of a limit are
 //! used, the mailbox is listed.
 //!
 //! A quota never costs mail that was acknowledged: it only refuses before. If the usage cannot be
 //! determined, the message is accepted. With n nodes a mailbox can exceed its limit by at most n
 //! times a twentieth of it, and by the messages that are being accepted at that moment, one for
-//! each session; by more only while the notes can be neither written nor read.
+//! each session; by more only while the records can be neither written nor read.
 
 mod estimate;
 mod estimating;
@@ -43,13 +43,13 @@ pub use rule::{FullForLong, Fullness, QuotaLimits};
 pub struct QuotaOptions {
     /// The limits where neither domain nor account has its own.
     pub standard: QuotaLimits,
-    /// When mail for a full mailbox is rejected for good.
+    /// When mail for a full mailbox is rejected permanently.
     pub reject_permanently: FullForLong,
-    /// How long the notes of other nodes are used before they are read again.
+    /// How long the records of other nodes are used before they are read again.
     pub cache_ttl: Duration,
-    /// How often this node notes what it has delivered.
+    /// How often this node records what it has delivered.
     pub write_interval: Duration,
-    /// The name under which it notes that; no other running process may have it.
+    /// The name under which it records that; no other running process may have it.
     pub node: CountingNode,
     /// At most this many mailboxes are remembered.
     pub capacity: usize,
@@ -63,7 +63,7 @@ pub(crate) struct IncomingCopy {
     pub(crate) octets: u64,
 }
 
-/// The limits of a mailbox, and its usage by the notes.
+/// The limits of a mailbox, and its usage by the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QuotaUsage {
     /// Its limits.
@@ -101,10 +101,10 @@ trait ReservedRoom {
     /// A message is being stored.
     fn reserve(&mut self, one: Usage);
 
-    /// It was stored, or may have been.
+    /// The message was stored, or may have been.
     fn confirm(&mut self, one: Usage);
 
-    /// It was not stored.
+    /// The message was not stored.
     fn release(&mut self, one: Usage);
 }
 
@@ -224,7 +224,7 @@ impl Quotas {
             return None;
         }
         if self.store.exact_usage(account).is_some() {
-            self.note_exact(account, limits, Usage::of(entries));
+            self.record_exact(account, limits, Usage::of(entries));
             return None;
         }
         let listed_sizes = ListedSizes::of(account, limits, basis, entries);
@@ -250,11 +250,11 @@ impl Quotas {
         self.save_count(listed_sizes);
     }
 
-    /// The usage of a mailbox: exact, or by the notes, which are read if this node does not know
+    /// The usage of a mailbox: exact, or by the records, which are read if this node does not know
     /// it.
     ///
     /// # Errors
-    /// The notes cannot be read.
+    /// The records cannot be read.
     pub async fn quota_usage(&self, receiver: Receiver) -> Result<QuotaUsage, StoreError> {
         let limits = self.limits(receiver.quota);
         let quota_usage = |used| QuotaUsage { limits, used };
@@ -287,7 +287,7 @@ impl Quotas {
         Ok(QuotaUsage { limits, used })
     }
 
-    /// Writes new notes now and then, until it is dropped; call [`Quotas::flush`] afterwards.
+    /// Writes new records now and then, until it is dropped; call [`Quotas::flush`] afterwards.
     pub async fn run(self: Arc<Self>) {
         loop {
             self.clock.sleep(self.options.write_interval).await;
@@ -295,7 +295,7 @@ impl Quotas {
         }
     }
 
-    /// Writes all notes that are missing in the store. Those that fail are tried again.
+    /// Writes all records that are missing in the store. Those that fail are tried again.
     pub async fn flush(self: &Arc<Self>) {
         self.flush_estimates().await;
         if let Err(error) = self.flush_exact().await {

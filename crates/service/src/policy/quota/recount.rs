@@ -29,9 +29,9 @@ pub struct RecountReport {
 /// Whether a recount may write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecountMode {
-    /// It corrects the figures.
+    /// The recount corrects the figures.
     Correct,
-    /// It only reports them.
+    /// The recount only reports the figures.
     Report,
 }
 
@@ -79,30 +79,33 @@ pub async fn recount(
                 found.full += is_full(exact.await?);
                 continue;
             }
-            let notes = store.usage(id).await?;
+            let records = store.usage(id).await?;
             let usage = Usage::of(&store.list(id).await?);
             found.full += is_full(usage);
-            if notes.estimate() == Some(usage) {
+            if records.estimate() == Some(usage) {
                 continue;
             }
             found.corrected += 1;
             if how == RecountMode::Correct {
-                let counted = count(limits, &notes, usage, at);
+                let counted = count(limits, &records, usage, at);
                 store.put_counted(id, counted).await?;
             }
         }
     }
 }
 
-/// A count that says what was there, and which notes it includes.
-fn count(limits: QuotaLimits, notes: &UsageRecords, usage: Usage, at: UnixTime) -> MailboxCount {
+/// A count that says what was there, and which records it includes.
+fn count(limits: QuotaLimits, records: &UsageRecords, usage: Usage, at: UnixTime) -> MailboxCount {
     let at = at.as_micros();
-    let before = notes.counted.as_ref().and_then(|before| before.full_since);
+    let before = records
+        .counted
+        .as_ref()
+        .and_then(|before| before.full_since);
     let is_full = limits.are_as_good_as_reached(usage);
     MailboxCount {
         usage,
         at,
         full_since: before.filter(|_| is_full),
-        seen: notes.delivered.clone(),
+        seen: records.delivered.clone(),
     }
 }

@@ -84,8 +84,8 @@ impl QuotaLimits {
             .any(|(used, max)| used.saturating_mul(20) >= max.saturating_mul(19))
     }
 
-    /// Whether this is a twentieth of a limit. After that amount a node writes its notes and reads
-    /// those of the others again.
+    /// Whether this is a twentieth of a limit. After that amount a node writes its records and
+    /// reads those of the others again.
     pub(super) fn needs_exchange(self, taken: Usage) -> bool {
         self.each(taken)
             .any(|(taken, max)| taken > 0 && taken.saturating_mul(20) >= max)
@@ -110,7 +110,7 @@ impl QuotaLimits {
     }
 }
 
-/// When mail for a full mailbox is rejected for good.
+/// When mail for a full mailbox is rejected permanently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FullForLong {
     /// Never: servers try for days, and then inform the sender.
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn notes_are_exchanged_after_a_twentieth_of_a_limit() {
+    fn records_are_exchanged_after_a_twentieth_of_a_limit() {
         assert!(BOTH.needs_exchange(used(1, 1)));
         assert!(!BOTH.needs_exchange(used(0, 0)));
         let large = QuotaLimits {

@@ -1,4 +1,4 @@
-//! The lease of the retention pass, with its progress: a note that all nodes share.
+//! The lease of the retention pass, with its progress: a record that all nodes share.
 //!
 //! One node at a time has the lease and renews it with each page; when it ends, another one
 //! continues after the last page. The lease only avoids double work: if two nodes both believe that
@@ -10,7 +10,7 @@ use cassmail_mail::{Address, UnixTime};
 use cassmail_store::{RecordKind, Store, StoreError};
 use serde::{Deserialize, Serialize};
 
-/// The name of the note in the store.
+/// The name of the record in the store.
 const RECORD_NAME: &str = "retention";
 
 /// A holder that has not renewed its lease for this long has ended. A page takes less time.
@@ -44,13 +44,13 @@ pub(super) enum NextStep {
 }
 
 impl RetentionLease {
-    /// Reads the note.
+    /// Reads the record.
     pub(super) async fn read(store: &dyn Store) -> Result<Self, StoreError> {
         let row = store.get_row(RecordKind::WorkerState, RECORD_NAME.to_owned());
         Ok(Self::decode(&row.await?.unwrap_or_default()))
     }
 
-    /// Writes the note.
+    /// Writes the record.
     pub(super) async fn write(&self, store: &dyn Store) -> Result<(), StoreError> {
         let put = store.put_row(
             RecordKind::WorkerState,
@@ -64,16 +64,16 @@ impl RetentionLease {
         serde_json::to_vec(self).unwrap_or_default()
     }
 
-    /// A note that cannot be read counts as none: then a pass starts at the beginning.
-    fn decode(note: &[u8]) -> Self {
-        serde_json::from_slice(note).unwrap_or_default()
+    /// A record that cannot be read counts as none: then a pass starts at the beginning.
+    fn decode(record: &[u8]) -> Self {
+        serde_json::from_slice(record).unwrap_or_default()
     }
 
     /// The times when retention is known to have worked.
     pub(super) fn times(&self) -> impl Iterator<Item = UnixTime> {
         let times = [Some(self.at), self.ended_at, self.passed_at];
-        let noted = times.into_iter().flatten().filter(|&time| time > 0);
-        noted.map(UnixTime::from_micros)
+        let recorded = times.into_iter().flatten().filter(|&time| time > 0);
+        recorded.map(UnixTime::from_micros)
     }
 
     /// When the last whole pass ended, or the first one began; none before that.
@@ -98,14 +98,14 @@ impl RetentionLease {
     }
 }
 
-/// How long ago something was noted. A time far in the future comes from a wrong clock and counts
-/// as long ago, so that no node waits for it.
-fn passed_since(noted: u64, now: UnixTime) -> Duration {
-    let noted = UnixTime::from_micros(noted);
-    if noted.since(now) > LEASE_TTL {
+/// How long ago something was recorded. A time far in the future comes from a wrong clock and
+/// counts as long ago, so that no node waits for it.
+fn passed_since(recorded: u64, now: UnixTime) -> Duration {
+    let recorded = UnixTime::from_micros(recorded);
+    if recorded.since(now) > LEASE_TTL {
         return Duration::MAX;
     }
-    now.since(noted)
+    now.since(recorded)
 }
 
 #[cfg(test)]
@@ -118,7 +118,7 @@ mod tests {
         UnixTime::from_micros(minutes * 60_000_000)
     }
 
-    fn note(holder: u64, minutes: u64) -> RetentionLease {
+    fn record(holder: u64, minutes: u64) -> RetentionLease {
         RetentionLease {
             holder,
             at: at(minutes).as_micros(),
@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn other_nodes_wait_until_the_lease_has_ended() {
         let after = Some("b@x.example".parse().unwrap());
-        let held = RetentionLease::decode(&note(1, 100).encode());
+        let held = RetentionLease::decode(&record(1, 100).encode());
         assert_eq!(
             held.next_step(1, at(101), HOUR),
             NextStep::Work(after.clone())
@@ -151,7 +151,7 @@ mod tests {
     fn after_a_pass_all_nodes_rest_and_any_can_begin_the_next() {
         let ended = RetentionLease {
             ended_at: Some(at(100).as_micros()),
-            ..note(1, 100)
+            ..record(1, 100)
         };
         for node in [1, 2] {
             let rest = NextStep::Rest(Duration::from_mins(50));
@@ -163,12 +163,12 @@ mod tests {
     fn a_lease_from_the_future_is_ignored() {
         let after = Some("b@x.example".parse().unwrap());
         assert_eq!(
-            note(1, 500).next_step(2, at(100), HOUR),
+            record(1, 500).next_step(2, at(100), HOUR),
             NextStep::Work(after)
         );
         let ended = RetentionLease {
             ended_at: Some(at(500).as_micros()),
-            ..note(1, 500)
+            ..record(1, 500)
         };
         assert_eq!(ended.next_step(2, at(100), HOUR), NextStep::Work(None));
     }

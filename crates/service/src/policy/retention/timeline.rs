@@ -46,9 +46,9 @@ pub(super) struct ClockTrust {
 /// Why a wall clock is not trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClockDoubt {
-    /// It is further ahead of the last known time than the service is usually off.
+    /// The clock is further ahead of the last known time than the service is usually off.
     Ahead,
-    /// It is behind a time that has passed already.
+    /// The clock is behind a time that has passed already.
     Behind,
 }
 
@@ -57,7 +57,7 @@ pub enum ClockDoubt {
 pub struct Today {
     /// By the wall clock.
     pub time: UnixTime,
-    /// The same without what is not proven. Messages are at least as old as this says.
+    /// The time without the jumps that are not proven. Messages are at least as old as this says.
     pub proven: UnixTime,
 }
 
@@ -247,7 +247,7 @@ mod tests {
     fn the_number_of_remembered_jumps_is_limited() {
         let mut timeline = Timeline::since(at(Duration::ZERO));
         let hour = Duration::from_hours(1);
-        // It runs for an hour and is off for an hour.
+        // The service runs for an hour and is off for an hour.
         for start in 1..=2000 {
             timeline.pass(hour);
             timeline.follow(at(start * 2 * hour), &CLOCK_TRUST);

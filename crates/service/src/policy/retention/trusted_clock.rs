@@ -1,9 +1,9 @@
 //! Compares the clock of this machine with what the store knows of the time.
 //!
 //! Retention removes mail by its age, so a wrong clock would remove mail of today. The time is
-//! noted in the store every hour, and the clock is compared with that note at the start, and with
-//! the steady clock from then on. Nodes of a cluster share the note. Before there is one, the store
-//! tells when it was written to last.
+//! recorded in the store every hour, and the clock is compared with that record at the start, and
+//! with the steady clock from then on. Nodes of a cluster share the record. Before there is one,
+//! the store tells when it was written to last.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,10 +19,11 @@ use super::lease;
 use super::rule::{RetentionMode, RetentionOptions};
 use super::timeline::{ClockDoubt, ClockTrust, Timeline, Today};
 
-/// The name of the note in the store.
+/// The name of the record in the store.
 const RECORD_NAME: &str = "clock";
 
-/// How often the time is noted. After a crash, at most this much of the running time is not proven.
+/// How often the time is recorded. After a crash, at most this much of the running time is not
+/// proven.
 pub(super) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The clock of this machine, as far as the store agrees with it.
@@ -53,12 +54,12 @@ pub struct ClockCheck {
 /// The time as it was at one moment of the steady clock.
 #[derive(Clone)]
 struct ClockState {
-    note: ClockRecord,
+    record: ClockRecord,
     at: Moment,
     doubt: Option<ClockDoubt>,
 }
 
-/// What is noted in the store.
+/// What is recorded in the store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct ClockRecord {
     #[serde(flatten)]
@@ -101,27 +102,28 @@ impl TrustedClock {
         match &mut *self.known.lock() {
             Some(known) => {
                 self.compare(known);
-                known.note.timeline.time()
+                known.record.timeline.time()
             }
             None => self.clock.wall(),
         }
     }
 
-    /// Compares the clock with the store, and notes the time if that is due.
+    /// Compares the clock with the store, and records the time if that is due.
     pub async fn check(&self) -> Result<ClockCheck, StoreError> {
-        let noted = self
+        let recorded = self
             .store
             .get_row(RecordKind::WorkerState, RECORD_NAME.to_owned())
             .await?;
-        let noted: Option<ClockRecord> = noted.and_then(|note| serde_json::from_slice(&note).ok());
-        let begin = match &noted {
-            Some(noted) => noted.clone(),
+        let recorded: Option<ClockRecord> =
+            recorded.and_then(|record| serde_json::from_slice(&record).ok());
+        let begin = match &recorded {
+            Some(recorded) => recorded.clone(),
             None => ClockRecord::of(self.first_timeline().await?),
         };
         let known = self.compare_with(begin);
         // If this fails, less is proven after the next start, and mail stays longer.
-        if noted.is_none_or(|noted| known.note.replaces(&noted))
-            && let Err(error) = self.put(&known.note).await
+        if recorded.is_none_or(|recorded| known.record.replaces(&recorded))
+            && let Err(error) = self.put(&known.record).await
         {
             tracing::warn!(event = event::RETENTION_FAILED, error = %chain(&error));
         }
@@ -139,9 +141,9 @@ impl TrustedClock {
         let (now, wall) = self.clocks();
         known.pass_until(now);
         known.doubt = None;
-        known.note.timeline.follow(wall, &self.trust);
-        known.note.confirmed = known.note.confirmed.saturating_add(1);
-        self.put(&known.note).await?;
+        known.record.timeline.follow(wall, &self.trust);
+        known.record.confirmed = known.record.confirmed.saturating_add(1);
+        self.put(&known.record).await?;
         self.report(&known);
         *self.known.lock() = Some(known.clone());
         Ok(self.checked(&known))
@@ -151,15 +153,15 @@ impl TrustedClock {
         (self.clock.now(), self.clock.wall())
     }
 
-    async fn put(&self, note: &ClockRecord) -> Result<(), StoreError> {
+    async fn put(&self, record: &ClockRecord) -> Result<(), StoreError> {
         let (name, row) = (
             RECORD_NAME.to_owned(),
-            serde_json::to_vec(note).unwrap_or_default(),
+            serde_json::to_vec(record).unwrap_or_default(),
         );
         self.store.put_row(RecordKind::WorkerState, name, row).await
     }
 
-    /// The last known time before this process started, of a store that has no note.
+    /// The last known time before this process started, of a store that has no record.
     async fn first_timeline(&self) -> Result<Timeline, StoreError> {
         let (_, start) = self.began;
         let mut times = self.store.known_times().await?;
@@ -176,17 +178,17 @@ impl TrustedClock {
         ))
     }
 
-    fn compare_with(&self, noted: ClockRecord) -> ClockState {
+    fn compare_with(&self, recorded: ClockRecord) -> ClockState {
         let mut slot = self.known.lock();
         let mut known = match slot.take() {
-            Some(known) if known.note.confirmed >= noted.confirmed => known,
+            Some(known) if known.record.confirmed >= recorded.confirmed => known,
             // A clock was confirmed on another node.
             Some(known) => ClockState {
-                note: noted,
+                record: recorded,
                 at: self.clock.now(),
                 ..known
             },
-            None => ClockState::at_the_start(noted, self.began, &self.trust),
+            None => ClockState::at_the_start(recorded, self.began, &self.trust),
         };
         self.compare(&mut known);
         slot.insert(known).clone()
@@ -202,13 +204,13 @@ impl TrustedClock {
 
     fn checked(&self, known: &ClockState) -> ClockCheck {
         let clock = self.clock.wall();
-        let mut timeline = known.note.timeline.clone();
+        let mut timeline = known.record.timeline.clone();
         if known.doubt.is_some() {
             timeline.follow(clock, &self.trust);
         }
         ClockCheck {
             clock,
-            known: known.note.timeline.time(),
+            known: known.record.timeline.time(),
             doubt: known.doubt,
             today: timeline.today(&self.trust),
         }
@@ -216,7 +218,7 @@ impl TrustedClock {
 
     fn report(&self, known: &ClockState) {
         self.metrics.clock_doubted(known.doubt.is_some());
-        let (clock, known_time) = (date(self.clock.wall()), date(known.note.timeline.time()));
+        let (clock, known_time) = (date(self.clock.wall()), date(known.record.timeline.time()));
         let text = match known.doubt {
             Some(ClockDoubt::Ahead) => {
                 "clock far ahead of the last time in the store, retention paused; correct the \
@@ -246,26 +248,26 @@ impl TrustedClock {
 }
 
 impl ClockState {
-    fn at_the_start(note: ClockRecord, began: (Moment, UnixTime), trust: &ClockTrust) -> Self {
+    fn at_the_start(record: ClockRecord, began: (Moment, UnixTime), trust: &ClockTrust) -> Self {
         let (at, _) = began;
         let doubt = None;
-        let mut known = Self { note, at, doubt };
+        let mut known = Self { record, at, doubt };
         known.compare(began, trust);
         // Not reported yet.
         Self { doubt, ..known }
     }
 
     fn pass_until(&mut self, now: Moment) {
-        self.note.timeline.pass(now.since(self.at));
+        self.record.timeline.pass(now.since(self.at));
         self.at = now;
     }
 
     /// Takes the time from the wall clock, unless that is in doubt.
     fn compare(&mut self, (now, wall): (Moment, UnixTime), trust: &ClockTrust) {
         self.pass_until(now);
-        self.doubt = self.note.timeline.doubt(wall, trust);
+        self.doubt = self.record.timeline.doubt(wall, trust);
         if self.doubt.is_none() {
-            self.note.timeline.follow(wall, trust);
+            self.record.timeline.follow(wall, trust);
         }
     }
 }
@@ -278,10 +280,10 @@ impl ClockRecord {
         }
     }
 
-    /// Whether this note differs enough from the stored one to be written.
-    fn replaces(&self, noted: &Self) -> bool {
-        let [own, other] = [self, noted].map(|note| note.timeline.time());
+    /// Whether this record differs enough from the stored one to be written.
+    fn replaces(&self, recorded: &Self) -> bool {
+        let [own, other] = [self, recorded].map(|record| record.timeline.time());
         own.since(other).max(other.since(own)) >= CLOCK_CHECK_INTERVAL
-            || self.confirmed > noted.confirmed
+            || self.confirmed > recorded.confirmed
     }
 }

@@ -71,7 +71,7 @@ pub struct DueMessages {
     pub limits: RetentionLimits,
     /// How many messages there are.
     pub messages: usize,
-    /// Those that are due.
+    /// The messages that are due.
     pub ids: Vec<MessageId>,
 }
 

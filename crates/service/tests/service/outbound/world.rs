@@ -256,7 +256,7 @@ impl World {
         }
     }
 
-    /// The same until something has happened for which other threads have to work, such as a
+    /// Runs all tasks until something has happened for which other threads have to work, such as a
     /// signature.
     pub(crate) async fn settle_until(&mut self, has_happened: impl Fn(&Self) -> bool) {
         loop {

@@ -158,7 +158,7 @@ pub(super) fn committed(
     Turn::new(State::Ready(hello), verdict(answer, context).into())
 }
 
-/// The same with a reply for each recipient.
+/// Handles the store's answer with a reply for each recipient.
 pub(super) fn committed_each(
     hello: Hello,
     recipients: usize,
