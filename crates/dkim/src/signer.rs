@@ -17,8 +17,8 @@ use crate::signature::HashedMessage;
 /// let name = KeyName::new(&"example.org".parse().unwrap(), "2026a").unwrap();
 ///
 /// let mut signer = Signer::default();
-/// signer.take(b"From: bob@example.org\r\nSubject: x\r");
-/// signer.take(b"\n\r\nHello.\r\n");
+/// signer.feed(b"From: bob@example.org\r\nSubject: x\r");
+/// signer.feed(b"\n\r\nHello.\r\n");
 /// let message = signer.finish();
 /// let field = message.sign(&key, &name, UnixTime::from_micros(0)).unwrap();
 /// assert!(field.starts_with(b"DKIM-Signature: v=1; a=ed25519-sha256; c=relaxed/relaxed;\r\n"));

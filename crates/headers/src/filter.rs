@@ -22,7 +22,7 @@ const MAX_MULTIPART_DEPTH: usize = 100;
 /// let mut surrogate = Surrogate::default();
 /// let mut output = Vec::new();
 /// let message = "Subject: f\u{fc}nf\r\nX-Note: \u{fc}\r\n\r\nf\u{fc}nf\r\n";
-/// surrogate.take(message.as_bytes(), &mut output);
+/// surrogate.feed(message.as_bytes(), &mut output);
 /// surrogate.finish(&mut output);
 /// assert!(surrogate.has_changed());
 /// assert_eq!(output, "Subject: =?UTF-8?B?ZsO8bmY=?=\r\n\r\nf\u{fc}nf\r\n".as_bytes());

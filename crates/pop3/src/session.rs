@@ -25,7 +25,8 @@ use crate::verbs;
 /// ```
 /// use std::sync::Arc;
 /// use cassmail_pop3::{Options, Session};
-/// use cassmail_wire::{ProtocolSession, Moment, Step};
+/// use cassmail_mail::Moment;
+/// use cassmail_wire::{ProtocolSession, Step};
 ///
 /// let mut session = Session::in_clear(Arc::new(Options::default()), Moment::default());
 /// let mut output = Vec::new();
