@@ -8,13 +8,14 @@
 //! 2. **Schedule** (`queue/`). `Outbound::accepted` gives new entries to the scheduler;
 //!    `Outbound::read_queue` loads those that become due later. `Scheduler::next` chooses entries
 //!    and a connection, and `Outbound::dispatch` hands them to an idle connection or to a task.
-//! 3. **Route** (`route/`). The task, `Outbound::open` in `deliver/`, reads the entries.
-//!    `Router::find` returns the MX hosts or the smarthost, each with its `TlsRule`.
+//! 3. **Route** (`route/`). The task, `Outbound::open` in `deliver/tasks.rs`, reads the entries.
+//!    `Router::find` returns the MX hosts or the smarthost, each with its `TlsRule`. Mail for a
+//!    domain that is now served here goes to `deliver/loopback.rs` instead.
 //! 4. **Deliver** (`deliver/`). `OutboundHandler::connect_next` requests a connection, and the
 //!    [`OutboundHandler`] gives the SMTP client session its envelope and text. `Refusal::judge`
 //!    says what a refusal means, and `OpenAttempt::next_host` chooses the next MX.
-//! 5. **Decide** (`deliver/`). `Outbound::finish_attempt` ends the attempt. `AttemptOutcome::new`
-//!    says for each recipient whether it is sent, deferred or bounced.
+//! 5. **Decide** (`deliver/`). `Outbound::finish_attempt` does steps 5 to 7.
+//!    `AttemptOutcome::new` says for each recipient whether it is sent, deferred or bounced.
 //! 6. **Bounce** (`dsn/`). `Outbound::bounce_failed` handles what was rejected or has expired.
 //!    `Outbound::send_dsn` stores the DSN for the sender, also one about a delay or a success.
 //! 7. **Record or defer** (`deliver/`, `queue/`). `Outbound::record_outcome` writes the results. A
@@ -31,8 +32,8 @@
 //!    (`Outbound::may_send_final_dot`).
 //! 3. A result is recorded before the next transaction. Until the store has confirmed it, the entry
 //!    is not tried again: that would be a duplicate.
-//! 4. A DSN is in the sender's mailbox before the failure is recorded. Its ID follows from entry
-//!    and attempt, so a repetition adds nothing (`dsn_id`).
+//! 4. A DSN is in the sender's mailbox, or queued for them, before the failure is recorded. Its ID
+//!    follows from the entry and its due time, so a repetition adds nothing (`dsn_id`).
 //!
 //! Next to this path, `abuse/` holds senders and suppresses dead addresses, `control/` and
 //! `dns_check/` serve administrators, and `tls_reports/` sends TLS reports.
