@@ -170,6 +170,7 @@ struct ScriptState {
     health: Option<Health>,
     is_fenced: bool,
     has_older_process: bool,
+    address_ttl: Option<Duration>,
 }
 
 /// Why the store is poisoned; none if it is not.
@@ -212,6 +213,7 @@ impl Script {
             health: state.health.take(),
             is_fenced: state.is_fenced,
             has_older_process: state.has_older_process,
+            address_ttl: state.address_ttl,
             ..ScriptState::default()
         };
     }
@@ -240,6 +242,11 @@ impl Script {
     /// [`Queue::accepts_messages`].
     pub fn set_older_process(&self, has_older_process: bool) {
         self.state().has_older_process = has_older_process;
+    }
+
+    /// Sets how long other nodes may use what they have read of an address: [`Store::address_ttl`].
+    pub fn set_address_ttl(&self, ttl: Duration) {
+        self.state().address_ttl = Some(ttl);
     }
 
     /// Poisons the store: [`Store::poisoned`] resolves, and each operation that begins now is
@@ -657,7 +664,8 @@ impl Store for FaultyStore {
     }
 
     fn address_ttl(&self) -> Option<Duration> {
-        self.inner.address_ttl()
+        let scripted = self.script.state().address_ttl;
+        scripted.or_else(|| self.inner.address_ttl())
     }
 
     fn domains_version(&self) -> StoreFuture<'_, Option<u64>> {

@@ -29,6 +29,7 @@ mod pop3;
 mod quota;
 mod relays;
 mod remote;
+mod removals;
 mod renaming;
 mod restrictions;
 mod revoked_logins;
