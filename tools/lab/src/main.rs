@@ -76,9 +76,9 @@ cargo lab COMMAND
                      minutes; some twenty minutes in all
   bench tuning [--minutes N]
                      the effect of eight settings of Cassandra, each three times, and of the number
-                     of mailboxes; some ninety minutes. Results are saved in
-                     target/bench-tuning.json, the next run continues, and nothing begins after N
-                     minutes
+                     of mailboxes; up to ninety minutes, 16 GB of memory, and ten nets from --net
+                     on. Results are saved in target/bench-tuning.json, the next run continues, and
+                     nothing begins after N minutes
   bench scale [PARTS] [--c1] [--minutes N]
                      mails and polls against machines with a quarter of a processor each; needs
                      root; some eighty minutes with the first JIT compiler only (--c1), else more.

@@ -140,12 +140,6 @@ impl Cost {
         self.requests / self.number_of(of)
     }
 
-    /// KiB that Cassandra wrote for each of these.
-    #[expect(clippy::cast_precision_loss, reason = "a figure has few digits")]
-    pub(super) fn written(&self, of: &str) -> f64 {
-        self.written as f64 / 1024.0 / self.number_of(of)
-    }
-
     #[expect(clippy::cast_precision_loss, reason = "there are few")]
     fn number_of(&self, of: &str) -> f64 {
         self.load.count(of).max(1) as f64

@@ -94,6 +94,17 @@ impl Place {
         work(&place).inspect_err(|_| place.keep())
     }
 
+    /// Like [`Self::in_new_folder`], with `count` places.
+    pub(super) fn in_new_folders<T>(
+        &self,
+        count: usize,
+        work: impl FnOnce(&[Self]) -> Result<T>,
+    ) -> Result<T> {
+        let places = (0..count).map(|_| self.another());
+        let places = places.collect::<Result<Vec<_>>>()?;
+        work(&places).inspect_err(|_| places.into_iter().for_each(Self::keep))
+    }
+
     pub(super) fn path(&self) -> &Path {
         self.folder.path()
     }

@@ -23,10 +23,6 @@ impl Spread {
         }
     }
 
-    pub(super) fn overlaps(self, other: Self) -> bool {
-        self.low <= other.high && other.low <= self.high
-    }
-
     /// The cell of a table: `12 (10 to 15)`.
     pub(super) fn cell(self, decimals: usize) -> String {
         let Self { median, low, high } = self;
@@ -54,13 +50,5 @@ mod tests {
     #[test]
     fn a_cell_has_the_median_and_both_extremes() {
         assert_eq!(spread([15.0, 10.04, 12.0]).cell(1), "12.0 (10.0 to 15.0)");
-    }
-
-    #[test]
-    fn spreads_overlap_if_they_share_a_figure() {
-        let low = spread([1.0, 2.0, 3.0]);
-        assert!(low.overlaps(spread([3.0, 8.0, 9.0])));
-        assert!(!low.overlaps(spread([4.0, 8.0, 9.0])));
-        assert!(!spread([4.0, 8.0, 9.0]).overlaps(low));
     }
 }

@@ -1,6 +1,8 @@
 //! Measures for the design of cassmail: which settings of Cassandra matter under a load that mostly
 //! writes, how cost grows with mailboxes, and how much code a scalable store saves the mail server.
 
+mod cluster;
+mod figures;
 mod measure;
 mod parts;
 mod tables;
@@ -12,28 +14,29 @@ use super::evaluation::Section;
 use super::options::Options;
 use super::place::Place;
 use super::results::Results;
-use measure::{Bench, Figures, TuningWorkload};
-use variant::{ALL, ROUNDS, Variant, in_turn};
+use figures::{Figures, Turns};
+use measure::{Bench, TuningWorkload};
+use variant::{ALL, ROUNDS};
 
 /// The name of the result for all numbers of mailboxes.
 const MAILBOXES: &str = "mailboxes";
 
-/// Sized so that 28 clusters take about 90 minutes on two processors.
+/// Sized to take at most 90 minutes on two processors.
 const WHOLE: TuningWorkload = TuningWorkload {
     rounds: ROUNDS,
-    warm_up: 45,
-    mails: 20,
-    polls: 8,
-    drained: 3_000,
+    warm_up_mails: 40_000,
+    warm_up_polls: 6_000,
+    turns: 10,
     mailboxes: [10, 1_000, 100_000],
+    mailbox_seconds: 20,
 };
 const QUICK: TuningWorkload = TuningWorkload {
     rounds: 1,
-    warm_up: 1,
-    mails: 2,
-    polls: 1,
-    drained: 100,
+    warm_up_mails: 100,
+    warm_up_polls: 20,
+    turns: 1,
     mailboxes: [10, 100, 1_000],
+    mailbox_seconds: 2,
 };
 
 /// Measures what has no result yet, as long as there is time, and prints the tables.
@@ -45,11 +48,11 @@ pub(super) fn run(options: &Options) -> Result<()> {
         workload: if options.quick { QUICK } else { WHOLE },
     };
     for round in 0..bench.workload.rounds {
-        for variant in in_turn(ALL, round) {
-            let key = variant.key(round);
-            if !results.has(&key) {
-                results.measure(&key, || place.in_new_folder(|it| bench.vary(it, &variant)))?;
-            }
+        let name = round_name(round);
+        if !results.has(&name) {
+            results.measure(&name, || {
+                place.in_new_folders(ALL.len(), |it| bench.vary_settings(it, round))
+            })?;
         }
     }
     if !results.has(MAILBOXES) {
@@ -58,7 +61,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         })?;
     }
     let sections = [
-        Some(settings(&results)),
+        settings(&results),
         mailboxes(&results, bench),
         Some(parts()?),
     ];
@@ -68,19 +71,21 @@ pub(super) fn run(options: &Options) -> Result<()> {
     results.judge()
 }
 
-fn settings(results: &Results) -> Section {
-    let rounds = |variant: Variant| {
-        let rounds = (0..ROUNDS).filter_map(|round| results.get(&variant.key(round)));
-        (variant.name, rounds.collect::<Vec<_>>())
-    };
-    let variants = ALL.map(rounds);
-    let table = tables::settings(&variants);
-    Section {
+/// The name of the result of a round, counted from 0.
+fn round_name(round: usize) -> String {
+    format!("settings, round {}", round + 1)
+}
+
+fn settings(results: &Results) -> Option<Section> {
+    let rounds = (0..ROUNDS).filter_map(|round| results.get(&round_name(round)));
+    let rounds: Vec<Vec<Turns>> = rounds.collect();
+    let table = tables::settings(&ALL.map(|variant| variant.name), &rounds);
+    (!rounds.is_empty()).then(|| Section {
         name: "settings",
         plots: Vec::new(),
         text: format!("{}\n{}", table.text(), results.conditions()),
-        is_complete: variants.iter().all(|(_, rounds)| rounds.len() == ROUNDS),
-    }
+        is_complete: rounds.len() == ROUNDS,
+    })
 }
 
 fn mailboxes(results: &Results, bench: Bench) -> Option<Section> {

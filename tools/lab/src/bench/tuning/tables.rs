@@ -1,55 +1,46 @@
 //! The tables of settings and of mailboxes.
 
-use super::measure::{Figures, VariantRound};
-use super::variant::ROUNDS;
+use super::figures::{Figures, Turns};
 use crate::bench::report::Table;
 use crate::bench::spread::Spread;
 
-/// Compares the rounds of each variant with those of the first one, the recommendation.
-pub(super) fn settings(variants: &[(&str, Vec<VariantRound>)]) -> Table {
+/// Compares each variant with the first one, the recommendation, of the same round. A round has the
+/// turns of the variants in the order of `names`.
+pub(super) fn settings(names: &[&str], rounds: &[Vec<Turns>]) -> Table {
     let mut table = Table::new(&[
         "setting",
+        "CPU per mail, times",
+        "CPU per poll, times",
         "CPU ms per mail",
-        "difference",
+        "CPU ms per poll",
         "mails/s",
         "p99 ms",
-        "KiB written per mail",
-        "CPU ms per poll",
-        "CPU ms per removed message",
     ]);
-    for (place, (name, rounds)) in variants.iter().enumerate() {
-        if rounds.is_empty() {
-            continue;
-        }
-        let spread = |figure: fn(&VariantRound) -> f64| Spread::of(rounds.iter().map(figure));
+    let mails = |turns: &Turns| Figures::combined(&turns.mails);
+    let mail_cpu = |turns: &Turns| mails(turns).cpu_ms();
+    let poll_cpu = |turns: &Turns| Figures::combined(&turns.polls).cpu_ms();
+    for (index, name) in names.iter().enumerate() {
+        let median = |figure: &dyn Fn(&Turns) -> f64| {
+            Spread::of(rounds.iter().map(|round| figure(&round[index]))).median
+        };
+        let times = |figure: &dyn Fn(&Turns) -> f64| {
+            let ratios = rounds.iter().map(|it| figure(&it[index]) / figure(&it[0]));
+            match index {
+                0 => "1".to_owned(),
+                _ => Spread::of(ratios).cell(2),
+            }
+        };
         table.row(vec![
             (*name).to_owned(),
-            spread(|it| it.accept.cpu_ms()).cell(2),
-            match place {
-                0 => String::new(),
-                _ => difference(rounds, &variants[0].1),
-            },
-            spread(|it| it.accept.per_second).cell(0),
-            format!("{:.0}", spread(|it| it.accept.p99_ms).median),
-            format!("{:.0}", spread(|it| it.accept.written_kib).median),
-            spread(|it| it.poll.cpu_ms()).cell(2),
-            spread(|it| it.drain.cpu_ms()).cell(2),
+            times(&mail_cpu),
+            times(&poll_cpu),
+            format!("{:.2}", median(&mail_cpu)),
+            format!("{:.2}", median(&poll_cpu)),
+            format!("{:.0}", median(&|it| mails(it).per_second)),
+            format!("{:.0}", median(&|it| mails(it).p99_ms)),
         ]);
     }
     table
-}
-
-/// How much more processor time a mail takes, if the rounds can tell.
-fn difference(rounds: &[VariantRound], recommended: &[VariantRound]) -> String {
-    let cost = |rounds: &[VariantRound]| Spread::of(rounds.iter().map(|it| it.accept.cpu_ms()));
-    let (own, base) = (cost(rounds), cost(recommended));
-    if rounds.len().min(recommended.len()) < ROUNDS {
-        "too few rounds".to_owned()
-    } else if own.overlaps(base) {
-        "within the spread".to_owned()
-    } else {
-        format!("{:+.0} %", 100.0 * (own.median / base.median - 1.0))
-    }
 }
 
 /// The cost of a mail for each of these numbers of mailboxes.
@@ -79,25 +70,22 @@ mod tests {
 
     fn cost(cassandra_cpu_ms: f64) -> Figures {
         Figures {
+            per_second: 1.0,
             cassandra_cpu_ms,
             ..Figures::default()
         }
     }
 
-    fn rounds(costs: &[f64]) -> Vec<VariantRound> {
-        let round = |cpu_ms: &f64| VariantRound {
-            accept: cost(*cpu_ms),
-            ..VariantRound::default()
-        };
-        costs.iter().map(round).collect()
-    }
-
     #[test]
-    fn a_difference_counts_only_if_all_rounds_agree() {
-        let against = |costs| difference(&rounds(costs), &rounds(&[1.9, 2.0, 2.2]));
-        assert_eq!(against(&[1.0, 1.5, 1.8]), "-25 %");
-        assert_eq!(against(&[1.0, 1.5, 1.95]), "within the spread");
-        assert_eq!(against(&[1.0]), "too few rounds");
+    fn the_speed_of_the_machine_in_a_round_does_not_change_a_comparison() {
+        let turns = |cpu_ms: f64| Turns {
+            mails: vec![cost(cpu_ms)],
+            polls: vec![cost(cpu_ms)],
+        };
+        let rounds = [1.0, 3.0, 2.0].map(|slowness| vec![turns(slowness), turns(0.75 * slowness)]);
+        let table = settings(&["as recommended", "cheaper"], &rounds).text();
+        let row = table.lines().nth(3).unwrap();
+        assert_eq!(row.matches("| 0.75 (0.75 to 0.75) ").count(), 2, "{table}");
     }
 
     #[test]
