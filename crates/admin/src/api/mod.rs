@@ -1,6 +1,7 @@
 //! The calls of the API with the types that they exchange. The server, the pages and the command
 //! line share them.
 
+pub mod account_changes;
 pub mod accounts;
 pub mod addresses;
 pub mod administrators;
@@ -20,11 +21,13 @@ pub mod mailboxes;
 pub mod messages;
 pub mod monitoring;
 pub mod nodes;
+pub mod overviews;
 pub mod queue;
 pub mod quota;
 pub mod relays;
 pub mod restores;
 pub mod retention;
+pub mod search;
 pub mod senders;
 pub mod sending_limits;
 pub mod store;

@@ -1,0 +1,46 @@
+//! `/v1/accounts/changes`: one change for many accounts.
+
+use axum::Json;
+use cassmail_store::Scope;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::quota::RequestedQuota;
+use super::{Endpoint, List, domains_of};
+
+pub const APPLY: Endpoint<(), Json<AccountChanges>, List<ChangeResult>> =
+    Endpoint::post("/v1/accounts/changes", Scope::AccountsWrite)
+        .summary("Enables, disables or removes many accounts, or changes their quota.")
+        .domains_in(|changes| domains_of(&changes.addresses));
+
+/// Maximum number of addresses in one call: its audit record has them all.
+pub const MAX_ADDRESSES: usize = 1000;
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AccountChanges {
+    /// From 1 to 1,000 accounts.
+    pub addresses: Vec<String>,
+    pub action: AccountAction,
+    /// Only for the action `quota`, which needs it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quota: Option<RequestedQuota>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum AccountAction {
+    Enable,
+    Disable,
+    Quota,
+    Remove,
+}
+
+/// The result for one address, in the order of the request.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = ChangedAccount)]
+pub struct ChangeResult {
+    pub address: String,
+    /// Null if the change was made.
+    pub problem: Option<String>,
+}
