@@ -81,6 +81,24 @@ impl From<Vec<Address>> for NewAlias {
     }
 }
 
+/// The name of an account or an alias in its domain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AddressName {
+    /// The part before the @.
+    pub local: LocalPart,
+    /// Whether it is an account; otherwise it is an alias.
+    pub is_account: bool,
+}
+
+/// The answer to [`Accounts::address_names`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AddressNames {
+    /// The names, in their order.
+    pub names: Vec<AddressName>,
+    /// The name after which the next page begins; none at the end.
+    pub next: Option<LocalPart>,
+}
+
 /// Addresses and accounts.
 ///
 /// Address records are never dropped, even if their domain is removed, and generations only grow:
@@ -101,6 +119,34 @@ pub trait Accounts: Send + Sync {
         after: Option<LocalPart>,
         limit: usize,
     ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>>;
+
+    /// Lists the names of the accounts and aliases of a domain after `after`, for searching and
+    /// counting. A page has about `limit` names, and costs no request for each of them.
+    ///
+    /// *Promise*: consecutive pages have the names that [`Accounts::addresses`] lists, each once
+    /// and in its order. After a change that was interrupted, that one name may be wrong.
+    /// *Cancel*: harmless.
+    fn address_names(
+        &self,
+        domain: Domain,
+        after: Option<LocalPart>,
+        limit: usize,
+    ) -> StoreFuture<'_, AddressNames> {
+        Box::pin(async move {
+            let found = self.addresses(domain, AddressFilter::InUse, after, limit);
+            let names = found
+                .await?
+                .into_iter()
+                .map(|(address, entry)| AddressName {
+                    local: address.local().clone(),
+                    is_account: AddressFilter::Accounts.matches(&entry),
+                });
+            let names: Vec<_> = names.collect();
+            let last = names.last().filter(|_| names.len() >= limit);
+            let next = last.map(|last| last.local.clone());
+            Ok(AddressNames { names, next })
+        })
+    }
 
     /// Creates an account with this profile and an empty maildrop, in the next generation of its
     /// address.

@@ -29,6 +29,8 @@ pub enum ItemSet {
     TlsSessions,
     /// An item for each key that signs return addresses of forwarded mail.
     ForwardingKeys,
+    /// An item for each account that has logged in, in one of several sets.
+    LastLogins(u8),
     /// An item for each network and local user that sends as an account.
     Relays,
     /// An item for each DKIM key of a domain, which is given in its canonical form.
@@ -87,6 +89,7 @@ impl ItemSet {
             Self::TlsSessions => "tls-sessions".to_owned(),
             Self::ForwardingKeys => "forwarding-keys".to_owned(),
             Self::Relays => "relays".to_owned(),
+            Self::LastLogins(shard) => format!("last-logins/{shard}"),
             Self::SigningKeys(domain) => format!("signing/{domain}"),
             Self::ImportedMessages(account) => format!("imported/{account}"),
             Self::RemovedImports(account) => format!("removed-imports/{account}"),
@@ -106,6 +109,7 @@ impl ItemSet {
         };
         match name.split_once('/') {
             Some(("signing", domain)) => domain.parse().ok().map(Self::SigningKeys),
+            Some(("last-logins", shard)) => shard.parse().ok().map(Self::LastLogins),
             Some(("imported", id)) => account(id).map(Self::ImportedMessages),
             Some(("removed-imports", id)) => account(id).map(Self::RemovedImports),
             Some(("import-origins", id)) => account(id).map(Self::ImportOrigins),
@@ -137,6 +141,7 @@ impl ItemSet {
         !matches!(
             self,
             Self::Relays
+                | Self::LastLogins(_)
                 | Self::RemovedImports(_)
                 | Self::ImportOrigins(_)
                 | Self::InboundRules(_)
@@ -161,9 +166,11 @@ impl ItemSet {
             Self::ForwardingKeys => forwarding_keys::pack(items),
             Self::SigningKeys(_) => signing_keys::pack(items),
             Self::ImportedMessages(_) | Self::RemovedImports(_) => imports::pack(items),
-            Self::Relays | Self::ImportOrigins(_) | Self::InboundRules(_) | Self::InboundCounts => {
-                None
-            }
+            Self::Relays
+            | Self::LastLogins(_)
+            | Self::ImportOrigins(_)
+            | Self::InboundRules(_)
+            | Self::InboundCounts => None,
         };
         packed.ok_or_else(|| self.corrupt())
     }
@@ -180,9 +187,11 @@ impl ItemSet {
             Self::ForwardingKeys => forwarding_keys::unpack(record),
             Self::SigningKeys(_) => signing_keys::unpack(record),
             Self::ImportedMessages(_) | Self::RemovedImports(_) => imports::unpack(record),
-            Self::Relays | Self::ImportOrigins(_) | Self::InboundRules(_) | Self::InboundCounts => {
-                None
-            }
+            Self::Relays
+            | Self::LastLogins(_)
+            | Self::ImportOrigins(_)
+            | Self::InboundRules(_)
+            | Self::InboundCounts => None,
         };
         items.ok_or_else(|| self.corrupt())
     }
@@ -195,6 +204,7 @@ impl ItemSet {
             Self::TlsSessions => "read the TLS sessions",
             Self::ForwardingKeys => "read the keys for forwarded mail",
             Self::Relays => "read the relays",
+            Self::LastLogins(_) => "read the last logins",
             Self::SigningKeys(_) => "read the signing keys of the domain",
             Self::ImportedMessages(_) | Self::RemovedImports(_) => "read the imported messages",
             Self::ImportOrigins(_) => "read the origins of imported messages",
@@ -211,6 +221,7 @@ impl ItemSet {
             Self::TlsSessions => "save the TLS sessions",
             Self::ForwardingKeys => "save the keys for forwarded mail",
             Self::Relays => "save the relay",
+            Self::LastLogins(_) => "save the last logins",
             Self::SigningKeys(_) => "save the signing keys of the domain",
             Self::ImportedMessages(_) | Self::RemovedImports(_) => "note the imported messages",
             Self::ImportOrigins(_) => "note the origins of imported messages",
@@ -310,6 +321,7 @@ mod tests {
                 ItemSet::InboundRules(RulesOwner::Domain("a.example".parse().unwrap())),
                 "domain-rules/a.example",
             ),
+            (ItemSet::LastLogins(7), "last-logins/7"),
             (ItemSet::InboundCounts, "inbound-counts"),
             (ItemSet::SigningKeys(domain), "signing/x.example"),
             (

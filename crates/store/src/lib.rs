@@ -39,6 +39,7 @@ mod imports;
 mod inbound_counts;
 mod inbound_rules;
 mod item_sets;
+mod last_logins;
 mod lookup;
 mod maildrops;
 mod memory;
@@ -62,7 +63,7 @@ mod traces;
 mod usage_records;
 mod usages;
 
-pub use accounts::{Accounts, NewAccount, NewAlias};
+pub use accounts::{Accounts, AddressName, AddressNames, NewAccount, NewAlias};
 pub use administrators::{
     AdminName, AdminNameError, Administrator, DomainAccess, Rights, Scope, ScopeError, Token,
     TokenId, TokenIdError,
@@ -89,6 +90,9 @@ pub use inbound_rules::{
     inbound_rules,
 };
 pub use item_sets::{ItemSet, ItemSets, Items, ReadScope, apply_item_changes, item_changes};
+pub use last_logins::{
+    LoginDay, last_login, logins_recorded_since, put_last_logins, put_logins_recorded_since,
+};
 pub use lookup::{AccountLookup, MailboxView};
 pub use maildrops::{BodyReader, Maildrops, MessageWriter, Timeout};
 pub use memory::MemoryStore;

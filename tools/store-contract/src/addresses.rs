@@ -197,6 +197,47 @@ pub async fn a_filter_lists_only_accounts_or_only_aliases(fixture: Fixture) {
     }
 }
 
+/// Accounts::address_names, Promise: the names that `addresses` lists, each once and in its order.
+pub async fn pages_of_names_have_each_account_and_alias_once(fixture: Fixture) {
+    fixture.accounts(30).await;
+    let store = fixture.store();
+    for gone in ["user4@example.org", "user5@example.org"] {
+        store.remove_account(address(gone)).await.unwrap();
+    }
+    for alias in ["user4", "user7-alias"] {
+        put_alias(&fixture, alias, &["user1@example.org"]).await;
+    }
+    let all = store.addresses(domain("example.org"), AddressFilter::InUse, None, 100);
+    let all = all.await.unwrap();
+    let expected: Vec<_> = all
+        .iter()
+        .map(|(address, entry)| {
+            (
+                address.local().clone(),
+                AddressFilter::Accounts.matches(entry),
+            )
+        })
+        .collect();
+    assert_eq!(expected.len(), 30);
+    for limit in [1, 7, 30, 1000] {
+        let (mut seen, mut after) = (Vec::new(), None);
+        for _ in 0..=expected.len() {
+            let page = store.address_names(domain("example.org"), after, limit);
+            let page = page.await.unwrap();
+            seen.extend(
+                page.names
+                    .into_iter()
+                    .map(|one| (one.local, one.is_account)),
+            );
+            after = page.next;
+            if after.is_none() {
+                break;
+            }
+        }
+        assert_eq!((&seen, after), (&expected, None), "{limit}");
+    }
+}
+
 /// Accounts::put_alias, Promise: targets in their order.
 pub async fn an_alias_resolves_to_its_targets(fixture: Fixture) {
     let targets = [

@@ -42,6 +42,7 @@ macro_rules! for_all_tests {
             removed_addresses_do_not_shorten_a_page,
             aliases_are_listed_among_the_addresses,
             a_filter_lists_only_accounts_or_only_aliases,
+            pages_of_names_have_each_account_and_alias_once,
             an_alias_resolves_to_its_targets,
             an_alias_can_be_put_again_and_changed,
             an_alias_at_an_account_is_a_conflict,

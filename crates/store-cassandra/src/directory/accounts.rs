@@ -19,8 +19,9 @@ use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::{
-    AccountLookup, Accounts, AddressEntry, AddressFilter, Adoption, Credentials, ErrorKind,
-    NewAccount, NewAlias, Profile, Renaming, StoreError, StoreFuture, StoreResult,
+    AccountLookup, Accounts, AddressEntry, AddressFilter, AddressName, AddressNames, Adoption,
+    Credentials, ErrorKind, NewAccount, NewAlias, Profile, Renaming, StoreError, StoreFuture,
+    StoreResult,
 };
 use futures_util::future::try_join;
 
@@ -583,6 +584,50 @@ impl Core {
         Ok(found)
     }
 
+    async fn address_names(
+        &self,
+        verb: Verb,
+        domain: &Domain,
+        after: Option<LocalPart>,
+        limit: usize,
+    ) -> StoreResult<AddressNames> {
+        let local = |name: &str| LocalPart::from_name(name).map_err(|error| corrupt(verb, error));
+        let after = after.as_ref().map_or("", LocalPart::as_str);
+        let page = limit.div_ceil(SHARDS.into());
+        let read = self.list_names(verb, domain, after, page).await?;
+        let mut names = Vec::with_capacity(read.names.len());
+        for listed in read.names.chunks(MAX_CONCURRENT_READS) {
+            let reads = listed
+                .iter()
+                .map(|one| self.is_account_name(verb, domain, one));
+            let kinds = try_run_all(MAX_CONCURRENT_READS, reads.collect::<Vec<_>>()).await?;
+            for ((name, _), is_account) in listed.iter().zip(kinds) {
+                if let Some(is_account) = is_account {
+                    let local = local(name)?;
+                    names.push(AddressName { local, is_account });
+                }
+            }
+        }
+        let next = read.up_to.as_deref().map(local).transpose()?;
+        Ok(AddressNames { names, next })
+    }
+
+    /// Whether a listed name is an account; none if it is not in use. Older versions list names
+    /// without a kind, so the entries of those are read.
+    async fn is_account_name(
+        &self,
+        verb: Verb,
+        domain: &Domain,
+        (name, kind): &(String, Option<i8>),
+    ) -> StoreResult<Option<bool>> {
+        if let Some(kind) = kind {
+            return Ok(Some(*kind == ACCOUNT));
+        }
+        let entry = self.entry(verb, domain, name.clone(), AddressFilter::InUse);
+        let entry = entry.await?;
+        Ok(entry.map(|(_, entry)| AddressFilter::Accounts.matches(&entry)))
+    }
+
     /// The entry of a listed name, if it is still in use and passes the filter.
     async fn entry(
         &self,
@@ -640,6 +685,19 @@ impl Accounts for Cassandra {
             let _guard = self.core.session.enter(VERB)?;
             let found = self.core.addresses(VERB, &domain, filter, after, limit);
             found.await
+        })
+    }
+
+    fn address_names(
+        &self,
+        domain: Domain,
+        after: Option<LocalPart>,
+        limit: usize,
+    ) -> StoreFuture<'_, AddressNames> {
+        const VERB: Verb = "list the addresses";
+        Box::pin(async move {
+            let _guard = self.core.session.enter(VERB)?;
+            self.core.address_names(VERB, &domain, after, limit).await
         })
     }
 
