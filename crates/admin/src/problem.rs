@@ -166,6 +166,7 @@ impl From<AdministrationError> for Problem {
             E::AboveDomainQuota(_) => (StatusCode::FORBIDDEN, Kind::NoPermission, None),
             E::LiteralDomain(_) | E::BadAppPasswordName => invalid(Some("name")),
             E::UnfitAddress(_) => invalid(Some("address")),
+            E::TooManyToSort(_) => invalid(Some("sort")),
             E::RestrictedRole(_) => invalid(Some("senders")),
             E::NoTarget | E::TooManyTargets(_) | E::AliasToItself(_) | E::CannotForward(_) => {
                 invalid(Some("targets"))

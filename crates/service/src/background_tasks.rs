@@ -4,6 +4,7 @@
 //! order of a shutdown: [`BackgroundTasks::stop_sending`], the end of all connections,
 //! [`BackgroundTasks::finish`], then the store is closed.
 
+use std::collections::HashSet;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +48,8 @@ pub struct BackgroundTasks {
 async fn check_domains(administration: &Administration) {
     if let Ok(Some(domains)) = administration.directory.check_domains().await {
         administration.old_servers.replace(&domains);
+        let names: HashSet<_> = domains.iter().map(|domain| &domain.name).collect();
+        administration.figures.retain(|name| names.contains(name));
     }
 }
 
@@ -80,6 +83,7 @@ impl Services {
         let mut periodic = vec![
             tokio::spawn(check_logins),
             tokio::spawn(watch_domains),
+            tokio::spawn(Arc::clone(&self.administration.last_logins).run()),
             tokio::spawn(async move { retention_worker.run().await }),
             tokio::spawn(Arc::clone(&self.quotas).run()),
         ];
@@ -132,6 +136,7 @@ impl BackgroundTasks {
         let (is_flushed, ..) = tokio::join!(
             self.ends_within(FLUSH_TIMEOUT, self.quotas.flush()),
             self.ends_within(FLUSH_TIMEOUT, self.logins.finish_upgrades()),
+            self.ends_within(FLUSH_TIMEOUT, self.logins.last_logins().save()),
             self.ends_within(FLUSH_TIMEOUT, self.old_mailboxes.finish()),
             self.ends_within(FLUSH_TIMEOUT, OptionFuture::from(counts)),
         );

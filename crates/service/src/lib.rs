@@ -51,6 +51,11 @@ mod trace_recorder;
 
 pub use administration::{ADVISED_PASSWORD_LENGTH, is_short_password};
 pub use administration::{
+    AccountAliases, AccountChange, AccountFilter, AccountOrder, AccountStatus, AddressSelection,
+    DomainFigures, ExactName, FoundNames, ListPage, ListPosition, ListPositionError,
+    MAX_ACCOUNT_READS, NameMatches, NamePattern, SortPosition,
+};
+pub use administration::{
     AccountRequest, AccountSummary, AddressPattern, AddressPatternError, AdminAccounts,
     AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins,
     AdminState, Administration, AdministrationError, AliasSummary, AppPasswordSummary, AuditFilter,
@@ -76,6 +81,7 @@ pub use import::{
 pub use inbound::{
     COUNTED_DAYS, FilterAnswer, InboundMode, InboundOptions, RspamdOptions, VacationReply,
 };
+pub use login::last_logins::LastLogins;
 pub use login::oauth::{JwksError, OAuthOptions, OAuthTokens};
 pub use login::password::{
     HashError, PasswordError, PasswordOptions, Passwords, ScramOptions, imported_scheme,

@@ -18,6 +18,7 @@ use crate::administration::{
 use crate::events::Events;
 use crate::import::Importer;
 use crate::inbound::{Inbound, InboundOptions};
+use crate::login::last_logins::LastLogins;
 use crate::login::login_delay::LoginDelay;
 use crate::login::open_logins::OpenLogins;
 use crate::login::password::{PasswordError, PasswordOptions, Passwords, ScramOptions};
@@ -176,6 +177,8 @@ impl Services {
             recorder: recorder.clone(),
             relays: relays.clone(),
             old_servers: Arc::default(),
+            last_logins: Arc::new(LastLogins::new(store.clone(), clock.clone())),
+            figures: Arc::default(),
             rates: options.smtp.rates,
             open_logins: Arc::new(OpenLogins::new(store.clone(), directory.clone())),
             import_targets,
@@ -194,7 +197,10 @@ impl Services {
             directory.clone(),
             passwords.clone(),
             old_mailboxes.clone(),
-            administration.open_logins.clone(),
+            (
+                administration.open_logins.clone(),
+                administration.last_logins.clone(),
+            ),
             clock.clone(),
             options.logins,
         );

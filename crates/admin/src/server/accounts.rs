@@ -41,7 +41,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 impl AccountInfo {
-    fn of(summary: &AccountSummary, mode: Mode) -> Self {
+    pub(super) fn of(summary: &AccountSummary, mode: Mode) -> Self {
         let (limits, used, fullness) = match summary.quota_usage.and_then(QuotaUsageInfo::of) {
             Some(usage) => (Some(usage.limits), usage.used, Some(usage.fullness)),
             None => (None, None, None),

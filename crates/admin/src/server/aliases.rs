@@ -23,7 +23,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 impl AliasInfo {
-    fn of(summary: &AliasSummary, dead: &BTreeMap<Address, DeadEnd>) -> Self {
+    pub(super) fn of(summary: &AliasSummary, dead: &BTreeMap<Address, DeadEnd>) -> Self {
         Self {
             address: summary.address.to_string(),
             targets: summary.targets.iter().map(ToString::to_string).collect(),

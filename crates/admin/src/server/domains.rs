@@ -69,6 +69,11 @@ async fn list(api: Api, call: Call<(), Query<ListRange>>) -> ApiResult<List<Doma
     };
     let page = domains.into_iter().filter(is_asked);
     let page: Vec<_> = page.take(page_size(call.input.limit)).collect();
+    Ok(List(listed(&api, page).await?))
+}
+
+/// Domains as lists show them: with the postmasters and catch-alls that get no mail.
+pub(super) async fn listed(api: &Api, page: Vec<DomainEntry>) -> ApiResult<Vec<DomainInfo>> {
     let named = page.iter().flat_map(fallback_recipients).cloned().collect();
     let dead = api.administration.local_dead_ends(named).await?;
     let shown = page.into_iter().map(|entry| DomainInfo {
@@ -76,7 +81,7 @@ async fn list(api: Api, call: Call<(), Query<ListRange>>) -> ApiResult<List<Doma
         disabled: dead_ends(fallback_recipients(&entry), &dead, DeadEnd::Disabled),
         ..DomainInfo::of(entry, api.retention_mode())
     });
-    Ok(List(shown.collect()))
+    Ok(shown.collect())
 }
 
 async fn show(api: Api, call: Call<Domain, ()>) -> ApiResult<Json<DomainInfo>> {

@@ -1,5 +1,6 @@
 //! Answers the calls of the API: the handlers, and the router in which all of them pass the gate.
 
+mod account_changes;
 mod accounts;
 mod addresses;
 mod administrators;
@@ -19,12 +20,14 @@ mod mailboxes;
 mod messages;
 mod monitoring;
 mod nodes;
+mod overviews;
 mod queue;
 mod quota;
 mod relays;
 mod restores;
 mod retention;
 mod routes;
+mod search;
 mod senders;
 mod sending_limits;
 mod store;
@@ -61,6 +64,9 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         dns::serve,
         accounts::serve,
         aliases::serve,
+        account_changes::serve,
+        search::serve,
+        overviews::serve,
         import_checks::serve,
         app_passwords::serve,
         senders::serve,

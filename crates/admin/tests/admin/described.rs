@@ -75,6 +75,12 @@ fn fits(schema: &Value, value: &Value, at: &str) -> SchemaResult {
             },
             "enum" => said.as_array().is_some_and(|all| all.contains(value)),
             "minimum" => value.is_null() || value.as_f64() >= said.as_f64(),
+            "allOf" => {
+                let mut whole = json!({ "type": "object", "properties": {}, "required": [] });
+                add_fields(&mut whole, schema);
+                fits(&whole, value, at)?;
+                true
+            }
             "oneOf" => {
                 let all = said.as_array().into_iter().flatten();
                 all.filter(|one| fits(one, value, at).is_ok()).count() == 1
@@ -105,6 +111,22 @@ fn fits(schema: &Value, value: &Value, at: &str) -> SchemaResult {
         }
     }
     Ok(())
+}
+
+/// Adds the fields of an object, which may consist of several, to another one.
+fn add_fields(whole: &mut Value, part: &Value) {
+    if let Some(reference) = part["$ref"].as_str() {
+        let referred = DESCRIPTION.pointer(reference.trim_start_matches('#'));
+        add_fields(whole, referred.unwrap());
+    }
+    for part in part["allOf"].as_array().into_iter().flatten() {
+        add_fields(whole, part);
+    }
+    for (name, field) in part["properties"].as_object().into_iter().flatten() {
+        whole["properties"][name] = field.clone();
+    }
+    let required = part["required"].as_array().into_iter().flatten().cloned();
+    whole["required"].as_array_mut().unwrap().extend(required);
 }
 
 fn properties_fit(schema: &Map<String, Value>, value: &Value, at: &str) -> SchemaResult {

@@ -1,6 +1,7 @@
 //! The admin API: through the router without a socket, and on a Unix socket.
 
 mod access;
+mod account_changes;
 mod accounts;
 mod aliases;
 mod app_passwords;
@@ -28,6 +29,7 @@ mod queue;
 mod quota;
 mod relays;
 mod retention;
+mod search;
 mod senders;
 mod server;
 mod socket;

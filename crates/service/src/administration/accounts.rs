@@ -12,12 +12,14 @@ use cassmail_store::{
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
+use super::domain_figures::FiguresCache;
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 use crate::activity::Activity;
 use crate::import::{ImportTarget, forget_imported};
 use crate::inbound::Inbound;
 use crate::login::app_password;
+use crate::login::last_logins::LastLogins;
 use crate::login::open_logins::OpenLogins;
 use crate::login::password::{BCRYPT_SHA256, Passwords, marked_password, old_scheme};
 use crate::old_server::OldServerTable;
@@ -45,6 +47,8 @@ pub struct Administration {
     pub(crate) inbound: Option<Arc<Inbound>>,
     pub(crate) old_servers: Arc<OldServerTable>,
     pub(crate) open_logins: Arc<OpenLogins>,
+    pub(crate) last_logins: Arc<LastLogins>,
+    pub(crate) figures: Arc<FiguresCache>,
     /// The configured sending limits.
     pub(crate) rates: RateOptions,
     /// Mailboxes that get messages of other servers now.
@@ -115,7 +119,7 @@ pub struct AccountSummary {
 }
 
 impl AccountSummary {
-    fn of(profile: Profile, credentials: &Credentials) -> Self {
+    pub(super) fn of(profile: Profile, credentials: &Credentials) -> Self {
         Self {
             address: profile.address,
             state: profile.state,
@@ -285,6 +289,7 @@ impl Administration {
             self.open_logins.check(id).await;
             self.forget_further_senders(id).await;
             self.forget_relays(id).await;
+            self.last_logins.forget(id).await;
             // No account ever gets this ID again, so what stays is never used.
             let _ = self.forget_rules(RulesOwner::Account(id)).await;
             forget_imported(&*self.store, id).await;

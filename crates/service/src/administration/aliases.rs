@@ -52,7 +52,7 @@ impl From<Vec<Address>> for AliasChange {
 }
 
 impl AliasSummary {
-    fn of((address, entry): (Address, AddressEntry)) -> Option<Self> {
+    pub(super) fn of((address, entry): (Address, AddressEntry)) -> Option<Self> {
         match entry {
             AddressEntry::Alias {
                 targets, senders, ..

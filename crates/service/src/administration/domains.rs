@@ -157,6 +157,7 @@ impl Administration {
         self.forget_rules(RulesOwner::Domain(name.canonical()))
             .await?;
         self.changed(self.store.remove_record::<DomainEntry>(&name).await)?;
+        self.figures.retain(|domain| *domain != name);
         remove_domain_keys(&*self.store, &name).await;
         Ok(())
     }

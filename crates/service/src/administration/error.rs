@@ -186,6 +186,9 @@ pub enum AdministrationError {
          of the whole server to change it"
     )]
     AboveDomainQuota(Domain),
+    /// More accounts than can be sorted.
+    #[error("expected at most {0} accounts to sort; sort by name, or search for a part of it")]
+    TooManyToSort(usize),
     /// This network or local user has no relay.
     #[error("{0} has no relay; list all with: cassmail relay list")]
     NoSuchRelay(String),

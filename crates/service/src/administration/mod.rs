@@ -4,18 +4,25 @@
 //! Read first: `accounts`, then `domains`.
 
 mod access;
+mod account_changes;
+mod account_search;
+mod account_status;
 mod accounts;
 mod admin_login;
 mod administrators;
 mod alias_import;
+mod alias_search;
 mod aliases;
 mod audit_log;
 mod deputies;
+mod domain_figures;
 mod domains;
 mod error;
 mod inbound;
 mod live_status;
 mod mailboxes;
+mod name_scan;
+mod name_search;
 mod older_nodes;
 mod password_length;
 mod queue;
@@ -29,6 +36,9 @@ mod sending_limits;
 mod stored_passwords;
 mod trace_search;
 
+pub use account_changes::AccountChange;
+pub use account_search::{AccountFilter, AccountOrder, MAX_ACCOUNT_READS, SortPosition};
+pub use account_status::AccountStatus;
 pub(crate) use accounts::AdminResult;
 pub use accounts::{
     AccountRequest, AccountSummary, Administration, AppPasswordSummary, NewPassword,
@@ -40,14 +50,18 @@ pub use admin_login::{
 };
 pub use administrators::{AdminAccounts, AdminAccountsError, NewToken, draw_secret};
 pub use alias_import::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
+pub use alias_search::AccountAliases;
 pub use aliases::{AliasChange, AliasSummary, ForwardingChange};
 pub use audit_log::{AuditFilter, AuditLog, AuditedChange};
+pub use domain_figures::DomainFigures;
 pub use domains::AddressCounts;
 pub use error::AdministrationError;
 pub use inbound::{InboundEntry, InboundStatus, MarkSetting, Marked, RulesScope};
 pub use live_status::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
 pub(crate) use mailboxes::Removal;
 pub use mailboxes::{MailboxExport, MailboxReport, MessageHeader, MessageSummary};
+pub use name_scan::{AddressSelection, ListPage, ListPosition, ListPositionError, NamePattern};
+pub use name_search::{ExactName, FoundNames, NameMatches};
 pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};
 pub use queue::{
     AddressPattern, AddressPatternError, MailQueue, QueueChange, QueueEntrySummary, QueueFilter,

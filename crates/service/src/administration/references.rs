@@ -286,7 +286,7 @@ impl Administration {
 
     /// The canonical address that a target means. `hosted` is a domain that is known to be no
     /// alias.
-    async fn meant_by(&self, target: &Address, hosted: &Domain) -> AdminResult<Address> {
+    pub(super) async fn meant_by(&self, target: &Address, hosted: &Domain) -> AdminResult<Address> {
         let mut meant = target.clone();
         if target.domain() != hosted
             && let Some(original) = self

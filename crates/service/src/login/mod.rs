@@ -7,6 +7,7 @@
 
 pub(crate) mod app_password;
 mod hash_pool;
+pub(crate) mod last_logins;
 pub(crate) mod login_delay;
 pub(crate) mod oauth;
 pub(crate) mod open_logins;
@@ -34,6 +35,7 @@ use cassmail_wire::sasl::scram::{ScramKeys, ScramProof, ScramStart};
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof, saslprep};
 
 use crate::old_server::{OldMailboxes, OldServerError};
+use last_logins::LastLogins;
 use oauth::OAuthTokens;
 use open_logins::{LoginBasis, OpenLogin, OpenLogins};
 use password::{PasswordError, Passwords, WaitingClient};
@@ -112,6 +114,7 @@ pub struct Logins {
     throttle: LoginThrottle,
     old_mailboxes: Arc<OldMailboxes>,
     sessions: Arc<OpenLogins>,
+    login_days: Arc<LastLogins>,
     clock: Arc<dyn Clock>,
     options: LoginOptions,
 }
@@ -153,7 +156,7 @@ impl Logins {
         directory: Directory,
         passwords: Arc<Passwords>,
         old_mailboxes: Arc<OldMailboxes>,
-        open_logins: Arc<OpenLogins>,
+        (open_logins, login_days): (Arc<OpenLogins>, Arc<LastLogins>),
         clock: Arc<dyn Clock>,
         options: LoginOptions,
     ) -> Result<Self, getrandom::Error> {
@@ -161,6 +164,7 @@ impl Logins {
         let throttle = LoginThrottle::new(options.throttle)?;
         Ok(Self {
             upgrades: CredentialUpgrades::new(store.clone(), passwords.clone()),
+            login_days,
             store,
             directory,
             passwords,
@@ -238,6 +242,9 @@ impl Logins {
             }
         };
         let verdict = self.unless_revoked(verdict, begun_at).await;
+        if let Ok((user, _)) = &verdict {
+            self.login_days.note(user.id);
+        }
         let outcome = match &verdict {
             Ok(_) => AttemptOutcome::Correct,
             // A guess that has reached an old server counts, whatever that has answered.
@@ -310,6 +317,11 @@ impl Logins {
             keys.is_ok_and(|keys| keys.verify(proof).is_some())
         });
         known.map(|former| Secret::new(former.scram_sha_256.clone()))
+    }
+
+    /// The record of the last logins of accounts.
+    pub fn last_logins(&self) -> &Arc<LastLogins> {
+        &self.login_days
     }
 
     /// The login throttle of users.
