@@ -100,6 +100,7 @@ fn run(cli: Cli) -> Outcome {
             call(target, directory::account, command)
         }
         Command::Alias(command) => call(target, directory::alias, command),
+        Command::Search(args) => call(target, directory::search, args),
         Command::Mailbox(command) => {
             if matches!(command, cli::MailboxCommand::Import(_)) {
                 lower_priority(IMPORT_NICENESS);

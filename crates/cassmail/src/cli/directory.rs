@@ -30,8 +30,19 @@ pub(crate) enum DomainCommand {
         /// New name
         new: String,
     },
+    /// Show a domain, and count its accounts, aliases and messages
+    Show {
+        /// Name of the domain
+        name: String,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// List domains
     List {
+        /// Only domains that contain TEXT
+        #[arg(long, value_name = "TEXT")]
+        search: Option<String>,
         /// Also count the accounts, aliases and messages of each domain
         #[arg(long)]
         usage: bool,
@@ -132,11 +143,24 @@ pub(crate) enum AccountCommand {
         #[arg(long)]
         password_stdin: bool,
     },
+    /// Show an account with its usage, its last login and its aliases
+    Show {
+        /// Address of the account
+        address: String,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Enable, disable or remove many accounts at once, or change their quota
+    #[command(subcommand)]
+    Bulk(super::BulkCommand),
     /// List accounts
     List {
         /// Only addresses of this domain
         #[arg(long)]
         domain: Option<String>,
+        #[command(flatten)]
+        filter: super::AccountFilterArgs,
         /// Only accounts that have not logged in since their import, with the scheme of their
         /// password hash
         #[arg(long)]
@@ -425,6 +449,9 @@ pub(crate) enum AliasCommand {
     },
     /// List aliases
     List {
+        /// Only addresses that contain TEXT; no catch-alls
+        #[arg(long, value_name = "TEXT")]
+        search: Option<String>,
         /// Only addresses of this domain
         #[arg(long)]
         domain: Option<String>,

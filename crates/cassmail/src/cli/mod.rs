@@ -15,6 +15,7 @@ mod old_names;
 mod queue;
 #[cfg(test)]
 mod reference;
+mod search;
 mod server;
 mod store_name;
 
@@ -40,6 +41,7 @@ pub(crate) use moving::{
     ReusedIds, Vanished,
 };
 pub(crate) use queue::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
+pub(crate) use search::{AccountFilterArgs, AccountOrder, BulkCommand, SearchArgs};
 pub(crate) use server::{BanCommand, CertificateCommand, NodeCommand, SessionCommand, Shell};
 pub(crate) use store_name::StoreName;
 
@@ -79,6 +81,8 @@ pub(crate) enum Command {
     /// Create, change, list and remove aliases
     #[command(subcommand)]
     Alias(AliasCommand),
+    /// Find accounts, aliases and domains by a part of their names
+    Search(SearchArgs),
     /// List, show and remove messages of a mailbox
     #[command(subcommand)]
     Mailbox(MailboxCommand),

@@ -3,9 +3,12 @@
 mod account;
 mod alias;
 mod app_password;
+mod bulk;
 mod domain;
 mod forward;
+mod search;
 mod sending_limits;
+mod show;
 mod vacation;
 mod warnings;
 
@@ -14,6 +17,7 @@ use serde_json::Value;
 pub(crate) use account::{account, check};
 pub(crate) use alias::alias;
 pub(crate) use domain::domain;
+pub(crate) use search::search;
 
 /// A target, with a remark if it gets no mail.
 fn target_with_remark(address: &str, listed: &Value) -> String {

@@ -59,7 +59,7 @@ pub(crate) async fn of_account(client: &Client, command: AccountQuotaCommand) ->
 }
 
 /// The request that changes a quota.
-fn change(quota: &QuotaArgs) -> Outcome<Json<RequestedQuota>> {
+pub(super) fn change(quota: &QuotaArgs) -> Outcome<Json<RequestedQuota>> {
     let size = quota.size.as_deref();
     let size = size.map(|size| parse_size("--size", size)).transpose()?;
     Ok(Json(RequestedQuota {

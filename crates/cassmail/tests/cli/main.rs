@@ -21,6 +21,7 @@ mod passwords;
 mod queue;
 mod relay;
 mod run;
+mod search;
 mod sendmail;
 mod serve;
 mod start;

@@ -15,7 +15,7 @@ use cassmail_store::AccountState;
 use serde_json::Value;
 
 use super::app_password::app_password;
-use super::{forward, sending_limits, vacation, warnings};
+use super::{bulk, forward, search, sending_limits, show, vacation, warnings};
 use crate::cli::{self, AccountCommand};
 use crate::commands::api::{self, call, each, text};
 use crate::commands::confirm::{can_ask, is_confirmed};
@@ -73,8 +73,11 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
             call(client, &accounts::ADD, [], &new).await?;
             crate::commands::password::warn_if_short(client, &password).await;
         }
+        AccountCommand::Show { address, json } => show::account(client, &address, json).await?,
+        AccountCommand::Bulk(command) => bulk::run(client, command).await?,
         AccountCommand::List {
             domain,
+            filter,
             old_hashes,
             usage,
             json,
@@ -84,7 +87,7 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
                 usage,
                 json,
             };
-            list_accounts(client, domain, listing).await?;
+            list_accounts(client, domain, filter, listing).await?;
         }
         AccountCommand::Password {
             address,
@@ -301,6 +304,7 @@ struct AccountListing {
 async fn list_accounts(
     client: &Client,
     domain: Option<String>,
+    filter: cli::AccountFilterArgs,
     listing: AccountListing,
 ) -> Outcome {
     let AccountListing {
@@ -308,6 +312,9 @@ async fn list_accounts(
         usage,
         json,
     } = listing;
+    if filter != cli::AccountFilterArgs::default() {
+        return search::list_accounts(client, domain, filter, old_hashes, json).await;
+    }
     let print_line = |account: &Value| {
         print::data(text(&account["address"]).to_owned() + &account_notes(account, old_hashes));
     };
@@ -336,7 +343,7 @@ async fn list_accounts(
 }
 
 /// What a listing shows after the address of an account, each part after a tab.
-fn account_notes(account: &Value, with_old_hash: bool) -> String {
+pub(super) fn account_notes(account: &Value, with_old_hash: bool) -> String {
     let state = Some(text(&account["state"])).filter(|state| *state != "enabled");
     let forward = forward::described(account);
     let notes = [

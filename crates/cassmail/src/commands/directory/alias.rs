@@ -50,7 +50,14 @@ pub(crate) async fn alias(client: &Client, command: AliasCommand) -> Outcome {
             domain,
             check,
         } => import::import_aliases(client, &file, domain.as_deref(), check).await?,
-        AliasCommand::List { domain, json } => list_aliases(client, domain, json).await?,
+        AliasCommand::List {
+            search,
+            domain,
+            json,
+        } => match search {
+            Some(part) => super::search::list_aliases(client, domain, part, json).await?,
+            None => list_aliases(client, domain, json).await?,
+        },
         AliasCommand::Remove { address } => match address.strip_prefix('@') {
             Some(domain) => {
                 set_catch_all(client, domain, None).await?;
@@ -167,7 +174,7 @@ async fn list_aliases(client: &Client, domain: Option<String>, json: bool) -> Ou
 }
 
 /// An alias as a listing shows it.
-fn alias_line(alias: &Value) -> String {
+pub(super) fn alias_line(alias: &Value) -> String {
     let targets = alias["targets"].as_array().into_iter().flatten().map(text);
     let targets: Vec<_> = targets
         .map(|target| target_with_remark(target, alias))

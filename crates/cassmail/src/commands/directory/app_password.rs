@@ -57,7 +57,7 @@ fn show_app_password(one: &Value) {
 }
 
 /// A time in seconds since 1970, as a date (UTC).
-fn day(seconds: i64) -> String {
+pub(super) fn day(seconds: i64) -> String {
     let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
     time.strftime("%Y-%m-%d").to_string()
 }

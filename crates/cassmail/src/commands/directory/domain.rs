@@ -6,6 +6,7 @@ use cassmail_admin::api::domains::{self, NewDomain, Postmaster};
 use cassmail_admin::api::retention::SET_OF_DOMAIN;
 use cassmail_admin::api::sending_limits as limits_api;
 use cassmail_admin::{Client, ClientError};
+use cassmail_service::NamePattern;
 use cassmail_store::AccountState;
 use serde_json::Value;
 
@@ -32,7 +33,12 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
             add_domain(client, new).await?;
         }
         cli::DomainCommand::Rename { old, new } => rename_domain(client, &old, new).await?,
-        cli::DomainCommand::List { usage, json } => list_domains(client, usage, json).await?,
+        cli::DomainCommand::Show { name, json } => super::show::domain(client, &name, json).await?,
+        cli::DomainCommand::List {
+            search,
+            usage,
+            json,
+        } => list_domains(client, search, usage, json).await?,
         cli::DomainCommand::Set {
             name,
             retention,
@@ -79,8 +85,17 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
     Ok(())
 }
 
-async fn list_domains(client: &Client, with_usage: bool, json: bool) -> Outcome {
+async fn list_domains(
+    client: &Client,
+    part: Option<String>,
+    with_usage: bool,
+    json: bool,
+) -> Outcome {
     let mut list = all_domains(client).await?;
+    if let Some(pattern) = part.as_deref().map(NamePattern::new) {
+        let name = |domain: &Value| text(&domain["name"]).parse();
+        list.retain(|domain| name(domain).is_ok_and(|name| pattern.matches_domain(&name)));
+    }
     for domain in list.iter_mut().filter(|_| with_usage) {
         domain["usage"] = call(client, &domains::SHOW_USAGE, [text(&domain["name"])], &()).await?;
     }

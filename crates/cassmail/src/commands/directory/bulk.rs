@@ -1,0 +1,61 @@
+//! `account bulk`: one change for many accounts.
+
+use axum::Json;
+use cassmail_admin::Client;
+use cassmail_admin::api::account_changes::{APPLY, AccountAction, AccountChanges};
+
+use crate::cli::BulkCommand;
+use crate::commands::api::{self, call, text};
+use crate::commands::confirm::{can_ask, is_confirmed};
+use crate::commands::quota;
+use crate::exit::{Failure, Outcome};
+use crate::print;
+
+fn accounts(number: usize) -> String {
+    print::count(number as u64, "account", "accounts")
+}
+
+/// Runs an `account bulk` command. It fails if any account was not changed.
+pub(super) async fn run(client: &Client, command: BulkCommand) -> Outcome {
+    let (named, action, quota, done) = match command {
+        BulkCommand::Enable(named) => (named, AccountAction::Enable, None, "enabled"),
+        BulkCommand::Disable(named) => (named, AccountAction::Disable, None, "disabled"),
+        BulkCommand::Quota { accounts, quota } => {
+            let Json(quota) = quota::change(&quota)?;
+            (accounts, AccountAction::Quota, Some(quota), "changed")
+        }
+        BulkCommand::Remove { accounts, yes } => {
+            if !yes {
+                confirm_removal(accounts.addresses.len())?;
+            }
+            (accounts, AccountAction::Remove, None, "removed")
+        }
+    };
+    let changes = Json(AccountChanges {
+        addresses: named.addresses,
+        action,
+        quota,
+    });
+    let results = api::items(call(client, &APPLY, [], &changes).await?);
+    let mut failed = 0;
+    for result in &results {
+        if let Some(problem) = result["problem"].as_str() {
+            print::remark(format!("{}: {problem}", text(&result["address"])));
+            failed += 1;
+        }
+    }
+    print::remark(format!("{} {done}", accounts(results.len() - failed)));
+    if failed > 0 {
+        let text = format!("{} not {done}", accounts(failed));
+        return Err(Failure::failed(anyhow::anyhow!(text)));
+    }
+    Ok(())
+}
+
+fn confirm_removal(number: usize) -> Outcome {
+    let question = format!("remove {} with all mail permanently?", accounts(number));
+    if !can_ask() || is_confirmed(&question) {
+        return Ok(());
+    }
+    Err(Failure::failed(anyhow::anyhow!("nothing was removed")))
+}
