@@ -51,6 +51,12 @@ pub struct ThrottledInfo {
     pub most: u32,
     /// Whether further logins are refused without a check.
     pub blocked: bool,
+    /// When the next login is checked again, in seconds since 1970; omitted unless it is blocked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<u64>,
+    /// The hostname of the node that has counted them; omitted for this node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
 }
 
 /// The sessions of an account on this node.

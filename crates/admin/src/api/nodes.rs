@@ -5,6 +5,7 @@ use cassmail_store::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::traffic::TrafficHistory;
 use super::{Endpoint, List, Verb};
 
 pub const LIST: Endpoint<(), (), List<NodeInfo>> =
@@ -13,10 +14,6 @@ pub const LIST: Endpoint<(), (), List<NodeInfo>> =
 pub const DRAIN: Endpoint<(), Json<DrainRequest>, ()> =
     Endpoint::put("/v1/nodes/this/drain", Scope::ServiceWrite)
         .summary("Drains this node, or ends draining.");
-
-pub const SHOW_TRAFFIC: Endpoint<(), (), Json<TrafficInfo>> =
-    Endpoint::get("/v1/traffic", Scope::ServiceRead)
-        .summary("Shows the traffic of the last hour, by minute.");
 
 pub const LIST_CERTIFICATES: Endpoint<(), (), List<CertificateInfo>> =
     Endpoint::get("/v1/certificates", Scope::ServiceRead).summary("Lists the certificates in use.");
@@ -66,8 +63,11 @@ pub struct DrainRequest {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Traffic)]
 pub struct TrafficInfo {
-    /// At most one hour, oldest first.
+    /// Of this node: at most one hour, oldest first.
     pub minutes: Vec<Minute>,
+    /// Of all nodes; omitted without a period.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub history: Option<TrafficHistory>,
 }
 
 /// The traffic of one minute.

@@ -26,7 +26,7 @@ async fn overview(user: PageUser) -> Response {
         @if user.may(&store::SHOW.definition) {
             (section("Status", status(&user).await))
         }
-        @if user.may(&nodes::SHOW_TRAFFIC.definition) {
+        @if user.may(&api::traffic::SHOW.definition) {
             (section("Traffic in the last hour", traffic(&user).await))
         }
     };
@@ -34,7 +34,8 @@ async fn overview(user: PageUser) -> Response {
 }
 
 async fn traffic(user: &PageUser) -> Result<Markup, Problem> {
-    let Json(traffic) = user.get(&nodes::SHOW_TRAFFIC, [], &()).await?;
+    let query = Query(api::traffic::TrafficQuery::default());
+    let Json(traffic) = user.get(&api::traffic::SHOW, [], &query).await?;
     Ok(plot(&traffic.minutes))
 }
 

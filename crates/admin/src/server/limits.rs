@@ -50,6 +50,8 @@ impl From<ThrottleSummary> for ThrottledInfo {
             used: summary.used,
             most: summary.limit,
             blocked: summary.used >= summary.limit,
+            until: None,
+            node: None,
         }
     }
 }

@@ -3,21 +3,23 @@
 use std::sync::atomic::Ordering;
 
 use axum::Json;
+use axum::extract::Query;
 use axum::http::StatusCode;
 
 use super::{Api, ApiResult, Call, Routes, told};
 use crate::api::List;
 use crate::api::nodes::{
     CertificateInfo, DRAIN, DrainRequest, LIST, LIST_CERTIFICATES, NodeInfo, RELOAD, ReloadResult,
-    SHOW_TRAFFIC, SHOW_VERSION, TrafficInfo, VersionInfo,
+    SHOW_VERSION, TrafficInfo, VersionInfo,
 };
+use crate::api::traffic::{self, TrafficQuery};
 use crate::problem::Problem;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
         .serve(LIST, list)
         .serve(DRAIN, drain)
-        .serve(SHOW_TRAFFIC, show_traffic)
+        .serve(traffic::SHOW, show_traffic)
         .serve(LIST_CERTIFICATES, list_certificates)
         .serve(RELOAD, reload)
         .serve(SHOW_VERSION, show_version)
@@ -34,9 +36,12 @@ async fn drain(api: Api, call: Call<(), Json<DrainRequest>>) -> ApiResult<()> {
 }
 
 /// Of the process that answers.
-async fn show_traffic(api: Api, _: Call<(), ()>) -> ApiResult<Json<TrafficInfo>> {
+async fn show_traffic(api: Api, _: Call<(), Query<TrafficQuery>>) -> ApiResult<Json<TrafficInfo>> {
     let minutes = api.monitoring.traffic.minutes();
-    Ok(Json(TrafficInfo { minutes }))
+    Ok(Json(TrafficInfo {
+        minutes,
+        history: None,
+    }))
 }
 
 async fn list_certificates(api: Api, _: Call<(), ()>) -> ApiResult<List<CertificateInfo>> {

@@ -1,0 +1,127 @@
+//! `/v1/status`, `/v1/attention`: whether mail flows, and what needs an administrator.
+
+use axum::Json;
+use cassmail_store::Scope;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::jobs::JobRun;
+use super::{Endpoint, List, Verb};
+
+pub const SHOW: Endpoint<(), (), Json<StatusInfo>> =
+    Endpoint::get("/v1/status", Scope::ServiceRead)
+        .summary("Shows whether mail flows, and figures about the server.");
+
+pub const LIST_ATTENTION: Endpoint<(), (), List<AttentionItem>> =
+    Endpoint::for_every_login(Verb::Get, "/v1/attention").summary(
+        "Lists what needs an administrator, the worst first, as far as the login may see.",
+    );
+
+/// The state of the server. Times are in seconds since 1970.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[schema(as = Status)]
+pub struct StatusInfo {
+    /// "Mail is flowing.", or the worst that is true.
+    pub sentence: String,
+    /// How bad that is; null if mail is flowing.
+    pub urgency: Option<Urgency>,
+    /// The hostname of this node.
+    pub name: String,
+    pub version: String,
+    /// Null if the server is not running.
+    pub started_at: Option<u64>,
+    /// Null until the accounts were counted after a start.
+    pub counts: Option<ServerCounts>,
+    /// Free bytes on the disk of the data folder; null if the mail is not stored there.
+    pub free_disk_bytes: Option<u64>,
+    /// Queue entries of all nodes; null without a queue, or if it cannot be read.
+    pub queued: Option<u64>,
+    /// Settings that the last reload has found changed, and that need a restart.
+    pub needs_restart: Vec<String>,
+    /// The last check or scrub of the store.
+    pub last_check: Option<JobRun>,
+    pub last_backup: Option<JobRun>,
+}
+
+/// What the server holds. It is counted in the background.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ServerCounts {
+    /// When the oldest of these figures was counted, in seconds since 1970.
+    pub counted_at: u64,
+    pub domains: u64,
+    pub accounts: u64,
+    /// Messages in mailboxes; null on Cassandra, which would have to list every mailbox.
+    pub messages: Option<u64>,
+    /// The size of these messages.
+    pub bytes: Option<u64>,
+}
+
+/// Something that needs an administrator.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AttentionItem {
+    pub kind: AttentionKind,
+    pub urgency: Urgency,
+    /// What is wrong, without the names.
+    pub sentence: String,
+    /// Up to three of those that it is about; the kind says what they are.
+    pub names: Vec<String>,
+    /// How many it is about, including those in `names`.
+    pub total: u64,
+}
+
+/// How soon an administrator is needed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Urgency {
+    /// Something is broken now.
+    Now,
+    /// Something will break, or works less well.
+    Soon,
+}
+
+/// What is wrong; the worst first. Later versions may have more kinds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum AttentionKind {
+    StorageAway,
+    StorageFull,
+    /// No other server can be reached.
+    OutboundUnreachable,
+    /// `outbound.mode` is `hold`.
+    OutboundHeld,
+    StorageDegraded,
+    /// Names: nodes.
+    SilentNodes,
+    /// Names: accounts that may not send.
+    HeldSenders,
+    /// Mail has waited for four hours. Names: destinations.
+    DelayedMail,
+    /// Queue entries are held.
+    HeldMail,
+    /// Names: accounts.
+    FullMailboxes,
+    /// Names: accounts.
+    BlockedAccounts,
+    /// Names: the first host name of each certificate.
+    ExpiringCertificates,
+    /// Names: the first host name of each certificate.
+    SelfSignedCertificates,
+    /// The last check or scrub has found errors.
+    StoreErrors,
+    /// Incoming mail is not checked as configured.
+    InboundChecks,
+    /// Names: jobs.
+    FailedJobs,
+    /// Records are missing or different. Names: domains.
+    DnsRecords,
+    /// Names: nodes.
+    DrainedNodes,
+    /// Names: domains.
+    NoPostmaster,
+    /// Names: accounts.
+    AwaitedImports,
+    /// Names: settings.
+    NeedsRestart,
+    /// Something could not be checked, so this list may be incomplete.
+    NotChecked,
+}
