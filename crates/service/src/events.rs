@@ -2,6 +2,7 @@
 //! the message trace here, and nowhere else. Mail to other servers has its own events, in
 //! `events.rs` of the crate `outbound`.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,7 @@ use cassmail_telemetry::{
 };
 use cassmail_wire::sasl::LoginRefusal;
 use cassmail_wire::{CloseReason, Peer};
+use parking_lot::Mutex;
 
 use crate::activity::Activity;
 use crate::login::password::PasswordError;
@@ -73,6 +75,8 @@ pub(crate) struct Events {
     /// None if no message trace is kept.
     pub(crate) recorder: Option<Arc<TraceRecorder>>,
     pub(crate) activity: Arc<Activity>,
+    /// The refusals of SMTP by their reasons, except for those of logins.
+    pub(crate) rejections: Mutex<BTreeMap<&'static str, u64>>,
 }
 
 impl Events {
@@ -176,7 +180,7 @@ impl Events {
                 self.record(peer, || EventKind::Notified(notice));
             }
             Event::SmtpRefused(note, transaction) => {
-                metrics.refusal(self.protocol, !note.reply.is_server_error());
+                self.count_refusal(&note);
                 let from = |of: &Transaction| of.sender.reverse_path.to_string();
                 let to = |of: &Transaction| {
                     recipient_list(of.recipients.iter().map(|to| to.named.as_ref()))
@@ -264,6 +268,15 @@ impl Events {
             LoginFailure::OldServer(_) | LoginFailure::Overloaded | LoginFailure::Fault(_) => {
                 LoginRefusal::TryLater
             }
+        }
+    }
+
+    fn count_refusal(&self, note: &cassmail_smtp::server::Note) {
+        self.metrics
+            .refusal(self.protocol, !note.reply.is_server_error());
+        if note.verb != Verb::Auth {
+            let reason = note.reply.reason().as_str();
+            *self.rejections.lock().entry(reason).or_default() += 1;
         }
     }
 

@@ -66,6 +66,7 @@ pub use administration::{
     SourceRangeError, StoredPassword, ThrottleSummary, ThrottleTarget, TraceCriteria, TracePage,
     TraceSearch, draw_secret,
 };
+pub use administration::{AccountSurvey, DomainSurvey};
 pub use administration::{
     AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RelaySummary,
     RenamedDomain, SendingLimitsChange, SendingLimitsReport,
@@ -100,8 +101,8 @@ pub use policy::quota::{
 };
 pub use policy::rate_limits::RateOptions;
 pub use policy::retention::{
-    ClockCheck, ClockDoubt, Days, DueMessages, PassReport, RetentionLimits, RetentionMode,
-    RetentionOptions, RetentionRule, RetentionWorker, Today, TrustedClock,
+    ClockCheck, ClockDoubt, Days, DueMessages, PassProgress, PassReport, RetentionLimits,
+    RetentionMode, RetentionOptions, RetentionRule, RetentionWorker, Today, TrustedClock,
 };
 pub use pop3::{MaildropLock, Pop3Handler, Pop3Options, Pop3Service};
 pub use relays::{LocalUser, Proxies, RelayClient, RelayClientError, RelayNetwork};

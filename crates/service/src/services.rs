@@ -211,6 +211,7 @@ impl Services {
             metrics: metrics.clone(),
             recorder: recorder.clone(),
             activity: administration.activity.clone(),
+            rejections: parking_lot::Mutex::default(),
         };
         let signer = options
             .signing

@@ -91,6 +91,7 @@ pub use cassandra::{Cassandra, StoreFigures};
 pub use check::{ClusterCheck, Finding, State, Topic, check_cluster};
 pub use cluster::heartbeats::KnownNode;
 pub use cluster::tls::{Encryption, EncryptionError, EncryptionFiles};
+pub use cluster::topology::{DataCenter, Topology};
 pub use copying::{CopyLease, LeaseError};
 pub use error::OpenError;
 pub use options::{CommitLog, Login, Options};

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use cassmail_mail::{AccountId, Domain};
 
 use crate::{
-    ErrorKind, RecordKind, RulesOwner, StoreError, StoreFuture, StoreResult, forwarding_keys,
-    imports, sending_stops, signing_keys, sts_policies, tls_sessions,
+    ErrorKind, RecordKind, RulesOwner, StatusSet, StoreError, StoreFuture, StoreResult,
+    forwarding_keys, imports, sending_stops, signing_keys, sts_policies, tls_sessions,
 };
 
 /// The values of items by their keys. In a change, an empty value removes its item.
@@ -45,6 +45,8 @@ pub enum ItemSet {
     InboundRules(RulesOwner),
     /// An item for each day and process that has received mail from other servers.
     InboundCounts,
+    /// Items about the state of the server.
+    Status(StatusSet),
 }
 
 /// Which copies of a set are read.
@@ -98,6 +100,7 @@ impl ItemSet {
             Self::InboundRules(RulesOwner::Domain(domain)) => format!("domain-rules/{domain}"),
             Self::InboundRules(RulesOwner::Account(account)) => format!("account-rules/{account}"),
             Self::InboundCounts => "inbound-counts".to_owned(),
+            Self::Status(set) => set.name().to_owned(),
         }
     }
 
@@ -131,6 +134,7 @@ impl ItemSet {
                 Self::Relays,
             ]
             .into_iter()
+            .chain(StatusSet::ALL.map(Self::Status))
             .find(|set| set.name() == name),
         }
     }
@@ -146,6 +150,7 @@ impl ItemSet {
                 | Self::ImportOrigins(_)
                 | Self::InboundRules(_)
                 | Self::InboundCounts
+                | Self::Status(_)
         )
     }
 
@@ -170,7 +175,8 @@ impl ItemSet {
             | Self::LastLogins(_)
             | Self::ImportOrigins(_)
             | Self::InboundRules(_)
-            | Self::InboundCounts => None,
+            | Self::InboundCounts
+            | Self::Status(_) => None,
         };
         packed.ok_or_else(|| self.corrupt())
     }
@@ -191,7 +197,8 @@ impl ItemSet {
             | Self::LastLogins(_)
             | Self::ImportOrigins(_)
             | Self::InboundRules(_)
-            | Self::InboundCounts => None,
+            | Self::InboundCounts
+            | Self::Status(_) => None,
         };
         items.ok_or_else(|| self.corrupt())
     }
@@ -210,6 +217,7 @@ impl ItemSet {
             Self::ImportOrigins(_) => "read the origins of imported messages",
             Self::InboundRules(_) => "read the rules for incoming mail",
             Self::InboundCounts => "read the counts of incoming mail",
+            Self::Status(_) => "read the status of the server",
         }
     }
 
@@ -227,6 +235,7 @@ impl ItemSet {
             Self::ImportOrigins(_) => "note the origins of imported messages",
             Self::InboundRules(_) => "save the rules for incoming mail",
             Self::InboundCounts => "save the counts of incoming mail",
+            Self::Status(_) => "save the status of the server",
         }
     }
 
@@ -323,6 +332,7 @@ mod tests {
             ),
             (ItemSet::LastLogins(7), "last-logins/7"),
             (ItemSet::InboundCounts, "inbound-counts"),
+            (ItemSet::Status(StatusSet::Nodes), "node-reports"),
             (ItemSet::SigningKeys(domain), "signing/x.example"),
             (
                 ItemSet::ImportedMessages(account),

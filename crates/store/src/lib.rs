@@ -57,6 +57,7 @@ mod sending_limits;
 mod sending_stops;
 mod signing_keys;
 mod small_records;
+mod status_sets;
 mod sts_policies;
 mod tls_sessions;
 mod traces;
@@ -121,6 +122,7 @@ pub use signing_keys::{
     StoredKey, put_signing_keys, remove_signing_keys, signing_keys, signing_keys_everywhere,
 };
 pub use small_records::{ListedKind, Record, RecordKind, RecordRows, Records};
+pub use status_sets::StatusSet;
 pub use sts_policies::{StoredStsPolicy, change_sts_policies, put_sts_policies, sts_policies};
 pub use tls_sessions::{TlsDay, TlsFailures, TlsSessions, add_tls_sessions, tls_sessions};
 pub use traces::{

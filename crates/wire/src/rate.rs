@@ -75,6 +75,12 @@ impl TokenBucket {
         self.clone().spend(rate, now)
     }
 
+    /// The time until one more event is allowed.
+    pub fn time_until_room(&self, rate: &Rate, now: Moment) -> Duration {
+        let schedule = self.on_schedule.max(now).after(rate.step());
+        schedule.since(now).saturating_sub(rate.within)
+    }
+
     /// Returns one event that did not happen.
     pub fn give_back(&mut self, rate: &Rate) {
         self.give_back_all(1, rate);

@@ -133,6 +133,21 @@ impl Certificates {
         names.zip(self.expiries()).collect()
     }
 
+    /// The first name of each certificate in use that is self-signed.
+    pub fn self_signed(&self) -> Vec<String> {
+        let set = self.store.in_use.load();
+        let own = set.iter().filter(|certificate| {
+            let outline = certificate
+                .key
+                .cert
+                .first()
+                .and_then(|der| Outline::of(der));
+            outline.is_some_and(|outline| outline.is_self_signed())
+        });
+        own.map(|certificate| certificate.names.first().cloned().unwrap_or_default())
+            .collect()
+    }
+
     /// Reasons why clients refuse the certificates in use, or will soon. `hostname` is the name
     /// that they connect to; the first certificate should have it.
     pub fn advice(&self, hostname: &str, wall_micros: u64) -> Vec<String> {

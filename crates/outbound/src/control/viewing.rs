@@ -41,6 +41,21 @@ struct Group {
     last_failure: Option<RemoteReply>,
 }
 
+/// Figures that need no request to the store.
+impl Outbound {
+    /// The number of entries on this node, by the last count.
+    pub fn entries_of_node(&self) -> u64 {
+        let counts = self.counts.lock();
+        let by_age = counts.destinations.values().map(|one| one.by_age);
+        sum(by_age.fold(counts.others, add))
+    }
+
+    /// Whether `outbound.mode` is `hold`.
+    pub fn holds_all_mail(&self) -> bool {
+        self.options.mode == OutboundMode::Hold
+    }
+}
+
 /// All nodes.
 impl Outbound {
     /// The queue of all nodes by destination. It reads few entries, however many there are.

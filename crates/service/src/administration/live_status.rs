@@ -1,8 +1,10 @@
 //! The live status of this process, which other nodes do not know: throttled logins and open
 //! sessions.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cassmail_directory::Directory;
 use cassmail_mail::{AccountId, Address, Clock};
@@ -47,6 +49,8 @@ pub struct ThrottleSummary {
     pub used: u32,
     /// The limit, from which on logins are refused without a check.
     pub limit: u32,
+    /// The time until a login is checked again.
+    pub blocked_for: Duration,
 }
 
 /// What failed logins are counted for.
@@ -108,12 +112,16 @@ impl LiveStatus {
             };
             summaries.extend(target.map(|target| summary(target, LoginKind::Mail, throttled)));
         }
-        let administrators = self.store.list_records::<Administrator>().await?;
+        let at_administration = sorted(self.admin_logins.throttle().throttled(now));
+        let mut administrators = Vec::new();
+        if !at_administration.is_empty() {
+            administrators = self.store.list_records::<Administrator>().await?;
+        }
         let name_of = |id| {
             let mut names = administrators.iter().map(|one| &one.name);
             names.find(|name| id_of_administrator(name) == id).cloned()
         };
-        for throttled in sorted(self.admin_logins.throttle().throttled(now)) {
+        for throttled in at_administration {
             let target = match throttled.key {
                 ThrottleKey::Source(network) => Some(ThrottleTarget::Source(network)),
                 ThrottleKey::Account(id) => name_of(id).map(ThrottleTarget::Administrator),
@@ -125,6 +133,24 @@ impl LiveStatus {
         }
         summaries.retain(|summary| is_visible(&summary.target, domain_access));
         Ok(summaries)
+    }
+
+    /// The accounts whose logins from unknown sources are refused without a check.
+    pub async fn blocked_accounts(&self) -> StoreResult<Vec<Address>> {
+        let mut throttled = self.logins.throttle().throttled(self.clock.now());
+        throttled.retain(|one| one.used >= one.limit && matches!(one.key, ThrottleKey::Account(_)));
+        let mut blocked = Vec::new();
+        for one in sorted(throttled) {
+            if let ThrottleKey::Account(id) = one.key {
+                blocked.extend(self.address(id).await?);
+            }
+        }
+        Ok(blocked)
+    }
+
+    /// The refusals of SMTP since the start by their reasons, except for those of logins.
+    pub fn rejections(&self) -> BTreeMap<&'static str, u64> {
+        self.smtp.events.rejections.lock().clone()
     }
 
     /// Unblocks a network; returns whether it had failed logins.
@@ -188,6 +214,7 @@ fn summary(target: ThrottleTarget, at: LoginKind, throttled: Throttled) -> Throt
         at,
         used: throttled.used,
         limit: throttled.limit,
+        blocked_for: throttled.blocked_for,
     }
 }
 

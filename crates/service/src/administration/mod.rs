@@ -34,6 +34,7 @@ mod renaming;
 mod senders;
 mod sending_limits;
 mod stored_passwords;
+mod survey;
 mod trace_search;
 
 pub use account_changes::AccountChange;
@@ -74,6 +75,7 @@ pub use renaming::RenamedDomain;
 pub use senders::SendersChange;
 pub use sending_limits::{SendingLimitsChange, SendingLimitsReport};
 pub use stored_passwords::StoredPassword;
+pub use survey::{AccountSurvey, DomainSurvey};
 pub use trace_search::{
     MessageLocation, MessageTrace, SourceRange, SourceRangeError, TraceCriteria, TracePage,
     TraceSearch,

@@ -111,6 +111,16 @@ impl MailQueue {
         self.outbound.view().await
     }
 
+    /// The number of entries on this node, by the last count.
+    pub fn entries_of_node(&self) -> u64 {
+        self.outbound.entries_of_node()
+    }
+
+    /// Whether `outbound.mode` is `hold`.
+    pub fn holds_all_mail(&self) -> bool {
+        self.outbound.holds_all_mail()
+    }
+
     /// Lists entries, the next ones to be tried first. One whose time changes between two pages may
     /// be on both.
     pub async fn list(

@@ -106,6 +106,8 @@ pub(crate) struct Throttled {
     pub(crate) used: u32,
     /// The limit.
     pub(crate) limit: u32,
+    /// The time until a login is checked again.
+    pub(crate) blocked_for: Duration,
 }
 
 /// What the wrong passwords are counted for.
@@ -284,6 +286,7 @@ impl LoginThrottle {
                 .map(|(source, source_count)| Throttled {
                     key: ThrottleKey::Source(source.network),
                     used: source_count.used.count(per_source, now),
+                    blocked_for: source_count.used.time_until_room(per_source, now),
                     limit: per_source.limit,
                 });
             let accounts = tables
@@ -292,6 +295,7 @@ impl LoginThrottle {
                 .map(|(account, name_count)| Throttled {
                     key: ThrottleKey::Account(*account),
                     used: name_count.used.count(per_account, now),
+                    blocked_for: name_count.used.time_until_room(per_account, now),
                     limit: per_account.limit,
                 });
             let known_sources =
@@ -301,6 +305,7 @@ impl LoginThrottle {
                     .map(|((source, account), known_source)| Throttled {
                         key: ThrottleKey::KnownSource(source.network, *account),
                         used: known_source.used.count(per_source, now),
+                        blocked_for: known_source.used.time_until_room(per_source, now),
                         limit: per_source.limit,
                     });
             let all = sources.chain(accounts).chain(known_sources);
@@ -776,6 +781,7 @@ mod tests {
             key,
             used: 3,
             limit,
+            blocked_for: if limit == 3 { HOUR / 3 } else { Duration::ZERO },
         };
         let here = ThrottleKey::Source([192, 0, 2, 1].into());
         let account = ThrottleKey::Account(AccountId::from_key([1; 16]));
@@ -801,6 +807,7 @@ mod tests {
             key: ThrottleKey::KnownSource(here, account),
             used: 1,
             limit: 3,
+            blocked_for: Duration::ZERO,
         };
         assert_eq!(throttle.throttled(START), [listed]);
         assert!(throttle.unblock(ThrottleKey::Source(here), START));

@@ -3,7 +3,7 @@
 //! The driver is one implementation (`driver.rs`), the model of the simulation the other. Permits,
 //! repetition, the meaning of errors and healing lie above it, so they are the same on both.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -19,6 +19,7 @@ use scylla::response::query_result::QueryResult;
 
 use crate::cluster::node_query::QueryError;
 use crate::cluster::profiles::Profile;
+use crate::cluster::topology::DataCenter;
 use crate::rows::BoundRow;
 use crate::statements::Cql;
 
@@ -45,6 +46,12 @@ pub trait Connection: Send + Sync {
 
     /// Whether there are several such data centers. Called for each request.
     fn has_other_centers(&self) -> bool;
+
+    /// The data centers by their names, with what is known of their nodes.
+    fn topology(&self) -> BTreeMap<String, DataCenter> {
+        let names = self.data_centers().into_iter();
+        names.map(|name| (name, DataCenter::default())).collect()
+    }
 
     /// The nodes whose disks are too full for new mail.
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>>;

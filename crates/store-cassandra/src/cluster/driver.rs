@@ -1,6 +1,6 @@
 //! The connection to a real cluster, through the driver: connects, prepares and sends statements.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +23,7 @@ use crate::cluster::connection::{Connection, Page, Paging, Rows};
 use crate::cluster::node_query::{QueryError, query_node, rows_of};
 use crate::cluster::profiles::{Profile, Profiles};
 use crate::cluster::speculation::Speculation;
+use crate::cluster::topology::DataCenter;
 use crate::error::OpenError;
 use crate::rows::BoundRow;
 use crate::schema::{self, checked_keyspace};
@@ -159,6 +160,22 @@ impl Connection for Driver {
             Some(replicas) => replicas.values().filter(|count| **count > 0).count() > 1,
             None => self.data_centers().len() > 1,
         }
+    }
+
+    fn topology(&self) -> BTreeMap<String, DataCenter> {
+        let state = self.session.get_cluster_state();
+        let replicas = replicas_of(&state, &self.keyspace);
+        let mut centers = BTreeMap::<_, DataCenter>::new();
+        for node in state.get_nodes_info() {
+            let name = node.datacenter.clone().unwrap_or_default();
+            let count = replicas.map(|all| all.get(&name).copied().unwrap_or_default());
+            let center = centers.entry(name).or_default();
+            center.replicas = count;
+            center
+                .nodes
+                .insert(node.address.to_string(), node.is_connected());
+        }
+        centers
     }
 
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>> {

@@ -20,4 +20,5 @@ pub(crate) mod session;
 pub(crate) mod slices;
 mod speculation;
 pub(crate) mod tls;
+pub(crate) mod topology;
 mod write;

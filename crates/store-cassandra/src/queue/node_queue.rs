@@ -21,6 +21,9 @@ use crate::queue::waiting::{MAX_ENTRIES, SlotHold, Term, WaitingEntries};
 /// The default of [`QueueDuty::far_silence`], for commands, which have no setting for it.
 const DEFAULT_FAR_SILENCE: Duration = Duration::from_hours(1);
 
+/// Maximum number of nodes that are shown as taken over: each restart of a node is another one.
+const MAX_TAKEN_OVER: usize = 8;
+
 #[derive(Default)]
 pub(crate) struct NodeQueue {
     /// The listed entries, which this node has to send.
@@ -40,6 +43,8 @@ pub(crate) struct NodeQueue {
     has_taken_over: AtomicBool,
     /// Whether entries that may be due already have changed since `on_change` was last called.
     has_changed: AtomicBool,
+    /// The nodes from whose queues mail was taken over, the latest first.
+    taken_over: Mutex<Vec<Uuid>>,
 }
 
 impl NodeQueue {
@@ -53,6 +58,18 @@ impl NodeQueue {
             self.pending.add(log.id, hold);
         }
         is_listed
+    }
+
+    /// Notes that mail was taken over from the queue of this node.
+    pub(super) fn note_takeover(&self, dead: Uuid) {
+        let mut nodes = self.taken_over.lock();
+        nodes.retain(|node| *node != dead);
+        nodes.insert(0, dead);
+        nodes.truncate(MAX_TAKEN_OVER);
+    }
+
+    pub(crate) fn taken_over(&self) -> Vec<Uuid> {
+        self.taken_over.lock().clone()
     }
 
     /// Makes a listed message pending: another node may have taken it over.

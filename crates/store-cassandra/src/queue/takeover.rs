@@ -106,6 +106,9 @@ impl Core {
             outcome = outcome.and(self.take_over_slots(dead.node, takeover, count).await);
             unread -= count;
         }
+        if !takeover.taken.is_empty() {
+            self.queue.note_takeover(dead.node);
+        }
         if !takeover.is_spool_swept {
             self.sweep_spool_of(dead).await?;
             takeover.is_spool_swept = true;

@@ -46,6 +46,8 @@ pub struct RetentionWorker {
     recorder: Option<Arc<TraceRecorder>>,
     /// Tells this process from others that share the store.
     node: u64,
+    /// The last pass that this process has ended, with the time of its end.
+    last_report: parking_lot::Mutex<Option<(UnixTime, PassReport)>>,
     trusted_clock: Arc<TrustedClock>,
 }
 
@@ -60,6 +62,17 @@ pub struct PassReport {
     pub removed: u64,
     /// Accounts for which something failed.
     pub failed: u64,
+}
+
+/// How far the latest pass of any node is.
+#[derive(Debug, Clone, Copy)]
+pub struct PassProgress {
+    /// When it ended, or last made progress.
+    pub at: UnixTime,
+    /// When the next pass begins; none while this one has not ended.
+    pub next_at: Option<UnixTime>,
+    /// What it did, if this process has ended it.
+    pub report: Option<PassReport>,
 }
 
 /// The messages of an account that are due.
@@ -129,6 +142,7 @@ impl RetentionWorker {
             options,
             recorder,
             node,
+            last_report: parking_lot::Mutex::default(),
             trusted_clock: Arc::new(trusted_clock),
         }
     }
@@ -152,6 +166,24 @@ impl RetentionWorker {
     /// The clock that measures the age of mail.
     pub fn trusted_clock(&self) -> &Arc<TrustedClock> {
         &self.trusted_clock
+    }
+
+    /// The latest pass; none if retention is off, or before the first pass.
+    pub async fn progress(&self) -> Result<Option<PassProgress>, StoreError> {
+        if self.options.mode == RetentionMode::Off {
+            return Ok(None);
+        }
+        let lease = RetentionLease::read(&*self.store).await?;
+        let ended_at = lease.ended_at.map(UnixTime::from_micros);
+        let own = self
+            .last_report
+            .lock()
+            .filter(|(at, _)| Some(*at) == ended_at);
+        Ok((lease.at > 0).then(|| PassProgress {
+            at: UnixTime::from_micros(lease.at),
+            next_at: ended_at.map(|at| at.after(self.options.pass_interval)),
+            report: own.map(|(_, report)| report),
+        }))
     }
 
     /// Works until it is dropped, which is safe at any point: a page that was not finished is done
@@ -378,6 +410,7 @@ impl RetentionWorker {
             removed,
             failed,
         } = total;
+        *self.last_report.lock() = Some((now, total));
         self.metrics.retention_passed(now.as_secs());
         tracing::info!(
             event = event::RETENTION_PASSED,
