@@ -7,6 +7,7 @@ use std::pin::Pin;
 use cassmail_store::Store;
 use cassmail_telemetry::Metrics;
 
+use crate::api::cluster::DataCenterInfo;
 use crate::api::nodes::{CertificateInfo, NodeInfo, ReloadResult};
 use crate::api::store::{ClusterInfo, FormatInfo, MaintenanceReport, ScrubInfo};
 
@@ -17,6 +18,36 @@ pub trait ServerControl: Send + Sync {
 
     /// Reloads the configuration and the certificates, as SIGHUP does; returns what changed.
     fn reload(&self) -> ControlFuture<'_, ReloadResult>;
+
+    /// The first name of each certificate in use that is self-signed.
+    fn self_signed(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// The settings that the last reload has found changed, and that need a restart.
+    fn needs_restart(&self) -> Vec<String> {
+        Vec::new()
+    }
+}
+
+/// The machine of this process.
+#[derive(Debug, Clone, Default)]
+pub struct Machine {
+    /// The name of this server.
+    pub hostname: String,
+    /// Free bytes on the disk with the mail; none if the mail is elsewhere.
+    pub free_disk_bytes: Option<u64>,
+}
+
+/// A Cassandra cluster as this process sees it.
+#[derive(Debug, Clone, Default)]
+pub struct Topology {
+    /// The data centers, without their cassmail nodes.
+    pub data_centers: Vec<DataCenterInfo>,
+    /// Whether writes are acknowledged without waiting for every data center.
+    pub is_cut: bool,
+    /// The IDs of the nodes whose queues this process has taken over.
+    pub taken_over: Vec<String>,
 }
 
 /// Maintenance that depends on the kind of store.
@@ -44,6 +75,16 @@ pub trait StoreControl: Send + Sync {
 
     /// The cassmail nodes on this store.
     fn nodes(&self) -> ControlFuture<'_, Vec<NodeInfo>>;
+
+    /// The machine of this process.
+    fn machine(&self) -> Machine {
+        Machine::default()
+    }
+
+    /// The cluster of the store; none on one machine.
+    fn topology(&self) -> Option<Topology> {
+        None
+    }
 
     /// Adds the counts of the store to the metrics, before they are shown.
     fn count(&self, metrics: &Metrics);

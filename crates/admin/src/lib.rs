@@ -30,6 +30,7 @@ mod pages;
 mod problem;
 mod serve;
 mod server;
+mod status;
 mod traffic;
 
 pub use access::{
@@ -39,7 +40,9 @@ pub use access::{
 pub use api::nodes::{CertificateInfo, NodeInfo, NodeState, ReloadResult};
 pub use api::store::{ClusterInfo, FormatInfo, MaintenanceReport, ScrubInfo};
 pub use client::{Client, ClientError, Succession, Successor, Uploads};
-pub use control::{ControlFuture, MaintenanceFuture, ServerControl, StoreControl};
+pub use control::{
+    ControlFuture, Machine, MaintenanceFuture, ServerControl, StoreControl, Topology,
+};
 pub use listen::{
     AdminListener, ByteStream, Handshake, NoTls, Tls, Transport, serve_administrators,
 };
@@ -48,4 +51,5 @@ pub use pages::Pages;
 pub use problem::{Kind as ProblemKind, Problem};
 pub use serve::{ServeError, bind_socket, serve_monitoring, serve_socket};
 pub use server::{AdminServices, administration, description, remote_administration};
+pub use status::{StatusState, StatusWorker};
 pub use traffic::Traffic;

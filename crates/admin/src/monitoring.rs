@@ -12,7 +12,7 @@ use cassmail_store::{Health, Store};
 use cassmail_telemetry::Metrics;
 
 use crate::api::monitoring::ReadinessQuery;
-use crate::{StoreControl, Traffic};
+use crate::{StatusState, StoreControl, Traffic};
 
 /// The sources of health and metrics.
 #[derive(Clone)]
@@ -27,6 +27,8 @@ pub struct Monitoring {
     pub drained: Arc<AtomicBool>,
     /// The traffic of the last hour.
     pub traffic: Arc<Traffic>,
+    /// What the background work for the status has found.
+    pub status: Arc<StatusState>,
 }
 
 /// `/healthz`: the process runs. `/readyz`: it can accept and deliver mail. `/metrics`: the

@@ -135,6 +135,10 @@ fn run(cli: Cli) -> Outcome {
         }
         Command::Inbound(command) => call(target, commands::inbound::run, command),
         Command::Relay(command) => call(target, commands::relay::run, command),
+        Command::Status(args) => call(target, commands::status::status, args),
+        Command::Traffic(args) => call(target, commands::status::traffic, args),
+        Command::Jobs(args) => call(target, commands::status::jobs, args),
+        Command::Cluster(args) => call(target, commands::status::cluster, args),
         Command::Node(command) => call(target, commands::server::node, command),
         Command::Ban(command) => call(target, commands::server::ban, command),
         Command::Session(command) => call(target, commands::server::session, command),

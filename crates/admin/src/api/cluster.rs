@@ -29,7 +29,7 @@ pub struct ClusterOverview {
 pub struct DataCenterInfo {
     /// Null without a cluster.
     pub name: Option<String>,
-    /// Whether this node has stopped waiting for it, since it does not answer.
+    /// Whether this node has a connection to none of its Cassandra nodes.
     pub is_away: bool,
     /// How many copies of each message it keeps; null without a cluster.
     pub replicas: Option<u64>,
@@ -59,6 +59,6 @@ pub struct ClusterNode {
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct CassandraNode {
     pub address: String,
-    /// Whether this node has a connection to it; null if it does not connect to it.
-    pub is_up: Option<bool>,
+    /// Whether this node has a connection to it.
+    pub is_up: bool,
 }

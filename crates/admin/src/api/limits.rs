@@ -1,4 +1,4 @@
-//! `/v1/limits` and `/v1/sessions`: throttled logins and open sessions on this node.
+//! `/v1/limits` and `/v1/sessions`: throttled logins on all nodes, and open sessions on this node.
 
 use std::net::IpAddr;
 
@@ -12,7 +12,7 @@ use super::{Endpoint, List, ListRange, schemas};
 
 pub const LIST: Endpoint<(), Query<ListRange>, List<ThrottledInfo>> =
     Endpoint::get("/v1/limits", Scope::LimitsRead)
-        .summary("Lists clients and accounts with failed logins on this node.")
+        .summary("Lists clients and accounts with failed logins on all nodes.")
         .checked_by_handler();
 
 pub const UNBLOCK_SOURCE: Endpoint<IpAddr, (), ()> =
@@ -34,7 +34,7 @@ pub const LIST_SESSIONS: Endpoint<(), Query<ListRange>, List<SessionInfo>> =
         .checked_by_handler();
 
 /// A client or account with failed logins.
-#[derive(Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Slowed)]
 pub struct ThrottledInfo {
     /// A friend is a known source: a network from which `of` has logged in before. It has its own

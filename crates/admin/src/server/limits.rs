@@ -1,10 +1,10 @@
-//! `/v1/limits` and `/v1/sessions`: throttled logins and open sessions on this node.
+//! `/v1/limits` and `/v1/sessions`: throttled logins on all nodes, and open sessions on this node.
 
 use std::net::IpAddr;
 
 use axum::extract::Query;
 use axum::http::StatusCode;
-use cassmail_mail::Address;
+use cassmail_mail::{Address, UnixTime};
 use cassmail_service::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
 use cassmail_store::AdminName;
 
@@ -15,6 +15,8 @@ use crate::api::limits::{
 };
 use crate::api::{List, ListRange};
 use crate::problem::Problem;
+use crate::status::blocked_logins::{self, Target};
+use crate::status::node_reports;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -25,8 +27,9 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(LIST_SESSIONS, list_sessions)
 }
 
-impl From<ThrottleSummary> for ThrottledInfo {
-    fn from(summary: ThrottleSummary) -> Self {
+impl ThrottledInfo {
+    pub(crate) fn of(summary: ThrottleSummary, now: UnixTime) -> Self {
+        let blocked = summary.used >= summary.limit;
         let (kind, name, of) = match summary.target {
             ThrottleTarget::Source(network) => ("source", network.to_string(), None),
             ThrottleTarget::Account(address) => ("account", address.to_string(), None),
@@ -49,8 +52,8 @@ impl From<ThrottleSummary> for ThrottledInfo {
             at: at.to_owned(),
             used: summary.used,
             most: summary.limit,
-            blocked: summary.used >= summary.limit,
-            until: None,
+            blocked,
+            until: blocked.then(|| now.after(summary.blocked_for).as_secs()),
             node: None,
         }
     }
@@ -76,29 +79,34 @@ fn live_status(api: &Api) -> ApiResult<&LiveStatus> {
 
 async fn list(api: Api, call: Call<(), Query<ListRange>>) -> ApiResult<List<ThrottledInfo>> {
     let visible = &call.by.rights.domain_access;
-    let throttled = live_status(&api)?.throttled(visible).await?;
-    let mut shown: Vec<_> = throttled.into_iter().map(ThrottledInfo::from).collect();
+    live_status(&api)?;
+    let mut shown = blocked_logins::of_this_node(&api, visible).await?;
+    let reports = node_reports::of_other_nodes(&api).await?;
+    shown.extend(blocked_logins::reported(&api, &reports, visible).await?);
     shown.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(List(call.input.page(shown, |one| &one.name)))
 }
 
 async fn unblock_source(api: Api, call: Call<IpAddr, ()>) -> ApiResult<()> {
-    unblocked(live_status(&api)?.unblock_source(call.at))
+    unblock(&api, Target::Source(call.at)).await
 }
 
 async fn unblock_account(api: Api, call: Call<Address, ()>) -> ApiResult<()> {
-    unblocked(live_status(&api)?.unblock_account(&call.at).await?)
+    // Reports have the stored spelling. A name without an account has nothing to unblock.
+    let account = api.administration.account_summary(&call.at).await;
+    let address = account.map_or(call.at, |account| account.address);
+    unblock(&api, Target::Account(address)).await
 }
 
 async fn unblock_administrator(api: Api, call: Call<AdminName, ()>) -> ApiResult<()> {
-    unblocked(live_status(&api)?.unblock_administrator(&call.at))
+    unblock(&api, Target::Administrator(call.at)).await
 }
 
-fn unblocked(was_anything: bool) -> ApiResult<()> {
-    if was_anything {
+async fn unblock(api: &Api, target: Target) -> ApiResult<()> {
+    if blocked_logins::unblock(api, live_status(api)?, target).await? {
         return Ok(());
     }
-    let text = "no failed logins are counted for it on this node";
+    let text = "no failed logins are counted for it";
     Err(Problem::new(StatusCode::NOT_FOUND, text))
 }
 

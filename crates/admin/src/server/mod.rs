@@ -7,6 +7,7 @@ mod administrators;
 mod aliases;
 mod app_passwords;
 mod audit;
+mod cluster;
 mod copies;
 mod description;
 mod dns;
@@ -30,6 +31,7 @@ mod routes;
 mod search;
 mod senders;
 mod sending_limits;
+mod status;
 mod store;
 mod tokens;
 mod vacation;
@@ -90,6 +92,8 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         store::serve,
         restores::serve,
         nodes::serve,
+        status::serve,
+        cluster::serve,
         monitoring::serve,
         description::serve,
     ];
@@ -114,9 +118,42 @@ pub(crate) struct Api {
     pub(crate) server: Option<Arc<dyn ServerControl>>,
     pub(crate) dns_check: Option<Arc<DnsCheck>>,
     pub(crate) monitoring: Monitoring,
+    pub(crate) clock: Arc<dyn Clock>,
 }
 
 impl Api {
+    pub(crate) fn new(
+        services: AdminServices,
+        store_control: Arc<dyn StoreControl>,
+        monitoring: Monitoring,
+    ) -> Self {
+        Self {
+            administration: services.administration,
+            importer: services.importer,
+            retention_worker: services.retention_worker,
+            trace_search: services.trace_search,
+            queue: services.queue,
+            store_control,
+            admins: services.admins,
+            audit: services.audit,
+            live_status: services.live_status,
+            server: services.server,
+            dns_check: services.dns_check,
+            monitoring,
+            clock: services.clock,
+        }
+    }
+
+    /// The time in seconds since 1970.
+    pub(crate) fn now(&self) -> u64 {
+        self.clock.wall().as_secs()
+    }
+
+    /// Whether other nodes may share the store.
+    pub(crate) fn is_in_cluster(&self) -> bool {
+        self.store_control.cluster().is_some()
+    }
+
     /// What becomes of the rules that are shown.
     fn retention_mode(&self) -> Mode {
         self.retention_worker.mode().into()
@@ -205,26 +242,14 @@ fn all_routes(
     store_control: Arc<dyn StoreControl>,
     monitoring: Monitoring,
 ) -> Router {
-    let api = Api {
-        administration: services.administration,
-        importer: services.importer,
-        retention_worker: services.retention_worker,
-        trace_search: services.trace_search,
-        queue: services.queue,
-        store_control,
-        admins: services.admins,
-        audit: services.audit,
-        live_status: services.live_status,
-        server: services.server,
-        dns_check: services.dns_check,
-        monitoring,
-    };
-    let gate = Gate::new(&ROUTES, api, services.clock);
+    let clock = Arc::clone(&services.clock);
+    let api = Api::new(services, store_control, monitoring);
+    let gate = Gate::new(&ROUTES, api, clock);
     gate.into_router().fallback(no_such_path)
 }
 
 /// The answer of the running process, or why there is none.
-fn told<T>(told: Result<T, String>) -> ApiResult<T> {
+pub(crate) fn told<T>(told: Result<T, String>) -> ApiResult<T> {
     told.map_err(|why| Problem::new(StatusCode::SERVICE_UNAVAILABLE, why))
 }
 

@@ -14,6 +14,7 @@ use crate::api::nodes::{
 };
 use crate::api::traffic::{self, TrafficQuery};
 use crate::problem::Problem;
+use crate::status::traffic_history;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -35,13 +36,16 @@ async fn drain(api: Api, call: Call<(), Json<DrainRequest>>) -> ApiResult<()> {
     Ok(())
 }
 
-/// Of the process that answers.
-async fn show_traffic(api: Api, _: Call<(), Query<TrafficQuery>>) -> ApiResult<Json<TrafficInfo>> {
+async fn show_traffic(
+    api: Api,
+    call: Call<(), Query<TrafficQuery>>,
+) -> ApiResult<Json<TrafficInfo>> {
     let minutes = api.monitoring.traffic.minutes();
-    Ok(Json(TrafficInfo {
-        minutes,
-        history: None,
-    }))
+    let history = match call.input.period {
+        Some(period) => Some(traffic_history::history(&api, period).await?),
+        None => None,
+    };
+    Ok(Json(TrafficInfo { minutes, history }))
 }
 
 async fn list_certificates(api: Api, _: Call<(), ()>) -> ApiResult<List<CertificateInfo>> {

@@ -11,6 +11,7 @@ use crate::api::store::{
     BACK_UP, BackupRequest, CHECK, MaintenanceReport, SHOW, SHOW_SCRUB, ScrubInfo, StoreInfo,
 };
 use crate::problem::Problem;
+use crate::status::jobs;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -50,9 +51,13 @@ async fn back_up(
     if !folder.is_absolute() {
         return Err(Problem::invalid("folder", "expected an absolute path"));
     }
-    told(api.store_control.backup(folder).await).map(Json)
+    let ended = api.store_control.backup(folder).await;
+    jobs::record_report(&api, jobs::BACKUP, &ended).await;
+    told(ended).map(Json)
 }
 
 async fn check(api: Api, _: Call<(), ()>) -> ApiResult<Json<MaintenanceReport>> {
-    told(api.store_control.check().await).map(Json)
+    let ended = api.store_control.check().await;
+    jobs::record_report(&api, jobs::CHECK, &ended).await;
+    told(ended).map(Json)
 }

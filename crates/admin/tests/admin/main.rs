@@ -34,6 +34,8 @@ mod senders;
 mod server;
 mod socket;
 mod spellings;
+mod status;
+mod status_of_cluster;
 mod store;
 mod test_api;
 mod vacation;

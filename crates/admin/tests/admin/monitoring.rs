@@ -92,6 +92,7 @@ async fn the_monitoring_port_cannot_change_anything() {
     api.router = monitoring_routes(Monitoring {
         drained: Arc::default(),
         traffic: Arc::default(),
+        status: Arc::default(),
         store: api.store.clone(),
         metrics: api.metrics.clone(),
         store_control: api.store_control.clone(),

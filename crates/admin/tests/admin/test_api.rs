@@ -11,9 +11,9 @@ use axum::body::Body;
 use axum::http::{HeaderMap, Method, Request, StatusCode, header};
 use cassmail_admin::{
     AdminServices, CertificateInfo, ClusterInfo, ControlFuture, FormatInfo, HealthAccess,
-    LoginAuthenticator, MaintenanceFuture, MaintenanceReport, Monitoring, NodeInfo, NodeState,
-    Pages, Problem, ReloadResult, RemoteAccess, ScrubInfo, ServerControl, StoreControl, Traffic,
-    administration, remote_administration,
+    LoginAuthenticator, Machine, MaintenanceFuture, MaintenanceReport, Monitoring, NodeInfo,
+    NodeState, Pages, Problem, ReloadResult, RemoteAccess, ScrubInfo, ServerControl, StatusWorker,
+    StoreControl, Topology, Traffic, administration, remote_administration,
 };
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_faulty_store::{FaultyStore, Script};
@@ -67,6 +67,9 @@ pub(crate) struct FakeStoreControl {
     pub(crate) min_password_length: Option<usize>,
     /// Off by default.
     pub(crate) retention_mode: Option<RetentionMode>,
+    /// The name of this node of a cluster, and the store of all its nodes.
+    pub(crate) node: Option<(&'static str, Arc<MemoryStore>)>,
+    pub(crate) topology: Mutex<Option<Topology>>,
 }
 
 impl StoreControl for FakeStoreControl {
@@ -88,7 +91,27 @@ impl StoreControl for FakeStoreControl {
     }
 
     fn cluster(&self) -> Option<ClusterInfo> {
-        None
+        self.node.as_ref().map(|_| ClusterInfo {
+            requests: 0,
+            acknowledged_by_fewer: 0,
+            waiting_for_healing: 0,
+            periodic_commit_logs: 0,
+        })
+    }
+
+    fn machine(&self) -> Machine {
+        Machine {
+            hostname: self
+                .node
+                .as_ref()
+                .map_or("mx.here.example", |(name, _)| name)
+                .to_owned(),
+            free_disk_bytes: Some(1 << 30),
+        }
+    }
+
+    fn topology(&self) -> Option<Topology> {
+        self.topology.lock().clone()
     }
 
     fn format(&self) -> Option<FormatInfo> {
@@ -104,7 +127,7 @@ impl StoreControl for FakeStoreControl {
 
     fn nodes(&self) -> ControlFuture<'_, Vec<NodeInfo>> {
         let this = NodeInfo {
-            id: "7".to_owned(),
+            id: self.node.as_ref().map_or("7", |(name, _)| name).to_owned(),
             data_center: None,
             seen_at: None,
             state: NodeState::Alive,
@@ -146,6 +169,8 @@ impl StoreControl for FakeStoreControl {
 pub(crate) struct FakeServerControl {
     pub(crate) reloads: Mutex<usize>,
     pub(crate) is_wrong: Mutex<bool>,
+    /// Until a reload, the certificate is self-signed and about to expire.
+    pub(crate) has_bad_certificate: Mutex<bool>,
 }
 
 impl ServerControl for FakeServerControl {
@@ -153,12 +178,25 @@ impl ServerControl for FakeServerControl {
         vec![CertificateInfo {
             names: vec!["mx.example".to_owned()],
             not_after: Some(1_800_000_000),
-            days_left: Some(1157),
+            days_left: Some(if *self.has_bad_certificate.lock() {
+                13
+            } else {
+                1157
+            }),
         }]
+    }
+
+    fn self_signed(&self) -> Vec<String> {
+        Vec::from_iter(
+            self.has_bad_certificate
+                .lock()
+                .then(|| "mx.example".to_owned()),
+        )
     }
 
     fn reload(&self) -> ControlFuture<'_, ReloadResult> {
         *self.reloads.lock() += 1;
+        *self.has_bad_certificate.lock() = false;
         let told = if *self.is_wrong.lock() {
             Err("cassmail.toml:3: expected something else".to_owned())
         } else {
@@ -204,6 +242,7 @@ pub(crate) struct TestApi {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) clock: Arc<SleeplessClock>,
     pub(crate) traffic: Arc<Traffic>,
+    pub(crate) worker: StatusWorker,
     pub(crate) recorder: Option<Arc<TraceRecorder>>,
 }
 
@@ -263,8 +302,11 @@ impl TestApi {
         let script = Script::new();
         let start = UnixTime::from_micros(1_700_000_000_000_000);
         let manual = Arc::new(SleeplessClock(ManualClock::starting_at(start)));
-        let store: Arc<dyn Store> =
-            Arc::new(FaultyStore::new(Arc::new(MemoryStore::new()), &script));
+        let shared = store_control
+            .node
+            .as_ref()
+            .map(|(_, store)| Arc::clone(store));
+        let store: Arc<dyn Store> = Arc::new(FaultyStore::new(shared.unwrap_or_default(), &script));
         let metrics = Arc::new(Metrics::new());
         let mut options = ServiceOptions::for_tests(1);
         options.passwords.min_length = store_control.min_password_length.unwrap_or_default();
@@ -298,9 +340,11 @@ impl TestApi {
             store_control: store_control.clone(),
             drained: Arc::default(),
             traffic: Arc::clone(&traffic),
+            status: Arc::default(),
         };
         Self {
             users: services.live_status.logins,
+            worker: StatusWorker::new(administered.clone(), monitoring.clone()),
             server,
             remote: remote_administration(
                 administered.clone(),

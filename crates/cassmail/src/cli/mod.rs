@@ -17,6 +17,7 @@ mod queue;
 mod reference;
 mod search;
 mod server;
+mod status;
 mod store_name;
 
 use std::num::NonZeroU32;
@@ -43,6 +44,7 @@ pub(crate) use moving::{
 pub(crate) use queue::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
 pub(crate) use search::{AccountFilterArgs, AccountOrder, BulkCommand, SearchArgs};
 pub(crate) use server::{BanCommand, CertificateCommand, NodeCommand, SessionCommand, Shell};
+pub(crate) use status::{StatusArgs, TrafficArgs, TrafficPeriod};
 pub(crate) use store_name::StoreName;
 
 /// The hidden command that runs `commands/owner_process.rs`. Completion scripts list it, so its
@@ -111,10 +113,18 @@ pub(crate) enum Command {
     /// Let devices and local users send as an account without a login
     #[command(subcommand)]
     Relay(RelayCommand),
+    /// Show whether mail flows, figures about the server, and what needs attention
+    Status(StatusArgs),
+    /// Show how much mail all nodes have received, rejected, sent and delivered by POP3
+    Traffic(TrafficArgs),
+    /// List background jobs: name, last run, outcome, result, next run
+    Jobs(StatusArgs),
+    /// Show the data centers with their nodes, and what a reply of 250 means now
+    Cluster(StatusArgs),
     /// List nodes, and drain this one
     #[command(subcommand)]
     Node(NodeCommand),
-    /// Clients blocked or delayed after failed logins, on this node
+    /// Clients blocked or delayed after failed logins
     #[command(subcommand)]
     Ban(BanCommand),
     /// List open sessions, and end those of an account

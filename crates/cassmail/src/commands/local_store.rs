@@ -113,6 +113,7 @@ fn local_api(settings: &Settings, opened: &OpenStore) -> Outcome<(Services, Rout
         store_control: Arc::clone(&opened.maintenance) as _,
         drained: Arc::default(),
         traffic: Arc::default(),
+        status: Arc::default(),
     };
     let maintenance = Arc::clone(&opened.maintenance);
     let administered = AdminServices::new(&services, None);

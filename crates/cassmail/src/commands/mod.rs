@@ -33,4 +33,5 @@ pub(crate) mod sendmail;
 pub(crate) mod server;
 pub(crate) mod setup;
 mod sizes;
+pub(crate) mod status;
 pub(crate) mod store;

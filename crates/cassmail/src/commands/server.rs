@@ -81,7 +81,7 @@ pub(crate) async fn ban(client: &Client, command: BanCommand) -> Outcome {
             } else {
                 call(client, &limits::UNBLOCK_ADMINISTRATOR, [&who], &()).await?;
             }
-            print::remark(format!("{who} is not blocked on this node any more"));
+            print::remark(format!("{who} is not blocked any more"));
         }
     }
     Ok(())

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use axum::Router;
 use cassmail_admin::{
-    Monitoring, administration, bind_socket, monitoring_routes, serve_monitoring, serve_socket,
+    Monitoring, StatusWorker, administration, bind_socket, monitoring_routes, serve_monitoring,
+    serve_socket,
 };
 use cassmail_telemetry::event;
 use tokio::runtime::Handle;
@@ -56,6 +57,7 @@ impl AdminPorts {
             store_control: Arc::clone(&opened.maintenance) as _,
             drained: Arc::default(),
             traffic: Arc::default(),
+            status: Arc::default(),
         };
         let maintenance = Arc::clone(&opened.maintenance);
         let router = administration(context.administered(), maintenance, monitoring.clone());
@@ -64,6 +66,8 @@ impl AdminPorts {
         let on_socket: ServingTask = Box::pin(serve_socket(listener, router, stopped.clone()));
         let mut administration = http::listen(context, &monitoring, &stopped)?;
         administration.push(on_socket);
+        let status = StatusWorker::new(context.administered(), monitoring.clone());
+        administration.push(Box::pin(status.run(stopped.clone())));
         let traffic = Arc::clone(&monitoring.traffic);
         let clock = context.administered().clock;
         let traffic_task = traffic.run(Arc::clone(metrics), clock, stopped.clone());

@@ -2,7 +2,7 @@
 
 use cassmail_admin::{CertificateInfo, ControlFuture, ReloadResult, ServerControl};
 use cassmail_net::{Certificates, ProcessClock};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 /// Requests to reload, each with the channel for its answer.
 pub(crate) type ReloadRequests = mpsc::Receiver<oneshot::Sender<Result<ReloadResult, String>>>;
@@ -12,6 +12,7 @@ pub(crate) struct ProcessControl {
     certificates: Option<Certificates>,
     clock: ProcessClock,
     reloads: mpsc::Sender<oneshot::Sender<Result<ReloadResult, String>>>,
+    needs_restart: watch::Sender<Vec<String>>,
 }
 
 impl ProcessControl {
@@ -25,8 +26,15 @@ impl ProcessControl {
             certificates,
             clock: clock.clone(),
             reloads,
+            needs_restart: watch::Sender::default(),
         };
         (control, asked)
+    }
+
+    /// Remembers which settings need a restart after a reload.
+    pub(crate) fn note_reload(&self, result: &ReloadResult) {
+        self.needs_restart
+            .send_replace(result.needs_restart.clone());
     }
 }
 
@@ -41,6 +49,17 @@ impl ServerControl for ProcessControl {
             days_left: expiry.days_left(now),
         });
         shown.collect()
+    }
+
+    fn self_signed(&self) -> Vec<String> {
+        self.certificates
+            .iter()
+            .flat_map(Certificates::self_signed)
+            .collect()
+    }
+
+    fn needs_restart(&self) -> Vec<String> {
+        self.needs_restart.borrow().clone()
     }
 
     fn reload(&self) -> ControlFuture<'_, ReloadResult> {

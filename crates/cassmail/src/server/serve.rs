@@ -309,7 +309,9 @@ async fn serve_store(
     let admin_ports = admin_ports.serve(admin_runtime);
     let mut reloader = reloader(reloadable);
     let mut on_hang_up = || match mode {
-        Mode::Production => reloader.reload(),
+        Mode::Production => reloader
+            .reload()
+            .inspect(|done| process_control.note_reload(done)),
         Mode::Development { .. } => {
             let text = "development mode has no configuration to reload";
             tracing::info!(event = event::SERVICE_RELOADED, "{text}");

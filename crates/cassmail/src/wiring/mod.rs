@@ -77,6 +77,7 @@ pub(crate) async fn open_store(
     let maintenance = StoreMaintenance {
         store: by_kind,
         hostname: crate::settings::hostname(settings).to_string(),
+        data_dir: settings.identity.data_dir.clone(),
     };
     Ok(OpenStore {
         store,

@@ -1,12 +1,13 @@
 //! Maintenance of the configured store: backup, check and status.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_admin::api::cluster::{CassandraNode, DataCenterInfo};
 use cassmail_admin::{
-    ClusterInfo, ControlFuture, FormatInfo, MaintenanceFuture, MaintenanceReport, NodeInfo,
-    NodeState, ScrubInfo, StoreControl,
+    ClusterInfo, ControlFuture, FormatInfo, Machine, MaintenanceFuture, MaintenanceReport,
+    NodeInfo, NodeState, ScrubInfo, StoreControl, Topology,
 };
 use cassmail_config::{OutboundMode, Settings};
 use cassmail_mail::UnixTime;
@@ -26,6 +27,7 @@ pub(crate) struct StoreMaintenance {
     pub(crate) store: StoreByKind,
     /// The name of this server.
     pub(crate) hostname: String,
+    pub(crate) data_dir: PathBuf,
 }
 
 /// The open store with its concrete type, since maintenance differs by kind.
@@ -195,6 +197,43 @@ impl StoreControl for StoreMaintenance {
             let mut shown: Vec<_> = seen.iter().map(|node| node_info(node, now)).collect();
             shown.sort_by_key(|node| std::cmp::Reverse(node.seen_at));
             Ok(shown)
+        })
+    }
+
+    fn machine(&self) -> Machine {
+        let has_mail = matches!(self.store, StoreByKind::Embedded(_));
+        let disk = has_mail
+            .then(|| rustix::fs::statvfs(&self.data_dir).ok())
+            .flatten();
+        Machine {
+            hostname: self.hostname.clone(),
+            free_disk_bytes: disk.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
+        }
+    }
+
+    fn topology(&self) -> Option<Topology> {
+        let StoreByKind::Cassandra(store) = &self.store else {
+            return None;
+        };
+        let seen = store.topology();
+        let centers = seen
+            .data_centers
+            .into_iter()
+            .map(|(name, center)| DataCenterInfo {
+                name: Some(name),
+                is_away: center.nodes.values().all(|is_up| !is_up),
+                replicas: center.replicas.and_then(|count| count.try_into().ok()),
+                nodes: Vec::new(),
+                cassandra_nodes: center
+                    .nodes
+                    .into_iter()
+                    .map(|(address, is_up)| CassandraNode { address, is_up })
+                    .collect(),
+            });
+        Some(Topology {
+            data_centers: centers.collect(),
+            is_cut: seen.is_cut,
+            taken_over: seen.taken_over.iter().map(ToString::to_string).collect(),
         })
     }
 

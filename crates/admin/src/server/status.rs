@@ -1,0 +1,65 @@
+//! `/v1/status`, `/v1/attention`, `/v1/jobs`: whether mail flows, and what needs an administrator.
+
+use axum::Json;
+use cassmail_store::Health;
+
+use super::{Api, ApiResult, Call, Routes};
+use crate::api::List;
+use crate::api::jobs::{self, JobInfo};
+use crate::api::status::{AttentionItem, LIST_ATTENTION, SHOW, StatusInfo, Urgency};
+use crate::status::jobs::{BACKUP, CHECK, SCRUB, all as all_jobs};
+use crate::status::{attention, survey};
+
+pub(super) fn serve(routes: Routes) -> Routes {
+    routes
+        .serve(SHOW, show)
+        .serve(LIST_ATTENTION, list_attention)
+        .serve(jobs::LIST, list_jobs)
+}
+
+/// Answers also while the store is away, without the figures that it has.
+async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
+    let (sentence, urgency) = match attention::of_mail_flow(&api).into_iter().next() {
+        _ if api.server.is_none() => ("The server is not running.".to_owned(), Some(Urgency::Now)),
+        Some(worst) => (worst.sentence, Some(worst.urgency)),
+        None => ("Mail is flowing.".to_owned(), None),
+    };
+    let (mut jobs, mut view) = (Vec::new(), None);
+    if !matches!(
+        api.monitoring.store.health(),
+        Health::Unreachable(_) | Health::Poisoned(_)
+    ) {
+        jobs = all_jobs(&api).await.unwrap_or_default();
+        if let Some(queue) = &api.queue {
+            view = queue.view().await.ok();
+        }
+    }
+    let last_run = |name| jobs.iter().find(|job| job.name == name)?.last_run.clone();
+    let machine = api.store_control.machine();
+    Ok(Json(StatusInfo {
+        sentence,
+        urgency,
+        name: machine.hostname,
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        started_at: api.monitoring.status.started_at.get().copied(),
+        counts: survey::last(&api).await.map(|survey| survey.counts),
+        free_disk_bytes: machine.free_disk_bytes,
+        queued: view
+            .map(|view| attention::waiting_entries(&view, 0) + view.held.iter().sum::<u64>()),
+        needs_restart: api
+            .server
+            .iter()
+            .flat_map(|server| server.needs_restart())
+            .collect(),
+        last_check: last_run(CHECK).or_else(|| last_run(SCRUB)),
+        last_backup: last_run(BACKUP),
+    }))
+}
+
+async fn list_attention(api: Api, call: Call<(), ()>) -> ApiResult<List<AttentionItem>> {
+    Ok(List(attention::items(&api, &call.by.rights).await))
+}
+
+async fn list_jobs(api: Api, _: Call<(), ()>) -> ApiResult<List<JobInfo>> {
+    all_jobs(&api).await.map(List)
+}

@@ -1,0 +1,168 @@
+//! Lists and unblocks failed logins on all nodes. Each node counts them for itself, so it reports
+//! them to the others, and follows their orders to unblock.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use cassmail_mail::{Address, UnixTime};
+use cassmail_service::LiveStatus;
+use cassmail_store::{AdminName, DomainAccess, StatusSet};
+
+use super::node_reports::{self, NodeReport};
+use crate::api::limits::ThrottledInfo;
+use crate::server::{Api, ApiResult};
+
+/// How long an order is kept for nodes that have not read it yet.
+const ORDER_TTL: Duration = Duration::from_mins(10);
+
+/// When orders to unblock were given, in microseconds since 1970, by the keys of their targets.
+pub(crate) type Orders = BTreeMap<String, u64>;
+
+/// What is to be unblocked.
+pub(crate) enum Target {
+    Source(IpAddr),
+    /// An account by its stored address.
+    Account(Address),
+    Administrator(AdminName),
+}
+
+impl Target {
+    fn key(&self) -> String {
+        match self {
+            Self::Source(network) => format!("source/{network}"),
+            Self::Account(address) => format!("account/{address}"),
+            Self::Administrator(name) => format!("administrator/{name}"),
+        }
+    }
+
+    fn of_key(key: &str) -> Option<Self> {
+        match key.split_once('/')? {
+            ("source", network) => network.parse().ok().map(Self::Source),
+            ("account", address) => address.parse().ok().map(Self::Account),
+            ("administrator", name) => name.parse().ok().map(Self::Administrator),
+            _ => None,
+        }
+    }
+
+    /// Unblocks it on this node; returns whether it had failed logins.
+    async fn unblock_here(&self, live: &LiveStatus) -> ApiResult<bool> {
+        Ok(match self {
+            Self::Source(network) => live.unblock_source(*network),
+            Self::Account(address) => live.unblock_account(address).await?,
+            Self::Administrator(name) => live.unblock_administrator(name),
+        })
+    }
+}
+
+/// The keys of the targets whose unblocking resets this count.
+fn keys_of(line: &ThrottledInfo) -> Vec<String> {
+    let Some(of) = &line.of else {
+        return vec![format!("{}/{}", line.kind, line.name)];
+    };
+    let kind = if line.at == "mail" {
+        "account"
+    } else {
+        "administrator"
+    };
+    vec![format!("source/{}", line.name), format!("{kind}/{of}")]
+}
+
+fn is_visible(line: &ThrottledInfo, visible: &DomainAccess) -> bool {
+    let is_own = |key: &String| match Target::of_key(key) {
+        Some(Target::Account(address)) => visible.has(address.domain()),
+        _ => false,
+    };
+    *visible == DomainAccess::All || keys_of(line).iter().any(is_own)
+}
+
+pub(crate) async fn of_this_node(
+    api: &Api,
+    visible: &DomainAccess,
+) -> ApiResult<Vec<ThrottledInfo>> {
+    let Some(live) = &api.live_status else {
+        return Ok(Vec::new());
+    };
+    let now = api.clock.wall();
+    let summaries = live.throttled(visible).await?.into_iter();
+    Ok(summaries
+        .map(|summary| ThrottledInfo::of(summary, now))
+        .collect())
+}
+
+/// What the living ones of these nodes have reported, except for what was unblocked since.
+pub(crate) async fn reported(
+    api: &Api,
+    reports: &[NodeReport],
+    visible: &DomainAccess,
+) -> ApiResult<Vec<ThrottledInfo>> {
+    if reports.iter().all(|report| report.throttled.is_empty()) {
+        return Ok(Vec::new());
+    }
+    let orders: Orders = StatusSet::Unblocks.read(&*api.monitoring.store).await?;
+    let mut lines = Vec::new();
+    for report in reports.iter().filter(|report| !report.is_silent(api.now())) {
+        let is_ordered = |key: &String| {
+            orders
+                .get(key)
+                .is_some_and(|at| report.followed.get(key) != Some(at))
+        };
+        let shown = report
+            .throttled
+            .iter()
+            .filter(|line| is_visible(line, visible) && !keys_of(line).iter().any(is_ordered));
+        lines.extend(shown.map(|line| ThrottledInfo {
+            node: Some(report.name.clone()),
+            ..line.clone()
+        }));
+    }
+    Ok(lines)
+}
+
+/// Unblocks on this node, and orders all others to; returns whether failed logins were known.
+pub(crate) async fn unblock(api: &Api, live: &LiveStatus, target: Target) -> ApiResult<bool> {
+    let was_here = target.unblock_here(live).await?;
+    if !api.is_in_cluster() {
+        return Ok(was_here);
+    }
+    let (key, now) = (target.key(), api.clock.wall().as_micros());
+    let order = async {
+        let reports = node_reports::of_other_nodes(api).await?;
+        let lines = reported(api, &reports, &DomainAccess::All).await?;
+        // Also if no report has it: reports are some seconds old, and limited in length.
+        StatusSet::Unblocks
+            .put(&*api.monitoring.store, &key, &now)
+            .await?;
+        Ok(lines.iter().any(|line| keys_of(line).contains(&key)))
+    };
+    match order.await {
+        Ok(was_elsewhere) => Ok(was_here || was_elsewhere),
+        // Unblocking on this node has to work while the store is away.
+        Err(problem) if was_here => {
+            super::log_failure("unblock on other nodes", Err(problem));
+            Ok(true)
+        }
+        Err(problem) => Err(problem),
+    }
+}
+
+/// Follows the orders that are not in `followed` yet, and removes expired ones.
+pub(super) async fn follow_orders(api: &Api, followed: &mut Orders) -> ApiResult<()> {
+    let (Some(live), store) = (&api.live_status, &*api.monitoring.store) else {
+        return Ok(());
+    };
+    let orders: Orders = StatusSet::Unblocks.read(store).await?;
+    followed.retain(|key, _| orders.contains_key(key));
+    let mut expired = Vec::new();
+    for (key, at) in orders {
+        if api.clock.wall().since(UnixTime::from_micros(at)) >= ORDER_TTL {
+            expired.push(key);
+        } else if followed.get(&key) != Some(&at) {
+            if let Some(target) = Target::of_key(&key) {
+                target.unblock_here(live).await?;
+            }
+            followed.insert(key, at);
+        }
+    }
+    Ok(StatusSet::Unblocks.remove(store, expired).await?)
+}

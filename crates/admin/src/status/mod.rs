@@ -1,0 +1,65 @@
+//! The state of the server: what is counted and checked in the background, and what nodes tell each
+//! other through the store, so that a call only has to read it.
+//!
+//! Read first: `worker`, then `attention`.
+
+pub(crate) mod attention;
+pub(crate) mod blocked_logins;
+pub(crate) mod dns_findings;
+pub(crate) mod jobs;
+pub(crate) mod node_reports;
+pub(crate) mod survey;
+pub(crate) mod traffic_history;
+mod worker;
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::{Arc, OnceLock};
+
+use cassmail_telemetry::event;
+use parking_lot::Mutex;
+
+pub use worker::StatusWorker;
+
+use crate::server::ApiResult;
+
+/// What the [`StatusWorker`] of this process has found, for the calls of the API.
+#[derive(Debug)]
+pub struct StatusState {
+    /// The key of this process in sets of the store.
+    process: String,
+    /// When the server started, in seconds since 1970; not set in a command.
+    pub(crate) started_at: OnceLock<u64>,
+    /// The last survey that was completed.
+    survey: Mutex<Option<Arc<survey::Survey>>>,
+    /// The last attempt at a survey, and when the next one is due.
+    survey_run: Mutex<Option<(crate::api::jobs::JobRun, u64)>>,
+    traffic: Mutex<traffic_history::OwnTraffic>,
+}
+
+impl Default for StatusState {
+    fn default() -> Self {
+        Self {
+            process: format!("{:016x}", RandomState::new().hash_one(0)),
+            started_at: OnceLock::new(),
+            survey: Mutex::default(),
+            survey_run: Mutex::default(),
+            traffic: Mutex::default(),
+        }
+    }
+}
+
+/// Logs the failure of work that mail does not depend on.
+pub(crate) fn log_failure(what: &str, result: ApiResult<()>) {
+    if let Err(problem) = result {
+        tracing::debug!(
+            event = event::SERVICE_ADVICE,
+            error = problem.detail,
+            "failed to {what}"
+        );
+    }
+}
+
+/// A number with the right form of the words after it.
+pub(crate) fn counted(number: u64, one: &str, many: &str) -> String {
+    format!("{number} {}", if number == 1 { one } else { many })
+}

@@ -1,0 +1,148 @@
+//! What the nodes of a cluster tell each other about themselves, through the store.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
+use cassmail_store::{DomainAccess, StatusSet};
+use serde::{Deserialize, Serialize};
+
+use super::blocked_logins::{self, Orders};
+use crate::api::limits::ThrottledInfo;
+use crate::server::{Api, ApiResult, told};
+
+/// Seconds after which a report is written again although nothing has changed.
+const REFRESH_SECONDS: u64 = 30;
+
+/// Seconds without a report after which a node counts as silent.
+const MAX_SILENCE_SECONDS: u64 = 90;
+
+/// Seconds for which a silent node is shown; then it counts as retired.
+const REPORT_TTL_SECONDS: u64 = 24 * 3600;
+
+/// Maximum number of sources and accounts in a report, which every node reads.
+const MAX_REPORTED_THROTTLES: usize = 200;
+
+/// The state of a node. Times are in seconds since 1970.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct NodeReport {
+    pub(crate) at: u64,
+    /// As in `/v1/nodes`.
+    pub(crate) id: String,
+    pub(crate) name: String,
+    pub(crate) data_center: Option<String>,
+    pub(crate) version: String,
+    pub(crate) started_at: Option<u64>,
+    pub(crate) drained: bool,
+    pub(crate) queued: Option<u64>,
+    pub(crate) taken_over: Vec<String>,
+    pub(crate) throttled: Vec<ThrottledInfo>,
+    /// The orders to unblock that the node had followed before it listed `throttled`.
+    pub(crate) followed: Orders,
+}
+
+impl NodeReport {
+    /// What this process knows of itself without asking the store.
+    pub(crate) fn of_this_node(api: &Api) -> Self {
+        let topology = api.store_control.topology();
+        Self {
+            at: api.now(),
+            name: api.store_control.machine().hostname,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            started_at: api.monitoring.status.started_at.get().copied(),
+            drained: api.monitoring.drained.load(Ordering::Relaxed),
+            queued: api
+                .queue
+                .as_ref()
+                .map(cassmail_service::MailQueue::entries_of_node),
+            taken_over: topology
+                .map(|topology| topology.taken_over)
+                .unwrap_or_default(),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn is_silent(&self, now: u64) -> bool {
+        now.saturating_sub(self.at) >= MAX_SILENCE_SECONDS
+    }
+
+    /// Whether the node has been silent for a day, or a node with its name has started since.
+    fn is_obsolete(&self, now: u64, all: &[Self]) -> bool {
+        let is_successor =
+            |other: &Self| other.name == self.name && other.started_at > Some(self.at);
+        now.saturating_sub(self.at) >= REPORT_TTL_SECONDS
+            || (self.is_silent(now) && all.iter().any(is_successor))
+    }
+}
+
+/// The reports of the other nodes, also of silent ones.
+pub(crate) async fn of_other_nodes(api: &Api) -> ApiResult<Vec<NodeReport>> {
+    if !api.is_in_cluster() {
+        return Ok(Vec::new());
+    }
+    Ok(read(api).await?.0)
+}
+
+/// The current reports of other nodes, and the keys of obsolete ones.
+async fn read(api: &Api) -> ApiResult<(Vec<NodeReport>, Vec<String>)> {
+    let mut stored: BTreeMap<_, NodeReport> = StatusSet::Nodes.read(&*api.monitoring.store).await?;
+    stored.remove(&api.monitoring.status.process);
+    let mut all: Vec<_> = stored.values().cloned().collect();
+    all.push(NodeReport::of_this_node(api));
+    let (mut current, mut obsolete) = (Vec::new(), Vec::new());
+    for (key, report) in stored {
+        if report.is_obsolete(api.now(), &all) {
+            obsolete.push(key);
+        } else {
+            current.push(report);
+        }
+    }
+    Ok((current, obsolete))
+}
+
+/// Writes the reports of this node.
+#[derive(Default)]
+pub(super) struct Reporter {
+    written: NodeReport,
+    followed: Orders,
+}
+
+impl Reporter {
+    /// Follows new orders to unblock, and writes the report if it has changed or is getting old.
+    pub(super) async fn exchange(&mut self, api: &Api) -> ApiResult<()> {
+        let store = &*api.monitoring.store;
+        blocked_logins::follow_orders(api, &mut self.followed).await?;
+        let mut throttled = blocked_logins::of_this_node(api, &DomainAccess::All).await?;
+        throttled.sort_by_key(|one| !one.blocked);
+        throttled.truncate(MAX_REPORTED_THROTTLES);
+        let mut report = NodeReport {
+            at: self.written.at,
+            id: self.written.id.clone(),
+            data_center: self.written.data_center.clone(),
+            throttled,
+            followed: self.followed.clone(),
+            ..NodeReport::of_this_node(api)
+        };
+        if report == self.written && api.now().abs_diff(report.at) < REFRESH_SECONDS {
+            return Ok(());
+        }
+        report.at = api.now();
+        let nodes = told(api.store_control.nodes().await)?;
+        if let Some(this) = nodes.into_iter().find(|node| node.is_this) {
+            (report.id, report.data_center) = (this.id, this.data_center);
+        }
+        StatusSet::Nodes
+            .put(store, &api.monitoring.status.process, &report)
+            .await?;
+        self.written = report;
+        Ok(StatusSet::Nodes.remove(store, read(api).await?.1).await?)
+    }
+
+    /// Removes the report of this node, so that it does not count as silent.
+    pub(super) async fn withdraw(api: &Api) -> ApiResult<()> {
+        let keys = vec![api.monitoring.status.process.clone()];
+        Ok(StatusSet::Nodes
+            .remove(&*api.monitoring.store, keys)
+            .await?)
+    }
+}

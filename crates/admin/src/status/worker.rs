@@ -1,0 +1,112 @@
+//! Runs the background work for the status of the server.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use super::node_reports::Reporter;
+use super::{dns_findings, log_failure, survey, traffic_history};
+use crate::server::Api;
+use crate::{AdminServices, Monitoring};
+
+/// The time between two exchanges with other nodes; an order to unblock takes that long.
+const EXCHANGE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The time between two writes of the traffic; a crash loses the counts of that time.
+const TRAFFIC_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The time between two looks whether the DNS check is due, and from the start to the first.
+const DNS_INTERVAL: Duration = Duration::from_mins(10);
+
+/// Maximum time that a shutdown waits for the last writes.
+const FINISH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Counts accounts, checks the DNS, saves the traffic, and exchanges reports with other nodes.
+pub struct StatusWorker {
+    api: Api,
+    reporter: tokio::sync::Mutex<Reporter>,
+}
+
+impl StatusWorker {
+    /// The worker of a server that starts now.
+    pub fn new(services: AdminServices, monitoring: Monitoring) -> Self {
+        let api = Api::new(services, Arc::clone(&monitoring.store_control), monitoring);
+        api.monitoring.status.started_at.get_or_init(|| api.now());
+        let reporter = tokio::sync::Mutex::default();
+        Self { api, reporter }
+    }
+
+    /// Works until shutdown.
+    pub async fn run(self, mut stopped: watch::Receiver<bool>) {
+        let clock = &self.api.clock;
+        let exchange = async {
+            loop {
+                self.exchange().await;
+                clock.sleep(EXCHANGE_INTERVAL).await;
+            }
+        };
+        let traffic = async {
+            loop {
+                // Just before the end of each minute, so that the counts fall into its bar.
+                let interval = TRAFFIC_INTERVAL.as_secs();
+                let left = interval - (self.api.now() + 1) % interval;
+                clock.sleep(Duration::from_secs(left)).await;
+                self.save_traffic().await;
+            }
+        };
+        let survey = async {
+            loop {
+                clock.sleep(self.survey().await).await;
+            }
+        };
+        let dns = async {
+            loop {
+                clock.sleep(DNS_INTERVAL).await;
+                self.check_dns().await;
+            }
+        };
+        // All of this work can be dropped at any point: its next run does the rest.
+        tokio::select! {
+            biased;
+            _ = stopped.wait_for(|stopped| *stopped) => {}
+            _ = async { tokio::join!(exchange, traffic, survey, dns) } => {}
+        }
+        tokio::select! {
+            biased;
+            () = self.finish() => {}
+            () = clock.sleep(FINISH_TIMEOUT) => {}
+        }
+    }
+
+    /// In a cluster: follows orders to unblock, and reports the state of this node.
+    pub async fn exchange(&self) {
+        if self.api.is_in_cluster() {
+            let exchanged = self.reporter.lock().await.exchange(&self.api).await;
+            log_failure("exchange reports with other nodes", exchanged);
+        }
+    }
+
+    /// Saves the traffic of this process, if there was any.
+    pub async fn save_traffic(&self) {
+        log_failure("save the traffic", traffic_history::save(&self.api).await);
+    }
+
+    /// Counts all accounts; returns the time until that is due again.
+    pub async fn survey(&self) -> Duration {
+        survey::run(&self.api).await
+    }
+
+    /// Checks the DNS records of all domains, unless any node has done that within a day.
+    pub async fn check_dns(&self) {
+        log_failure("check the DNS", dns_findings::check_if_due(&self.api).await);
+    }
+
+    /// Saves the traffic, and tells other nodes that this one has stopped on purpose.
+    pub async fn finish(&self) {
+        self.save_traffic().await;
+        if self.api.is_in_cluster() {
+            log_failure("withdraw the report", Reporter::withdraw(&self.api).await);
+        }
+    }
+}

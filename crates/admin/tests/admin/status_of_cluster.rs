@@ -1,0 +1,156 @@
+//! What two nodes know of each other: `/v1/cluster`, `/v1/traffic`, `/v1/limits`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_admin::Topology;
+use cassmail_admin::api::cluster::DataCenterInfo;
+use cassmail_store::{Health, MemoryStore};
+use cassmail_telemetry::{Outcome, Protocol};
+use serde_json::{Value, json};
+
+use crate::status::item;
+use crate::test_api::{FakeStoreControl, TestApi};
+
+fn node(name: &'static str, store: &Arc<MemoryStore>) -> TestApi {
+    TestApi::with_store_control(FakeStoreControl {
+        node: Some((name, Arc::clone(store))),
+        ..FakeStoreControl::default()
+    })
+}
+
+fn two_nodes() -> (TestApi, TestApi) {
+    let store = Arc::default();
+    (node("mx1", &store), node("mx2", &store))
+}
+
+async fn history(api: &TestApi, period: &str) -> Value {
+    api.get(&format!("/v1/traffic?period={period}"))
+        .await
+        .json()["history"]
+        .clone()
+}
+
+#[tokio::test]
+async fn traffic_is_added_up_over_nodes_and_restarts_until_it_leaves_the_period() {
+    let store = Arc::default();
+    for name in ["mx1", "mx2"] {
+        let api = node(name, &store);
+        api.metrics
+            .message_accepted(Outcome::Ok, 100, Duration::ZERO);
+        api.worker.save_traffic().await;
+        api.metrics.login(Protocol::Pop3, Outcome::Failed);
+        api.worker.finish().await;
+    }
+    let api = node("mx1", &store);
+    api.metrics.pop3_retrieved(3);
+    let total = json!({
+        "received": 2, "marked": 0, "rejected": 0, "sent": 0, "fetched": 3, "failed_logins": 2,
+    });
+    for (period, bars) in [("hour", 60), ("day", 96), ("week", 84), ("month", 31)] {
+        let shown = history(&api, period).await;
+        assert_eq!(shown["total"], total);
+        assert_eq!(shown["bars"].as_array().unwrap().len(), bars);
+        assert_eq!(shown["bars"][bars - 1], total);
+    }
+    api.clock.advance(Duration::from_hours(1));
+    assert_eq!(history(&api, "hour").await["total"]["received"], 0);
+    assert_eq!(history(&api, "day").await["bars"][91], total);
+    assert_eq!(
+        api.get("/v1/traffic").await.json(),
+        json!({ "minutes": [] })
+    );
+    assert!(
+        api.get("/v1/traffic?period=year")
+            .await
+            .status
+            .is_client_error()
+    );
+}
+
+#[tokio::test]
+async fn what_one_node_blocks_is_listed_and_unblocked_on_another() {
+    let (one, other) = two_nodes();
+    one.domain("here.example").await;
+    one.domain("there.example").await;
+    one.account("bob@here.example").await;
+    for number in 0..100 {
+        assert!(
+            !one.log_in_to_mail("bob@here.example", &format!("guess {number}"))
+                .await
+        );
+    }
+    one.worker.exchange().await;
+    let bob = other.get("/v1/limits").await.json()[1].clone();
+    assert_eq!(
+        (&bob["name"], &bob["node"]),
+        (&json!("bob@here.example"), &json!("mx1"))
+    );
+    assert!(bob["until"].as_u64() > Some(1_700_000_000), "{bob}");
+    for api in [&one, &other] {
+        assert_eq!(item(api, "blocked_accounts").await["total"], 1);
+    }
+    let stranger = other.token(json!({ "domains": ["there.example"] })).await;
+    assert_eq!(
+        other.as_(&stranger, "GET", "/v1/limits", "").await.json(),
+        json!([])
+    );
+    for path in ["accounts/BOB%40here.example", "sources/192.0.2.9"] {
+        assert_eq!(
+            other.delete(&format!("/v1/limits/{path}")).await.status,
+            204
+        );
+    }
+    assert_eq!(other.get("/v1/limits").await.json(), json!([]));
+    one.worker.exchange().await;
+    assert_eq!(one.get("/v1/limits").await.json(), json!([]));
+    assert_eq!(item(&one, "blocked_accounts").await, Value::Null);
+    // An order is followed once.
+    assert!(
+        !one.log_in_to_mail("bob@here.example", "another guess")
+            .await
+    );
+    one.worker.exchange().await;
+    assert_eq!(other.get("/v1/limits").await.json()[0]["used"], 1);
+}
+
+#[tokio::test]
+async fn another_node_is_listed_while_it_is_drained_or_silent() {
+    let (one, other) = two_nodes();
+    for (drained, names) in [(true, json!(["mx1"])), (false, Value::Null)] {
+        one.put("/v1/nodes/this/drain", &json!({ "drained": drained }))
+            .await;
+        one.worker.exchange().await;
+        assert_eq!(item(&other, "drained_nodes").await["names"], names);
+    }
+    other.clock.advance(Duration::from_mins(2));
+    assert_eq!(item(&other, "silent_nodes").await["names"], json!(["mx1"]));
+    let nodes = other.get("/v1/cluster").await.json()["data_centers"][0]["nodes"].clone();
+    assert_eq!(nodes[0]["state"], "silent");
+    assert_eq!(nodes[0]["version"], env!("CARGO_PKG_VERSION"));
+    assert_eq!(nodes[1]["is_this"], true);
+    one.worker.finish().await;
+    assert_eq!(item(&other, "silent_nodes").await, Value::Null);
+}
+
+#[tokio::test]
+async fn the_meaning_of_250_follows_a_cut() {
+    let (api, _) = two_nodes();
+    let promise = async || api.get("/v1/cluster").await.json()["promise"].to_string();
+    for (centers, is_cut, words) in [
+        (1, false, "of a quorum of replicas."),
+        (2, false, "in every data center."),
+        (2, true, "in this data center only"),
+        (3, true, "a majority of all replicas"),
+    ] {
+        *api.store_control.topology.lock() = Some(Topology {
+            data_centers: vec![DataCenterInfo::default(); centers],
+            is_cut,
+            taken_over: Vec::new(),
+        });
+        assert!(promise().await.contains(words), "{words}");
+    }
+    api.script
+        .set_health(Some(Health::Unreachable("no answer".to_owned())));
+    assert!(promise().await.contains("No message gets 250"));
+}

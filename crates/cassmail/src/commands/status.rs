@@ -1,0 +1,182 @@
+//! `status`, `traffic`, `jobs`, `cluster`: show the state of the server.
+
+use axum::extract::Query;
+use cassmail_admin::Client;
+use cassmail_admin::api::traffic::{Period, TrafficQuery};
+use cassmail_admin::api::{self, cluster::SHOW as SHOW_CLUSTER};
+use serde_json::{Value, json};
+
+use super::api::{call, items, print_json, text};
+use super::server::moment;
+use super::sizes::size;
+use crate::cli::{StatusArgs, TrafficArgs, TrafficPeriod};
+use crate::exit::Outcome;
+use crate::print;
+
+/// Runs `status`.
+pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
+    let status = call(client, &api::status::SHOW, [], &()).await?;
+    let attention = call(client, &api::status::LIST_ATTENTION, [], &()).await?;
+    if args.json {
+        print::data(format!(
+            "{:#}",
+            json!({ "status": status, "attention": attention })
+        ));
+        return Ok(());
+    }
+    let counts = &status["counts"];
+    let number = |value: &Value| value.as_u64().map(|number| number.to_string());
+    let run = |run: &Value| run.is_object().then(|| job_run(run));
+    print::data(text(&status["sentence"]));
+    for (name, value) in [
+        ("name", Some(text(&status["name"]).to_owned())),
+        ("version", Some(text(&status["version"]).to_owned())),
+        ("running since", Some(moment(&status["started_at"]))),
+        ("domains", number(&counts["domains"])),
+        ("accounts", number(&counts["accounts"])),
+        ("messages", number(&counts["messages"])),
+        ("stored mail", counts["bytes"].as_u64().map(size)),
+        ("free disk", status["free_disk_bytes"].as_u64().map(size)),
+        ("queue entries", number(&status["queued"])),
+        ("last check", run(&status["last_check"])),
+        ("last backup", run(&status["last_backup"])),
+    ] {
+        if let Some(value) = value {
+            print::data(format!("{name}\t{value}"));
+        }
+    }
+    for item in list(&attention) {
+        let (urgency, sentence) = (text(&item["urgency"]), text(&item["sentence"]));
+        let line = format!("{urgency}\t{sentence}\t{}", joined(&item["names"]));
+        print::data(line.trim_end());
+    }
+    Ok(())
+}
+
+/// Runs `traffic`.
+pub(crate) async fn traffic(client: &Client, args: TrafficArgs) -> Outcome {
+    let period = Some(match args.period {
+        TrafficPeriod::Hour => Period::Hour,
+        TrafficPeriod::Day => Period::Day,
+        TrafficPeriod::Week => Period::Week,
+        TrafficPeriod::Month => Period::Month,
+    });
+    let traffic = call(
+        client,
+        &api::traffic::SHOW,
+        [],
+        &Query(TrafficQuery { period }),
+    )
+    .await?;
+    let history = &traffic["history"];
+    if args.json {
+        print::data(format!("{history:#}"));
+        return Ok(());
+    }
+    for name in [
+        "received",
+        "marked",
+        "rejected",
+        "sent",
+        "fetched",
+        "failed_logins",
+    ] {
+        print::data(format!(
+            "{}\t{}",
+            name.replace('_', " "),
+            history["total"][name]
+        ));
+    }
+    for (reason, count) in history["rejected_by_reason"]
+        .as_object()
+        .into_iter()
+        .flatten()
+    {
+        print::data(format!("rejected: {reason}\t{count}"));
+    }
+    Ok(())
+}
+
+/// Runs `jobs`.
+pub(crate) async fn jobs(client: &Client, args: StatusArgs) -> Outcome {
+    let jobs = items(call(client, &api::jobs::LIST, [], &()).await?);
+    if args.json {
+        print_json(jobs);
+        return Ok(());
+    }
+    for job in &jobs {
+        let (last, next) = (job_run(&job["last_run"]), moment(&job["next_at"]));
+        print::data(format!("{}\t{last}\t{next}", text(&job["name"])));
+    }
+    Ok(())
+}
+
+/// Runs `cluster`.
+pub(crate) async fn cluster(client: &Client, args: StatusArgs) -> Outcome {
+    let cluster = call(client, &SHOW_CLUSTER, [], &()).await?;
+    if args.json {
+        print::data(format!("{cluster:#}"));
+        return Ok(());
+    }
+    print::data(text(&cluster["promise"]));
+    for how in list(&cluster["degraded"]) {
+        print::data(format!("degraded\t{}", text(how)));
+    }
+    for center in list(&cluster["data_centers"]) {
+        if let Some(name) = center["name"].as_str() {
+            let replicas = center["replicas"].as_u64();
+            let replicas = replicas.map(|count| print::count(count, "replica", "replicas"));
+            print::data(format!(
+                "data center\t{name}\t{}",
+                replicas.as_deref().unwrap_or("-")
+            ));
+        }
+        for node in list(&center["nodes"]) {
+            print::data(node_line(node));
+        }
+        for node in list(&center["cassandra_nodes"]) {
+            let state = if node["is_up"] == false { "down" } else { "up" };
+            print::data(format!("cassandra\t{}\t{state}", text(&node["address"])));
+        }
+    }
+    Ok(())
+}
+
+fn node_line(node: &Value) -> String {
+    let mut columns = vec![
+        node["name"]
+            .as_str()
+            .unwrap_or(text(&node["id"]))
+            .to_owned(),
+        node["version"].as_str().unwrap_or("-").to_owned(),
+        text(&node["state"]).to_owned(),
+        moment(&node["started_at"]),
+    ];
+    columns.extend(
+        node["queued"]
+            .as_u64()
+            .map(|count| format!("{count} queued")),
+    );
+    columns.extend((node["drained"] == true).then(|| "drained".to_owned()));
+    let taken_over = joined(&node["taken_over"]);
+    columns.extend((!taken_over.is_empty()).then(|| format!("has taken over {taken_over}")));
+    format!("node\t{}", columns.join("\t"))
+}
+
+fn job_run(run: &Value) -> String {
+    let word = |name: &str| run[name].as_str().unwrap_or("-");
+    format!(
+        "{}\t{}\t{}",
+        moment(&run["at"]),
+        word("outcome"),
+        word("result")
+    )
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+fn joined(texts: &Value) -> String {
+    list(texts).iter().map(text).collect::<Vec<_>>().join(", ")
+}
