@@ -45,11 +45,14 @@ pub const SHOW_SELF: Endpoint<(), (), Json<CallerInfo>> =
     Endpoint::for_every_login(Verb::Get, "/v1/self")
         .summary("Shows your own login and its permissions.");
 
-pub const SET_OWN_PASSWORD: Endpoint<(), Json<NewAdminPassword>, ()> =
+pub const SET_OWN_PASSWORD: Endpoint<(), Json<OwnPasswordChange>, ()> =
     Endpoint::for_every_login(Verb::Put, "/v1/self/password").summary("Changes your own password.");
 
 /// The permissions to grant. None: all that the caller has.
+#[derive(Default)]
 pub struct RequestedRights {
+    pub role: Option<String>,
+    pub extras: Option<Vec<String>>,
     pub scopes: Option<Vec<String>>,
     pub domains: Option<Vec<String>>,
 }
@@ -68,6 +71,12 @@ pub struct RightsChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Vec<String>>)]
     pub domains: Option<Grant>,
+    /// A role of `/v1/self`, in place of `scopes`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+    /// Extras of `/v1/self`, in addition to the role or the scopes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extras: Option<Vec<String>>,
 }
 
 /// Names of scopes or domains. None, which is null in JSON: all that the caller has.
@@ -88,6 +97,16 @@ pub struct AdministratorInfo {
     pub domains: Option<Vec<String>>,
     /// In seconds since 1970.
     pub created_at: u64,
+    /// The name of its role; `custom` if its scopes were chosen one by one.
+    #[serde(default)]
+    pub role: String,
+    /// The names of the extras that it has.
+    #[serde(default)]
+    pub extras: Vec<String>,
+    #[serde(default)]
+    pub has_second_factor: bool,
+    /// The start of the day (UTC) of the last login, in seconds since 1970; null if none is known.
+    pub last_login: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -102,6 +121,12 @@ pub struct NewAdministrator {
     /// The domains. Omitted or null: all that you administer.
     #[serde(default)]
     pub domains: Option<Vec<String>>,
+    /// A role of `/v1/self`, in place of `scopes`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+    /// Extras of `/v1/self`, in addition to the role or the scopes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extras: Option<Vec<String>>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -109,6 +134,16 @@ pub struct NewAdministrator {
 #[schema(as = NewAdminPassword)]
 pub struct NewAdminPassword {
     pub password: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = OwnPasswordChange)]
+pub struct OwnPasswordChange {
+    pub password: String,
+    /// If it is given and wrong, nothing is changed, and that counts as a failed login.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub current_password: Option<String>,
 }
 
 /// Your own login.
@@ -127,6 +162,20 @@ pub struct CallerInfo {
     /// The minimum number of characters of a new password of an account. Null: none is configured;
     /// then passwords should have 8, and shorter ones are accepted with a warning in the log.
     pub min_password_length: Option<usize>,
+    /// The name of its role; `custom` if its scopes were chosen one by one.
+    #[serde(default)]
+    pub role: String,
+    /// The names of the extras that it has.
+    #[serde(default)]
+    pub extras: Vec<String>,
+    /// All roles.
+    #[serde(default)]
+    pub roles: Vec<RoleInfo>,
+    /// All extras: permissions that only the role `full` includes.
+    #[serde(default)]
+    pub all_extras: Vec<ExtraInfo>,
+    /// Null for logins that are no administrators.
+    pub second_factor: Option<SecondFactorInfo>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -135,4 +184,39 @@ pub struct ScopeInfo {
     #[schema(schema_with = schemas::scope)]
     pub scope: String,
     pub meaning: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Role)]
+pub struct RoleInfo {
+    /// Such as `help-desk`.
+    pub name: String,
+    /// Such as `Help desk`.
+    pub title: String,
+    pub meaning: String,
+    /// Whether it is only for single domains.
+    pub needs_domains: bool,
+    /// Whether it can be limited to single domains.
+    pub allows_domains: bool,
+    /// Whether you have all of its permissions.
+    pub may_grant: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Extra)]
+pub struct ExtraInfo {
+    /// `mail`, `forwards` or `senders`.
+    pub name: String,
+    pub meaning: String,
+    /// Whether you have it yourself.
+    pub may_grant: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = SecondFactor)]
+pub struct SecondFactorInfo {
+    pub is_set_up: bool,
+    /// Whether `admin.second_factor` is `required`.
+    pub is_required: bool,
+    pub recovery_codes_left: usize,
 }

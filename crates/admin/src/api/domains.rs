@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::accounts::NewState;
+use super::caps::CapsInfo;
 use super::quota::{QuotaInfo, UsageInfo};
 use super::retention::{Mode, RetentionInfo};
 use super::sending_limits::SendingLimitsInfo;
@@ -98,6 +99,8 @@ pub struct DomainInfo {
     pub is_disabled: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sending_limits: Option<SendingLimitsInfo>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caps: Option<CapsInfo>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

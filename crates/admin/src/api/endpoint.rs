@@ -145,6 +145,11 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
         Self::new(method, path, None, status).checked_by_handler()
     }
 
+    /// A call without a scope that is about the caller alone, and tells its result.
+    pub(super) const fn post_for_every_login(path: &'static str) -> Self {
+        Self::new(Verb::Post, path, None, StatusCode::OK).checked_by_handler()
+    }
+
     const fn new(
         method: Verb,
         path: &'static str,

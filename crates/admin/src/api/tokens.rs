@@ -44,6 +44,14 @@ pub struct TokenInfo {
     pub created_at: u64,
     /// In seconds since 1970.
     pub expires_at: Option<u64>,
+    /// The name of its role; `custom` if its scopes were chosen one by one.
+    #[serde(default)]
+    pub role: String,
+    /// The names of the extras that it has.
+    #[serde(default)]
+    pub extras: Vec<String>,
+    /// The start of the day (UTC) of its last use, in seconds since 1970; null if none is known.
+    pub last_used: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -59,6 +67,12 @@ pub struct NewToken {
     /// The domains. Omitted or null: all that you administer.
     #[serde(default)]
     pub domains: Option<Vec<String>>,
+    /// A role of `/v1/self`, in place of `scopes`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+    /// Extras of `/v1/self`, in addition to the role or the scopes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extras: Option<Vec<String>>,
 }
 
 /// The new token; it cannot be shown again.
