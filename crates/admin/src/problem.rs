@@ -159,9 +159,12 @@ impl From<AdministrationError> for Problem {
                 conflict(Kind::TooMany)
             }
             E::DeputyOfItself(_) | E::ForeignDeputy(_) => invalid(Some("to")),
-            E::TooManyEntries(_) => conflict(Kind::TooMany),
+            E::TooManyEntries(_) | E::CapReached(..) | E::TotalSizeReached(..) => {
+                conflict(Kind::TooMany)
+            }
             E::ForeignSpamAccount(_) => invalid(Some("marked")),
             E::BadVacationText(_) => invalid(Some("text")),
+            E::NoSizeLimit(_) => invalid(Some("octets")),
             E::PastDay => invalid(Some("until")),
             E::AboveDomainQuota(_) => (StatusCode::FORBIDDEN, Kind::NoPermission, None),
             E::LiteralDomain(_) | E::BadAppPasswordName => invalid(Some("name")),
@@ -196,14 +199,17 @@ impl From<AdminAccountsError> for Problem {
         use AdminAccountsError as E;
         let parts = match &error {
             E::NoSuchAdministrator(_) | E::NoSuchToken(_) => missing(),
-            E::AdministratorExists(_) => conflict(Kind::AlreadyExists),
+            E::OlderNodes => conflict(Kind::InUse),
+            E::BadKey => invalid(Some("secret")),
+            E::WrongCode => invalid(Some("code")),
+            E::AdministratorExists(_) | E::HasSecondFactor => conflict(Kind::AlreadyExists),
             E::TooManyTokens => conflict(Kind::TooMany),
             E::BeyondRights => (StatusCode::FORBIDDEN, Kind::NoPermission, None),
             E::NoScope => invalid(Some("scopes")),
             E::BadPassword(_) => invalid(Some("password")),
             E::BadLabel => invalid(Some("label")),
             E::NoPassword => invalid(None),
-            E::Randomness(_) | E::Password(_) => {
+            E::Randomness(_) | E::Password(_) | E::Sealing(_) | E::Secret(_) => {
                 (StatusCode::SERVICE_UNAVAILABLE, Kind::Status, None)
             }
             E::Store(error) => of_store(error),

@@ -109,6 +109,10 @@ fn run(cli: Cli) -> Outcome {
                 commands::mailbox::run(client, settings, command).await
             })
         }
+        Command::Admin(cli::AdminCommand::Roles) => {
+            administrators::roles();
+            Ok(())
+        }
         Command::Admin(cli::AdminCommand::Scopes) => {
             administrators::scopes();
             Ok(())

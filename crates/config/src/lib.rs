@@ -42,8 +42,8 @@ pub use secret::{Secret, SecretError, check_secret_file, read_secret};
 pub use settings::{
     Admin, BareNewline, Cassandra, Codec, Dane, Directory, Dns, Embedded, Identity, Inbound,
     InboundMode, Language, Limits, Listener, LocalPartCase, Log, LogFormat, Login, Outbound,
-    OutboundMode, Pop3, Retention, RetentionMode, Role, Route, Settings, Shutdown, Smarthost,
-    SmarthostTls, Smtp, Store, StoreKind, Tls,
+    OutboundMode, Pop3, Retention, RetentionMode, Role, Route, SecondFactorMode, Settings,
+    Shutdown, Smarthost, SmarthostTls, Smtp, Store, StoreKind, Tls,
 };
 pub use show::{ShownSettings, show};
 pub use value::{ByteSize, FileMode, FilePairs, HttpUrl, Interval, Replicas};

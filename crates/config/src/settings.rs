@@ -200,6 +200,16 @@ choice! {
 }
 
 choice! {
+    /// Whether administrators need a second factor.
+    SecondFactorMode, "\"optional\" or \"required\"" {
+        /// Each administrator decides.
+        Optional = "optional",
+        /// Administrators without one can only set it up.
+        Required = "required",
+    }
+}
+
+choice! {
     /// The format of log lines.
     LogFormat, "\"human\" or \"json\"" {
         /// For people.
@@ -642,6 +652,7 @@ table! {
         max_connections: u32 [1, 10_000],
         health_without_login: bool,
         audit_days: u32 [1, 3650],
+        second_factor: SecondFactorMode,
     }
 }
 

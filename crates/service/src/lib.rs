@@ -72,6 +72,9 @@ pub use administration::{
     RenamedDomain, SendingLimitsChange, SendingLimitsReport,
 };
 pub use administration::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
+pub use administration::{
+    CapsChange, CapsReport, SecondFactorKey, SecondFactorOptions, SecondFactors, UnreadableSecret,
+};
 pub use administration::{InboundEntry, InboundStatus, MarkSetting, Marked, RulesScope};
 pub use background_tasks::BackgroundTasks;
 pub use import::{

@@ -13,7 +13,8 @@ use cassmail_store::Store;
 use cassmail_telemetry::{Metrics, Protocol};
 
 use crate::administration::{
-    AdminAccounts, AdminLogins, Administration, AuditLog, LiveStatus, TraceSearch,
+    AdminAccounts, AdminLogins, Administration, AuditLog, LiveStatus, SecondFactorOptions,
+    TraceSearch,
 };
 use crate::events::Events;
 use crate::import::Importer;
@@ -48,6 +49,8 @@ pub struct ServiceOptions {
     pub logins: LoginOptions,
     /// The login throttle of administrators.
     pub admin_throttle: ThrottleOptions,
+    /// The second factor of administrators.
+    pub second_factor: SecondFactorOptions,
     /// How full mailboxes may be.
     pub quotas: QuotaOptions,
     /// SMTP.
@@ -183,6 +186,7 @@ impl Services {
             open_logins: Arc::new(OpenLogins::new(store.clone(), directory.clone())),
             import_targets,
             activity: Arc::default(),
+            cap_ledger: Arc::default(),
         };
         let importer = Importer::new(administration.clone(), retention_worker.clone());
         let old_mailboxes = OldMailboxes::new(
@@ -266,6 +270,7 @@ impl Services {
             passwords.clone(),
             clock.clone(),
             options.admin_throttle,
+            options.second_factor,
         );
         let admin_logins = Arc::new(admin_logins.map_err(no_randomness)?);
         Ok(Self {
@@ -372,6 +377,7 @@ impl ServiceOptions {
                 max_delay: Duration::from_secs(10),
             }),
             audit: 400 * DAY,
+            second_factor: SecondFactorOptions::default(),
             outbound: None,
         }
     }

@@ -8,6 +8,7 @@ use cassmail_mail::{Domain, UnixTime};
 use serde::{Deserialize, Serialize};
 
 use crate::record::{RecordError, decode, encode, parse};
+use crate::roles::{Extra, Role};
 use crate::small_records::{ListedKind, Record};
 
 /// The name by which an administrator logs in, in lower case.
@@ -92,6 +93,8 @@ scopes! {
     QueueWrite = "queue:write",
     /// Let aliases forward mail to other servers.
     ForwardsWrite = "forwards:write",
+    /// Reset passwords of accounts; accounts:write includes this.
+    PasswordsWrite = "passwords:write",
 }
 
 /// The numbers of scopes in the released versions that did not mark logins with all scopes. Their
@@ -119,6 +122,19 @@ pub struct Rights {
     pub scopes: BTreeSet<Scope>,
     /// The domains where they apply.
     pub domain_access: DomainAccess,
+    /// The role whose scopes are among `scopes`.
+    pub role: Role,
+    /// Whether [`Extra::Senders`] was granted by itself.
+    pub allows_foreign_senders: bool,
+}
+
+/// The second factor of an administrator. It has no `Debug`, since it is secret.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SecondFactor {
+    /// The key for time-based codes (RFC 6238), as [`seal`](crate::seal) has written it.
+    pub key: String,
+    /// SHA-256 of each unused recovery code, in hexadecimal.
+    pub recovery_codes: Vec<String>,
 }
 
 /// An administrator who logs in with a name and a password. `Debug` does not show the password
@@ -133,6 +149,8 @@ pub struct Administrator {
     pub rights: Rights,
     /// When it was created.
     pub created_at: UnixTime,
+    /// What a login needs besides the password.
+    pub second_factor: Option<SecondFactor>,
 }
 
 /// An API token, with which a program logs in. `Debug` does not show its digest.
@@ -269,24 +287,44 @@ impl DomainAccess {
 impl Rights {
     /// All permissions for all domains.
     pub fn all() -> Self {
+        Self::of_role(Role::Full, DomainAccess::All)
+    }
+
+    /// These scopes, without a role.
+    pub fn of_scopes(scopes: impl IntoIterator<Item = Scope>, domain_access: DomainAccess) -> Self {
         Self {
-            scopes: Scope::ALL.iter().copied().collect(),
-            domain_access: DomainAccess::All,
+            scopes: scopes.into_iter().collect(),
+            domain_access,
+            role: Role::Custom,
+            allows_foreign_senders: false,
         }
+    }
+
+    /// Whether they include a scope, by itself or as a part of another one.
+    pub fn has(&self, scope: Scope) -> bool {
+        self.scopes.contains(&scope)
+            || (scope == Scope::PasswordsWrite && self.scopes.contains(&Scope::AccountsWrite))
     }
 
     /// Whether all of these permissions are also in `others`.
     pub fn are_within(&self, others: &Self) -> bool {
-        self.scopes.is_subset(&others.scopes) && self.domain_access.is_within(&others.domain_access)
+        self.scopes.iter().all(|&scope| others.has(scope))
+            && (!self.allows_foreign_senders || others.has_extra(Extra::Senders))
+            && self.domain_access.is_within(&others.domain_access)
     }
 
     /// The permissions that are in both.
     #[must_use]
     pub fn and(&self, others: &Self) -> Self {
-        Self {
-            scopes: self.scopes.intersection(&others.scopes).copied().collect(),
-            domain_access: self.domain_access.and(&others.domain_access),
+        let scopes = self.scopes.union(&others.scopes).copied();
+        let scopes = scopes.filter(|&scope| self.has(scope) && others.has(scope));
+        let mut both = Self::of_scopes(scopes, self.domain_access.and(&others.domain_access));
+        both.allows_foreign_senders =
+            self.allows_foreign_senders && others.has_extra(Extra::Senders);
+        if self.are_within(others) {
+            both.role = self.role;
         }
+        both
     }
 }
 
@@ -321,6 +359,11 @@ mod json {
         /// Whether these are all scopes that its writer knew; earlier versions do not tell.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) has_all_scopes: Option<bool>,
+        /// Earlier versions drop it; then the scopes remain.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub(super) role: Option<String>,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub(super) foreign_senders: bool,
     }
 
     #[derive(Serialize, Deserialize)]
@@ -329,6 +372,8 @@ mod json {
         pub(super) password_hash: String,
         pub(super) rights: Rights,
         pub(super) created_at: u64,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub(super) second_factor: Option<super::SecondFactor>,
     }
 
     #[derive(Serialize, Deserialize)]
@@ -355,7 +400,9 @@ impl Rights {
                     Some(domains.iter().map(ToString::to_string).collect())
                 }
             },
-            has_all_scopes: Some(self.scopes.len() == Scope::ALL.len()),
+            has_all_scopes: Some(Scope::ALL.iter().all(|&scope| self.has(scope))),
+            role: (self.role != Role::Custom).then(|| self.role.name().to_owned()),
+            foreign_senders: self.allows_foreign_senders,
         }
     }
 
@@ -379,9 +426,14 @@ impl Rights {
                 DomainAccess::Domains(domains.collect::<Result<_, _>>()?)
             }
         };
+        let role = json.role.and_then(|name| name.parse().ok());
+        let role = role.unwrap_or(Role::Custom);
+        scopes.extend(role.scopes(&domain_access));
         Ok(Self {
             scopes,
             domain_access,
+            role,
+            allows_foreign_senders: json.foreign_senders,
         })
     }
 }
@@ -401,6 +453,7 @@ impl Record for Administrator {
             password_hash: self.password_hash.clone(),
             rights: self.rights.json(),
             created_at: self.created_at.as_micros(),
+            second_factor: self.second_factor.clone(),
         })
     }
 
@@ -412,6 +465,7 @@ impl Record for Administrator {
             password_hash: json.password_hash,
             rights: Rights::read(WHAT, json.rights)?,
             created_at: UnixTime::from_micros(json.created_at),
+            second_factor: json.second_factor,
         })
     }
 }
@@ -462,10 +516,7 @@ mod tests {
     }
 
     fn rights(scopes: &[Scope], domain_access: DomainAccess) -> Rights {
-        Rights {
-            scopes: scopes.iter().copied().collect(),
-            domain_access,
-        }
+        Rights::of_scopes(scopes.iter().copied(), domain_access)
     }
 
     fn token() -> Token {
@@ -485,6 +536,10 @@ mod tests {
             name: "Alice".parse().unwrap(),
             password_hash: "$argon2id$5ec2e7".to_owned(),
             rights: Rights::all(),
+            second_factor: Some(SecondFactor {
+                key: "5ec2e7".to_owned(),
+                recovery_codes: vec!["5ec2e7".to_owned()],
+            }),
             created_at: UnixTime::from_micros(5),
         }
     }
@@ -509,6 +564,25 @@ mod tests {
             "domains":null},"created_at":0}"#;
         let read = Administrator::decode(record).unwrap();
         assert_eq!(read.rights, rights(&[Scope::AuditRead], DomainAccess::All));
+    }
+
+    #[test]
+    fn a_role_brings_its_present_scopes_and_an_unknown_one_grants_nothing() {
+        let read = |role: &str| {
+            let record = format!(
+                r#"{{"name":"a","password_hash":"","created_at":0,
+                    "rights":{{"scopes":["queue:read"],"domains":null,"role":"{role}"}}}}"#
+            );
+            Administrator::decode(record.as_bytes()).unwrap().rights
+        };
+        assert_eq!(
+            read("help-desk"),
+            Rights::of_role(Role::HelpDesk, DomainAccess::All)
+        );
+        assert_eq!(
+            read("pilot"),
+            rights(&[Scope::QueueRead], DomainAccess::All)
+        );
     }
 
     /// The scopes of the released versions, in their order: c6aedb4 had the first 14.

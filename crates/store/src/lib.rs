@@ -28,6 +28,7 @@ mod accounts;
 mod administrators;
 mod adoption;
 mod audit;
+mod caps;
 pub mod copy;
 mod delivered;
 pub mod encoding;
@@ -40,6 +41,7 @@ mod inbound_counts;
 mod inbound_rules;
 mod item_sets;
 mod last_logins;
+mod login_notes;
 mod lookup;
 mod maildrops;
 mod memory;
@@ -49,6 +51,7 @@ mod record;
 mod relays;
 mod renaming;
 mod retention;
+mod roles;
 mod sealing;
 mod seen;
 mod sender_pattern;
@@ -66,11 +69,12 @@ mod usages;
 
 pub use accounts::{Accounts, AddressName, AddressNames, NewAccount, NewAlias};
 pub use administrators::{
-    AdminName, AdminNameError, Administrator, DomainAccess, Rights, Scope, ScopeError, Token,
-    TokenId, TokenIdError,
+    AdminName, AdminNameError, Administrator, DomainAccess, Rights, Scope, ScopeError,
+    SecondFactor, Token, TokenId, TokenIdError,
 };
 pub use adoption::Adoption;
 pub use audit::{Audit, AuditOutcome, AuditRecord, AuditSpan};
+pub use caps::Caps;
 pub use delivered::{DeliveredBody, delivered_size, delivered_surrogate_size};
 pub use error::{ErrorKind, Reason, StoreError, StoreFuture, StoreResult};
 pub use forwarding_keys::{ForwardingKey, forwarding_keys, put_forwarding_keys};
@@ -94,6 +98,7 @@ pub use item_sets::{ItemSet, ItemSets, Items, ReadScope, apply_item_changes, ite
 pub use last_logins::{
     LoginDay, last_login, logins_recorded_since, put_last_logins, put_logins_recorded_since,
 };
+pub use login_notes::LoginNote;
 pub use lookup::{AccountLookup, MailboxView};
 pub use maildrops::{BodyReader, Maildrops, MessageWriter, Timeout};
 pub use memory::MemoryStore;
@@ -109,6 +114,7 @@ pub use record::{
 pub use relays::{put_relay, relays};
 pub use renaming::Renaming;
 pub use retention::{Bound, Retention};
+pub use roles::{Extra, Role, RoleError};
 pub use sealing::{SealingError, StoreSecret, seal, unseal};
 pub use seen::{Seen, SeenKey};
 pub use sender_pattern::{SenderPattern, SenderPatternError};

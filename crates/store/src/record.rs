@@ -7,6 +7,7 @@
 use cassmail_mail::{AccountId, Address, Domain, UnixTime};
 use serde::{Deserialize, Serialize};
 
+use crate::caps::Caps;
 use crate::quota::Quota;
 use crate::retention::Retention;
 use crate::sending_limits::SendingLimits;
@@ -35,6 +36,8 @@ pub struct DomainEntry {
     pub is_disabled: bool,
     /// The sending limits of its accounts, where they differ from the configuration.
     pub sending_limits: SendingLimits,
+    /// How much may be created in it.
+    pub caps: Caps,
     /// Whether it may have [`InboundRules`](crate::InboundRules); mail reads them only then. It is
     /// set before the first rule and never cleared, so that no rule is missed.
     pub has_inbound_rules: bool,
@@ -357,6 +360,8 @@ mod json {
         pub(super) disabled: bool,
         #[serde(default, skip_serializing_if = "SendingLimits::is_inherited")]
         pub(super) sending_limits: SendingLimits,
+        #[serde(default, skip_serializing_if = "super::Caps::are_none")]
+        pub(super) caps: super::Caps,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub(super) has_inbound_rules: bool,
     }
@@ -441,6 +446,7 @@ impl DomainEntry {
             old_server: None,
             is_disabled: false,
             sending_limits: SendingLimits::default(),
+            caps: Caps::default(),
             has_inbound_rules: false,
         }
     }
@@ -474,6 +480,7 @@ impl Record for DomainEntry {
             old_server: self.old_server.clone(),
             disabled: self.is_disabled,
             sending_limits: self.sending_limits,
+            caps: self.caps,
             has_inbound_rules: self.has_inbound_rules,
         })
     }
@@ -492,6 +499,7 @@ impl Record for DomainEntry {
             old_server: json.old_server,
             is_disabled: json.disabled,
             sending_limits: json.sending_limits,
+            caps: json.caps,
             has_inbound_rules: json.has_inbound_rules,
         })
     }

@@ -170,10 +170,7 @@ fn login_problem(refused: LoginRefusal) -> RefusalAnswer {
 fn health_reader() -> Principal {
     Principal {
         identity: AdminIdentity::Anonymous,
-        rights: Rights {
-            scopes: std::collections::BTreeSet::new(),
-            domain_access: DomainAccess::Domains(std::collections::BTreeSet::new()),
-        },
+        rights: Rights::of_scopes([], DomainAccess::Domains(std::collections::BTreeSet::new())),
     }
 }
 
@@ -245,6 +242,7 @@ impl LoginAuthenticator {
             }
             AdminLoginFailure::Store(error) => chain(error).to_string(),
             AdminLoginFailure::Password(error) => chain(error).to_string(),
+            AdminLoginFailure::SecondFactor(error) => error.to_string(),
         };
         tracing::info!(
             event = event::ADMIN_LOGIN_REFUSED,
@@ -255,9 +253,9 @@ impl LoginAuthenticator {
         Err(match failure {
             AdminLoginFailure::Wrong(_) => LoginRefusal::Wrong,
             AdminLoginFailure::TooMany(_) => LoginRefusal::TooMany,
-            AdminLoginFailure::Store(_) | AdminLoginFailure::Password(_) => {
-                LoginRefusal::Unavailable
-            }
+            AdminLoginFailure::Store(_)
+            | AdminLoginFailure::Password(_)
+            | AdminLoginFailure::SecondFactor(_) => LoginRefusal::Unavailable,
         })
     }
 }

@@ -82,9 +82,10 @@ fn hide(value: &mut Value) {
 }
 
 fn is_secret(name: &str) -> bool {
-    ["password", "secret", "token", "hash"]
-        .iter()
-        .any(|word| name.to_ascii_lowercase().contains(word))
+    name == "code"
+        || ["password", "secret", "token", "hash"]
+            .iter()
+            .any(|word| name.to_ascii_lowercase().contains(word))
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ impl Definition {
     /// server.
     pub(crate) fn check_login(&self, login: &Principal) -> Result<(), Problem> {
         if let Some(scope) = self.scope
-            && !login.rights.scopes.contains(&scope)
+            && !login.rights.has(scope)
         {
             let identity = &login.identity;
             let text = format!("permission denied: {identity} needs the scope {scope}");

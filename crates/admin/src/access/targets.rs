@@ -86,10 +86,7 @@ mod tests {
         let own: Domain = "own.example".parse().unwrap();
         let only_own = DomainAccess::Domains([own].into());
         let is_allowed = |domain_access: &DomainAccess, scope, target: &str, is_served| {
-            let rights = Rights {
-                scopes: [scope].into(),
-                domain_access: domain_access.clone(),
-            };
+            let rights = Rights::of_scopes([scope], domain_access.clone());
             let target = target.parse().unwrap();
             TARGETS.check(&rights, &target, is_served).is_ok()
         };

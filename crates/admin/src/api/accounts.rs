@@ -52,7 +52,7 @@ pub const RENAME: Endpoint<Address, Json<Renaming>, Json<AccountInfo>> =
         .domains_in(|new| domains_of([&new.to]));
 
 pub const SET_PASSWORD: Endpoint<Address, Json<PasswordChange>, ()> =
-    Endpoint::put("/v1/accounts/{address}/password", Scope::AccountsWrite)
+    Endpoint::put("/v1/accounts/{address}/password", Scope::PasswordsWrite)
         .summary("Changes the password of an account.")
         .domain_in_path()
         .changes(&SHOW);

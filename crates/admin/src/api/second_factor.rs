@@ -35,6 +35,9 @@ pub struct KeyRequest {
     /// A key that was returned before, to show it again after a wrong code. Omitted: a new one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
+    /// The name of this server, which the app shows next to your name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server: Option<String>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -137,10 +137,14 @@ fn rights_sent(form: &Form) -> Result<RequestedRights, Problem> {
     match (form.is_set("everywhere"), domains.is_empty()) {
         // For null, the API grants all that the granting administrator has.
         (true, true) => Ok(RequestedRights {
+            role: None,
+            extras: None,
             scopes,
             domains: None,
         }),
         (false, false) => Ok(RequestedRights {
+            role: None,
+            extras: None,
             scopes,
             domains: Some(domains),
         }),
@@ -226,7 +230,9 @@ fn own_password(user: &PageUser) -> Markup {
 
 async fn add(submitted: SubmittedForm) -> Response {
     let name = submitted.form.text("name").trim();
-    let RequestedRights { scopes, domains } = match rights_sent(&submitted.form) {
+    let RequestedRights {
+        scopes, domains, ..
+    } = match rights_sent(&submitted.form) {
         Ok(rights) => rights,
         Err(problem) => return submitted.show_failure(&problem, HOME),
     };
@@ -235,6 +241,8 @@ async fn add(submitted: SubmittedForm) -> Response {
         password: submitted.form.text("password").to_owned(),
         scopes,
         domains,
+        role: None,
+        extras: None,
     });
     let done = submitted.change(&administrators::ADD, [], &new).await;
     submitted.redirect(done, HOME, format!("Administrator {name} created."))
@@ -275,8 +283,12 @@ async fn one_shown(user: &PageUser, name: &str) -> Result<Markup, Problem> {
 
 async fn change(Path(name): Path<String>, submitted: SubmittedForm) -> Response {
     let rights = match rights_sent(&submitted.form) {
-        Ok(RequestedRights { scopes, domains }) => Json(RightsChange {
+        Ok(RequestedRights {
+            scopes, domains, ..
+        }) => Json(RightsChange {
             scopes: Some(scopes),
+            role: None,
+            extras: None,
             domains: Some(domains),
         }),
         Err(problem) => return submitted.show_failure(&problem, &at(&name)),
@@ -308,7 +320,9 @@ async fn remove(Path(name): Path<String>, submitted: SubmittedForm) -> Response 
 
 /// The token is only shown in this answer. It is stored nowhere, not even in the session.
 async fn add_token(submitted: SubmittedForm) -> Response {
-    let RequestedRights { scopes, domains } = match rights_sent(&submitted.form) {
+    let RequestedRights {
+        scopes, domains, ..
+    } = match rights_sent(&submitted.form) {
         Ok(rights) => rights,
         Err(problem) => return submitted.show_failure(&problem, HOME),
     };
@@ -322,6 +336,8 @@ async fn add_token(submitted: SubmittedForm) -> Response {
         days,
         scopes,
         domains,
+        role: None,
+        extras: None,
     });
     match submitted.change(&tokens::ADD, [], &new).await {
         Err(problem) => submitted.show_failure(&problem, HOME),
@@ -345,7 +361,13 @@ async fn revoke(Path(id): Path<String>, submitted: SubmittedForm) -> Response {
 
 /// This also ends the session, so the next page asks for the new password.
 async fn set_own_password(submitted: SubmittedForm) -> Response {
-    let new = new_password(&submitted.form);
+    let new = Json(administrators::OwnPasswordChange {
+        password: submitted.form.text("password").to_owned(),
+        current_password: submitted
+            .form
+            .optional("current_password")
+            .map(str::to_owned),
+    });
     let done = submitted.change(&administrators::SET_OWN_PASSWORD, [], &new);
     submitted.redirect(done.await, HOME, "Password changed.".to_owned())
 }

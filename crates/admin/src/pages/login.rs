@@ -48,41 +48,113 @@ async fn log_in(State(state): State<PageState>, request: Request) -> Response {
         Ok(opened) => opened,
         Err(problem) => return refused("", &problem),
     };
-    match open(&state, connection, &form).await {
-        Err(why_not) => refused(form.text("to"), &login_problem(why_not)),
-        Ok(secret) => {
+    let to = form.text("to");
+    let step = match form.optional(PENDING) {
+        None => check_password(&state, connection, &form).await,
+        Some(pending) => check_code(&state, connection, pending, &form).await,
+    };
+    match step {
+        Err(why_not) => refused(to, &login_problem(why_not)),
+        Ok(Step::Expired) => {
+            let text = "the time for the code is over; log in again";
+            refused(to, &Problem::new(StatusCode::UNAUTHORIZED, text))
+        }
+        Ok(Step::Code { pending, problem }) => {
+            let status = problem.as_ref().map_or(StatusCode::OK, status_of);
+            let body = code_shown(to, &pending, problem.as_ref());
+            document("Log in", status, None, &body)
+        }
+        Ok(Step::Session(secret)) => {
             // Ends the previous session of this browser.
             state.sessions.end(&parts.headers, connection.transport);
-            let response = see_other(own_path(form.text("to")));
-            with_cookie(response, connection.transport, Some(&secret))
+            with_cookie(see_other(own_path(to)), connection.transport, Some(&secret))
         }
     }
 }
 
-async fn open(
+/// The form field with the secret of a login that waits for its code.
+const PENDING: &str = "pending";
+
+/// How far a login has come.
+enum Step {
+    /// The code is needed; after a refused one, with the reason.
+    Code {
+        pending: String,
+        problem: Option<Problem>,
+    },
+    /// The code came too late.
+    Expired,
+    /// It is complete; this is the value for the cookie.
+    Session(String),
+}
+
+async fn check_password(
     state: &PageState,
     connection: BrowserConnection,
     form: &Form,
-) -> Result<String, LoginRefusal> {
+) -> Result<Step, LoginRefusal> {
     let name = form.text("name").trim().to_owned();
     let admin_state = state.sessions.admin_state(&name).await?;
-    let login = AdminLoginAttempt::Password {
+    let login = AdminLoginAttempt::FirstFactor {
         name,
         password: Secret::new(form.text("password").to_owned()),
     };
     state.logins.check(&login, connection.peer).await?;
-    state
-        .sessions
-        .open(&admin_state.ok_or(LoginRefusal::Wrong)?)
+    let admin_state = admin_state.ok_or(LoginRefusal::Wrong)?;
+    if !admin_state.has_second_factor {
+        return state.sessions.open(&admin_state).map(Step::Session);
+    }
+    Ok(Step::Code {
+        pending: state.sessions.await_code(&admin_state)?,
+        problem: None,
+    })
 }
 
-fn refused(to: &str, problem: &Problem) -> Response {
-    let status = match StatusCode::from_u16(problem.status) {
+async fn check_code(
+    state: &PageState,
+    connection: BrowserConnection,
+    pending: &str,
+    form: &Form,
+) -> Result<Step, LoginRefusal> {
+    let Some(admin_state) = state.sessions.pending(pending).await? else {
+        return Ok(Step::Expired);
+    };
+    let login = AdminLoginAttempt::SecondFactor {
+        name: admin_state.principal.identity.to_string(),
+        code: Secret::new(form.text("code").trim().to_owned()),
+    };
+    let problem = match state.logins.check(&login, connection.peer).await {
+        Ok(_) => {
+            state.sessions.end_pending(pending);
+            return state.sessions.open(&admin_state).map(Step::Session);
+        }
+        Err(LoginRefusal::Wrong) => {
+            let text = "the code is wrong or was used before; enter the next one";
+            Problem::new(StatusCode::UNAUTHORIZED, text).about("code")
+        }
+        Err(why_not) => login_problem(why_not),
+    };
+    Ok(Step::Code {
+        pending: pending.to_owned(),
+        problem: Some(problem),
+    })
+}
+
+fn status_of(problem: &Problem) -> StatusCode {
+    match StatusCode::from_u16(problem.status) {
         // With 401 a browser would show its own password prompt.
         Ok(StatusCode::UNAUTHORIZED) | Err(_) => StatusCode::FORBIDDEN,
         Ok(status) => status,
-    };
-    document("Log in", status, None, &shown(to, Some(problem)))
+    }
+}
+
+fn refused(to: &str, problem: &Problem) -> Response {
+    document(
+        "Log in",
+        status_of(problem),
+        None,
+        &shown(to, Some(problem)),
+    )
 }
 
 async fn log_out(
@@ -138,6 +210,27 @@ fn shown(to: &str, problem: Option<&Problem>) -> Markup {
             }
             p.hint {
                 "To create an administrator, run " code { "cassmail admin add" } " on the server."
+            }
+        }
+    }
+}
+
+fn code_shown(to: &str, pending: &str, problem: Option<&Problem>) -> Markup {
+    html! {
+        main #main tabindex="-1" {
+            h1 { "Log in" }
+            @if let Some(problem) = problem {
+                (problem_markup(problem))
+            }
+            form method="post" action="/login" {
+                input type="hidden" name="to" value=(own_path(to));
+                input type="hidden" name=(PENDING) value=(pending);
+                label {
+                    "Code of your authenticator app, or a recovery code"
+                    input type="text" name="code" required autofocus autocomplete="one-time-code"
+                        autocapitalize="none" spellcheck="false";
+                }
+                button { "Log in" }
             }
         }
     }

@@ -2,8 +2,11 @@
 //!
 //! A session is 256 random bits in a cookie. The process keeps only their digest, so they cannot be
 //! read from its memory, and loses all sessions when it ends. Permissions are read again for each
-//! request. If an administrator is removed or gets a new password, their sessions end at once, on
-//! all nodes.
+//! request. If an administrator is removed or gets a new password or second factor, their
+//! sessions end at once, on all nodes.
+//!
+//! Between the password and the code of a second factor there is no session, only a pending login
+//! whose secret is in the form for the code.
 //!
 //! Sessions are only for pages, and no [`Authenticator`](crate::Authenticator) of the API: browsers
 //! send cookies by themselves, so changes have to come from a form of a page.
@@ -38,6 +41,12 @@ const MAX_SESSIONS: usize = 1000;
 /// Open sessions of one administrator. Above that the least recently used one ends.
 const MAX_SESSIONS_PER_ADMIN: usize = 20;
 
+/// The time to enter the code after the password.
+const CODE_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// The page where administrators set up their second factor.
+const SET_UP_PATH: &str = "/self/second-factor";
+
 type Digest = [u8; 32];
 
 /// All sessions of this process.
@@ -45,6 +54,8 @@ pub(super) struct Sessions {
     logins: Arc<AdminLogins>,
     clock: Arc<dyn Clock>,
     open: Mutex<HashMap<Digest, Session>>,
+    /// Logins that wait for their code.
+    pending: Mutex<HashMap<Digest, Session>>,
 }
 
 #[derive(Clone)]
@@ -63,6 +74,8 @@ struct Session {
 pub(super) struct ResumedSession {
     pub(super) principal: Principal,
     pub(super) form_token: String,
+    /// Whether a second factor is required and not set up.
+    lacks_second_factor: bool,
     /// The key of the session.
     key: Digest,
 }
@@ -73,6 +86,7 @@ impl Sessions {
             logins,
             clock,
             open: Mutex::default(),
+            pending: Mutex::default(),
         }
     }
 
@@ -87,6 +101,35 @@ impl Sessions {
 
     /// Opens a session and returns the value for its cookie.
     pub(super) fn open(&self, admin_state: &AdminState) -> Result<String, LoginRefusal> {
+        self.insert(&self.open, admin_state)
+    }
+
+    /// Remembers a correct password, and returns the value for the form that asks for the code.
+    pub(super) fn await_code(&self, admin_state: &AdminState) -> Result<String, LoginRefusal> {
+        self.insert(&self.pending, admin_state)
+    }
+
+    /// The administrator of a pending login; none if it has expired, or the password was changed.
+    pub(super) async fn pending(&self, secret: &str) -> Result<Option<AdminState>, LoginRefusal> {
+        let found = self.pending.lock().get(&digest(secret)).cloned();
+        let now = self.clock.now();
+        let Some(login) = found.filter(|one| now.since(one.begun) < CODE_TIMEOUT) else {
+            return Ok(None);
+        };
+        let admin_state = self.read(&login.name).await?;
+        Ok(admin_state.filter(|now| now.password == login.password))
+    }
+
+    /// Ends a pending login.
+    pub(super) fn end_pending(&self, secret: &str) {
+        self.pending.lock().remove(&digest(secret));
+    }
+
+    fn insert(
+        &self,
+        table: &Mutex<HashMap<Digest, Session>>,
+        admin_state: &AdminState,
+    ) -> Result<String, LoginRefusal> {
         let AdminIdentity::Administrator(name) = &admin_state.principal.identity else {
             return Err(LoginRefusal::Wrong);
         };
@@ -100,7 +143,7 @@ impl Sessions {
             form_token,
             notice: None,
         };
-        let mut open = self.lock();
+        let mut open = table.lock();
         open.retain(|_, one| one.is_valid(now));
         make_room(&mut open, |one| one.name == *name, MAX_SESSIONS_PER_ADMIN);
         make_room(&mut open, |_| true, MAX_SESSIONS);
@@ -137,6 +180,8 @@ impl Sessions {
             return None;
         };
         Some(Ok(ResumedSession {
+            lacks_second_factor: !admin_state.has_second_factor
+                && self.logins.second_factors().is_required(),
             principal: admin_state.principal,
             form_token: session.form_token,
             key,
@@ -186,6 +231,14 @@ impl Sessions {
 }
 
 impl ResumedSession {
+    /// The page to show in place of `path`: without a required second factor, only its set-up and
+    /// the logout are open.
+    pub(super) fn detour(&self, path: &str) -> Option<&'static str> {
+        let rest = path.strip_prefix(SET_UP_PATH);
+        let is_set_up = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+        (self.lacks_second_factor && !is_set_up && path != "/logout").then_some(SET_UP_PATH)
+    }
+
     /// Whether a form came from a page of this session.
     pub(super) fn owns_form(&self, form_token: &str) -> bool {
         bool::from(self.form_token.as_bytes().ct_eq(form_token.as_bytes()))

@@ -130,6 +130,9 @@ impl PageUser {
             Some(Err(refused)) => return Err(page_without_session(login_problem(refused))),
             None => return Err(to_login(parts)),
         };
+        if let Some(path) = resumed.detour(parts.uri.path()) {
+            return Err(see_other(path));
+        }
         let caller = ApiCaller {
             principal: resumed.principal.clone(),
             origin: Origin(connection.peer.address.ip().to_string()),

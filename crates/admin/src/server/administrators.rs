@@ -1,18 +1,30 @@
 //! `/v1/administrators` and `/v1/self`: administrators and their permissions.
 
+use std::net::Ipv4Addr;
+
 use axum::Json;
 use axum::extract::Query;
+use axum::http::StatusCode;
 use cassmail_mail::Secret;
-use cassmail_service::AdminIdentity;
-use cassmail_store::{AdminName, Administrator, DomainAccess, Rights, Scope};
+use cassmail_service::{
+    AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, Principal, Source,
+};
+use cassmail_store::{AdminName, Administrator, DomainAccess, LoginNote, Rights, Scope};
+use futures_util::{StreamExt as _, stream};
 
+use super::roles::{all_extras, all_roles, extras_of, role_of};
+use super::second_factor::own_name;
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::administrators::{
-    ADD, AdministratorInfo, CallerInfo, LIST, NewAdminPassword, NewAdministrator, REMOVE,
-    RequestedRights, RightsChange, SET_OWN_PASSWORD, SET_PASSWORD, SET_RIGHTS, SHOW, SHOW_SELF,
-    ScopeInfo,
+    ADD, AdministratorInfo, CallerInfo, LIST, NewAdminPassword, NewAdministrator,
+    OwnPasswordChange, REMOVE, RequestedRights, RightsChange, SET_OWN_PASSWORD, SET_PASSWORD,
+    SET_RIGHTS, SHOW, SHOW_SELF, ScopeInfo, SecondFactorInfo,
 };
 use crate::api::{List, ListRange, field};
+use crate::problem::Problem;
+
+/// At most this many last logins are read at once: in a cluster each read is a request.
+pub(super) const MAX_CONCURRENT_READS: usize = 16;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -24,30 +36,6 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(REMOVE, remove)
         .serve(SHOW_SELF, show_self)
         .serve(SET_OWN_PASSWORD, set_own_password)
-}
-
-impl RequestedRights {
-    /// Reads permissions. If a field is left out, all that `by` has are granted.
-    pub(super) fn read(&self, by: &Rights) -> ApiResult<Rights> {
-        let scopes = match &self.scopes {
-            None => by.scopes.clone(),
-            Some(names) => {
-                let scopes = names.iter().map(|name| field("scopes", name));
-                scopes.collect::<ApiResult<_>>()?
-            }
-        };
-        let domain_access = match &self.domains {
-            None => by.domain_access.clone(),
-            Some(names) => {
-                let domains = names.iter().map(|name| field("domains", name));
-                DomainAccess::Domains(domains.collect::<ApiResult<_>>()?)
-            }
-        };
-        Ok(Rights {
-            scopes,
-            domain_access,
-        })
-    }
 }
 
 /// The names of scopes, as they are shown.
@@ -64,28 +52,29 @@ pub(super) fn domains_of(rights: &Rights) -> Option<Vec<String>> {
     }
 }
 
-impl From<Administrator> for AdministratorInfo {
-    fn from(one: Administrator) -> Self {
-        Self {
-            name: one.name.to_string(),
-            scopes: scopes_of(&one.rights),
-            domains: domains_of(&one.rights),
-            created_at: one.created_at.as_secs(),
-        }
+async fn info_of(api: &Api, one: Administrator) -> AdministratorInfo {
+    AdministratorInfo {
+        name: one.name.to_string(),
+        scopes: scopes_of(&one.rights),
+        domains: domains_of(&one.rights),
+        created_at: one.created_at.as_secs(),
+        role: role_of(&one.rights),
+        extras: extras_of(&one.rights),
+        has_second_factor: one.second_factor.is_some(),
+        last_login: api.admins.last_day(&LoginNote::LastLogin(one.name)).await,
     }
 }
 
 async fn list(api: Api, call: Call<(), Query<ListRange>>) -> ApiResult<List<AdministratorInfo>> {
     let all = api.admins.administrators(&call.by).await?;
     let page = call.input.page(all, |one| one.name.as_str());
-    Ok(List(
-        page.into_iter().map(AdministratorInfo::from).collect(),
-    ))
+    let infos = stream::iter(page).map(|one| info_of(&api, one));
+    Ok(List(infos.buffered(MAX_CONCURRENT_READS).collect().await))
 }
 
 async fn show(api: Api, call: Call<AdminName, ()>) -> ApiResult<Json<AdministratorInfo>> {
     let one = api.admins.administrator(&call.by, &call.at).await?;
-    Ok(Json(one.into()))
+    Ok(Json(info_of(&api, one).await))
 }
 
 async fn add(api: Api, call: Call<(), Json<NewAdministrator>>) -> ApiResult<()> {
@@ -93,6 +82,8 @@ async fn add(api: Api, call: Call<(), Json<NewAdministrator>>) -> ApiResult<()> 
     let rights = RequestedRights {
         scopes: new.scopes,
         domains: new.domains,
+        role: new.role,
+        extras: new.extras,
     };
     let rights = rights.read(&call.by.rights)?;
     let (name, password) = (field("name", &new.name)?, Secret::new(new.password));
@@ -101,12 +92,7 @@ async fn add(api: Api, call: Call<(), Json<NewAdministrator>>) -> ApiResult<()> 
 
 async fn set_rights(api: Api, call: Call<AdminName, Json<RightsChange>>) -> ApiResult<()> {
     let present = api.admins.administrator(&call.by, &call.at).await?.rights;
-    let RightsChange { scopes, domains } = call.input.0;
-    let rights = RequestedRights {
-        scopes: scopes.unwrap_or_else(|| Some(scopes_of(&present))),
-        domains: domains.unwrap_or_else(|| domains_of(&present)),
-    };
-    let rights = rights.read(&call.by.rights)?;
+    let rights = call.input.0.apply(&present, &call.by.rights)?;
     let changed = api.admins.set_rights(&call.by, &call.at, rights);
     Ok(changed.await?)
 }
@@ -127,6 +113,17 @@ async fn show_self(api: Api, call: Call<(), ()>) -> ApiResult<Json<CallerInfo>> 
         AdminIdentity::Administrator(name) => Some(name.to_string()),
         AdminIdentity::Owner | AdminIdentity::Anonymous | AdminIdentity::Token { .. } => None,
     };
+    let mut second_factor = None;
+    if let AdminIdentity::Administrator(name) = &by.identity {
+        // An administrator whose last domain was removed is within nobody's domains.
+        let own = api.admins.administrator(&Principal::owner(), name).await?;
+        let factor = own.second_factor;
+        second_factor = Some(SecondFactorInfo {
+            is_set_up: factor.is_some(),
+            is_required: api.admin_logins.second_factors().is_required(),
+            recovery_codes_left: factor.map_or(0, |factor| factor.recovery_codes.len()),
+        });
+    }
     let scope = |scope: &Scope| ScopeInfo {
         scope: scope.name().to_owned(),
         meaning: scope.meaning().trim().to_owned(),
@@ -138,10 +135,34 @@ async fn show_self(api: Api, call: Call<(), ()>) -> ApiResult<Json<CallerInfo>> 
         domains: domains_of(&by.rights),
         all_scopes: Scope::ALL.iter().map(scope).collect(),
         min_password_length: api.administration.min_password_length(),
+        role: role_of(&by.rights),
+        extras: extras_of(&by.rights),
+        roles: all_roles(&by.rights),
+        all_extras: all_extras(&by.rights),
+        second_factor,
     }))
 }
 
-async fn set_own_password(api: Api, call: Call<(), Json<NewAdminPassword>>) -> ApiResult<()> {
-    let password = Secret::new(call.input.0.password);
+async fn set_own_password(api: Api, call: Call<(), Json<OwnPasswordChange>>) -> ApiResult<()> {
+    let change = call.input.0;
+    if let Some(current) = change.current_password {
+        let login = AdminLoginAttempt::FirstFactor {
+            name: own_name(&call.by)?.to_string(),
+            password: Secret::new(current),
+        };
+        let source = Source::of(call.client.unwrap_or(Ipv4Addr::LOCALHOST.into()));
+        let checked = api.admin_logins.check(&login, source).await;
+        checked.map_err(|failure| match failure {
+            AdminLoginFailure::Wrong(_) => Problem::invalid("current_password", "wrong password"),
+            AdminLoginFailure::TooMany(_) => {
+                let text = "too many wrong passwords; try again in a few minutes";
+                Problem::new(StatusCode::TOO_MANY_REQUESTS, text)
+            }
+            AdminLoginFailure::Store(error) => error.into(),
+            AdminLoginFailure::Password(error) => AdminAccountsError::from(error).into(),
+            AdminLoginFailure::SecondFactor(error) => error.into(),
+        })?;
+    }
+    let password = Secret::new(change.password);
     Ok(api.admins.set_own_password(&call.by, password).await?)
 }

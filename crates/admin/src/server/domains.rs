@@ -9,6 +9,7 @@ use cassmail_store::{DomainEntry, Scope};
 use super::addresses::dead_ends;
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::accounts::NewState;
+use crate::api::caps::CapsInfo;
 use crate::api::domains::{
     ADD, AddressCountsInfo, CatchAll, DomainInfo, DomainUsageInfo, LIST, NewDomain, OldServer,
     PURGE, Postmaster, REMOVE, RENAME, RenamedDomain, Renaming, SET_CATCH_ALL, SET_OLD_SERVER,
@@ -49,6 +50,7 @@ impl DomainInfo {
             missing: Vec::new(),
             disabled: Vec::new(),
             is_disabled: entry.is_disabled,
+            caps: (!entry.caps.are_none()).then(|| CapsInfo::from(entry.caps)),
             sending_limits: SendingLimitsInfo::of(entry.sending_limits),
         }
     }

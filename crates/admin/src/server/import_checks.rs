@@ -19,7 +19,11 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(OF_ALIASES, of_aliases)
 }
 
-async fn of_accounts(api: Api, call: Call<(), List<NewAccount>>) -> ApiResult<List<ImportResult>> {
+async fn of_accounts(
+    mut api: Api,
+    call: Call<(), List<NewAccount>>,
+) -> ApiResult<List<ImportResult>> {
+    api.administration = api.administration.for_checks();
     Ok(accounts::import_all(&api, call, ImportMode::Check).await)
 }
 

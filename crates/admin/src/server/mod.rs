@@ -7,6 +7,7 @@ mod administrators;
 mod aliases;
 mod app_passwords;
 mod audit;
+mod caps;
 mod cluster;
 mod copies;
 mod description;
@@ -27,8 +28,10 @@ mod quota;
 mod relays;
 mod restores;
 mod retention;
+mod roles;
 mod routes;
 mod search;
+mod second_factor;
 mod senders;
 mod sending_limits;
 mod status;
@@ -43,8 +46,8 @@ use axum::http::{StatusCode, Uri};
 use cassmail_mail::Clock;
 use cassmail_outbound::DnsCheck;
 use cassmail_service::{
-    AdminAccounts, Administration, AuditLog, Importer, LiveStatus, MailQueue, RetentionWorker,
-    Services, TraceSearch,
+    AdminAccounts, AdminLogins, Administration, AuditLog, Importer, LiveStatus, MailQueue,
+    RetentionWorker, Services, TraceSearch,
 };
 
 pub use description::description;
@@ -79,6 +82,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         addresses::serve,
         sending_limits::serve,
         quota::serve,
+        caps::serve,
         retention::serve,
         mailboxes::serve,
         imports::serve,
@@ -88,6 +92,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         limits::serve,
         administrators::serve,
         tokens::serve,
+        second_factor::serve,
         audit::serve,
         store::serve,
         restores::serve,
@@ -113,6 +118,7 @@ pub(crate) struct Api {
     pub(crate) queue: Option<MailQueue>,
     pub(crate) store_control: Arc<dyn StoreControl>,
     pub(crate) admins: AdminAccounts,
+    pub(crate) admin_logins: Arc<AdminLogins>,
     pub(crate) audit: AuditLog,
     pub(crate) live_status: Option<LiveStatus>,
     pub(crate) server: Option<Arc<dyn ServerControl>>,
@@ -135,6 +141,7 @@ impl Api {
             queue: services.queue,
             store_control,
             admins: services.admins,
+            admin_logins: services.admin_logins,
             audit: services.audit,
             live_status: services.live_status,
             server: services.server,
@@ -171,6 +178,8 @@ pub struct AdminServices {
     pub retention_worker: Arc<RetentionWorker>,
     /// Changes administrators and API tokens.
     pub admins: AdminAccounts,
+    /// Verifies passwords and second factors of administrators.
+    pub admin_logins: Arc<AdminLogins>,
     /// Reads and writes the audit log.
     pub audit: AuditLog,
     /// Knows throttled logins and open sessions; none without a running service.
@@ -196,6 +205,7 @@ impl AdminServices {
             importer: services.importer.clone(),
             retention_worker: Arc::clone(&services.retention_worker),
             admins: services.admins.clone(),
+            admin_logins: Arc::clone(&services.admin_logins),
             audit: services.audit.clone(),
             live_status: server.is_some().then(|| services.live_status.clone()),
             server,

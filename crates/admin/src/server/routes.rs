@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::future::Future;
+use std::net::IpAddr;
 use std::pin::Pin;
 
 use axum::http::request::Parts;
@@ -13,6 +14,7 @@ use serde_json::Value;
 
 use super::Api;
 use super::description;
+use crate::access::Origin;
 use crate::api::{Definition, Endpoint, Input, Output, PathValues, PathVariables, Schemas, Verb};
 use crate::problem::Problem;
 
@@ -24,6 +26,8 @@ pub(super) struct Call<At, In> {
     pub(super) at: At,
     /// What was sent.
     pub(super) input: In,
+    /// The IP address of the client; none for local commands.
+    pub(super) client: Option<IpAddr>,
 }
 
 /// A request with a login that has the scope for it.
@@ -122,10 +126,21 @@ where
             definition.check_domains(&request.by, &domains)?;
         }
         let by = request.by.clone();
+        let origin = request.parts.extensions.get::<Origin>();
+        let client = origin.and_then(|origin| origin.0.parse().ok());
         let (api, handler, status) = (api.clone(), self.handler.clone(), definition.status);
         let work = async move {
             let (at, input) = (at?, input?);
-            let done = handler(api, Call { by, at, input }).await?;
+            let done = handler(
+                api,
+                Call {
+                    by,
+                    at,
+                    input,
+                    client,
+                },
+            )
+            .await?;
             Ok(done.respond(status))
         };
         Ok(PermittedCall {

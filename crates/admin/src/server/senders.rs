@@ -2,7 +2,7 @@
 
 use axum::Json;
 use cassmail_mail::Address;
-use cassmail_store::DomainAccess;
+use cassmail_store::Extra;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::field;
@@ -38,10 +38,11 @@ async fn change(
         remove: addresses("remove", &call.input.remove)?,
     };
     // No customer can prove an address elsewhere, and its abuse falls back on all customers.
-    if call.by.rights.domain_access != DomainAccess::All {
+    if !call.by.rights.has_extra(Extra::Senders) {
         let allowed = api.administration.further_senders(&call.at).await?;
         if let Some(new) = change.add.iter().find(|one| !allowed.contains(one)) {
-            let reason = "only an administrator of all domains may allow another sender";
+            let reason = "only an administrator of all domains may allow another sender, or one \
+                with the extra permission senders";
             let text = format!("add: permission denied for {new}: {reason}");
             return Err(Problem::forbidden(text).about("add"));
         }

@@ -5,9 +5,11 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::UnixTime;
-use cassmail_store::{Token, TokenId};
+use cassmail_store::{LoginNote, Token, TokenId};
+use futures_util::{StreamExt as _, stream};
 
-use super::administrators::{domains_of, scopes_of};
+use super::administrators::{MAX_CONCURRENT_READS, domains_of, scopes_of};
+use super::roles::{extras_of, role_of};
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::administrators::RequestedRights;
 use crate::api::tokens::{ADD, CreatedToken, LIST, NewToken, REVOKE, SHOW, TokenInfo};
@@ -25,28 +27,31 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(REVOKE, revoke)
 }
 
-impl From<Token> for TokenInfo {
-    fn from(token: Token) -> Self {
-        Self {
-            id: token.id.to_string(),
-            label: token.label,
-            scopes: scopes_of(&token.rights),
-            domains: domains_of(&token.rights),
-            owner: token.owner.map(|owner| owner.to_string()),
-            created_at: token.created_at.as_secs(),
-            expires_at: token.expires_at.map(UnixTime::as_secs),
-        }
+async fn info_of(api: &Api, token: Token) -> TokenInfo {
+    TokenInfo {
+        id: token.id.to_string(),
+        label: token.label,
+        scopes: scopes_of(&token.rights),
+        domains: domains_of(&token.rights),
+        owner: token.owner.map(|owner| owner.to_string()),
+        created_at: token.created_at.as_secs(),
+        expires_at: token.expires_at.map(UnixTime::as_secs),
+        role: role_of(&token.rights),
+        extras: extras_of(&token.rights),
+        last_used: api.admins.last_day(&LoginNote::LastUse(token.id)).await,
     }
 }
 
 async fn list(api: Api, call: Call<(), Query<ListRange>>) -> ApiResult<List<TokenInfo>> {
     let all = api.admins.tokens(&call.by).await?;
     let page = call.input.page(all, |token| token.id.as_str());
-    Ok(List(page.into_iter().map(TokenInfo::from).collect()))
+    let infos = stream::iter(page).map(|token| info_of(&api, token));
+    Ok(List(infos.buffered(MAX_CONCURRENT_READS).collect().await))
 }
 
 async fn show(api: Api, call: Call<TokenId, ()>) -> ApiResult<Json<TokenInfo>> {
-    Ok(Json(api.admins.token(&call.by, &call.at).await?.into()))
+    let token = api.admins.token(&call.by, &call.at).await?;
+    Ok(Json(info_of(&api, token).await))
 }
 
 async fn add(api: Api, call: Call<(), Json<NewToken>>) -> ApiResult<Json<CreatedToken>> {
@@ -58,6 +63,8 @@ async fn add(api: Api, call: Call<(), Json<NewToken>>) -> ApiResult<Json<Created
     let rights = RequestedRights {
         scopes: new.scopes,
         domains: new.domains,
+        role: new.role,
+        extras: new.extras,
     };
     let rights = rights.read(&call.by.rights)?;
     let lasts = Duration::from_hours(24 * u64::from(new.days));

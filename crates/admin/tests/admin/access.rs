@@ -138,7 +138,7 @@ fn requests(domain: &str) -> Vec<(&'static str, String, String, &'static str, bo
             "PUT",
             format!("/v1/accounts/{bob}/password"),
             json!({"password": "x"}),
-            "accounts:write",
+            "passwords:write",
             false,
         ),
         row(
@@ -467,8 +467,10 @@ async fn every_operation_is_refused_without_its_scope() {
     let all = me["scopes"].as_array().unwrap();
     for (method, path, scope, _) in operations() {
         let Some(scope) = scope else { continue };
-        let rest: Vec<_> = all.iter().filter(|one| **one != *scope).collect();
+        let mut rest: Vec<_> = all.iter().filter(|one| **one != *scope).collect();
         assert_eq!(rest.len() + 1, all.len(), "{scope}");
+        // It includes that scope.
+        rest.retain(|one| scope != "passwords:write" || **one != "accounts:write");
         let without = api.token(json!({"scopes": rest})).await;
         let path = path.replace("{address}", "bob%40here.example");
         let path = path

@@ -26,7 +26,8 @@ async fn the_audit_log_has_administrator_change_and_result() {
         panic!("{log:?}");
     };
     assert_eq!(change["who"], "owner");
-    assert_eq!(change["from"], "the command line");
+    let from = change["from"].as_str().unwrap();
+    assert!(from.starts_with("the command line"), "{from}");
     assert_eq!(change["action"], "PUT");
     assert_eq!(change["resource"], "/v1/accounts/bob@here.example/state");
     assert_eq!(change["domain"], "here.example");

@@ -70,6 +70,8 @@ pub(crate) struct FakeStoreControl {
     /// The name of this node of a cluster, and the store of all its nodes.
     pub(crate) node: Option<(&'static str, Arc<MemoryStore>)>,
     pub(crate) topology: Mutex<Option<Topology>>,
+    /// Optional and not encrypted by default.
+    pub(crate) second_factor: cassmail_service::SecondFactorOptions,
 }
 
 impl StoreControl for FakeStoreControl {
@@ -315,6 +317,7 @@ impl TestApi {
         options.pop3.retention.min_age = Days(NonZeroU32::new(7).unwrap());
         options.trace = options.trace.filter(|_| !store_control.has_no_trace);
         options.outbound = Some(outbound());
+        options.second_factor = store_control.second_factor;
         let ids = Arc::new(IdMinter::new(NodeId::from_random(1)));
         let services = Services::new(store.clone(), ids, manual.clone(), &metrics, options);
         let services = services.unwrap();

@@ -42,6 +42,20 @@ pub(crate) enum AdminCommand {
     },
     /// List all permissions (scopes) and what each allows
     Scopes,
+    /// List all roles and extra permissions, and what each allows
+    Roles,
+    /// Manage the second factor of administrators
+    #[command(subcommand)]
+    SecondFactor(SecondFactorCommand),
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum SecondFactorCommand {
+    /// Remove the second factor of an administrator, such as after the loss of a phone
+    Remove {
+        /// Name of the administrator
+        name: String,
+    },
 }
 
 /// The permissions of an administrator or a token.
@@ -53,6 +67,12 @@ pub(crate) struct RightsArgs {
     /// Only this permission, such as accounts:read; can be repeated [default: all that you have]
     #[arg(long = "scope", value_name = "SCOPE")]
     pub(crate) scopes: Vec<String>,
+    /// Role: full, domain-admin, help-desk or read-only
+    #[arg(long, value_name = "ROLE", conflicts_with = "scopes")]
+    pub(crate) role: Option<String>,
+    /// Add an extra permission: mail, forwards or senders; can be repeated
+    #[arg(long = "extra", value_name = "EXTRA")]
+    pub(crate) extras: Vec<String>,
 }
 
 /// A change of the permissions of an administrator.
@@ -70,6 +90,15 @@ pub(crate) struct RightsChangeArgs {
     /// Give all permissions
     #[arg(long, conflicts_with = "scopes")]
     pub(crate) all_scopes: bool,
+    /// Role: full, domain-admin, help-desk or read-only
+    #[arg(long, value_name = "ROLE", conflicts_with_all = ["scopes", "all_scopes"])]
+    pub(crate) role: Option<String>,
+    /// Replace the extra permissions with this one: mail, forwards or senders; can be repeated
+    #[arg(long = "extra", value_name = "EXTRA")]
+    pub(crate) extras: Vec<String>,
+    /// Remove all extra permissions
+    #[arg(long, conflicts_with = "extras")]
+    pub(crate) no_extras: bool,
 }
 
 #[derive(Debug, Subcommand)]

@@ -88,6 +88,8 @@ pub(crate) enum DomainCommand {
         #[command(flatten)]
         limits: SendingLimitsArgs,
     },
+    /// Show and change how many accounts and aliases a domain may have, and their total size
+    Caps(CapsArgs),
     /// Suspend a domain: rejects its mail and the logins of its accounts, keeps stored mail
     Disable {
         /// Name of the domain
@@ -482,6 +484,25 @@ pub(crate) struct ForwardArgs {
     /// End the forward
     #[arg(long, conflicts_with_all = ["targets", "keep_copy", "no_copy"])]
     pub(crate) remove: bool,
+}
+
+/// A domain, and a change of its caps.
+#[derive(Debug, Args)]
+pub(crate) struct CapsArgs {
+    /// Name of the domain
+    pub(crate) name: String,
+    /// Maximum number of accounts; none: no cap
+    #[arg(long, value_name = "N")]
+    pub(crate) accounts: Option<String>,
+    /// Maximum number of aliases; none: no cap
+    #[arg(long, value_name = "N")]
+    pub(crate) aliases: Option<String>,
+    /// Maximum sum of the quotas of all accounts, such as 50GiB; none: no cap
+    #[arg(long, value_name = "SIZE")]
+    pub(crate) total_size: Option<String>,
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
 }
 
 /// A change of sending limits.

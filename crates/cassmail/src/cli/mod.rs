@@ -28,9 +28,11 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use crate::exit::HELP;
 use crate::settings::Target;
 
-pub(crate) use administration::{AdminCommand, AuditArgs, RightsArgs, TokenCommand};
+pub(crate) use administration::{
+    AdminCommand, AuditArgs, RightsArgs, SecondFactorCommand, TokenCommand,
+};
 pub(crate) use directory::{
-    AccountCommand, AccountQuotaCommand, AliasCommand, AliasSenders, AppPasswordCommand,
+    AccountCommand, AccountQuotaCommand, AliasCommand, AliasSenders, AppPasswordCommand, CapsArgs,
     DomainCommand, DomainQuotaCommand, ForwardArgs, LoginService, QuotaArgs, RetentionArgs,
     SendingLimitsArgs,
 };

@@ -7,13 +7,14 @@ use cassmail_admin::api::administrators::{
     self, Grant, NewAdminPassword, NewAdministrator, RequestedRights, RightsChange,
 };
 use cassmail_admin::api::audit::{self, AuditQuery};
+use cassmail_admin::api::second_factor;
 use cassmail_admin::api::tokens::{self, NewToken};
-use cassmail_store::Scope;
+use cassmail_store::{Extra, Role, Scope};
 use serde_json::Value;
 
 use super::api::{self, call, text};
 use super::password::PasswordSource;
-use crate::cli::{AdminCommand, AuditArgs, RightsArgs, TokenCommand};
+use crate::cli::{AdminCommand, AuditArgs, RightsArgs, SecondFactorCommand, TokenCommand};
 use crate::exit::{Failure, Outcome};
 use crate::print;
 
@@ -35,6 +36,16 @@ pub(crate) fn scopes() {
     }
 }
 
+/// Prints all roles and extras; needs no store.
+pub(crate) fn roles() {
+    for role in Role::ALL.into_iter().filter(|&role| role != Role::Custom) {
+        print::data(format!("--role {}\t{}", role.name(), role.meaning()));
+    }
+    for extra in Extra::ALL {
+        print::data(format!("--extra {}\t{}", extra.name(), extra.meaning()));
+    }
+}
+
 /// Runs an `admin` command.
 pub(crate) async fn admin(client: &Client, command: AdminCommand) -> Outcome {
     match command {
@@ -44,12 +55,19 @@ pub(crate) async fn admin(client: &Client, command: AdminCommand) -> Outcome {
             password_stdin,
         } => {
             let password = PasswordSource::of(password_stdin).read()?;
-            let RequestedRights { scopes, domains } = requested_rights(client, rights).await?;
+            let RequestedRights {
+                role,
+                extras,
+                scopes,
+                domains,
+            } = requested_rights(client, rights).await?;
             let new = Json(NewAdministrator {
                 name,
                 password: password.expose().to_owned(),
                 scopes,
                 domains,
+                role,
+                extras,
             });
             call(client, &administrators::ADD, [], &new).await?;
             print_result(client, &new.name, "created with").await?;
@@ -66,6 +84,8 @@ pub(crate) async fn admin(client: &Client, command: AdminCommand) -> Outcome {
             let change = Json(RightsChange {
                 scopes: grant(change.scopes, change.all_scopes),
                 domains: grant(change.domains, change.all_domains),
+                role: change.role,
+                extras: (change.no_extras || !change.extras.is_empty()).then_some(change.extras),
             });
             call(client, &administrators::SET_RIGHTS, [&name], &change).await?;
             print_result(client, &name, "now has").await?;
@@ -85,6 +105,11 @@ pub(crate) async fn admin(client: &Client, command: AdminCommand) -> Outcome {
             print::remark(format!("administrator {name} removed, with their tokens"));
         }
         AdminCommand::Scopes => scopes(),
+        AdminCommand::Roles => roles(),
+        AdminCommand::SecondFactor(SecondFactorCommand::Remove { name }) => {
+            call(client, &second_factor::REMOVE, [&name], &()).await?;
+            print::remark(format!("administrator {name} has no second factor now"));
+        }
     }
     Ok(())
 }
@@ -98,12 +123,19 @@ pub(crate) async fn token(client: &Client, command: TokenCommand) -> Outcome {
             days,
             json,
         } => {
-            let RequestedRights { scopes, domains } = requested_rights(client, rights).await?;
+            let RequestedRights {
+                role,
+                extras,
+                scopes,
+                domains,
+            } = requested_rights(client, rights).await?;
             let new = Json(NewToken {
                 label,
                 days,
                 scopes,
                 domains,
+                role,
+                extras,
             });
             let made = call(client, &tokens::ADD, [], &new).await?;
             if json {
@@ -156,9 +188,9 @@ pub(crate) async fn audit(client: &Client, asked: AuditArgs) -> Outcome {
     Ok(())
 }
 
-/// The permissions to give: all scopes of the caller if none is named.
+/// The permissions to give: all scopes of the caller if no role and no scope is named.
 async fn requested_rights(client: &Client, rights: RightsArgs) -> Outcome<RequestedRights> {
-    let scopes = if rights.scopes.is_empty() {
+    let scopes = if rights.scopes.is_empty() && rights.role.is_none() {
         let own = call(client, &administrators::SHOW_SELF, [], &()).await?;
         let scopes = own["scopes"].as_array().into_iter().flatten();
         scopes.map(|scope| text(scope).to_owned()).collect()
@@ -166,7 +198,9 @@ async fn requested_rights(client: &Client, rights: RightsArgs) -> Outcome<Reques
         rights.scopes
     };
     Ok(RequestedRights {
-        scopes: Some(scopes),
+        scopes: Some(scopes).filter(|scopes| rights.role.is_none() || !scopes.is_empty()),
+        role: rights.role,
+        extras: Some(rights.extras).filter(|extras| !extras.is_empty()),
         domains: Some(rights.domains).filter(|domains| !domains.is_empty()),
     })
 }
@@ -239,10 +273,19 @@ fn domains(one: &Value) -> String {
 }
 
 fn scopes_of(one: &Value) -> String {
-    match one["scopes"].as_array() {
-        Some(scopes) if scopes.len() == Scope::ALL.len() => "all scopes".to_owned(),
-        Some(scopes) => joined(scopes),
-        None => String::new(),
+    let list = |field: &str| one[field].as_array().map_or(&[][..], Vec::as_slice);
+    let (scopes, extras) = (list("scopes"), list("extras"));
+    let role = text(&one["role"]).parse().unwrap_or(Role::Custom);
+    if !matches!(role, Role::Full | Role::Custom) {
+        let extras = extras.iter().flat_map(|extra| [" +", text(extra)]);
+        return format!("role {}{}", role.name(), extras.collect::<String>());
+    }
+    let has_senders = one["domains"].is_array() && extras.contains(&Extra::Senders.name().into());
+    let senders = if has_senders { " +senders" } else { "" };
+    if scopes.len() == Scope::ALL.len() {
+        format!("all scopes{senders}")
+    } else {
+        format!("{}{senders}", joined(scopes))
     }
 }
 

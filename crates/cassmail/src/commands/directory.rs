@@ -4,6 +4,7 @@ mod account;
 mod alias;
 mod app_password;
 mod bulk;
+mod caps;
 mod domain;
 mod forward;
 mod search;

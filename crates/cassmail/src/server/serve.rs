@@ -108,7 +108,7 @@ pub(crate) async fn serve(
         reloadable,
         reloader,
     );
-    let served = served.await;
+    let served = Box::pin(served).await;
     let closed = close(&*opened.store).await;
     served?;
     closed

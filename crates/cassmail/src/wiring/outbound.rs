@@ -123,15 +123,18 @@ pub(crate) fn signing(
     if setup.options.mode == cassmail_outbound::OutboundMode::Off {
         return Ok(None);
     }
-    let secret = match &settings.store.secret_file {
-        Some(file) => {
-            let secret = random_secret(file, "store.secret_file")?;
-            Some(StoreSecret::of(secret.expose().as_bytes()))
-        }
-        None => None,
-    };
+    let secret = store_secret(settings)?;
     let resolver = Arc::clone(&setup.resolver);
     Ok(Some(SigningOptions::new(resolver, secret)))
+}
+
+/// The secret in `store.secret_file`; none if that is not set.
+pub(crate) fn store_secret(settings: &Settings) -> Outcome<Option<StoreSecret>> {
+    let Some(file) = &settings.store.secret_file else {
+        return Ok(None);
+    };
+    let secret = random_secret(file, "store.secret_file")?;
+    Ok(Some(StoreSecret::of(secret.expose().as_bytes())))
 }
 
 /// The IP addresses of this server, to detect mail loops. Behind NAT there are others; then the

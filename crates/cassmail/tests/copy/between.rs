@@ -228,6 +228,7 @@ async fn a_store_that_is_locked_is_not_copied() {
 
 fn administrator(hash: &str) -> Administrator {
     Administrator {
+        second_factor: None,
         name: "alice".parse().unwrap(),
         password_hash: hash.to_owned(),
         rights: Rights::all(),

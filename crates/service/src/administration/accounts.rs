@@ -12,6 +12,7 @@ use cassmail_store::{
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
+use super::cap_ledger::CapLedger;
 use super::domain_figures::FiguresCache;
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
@@ -55,6 +56,8 @@ pub struct Administration {
     pub(crate) import_targets: Arc<LookupCache<ImportTarget>>,
     /// When clients were last served.
     pub(crate) activity: Arc<Activity>,
+    /// What is in use in domains with caps.
+    pub(crate) cap_ledger: Arc<CapLedger>,
 }
 
 /// The new password of an account.
@@ -208,10 +211,13 @@ impl Administration {
             logins_disabled: true,
             ..new.profile()
         });
-        match (
-            self.changed(self.store.create_account(new).await),
-            without_logins,
-        ) {
+        let mut turn = self.admit_account(address.domain(), request.quota).await?;
+        let created = self.changed(self.store.create_account(new).await);
+        if created.is_ok() {
+            turn.commit();
+        }
+        drop(turn);
+        match (created, without_logins) {
             (Ok(_), None) => Ok(()),
             (Ok(id), Some(profile)) => self.put_profile(id, profile).await,
             (Err(error), _) if error.kind() == ErrorKind::Conflict => {
@@ -223,7 +229,12 @@ impl Administration {
 
     /// Refuses what [`Administration::create_account`] refuses, and changes nothing.
     pub async fn check_account(&self, request: &AccountRequest) -> AdminResult<()> {
-        self.checked_account(request).await.map(drop)
+        let (address, _) = self.checked_account(request).await?;
+        let mut turn = self.admit_account(address.domain(), request.quota).await?;
+        if self.cap_ledger.is_rehearsal {
+            turn.commit();
+        }
+        Ok(())
     }
 
     /// The address and the password of an account that can be created.
@@ -281,10 +292,9 @@ impl Administration {
         let (address, entry) = self.kept(address).await?;
         let mail = self.mail_of(entry.as_ref()).await;
         let missing = || AdministrationError::NoSuchAccount(address.clone());
-        missing_is(
-            self.changed(self.store.remove_account(address.clone()).await),
-            missing,
-        )?;
+        let removed = self.changed(self.store.remove_account(address.clone()).await);
+        self.cap_ledger.forget(address.domain()).await;
+        missing_is(removed, missing)?;
         if let Some(AddressEntry::Account { id, .. }) = entry {
             self.open_logins.check(id).await;
             self.forget_further_senders(id).await;

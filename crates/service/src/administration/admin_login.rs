@@ -16,6 +16,9 @@ use cassmail_wire::Source;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq as _;
 
+use super::administrators::AdminAccountsError;
+use super::last_logins::LastLogins;
+use super::second_factor::{SecondFactorOptions, SecondFactors};
 use crate::login::PasswordCache;
 use crate::login::password::{PasswordError, Passwords, WaitingClient};
 use crate::login::throttle::{AttemptOutcome, LoginThrottle, ThrottleOptions, ThrottledName};
@@ -54,23 +57,39 @@ pub enum AdminIdentity {
 pub struct AdminState {
     /// The administrator with the current permissions.
     pub principal: Principal,
-    /// Stands for the current password.
+    /// Stands for the current password and second factor.
     pub password: PasswordVersion,
+    /// Whether a login needs a code after the password.
+    pub has_second_factor: bool,
 }
 
-/// Changes whenever the password is set, and reveals nothing about it.
+/// Changes whenever the password or the second factor is set, and reveals nothing about them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PasswordVersion([u8; 32]);
 
 /// The credentials of a login attempt.
 #[derive(Debug, Clone)]
 pub enum AdminLoginAttempt {
-    /// A name and a password.
+    /// A name and a password alone. It is refused if a second factor is set up or required.
     Password {
         /// The name of the administrator.
         name: String,
         /// The password.
         password: Secret,
+    },
+    /// A name and a password, from a caller who asks for the second factor by itself.
+    FirstFactor {
+        /// The name of the administrator.
+        name: String,
+        /// The password.
+        password: Secret,
+    },
+    /// A code, after [`Self::FirstFactor`] has succeeded for this name.
+    SecondFactor {
+        /// The name of the administrator.
+        name: String,
+        /// The code of the app, or a recovery code.
+        code: Secret,
     },
     /// An API token, as it was shown when it was created.
     Token(Secret),
@@ -87,6 +106,8 @@ pub enum AdminLoginFailure {
     Store(StoreError),
     /// The password could not be checked.
     Password(PasswordError),
+    /// The code could not be checked.
+    SecondFactor(AdminAccountsError),
 }
 
 /// Verifies logins of administrators.
@@ -97,6 +118,8 @@ pub struct AdminLogins {
     throttle: LoginThrottle,
     clock: Arc<dyn Clock>,
     options: ThrottleOptions,
+    second_factors: SecondFactors,
+    last_logins: LastLogins,
 }
 
 /// At most this many verified passwords are remembered.
@@ -129,6 +152,14 @@ impl Principal {
     }
 }
 
+impl PasswordVersion {
+    /// Each hash has its own salt, so setting the same password again changes the version, too.
+    fn of(one: &Administrator) -> Self {
+        let key = one.second_factor.as_ref().map_or("", |factor| &factor.key);
+        Self(Sha256::digest(format!("{} {key}", one.password_hash)).into())
+    }
+}
+
 impl fmt::Display for AdminIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -153,8 +184,11 @@ impl AdminLogins {
         passwords: Arc<Passwords>,
         clock: Arc<dyn Clock>,
         options: ThrottleOptions,
+        second_factor: SecondFactorOptions,
     ) -> Result<Self, getrandom::Error> {
         Ok(Self {
+            second_factors: SecondFactors::new(store.clone(), clock.clone(), second_factor),
+            last_logins: LastLogins::new(),
             store,
             passwords,
             verified: PasswordCache::new(PASSWORD_CACHE_CAPACITY)?,
@@ -184,10 +218,17 @@ impl AdminLogins {
                 return Err(AdminLoginFailure::TooMany(limit));
             }
         };
+        let is_partial = matches!(
+            (login, &found),
+            (AdminLoginAttempt::FirstFactor { .. }, Some(StoredLogin::Administrator(one)))
+                if one.second_factor.is_some()
+        );
         let verdict = self.verify(login, found, source).await;
         let outcome = match &verdict {
+            // The source must not become a known one, which has guesses of its own.
+            Ok(_) if is_partial => AttemptOutcome::Unknown,
             Ok(_) => AttemptOutcome::Correct,
-            Err(AdminLoginFailure::Wrong(_)) => AttemptOutcome::Wrong(Some(login.secret())),
+            Err(AdminLoginFailure::Wrong(_)) => AttemptOutcome::Wrong(login.fixed_secret()),
             Err(_) => AttemptOutcome::Unknown,
         };
         let delay = self.throttle.finish(attempt, outcome, self.clock.now());
@@ -195,7 +236,20 @@ impl AdminLogins {
             let _delayed = self.throttle.delay_answer(source);
             self.clock.sleep(delay).await;
         }
+        if let Ok(principal) = &verdict
+            && !is_partial
+        {
+            let now = self.clock.wall();
+            self.last_logins
+                .note(&*self.store, &principal.identity, now)
+                .await;
+        }
         verdict
+    }
+
+    /// The second factors of administrators.
+    pub fn second_factors(&self) -> &SecondFactors {
+        &self.second_factors
     }
 
     /// The current state of an administrator; none if the name does not exist.
@@ -205,8 +259,8 @@ impl AdminLogins {
     pub async fn admin_state(&self, name: &AdminName) -> Result<Option<AdminState>, StoreError> {
         let found = self.store.get_record::<Administrator>(name).await?;
         Ok(found.map(|one| AdminState {
-            // Each hash has its own salt, so setting the same password again changes the mark, too.
-            password: PasswordVersion(Sha256::digest(one.password_hash.as_bytes()).into()),
+            password: PasswordVersion::of(&one),
+            has_second_factor: one.second_factor.is_some(),
             principal: Principal {
                 identity: AdminIdentity::Administrator(one.name),
                 rights: one.rights,
@@ -221,7 +275,9 @@ impl AdminLogins {
 
     async fn find(&self, login: &AdminLoginAttempt) -> Result<Option<StoredLogin>, StoreError> {
         match login {
-            AdminLoginAttempt::Password { name, .. } => {
+            AdminLoginAttempt::Password { name, .. }
+            | AdminLoginAttempt::FirstFactor { name, .. }
+            | AdminLoginAttempt::SecondFactor { name, .. } => {
                 let Ok(name) = name.parse() else {
                     return Ok(None);
                 };
@@ -254,7 +310,12 @@ impl AdminLogins {
                 name_of("administrator", one.name.as_str())
             }
             (Some(StoredLogin::Token(token, _)), _) => name_of("token", token.id.as_str()),
-            (None, AdminLoginAttempt::Password { name, .. }) => self.throttle.unknown_name(name),
+            (
+                None,
+                AdminLoginAttempt::Password { name, .. }
+                | AdminLoginAttempt::FirstFactor { name, .. }
+                | AdminLoginAttempt::SecondFactor { name, .. },
+            ) => self.throttle.unknown_name(name),
             (None, AdminLoginAttempt::Token(_)) => self.throttle.unknown_name("token"),
         }
     }
@@ -269,15 +330,49 @@ impl AdminLogins {
             (AdminLoginAttempt::Token(text), Some(StoredLogin::Token(token, owner))) => {
                 self.verify_token(text, token, owner)
             }
+            (AdminLoginAttempt::Password { .. }, Some(StoredLogin::Administrator(one)))
+                if one.second_factor.is_some() || self.second_factors.is_required() =>
+            {
+                // It takes as long as for an unknown name, and tells nothing about the password.
+                let _ = self.verify_password(login.secret(), None, source).await;
+                Err(AdminLoginFailure::Wrong(
+                    "a second factor is needed, so the API accepts only tokens",
+                ))
+            }
             (
-                AdminLoginAttempt::Password { password, .. },
+                AdminLoginAttempt::Password { password, .. }
+                | AdminLoginAttempt::FirstFactor { password, .. },
                 Some(StoredLogin::Administrator(one)),
             ) => self.verify_password(password, Some(one), source).await,
-            (AdminLoginAttempt::Password { password, .. }, _) => {
-                self.verify_password(password, None, source).await
+            (
+                AdminLoginAttempt::Password { password, .. }
+                | AdminLoginAttempt::FirstFactor { password, .. },
+                _,
+            ) => self.verify_password(password, None, source).await,
+            (
+                AdminLoginAttempt::SecondFactor { code, .. },
+                Some(StoredLogin::Administrator(one)),
+            ) => self.verify_code(code, one).await,
+            (AdminLoginAttempt::SecondFactor { .. }, _) => {
+                Err(AdminLoginFailure::Wrong("no such administrator"))
             }
             (AdminLoginAttempt::Token(_), _) => Err(AdminLoginFailure::Wrong("no such token")),
         }
+    }
+
+    async fn verify_code(
+        &self,
+        code: &Secret,
+        one: Administrator,
+    ) -> Result<Principal, AdminLoginFailure> {
+        let redeemed = self.second_factors.redeem(&one.name, code.expose()).await;
+        if !redeemed.map_err(AdminLoginFailure::SecondFactor)? {
+            return Err(AdminLoginFailure::Wrong("wrong or used code"));
+        }
+        Ok(Principal {
+            identity: AdminIdentity::Administrator(one.name),
+            rights: one.rights,
+        })
     }
 
     fn verify_token(
@@ -344,7 +439,9 @@ impl AdminLoginAttempt {
     /// The claimed name or the ID of the token, for the operator.
     pub fn name(&self) -> String {
         match self {
-            Self::Password { name, .. } => name.chars().take(64).collect(),
+            Self::Password { name, .. }
+            | Self::FirstFactor { name, .. }
+            | Self::SecondFactor { name, .. } => name.chars().take(64).collect(),
             Self::Token(text) => match read_token(text.expose()) {
                 Some((id, _)) => format!("token {id}"),
                 None => "a token".to_owned(),
@@ -354,9 +451,14 @@ impl AdminLoginAttempt {
 
     fn secret(&self) -> &Secret {
         match self {
-            Self::Password { password, .. } => password,
-            Self::Token(text) => text,
+            Self::Password { password, .. } | Self::FirstFactor { password, .. } => password,
+            Self::SecondFactor { code: text, .. } | Self::Token(text) => text,
         }
+    }
+
+    /// The secret, if a repetition of it is no new guess. A wrong code may be right a step later.
+    fn fixed_secret(&self) -> Option<&Secret> {
+        (!matches!(self, Self::SecondFactor { .. })).then(|| self.secret())
     }
 }
 

@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock, Secret, UnixTime, hex};
 use cassmail_store::{
-    AdminName, Administrator, Records as _, Rights, Store, StoreError, Token, TokenId,
+    AdminName, Administrator, LoginNote, Records as _, Rights, SealingError, Store, StoreError,
+    Token, TokenId,
 };
 
 use super::admin_login::{AdminIdentity, Principal, token_digest, token_text};
+use super::second_factor::UnreadableSecret;
 use crate::login::password::{PasswordError, Passwords};
 
 /// Creates, changes and removes administrators and tokens.
@@ -61,6 +63,27 @@ pub enum AdminAccountsError {
     /// Only administrators have passwords.
     #[error("tokens and local commands have no password; log in as an administrator")]
     NoPassword,
+    /// The administrator has a second factor already.
+    #[error("you have a second factor already; remove it first")]
+    HasSecondFactor,
+    /// The text is no key of a second factor.
+    #[error("expected the key of 32 letters and digits that was shown for the set-up")]
+    BadKey,
+    /// The code does not fit the key.
+    #[error("wrong code; enter the six digits that the app shows now, and check its clock")]
+    WrongCode,
+    /// A node of an older version may use the store.
+    #[error(
+        "nothing was changed, since an older version of cassmail would ignore a second factor: \
+         upgrade all nodes, then: cassmail store migrate --finish"
+    )]
+    OlderNodes,
+    /// The key of a second factor cannot be encrypted or decrypted.
+    #[error("the key of the second factor cannot be used: {0}")]
+    Sealing(#[from] SealingError),
+    /// The secret for keys cannot be read.
+    #[error(transparent)]
+    Secret(#[from] UnreadableSecret),
     /// The maximum number of tokens exists already.
     #[error("there are {MAX_TOKENS} tokens already, the maximum; revoke some first")]
     TooManyTokens,
@@ -135,6 +158,7 @@ impl AdminAccounts {
             password_hash: self.passwords.hash(password).await?,
             rights,
             created_at: self.clock.wall(),
+            second_factor: None,
         };
         Ok(self.store.put_record(&made).await?)
     }
@@ -160,12 +184,38 @@ impl AdminAccounts {
         password: Secret,
     ) -> AdminAccountsResult<()> {
         self.check_password(&password)?;
+        // The hash takes long, and a change of the record in that time must not be undone.
+        let password_hash = self.passwords.hash(password).await?;
         let one = self.administrator(by, name).await?;
         let changed = Administrator {
-            password_hash: self.passwords.hash(password).await?,
+            password_hash,
             ..one
         };
         Ok(self.store.put_record(&changed).await?)
+    }
+
+    /// Removes an administrator's second factor; it is no error if there is none.
+    pub async fn remove_second_factor(
+        &self,
+        by: &Principal,
+        name: &AdminName,
+    ) -> AdminAccountsResult<()> {
+        let mut one = self.administrator(by, name).await?;
+        if one.second_factor.take().is_some() {
+            self.store.put_record(&one).await?;
+        }
+        Ok(())
+    }
+
+    /// The start of the day of a login's last use, in seconds since 1970; none if it is not known.
+    pub async fn last_day(&self, note: &LoginNote) -> Option<u64> {
+        // A missing figure must not make a list fail.
+        note.get(&*self.store).await.ok().flatten()
+    }
+
+    /// A note that stays grants nothing, so errors are ignored.
+    async fn forget(&self, note: LoginNote) {
+        let _ = note.remove(&*self.store).await;
     }
 
     fn check_password(&self, password: &Secret) -> AdminAccountsResult<()> {
@@ -198,9 +248,13 @@ impl AdminAccounts {
         for token in self.store.list_records::<Token>().await? {
             if token.owner.as_ref() == Some(name) {
                 self.store.remove_record::<Token>(&token.id).await?;
+                self.forget(LoginNote::LastUse(token.id)).await;
             }
         }
-        Ok(self.store.remove_record::<Administrator>(name).await?)
+        self.store.remove_record::<Administrator>(name).await?;
+        self.forget(LoginNote::LastLogin(name.clone())).await;
+        self.forget(LoginNote::LastStep(name.clone())).await;
+        Ok(())
     }
 
     /// The tokens that the caller may see, in the order of their IDs.
@@ -259,7 +313,9 @@ impl AdminAccounts {
     /// Revokes a token; it stops working at once.
     pub async fn revoke(&self, by: &Principal, id: &TokenId) -> AdminAccountsResult<()> {
         self.token(by, id).await?;
-        Ok(self.store.remove_record::<Token>(id).await?)
+        self.store.remove_record::<Token>(id).await?;
+        self.forget(LoginNote::LastUse(id.clone())).await;
+        Ok(())
     }
 }
 

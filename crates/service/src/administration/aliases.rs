@@ -7,6 +7,7 @@ use cassmail_mail::{Address, Domain, LocalPart};
 use cassmail_store::{AddressEntry, AddressFilter, AliasSenders, ErrorKind, Forwarding, NewAlias};
 
 use super::accounts::{AdminResult, Administration, check_account_name, missing_is};
+use super::cap_ledger::CapUse;
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 
@@ -121,11 +122,23 @@ impl Administration {
                 .or(there.map(|there| there.senders()))
                 .unwrap_or_default(),
         };
+        let mut turn = self.cap_turn(address.domain()).await?;
+        // Read again in the turn: the alias may have been removed since.
+        let is_new = turn.entry.caps.aliases.is_some() && self.kept(&address).await?.1.is_none();
+        let change = CapUse {
+            aliases: is_new.into(),
+            ..CapUse::default()
+        };
+        self.admit(&mut turn, change).await?;
         match self.changed(self.store.put_alias(address.clone(), alias).await) {
             Err(error) if error.kind() == ErrorKind::Conflict => {
                 Err(AdministrationError::AddressInUse(address))
             }
-            other => Ok(other?),
+            Err(error) => Err(error.into()),
+            Ok(()) => {
+                turn.commit();
+                Ok(())
+            }
         }
     }
 
@@ -223,9 +236,8 @@ impl Administration {
     pub async fn remove_alias(&self, address: &Address) -> AdminResult<()> {
         let (address, _) = self.kept(address).await?;
         let missing = || AdministrationError::NoSuchAlias(address.clone());
-        missing_is(
-            self.changed(self.store.remove_alias(address.clone()).await),
-            missing,
-        )
+        let removed = self.changed(self.store.remove_alias(address.clone()).await);
+        self.cap_ledger.forget(address.domain()).await;
+        missing_is(removed, missing)
     }
 }

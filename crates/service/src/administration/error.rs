@@ -189,6 +189,23 @@ pub enum AdministrationError {
     /// More accounts than can be sorted.
     #[error("expected at most {0} accounts to sort; sort by name, or search for a part of it")]
     TooManyToSort(usize),
+    /// The change would pass the cap for accounts or aliases.
+    #[error(
+        "the number of {2} in {0} is capped at {1}; remove some, or ask an administrator of the \
+         whole server for more"
+    )]
+    CapReached(Domain, u64, &'static str),
+    /// The change would pass the total size; the last number is what is left of it.
+    #[error(
+        "{left} are left of the total size of {0}, which is {total}; lower some quotas, or ask an \
+         administrator of the whole server for more",
+        total = readable_size(*.1),
+        left = readable_size(*.2)
+    )]
+    TotalSizeReached(Domain, u64, u64),
+    /// A quota without a size limit in a domain with a total size.
+    #[error("with a total size, {0} and each of its accounts need a quota with a size limit")]
+    NoSizeLimit(Domain),
     /// This network or local user has no relay.
     #[error("{0} has no relay; list all with: cassmail relay list")]
     NoSuchRelay(String),
@@ -221,4 +238,18 @@ pub enum AdministrationError {
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
+}
+
+/// A size in the largest unit that it fills, rounded down to a tenth.
+fn readable_size(bytes: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    let (shift, unit) = units
+        .into_iter()
+        .find(|(shift, _)| bytes >> shift > 0)
+        .unwrap_or((0, "bytes"));
+    let tenths = (u128::from(bytes) * 10) >> shift;
+    match tenths % 10 {
+        0 => format!("{} {unit}", tenths / 10),
+        tenth => format!("{}.{tenth} {unit}", tenths / 10),
+    }
 }

@@ -23,6 +23,7 @@ pub(super) enum NewerSetting {
     DisabledDomain,
     SendingLimits,
     InboundRules,
+    Caps,
 }
 
 impl NewerSetting {
@@ -42,6 +43,7 @@ impl NewerSetting {
             Self::DisabledDomain => "a disabled domain",
             Self::SendingLimits => "the sending limits of an account or a domain",
             Self::InboundRules => "rules for incoming mail",
+            Self::Caps => "the caps of a domain",
         }
     }
 
@@ -68,7 +70,9 @@ impl Administration {
         } else {
             let remedy = "upgrade all nodes, then: cassmail store migrate --finish";
             let is_pending = match setting {
-                NewerSetting::InboundRules => !self.shared_store.all_know_inbound_rules().await?,
+                NewerSetting::InboundRules | NewerSetting::Caps => {
+                    !self.shared_store.all_know_inbound_rules().await?
+                }
                 _ => self.shared_store.is_upgrade_pending().await?,
             };
             is_pending.then(|| remedy.to_owned())

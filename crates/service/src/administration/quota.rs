@@ -42,7 +42,9 @@ impl Administration {
     /// Changes the quota of a domain, which holds for each of its accounts.
     pub async fn set_quota_of(&self, name: Domain, change: QuotaChange) -> AdminResult<()> {
         let mut entry = self.hosted(&name).await?;
+        let turn = self.cap_ledger.turn(entry.clone()).await;
         change.apply(&mut entry.quota);
+        self.check_domain_quota(&turn.entry, &entry).await?;
         Ok(self.changed(self.store.put_record(&entry).await)?)
     }
 
@@ -54,9 +56,18 @@ impl Administration {
 
     /// Changes the quota of an account.
     pub async fn set_quota(&self, address: &Address, change: QuotaChange) -> AdminResult<()> {
-        let (id, mut profile, _) = self.account(address).await?;
+        let (mut id, mut profile, _) = self.account(address).await?;
+        let mut turn = self.cap_turn(profile.address.domain()).await?;
+        if !turn.entry.caps.are_none() {
+            // The turn may have taken long.
+            (id, profile, _) = self.account(address).await?;
+        }
+        let old = profile.quota;
         change.apply(&mut profile.quota);
-        Ok(self.changed(self.store.put_profile(id, profile).await)?)
+        self.admit_quota(&mut turn, old, profile.quota).await?;
+        self.changed(self.store.put_profile(id, profile).await)?;
+        turn.commit();
+        Ok(())
     }
 
     /// Changes the quota of an account for a domain administrator, who cannot exceed the quota of
@@ -89,8 +100,10 @@ impl Administration {
     ) -> AdminResult<()> {
         let domain = self.served(domain).await?;
         let max = self.quotas.limits(domain.quota);
+        // Customers distribute a total size as they like.
+        let max_octets = max.octets.filter(|_| domain.caps.octets.is_none());
         let is_raised = (new.messages != old.messages && is_above(new.messages, max.messages))
-            || (new.octets != old.octets && is_above(new.octets, max.octets));
+            || (new.octets != old.octets && is_above(new.octets, max_octets));
         if is_raised {
             return Err(AdministrationError::AboveDomainQuota(domain.name));
         }

@@ -17,7 +17,7 @@ impl Administration {
         let copy = Self {
             directory: self.directory.over(store.clone()),
             store,
-            ..self.clone()
+            ..self.for_checks()
         };
         let (mut addresses, mut domains) = (HashSet::new(), HashSet::new());
         while let Some(address) = pending.pop() {

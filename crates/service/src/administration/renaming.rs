@@ -44,6 +44,7 @@ impl Administration {
         let (to, there) = self.kept_in_served_domain(to).await?;
         check_account_name(&to)?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
+        let turns = self.admit_renaming(&from, &to).await?;
         if let Some(AddressEntry::Alias { targets, .. }) = there
             && let [only] = targets.as_slice()
             && *only != from
@@ -57,6 +58,7 @@ impl Administration {
         let old = self.directory.canonical(&from);
         let old_domain = from.domain().clone();
         self.move_account(from, to.clone()).await?;
+        drop(turns);
         self.retarget(|reference| (reference.meant == old).then(|| to.clone()))
             .await?;
         self.end_foreign_spam_accounts(&old_domain, &to).await
@@ -109,7 +111,10 @@ impl Administration {
         if !self.inherit_rules(&old, &new).await? {
             conflicts.push("rules for incoming mail");
         }
+        // Customers cannot create anything in the new domain while it fills.
+        let turn = self.cap_turn(&new).await?;
         let moved = self.move_addresses(&old.name, &new).await?;
+        drop(turn);
         for alias in self.domain_aliases(&old.name).await? {
             let alias = DomainEntry::alias(alias.name, new.clone());
             self.changed(self.store.put_record(&alias).await)?;
@@ -160,8 +165,8 @@ impl Administration {
                 Err(AdministrationError::DomainIsAlias(name, original.clone()))
             }
             (None, None) if there.is_some() => {
-                self.check_addresses_are_free(&old.name, &name).await?;
-                let conflicts = self.merge_settings(old, &name).await?;
+                let aliases = self.check_addresses_are_free(&old.name, &name).await?;
+                let conflicts = self.merge_settings(old, &name, aliases).await?;
                 Ok((name, conflicts))
             }
             (None, alias_of) => {
@@ -179,7 +184,9 @@ impl Administration {
     }
 
     /// Checks that all addresses of a domain can move to an existing one, before the first does.
-    async fn check_addresses_are_free(&self, old: &Domain, new: &Domain) -> AdminResult<()> {
+    /// Returns by how many its aliases grow.
+    async fn check_addresses_are_free(&self, old: &Domain, new: &Domain) -> AdminResult<i128> {
+        let mut aliases = 0;
         let taken = self.addresses_of(new, AddressFilter::InUse).await?;
         let taken: HashMap<_, _> = taken.into_iter().collect();
         for (from, entry) in self.addresses_of(old, AddressFilter::InUse).await? {
@@ -195,8 +202,12 @@ impl Administration {
             if !is_free {
                 return Err(AdministrationError::AddressInUse(to));
             }
+            aliases += match entry {
+                AddressEntry::Account { .. } => -i128::from(there.is_some()),
+                _ => (there.is_none() && moved_targets(&from, &entry, &to).is_some()).into(),
+            };
         }
-        Ok(())
+        Ok(aliases)
     }
 
     /// Gives an existing domain the settings of the old one that it has not set itself; returns the
@@ -207,6 +218,7 @@ impl Administration {
         &self,
         old: &DomainEntry,
         name: &Domain,
+        added_aliases: i128,
     ) -> AdminResult<Vec<&'static str>> {
         let (wanted, mut new) = (renamed(old, name), self.hosted(name).await?);
         new.postmaster = new.postmaster.or_else(|| wanted.postmaster.clone());
@@ -215,11 +227,16 @@ impl Administration {
         let accounts = self
             .store
             .addresses(name.clone(), AddressFilter::Accounts, None, 1);
-        if accounts.await?.is_empty() {
+        let is_empty = accounts.await?.is_empty();
+        if is_empty {
             new.retention = new.retention.over(wanted.retention);
             new.quota = new.quota.over(wanted.quota);
             new.sending_limits = new.sending_limits.over(wanted.sending_limits);
             new.is_disabled |= wanted.is_disabled;
+        }
+        self.check_merge(&old.name, added_aliases, &new).await?;
+        if is_empty {
+            new.caps = new.caps.over(wanted.caps);
             self.share_administrators(&old.name, name).await?;
         }
         self.changed(self.store.put_record(&new).await)?;
@@ -233,6 +250,7 @@ impl Administration {
             ),
             ("retention", wanted.retention != new.retention),
             ("quota", wanted.quota != new.quota),
+            ("caps", wanted.caps != new.caps),
             (
                 "sending limits",
                 wanted.sending_limits != new.sending_limits,

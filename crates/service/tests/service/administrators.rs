@@ -49,6 +49,7 @@ impl AdminTest {
             Arc::clone(&passwords),
             Arc::clone(&as_clock),
             guesses,
+            cassmail_service::SecondFactorOptions::default(),
         );
         Self {
             accounts: AdminAccounts::new(Arc::clone(&store), passwords, Arc::clone(&as_clock)),
@@ -73,7 +74,9 @@ impl AdminTest {
         checked.map_err(|failure| match failure {
             AdminLoginFailure::Wrong(why) => why,
             AdminLoginFailure::TooMany(_) => "too many",
-            AdminLoginFailure::Store(_) | AdminLoginFailure::Password(_) => "fault",
+            AdminLoginFailure::Store(_)
+            | AdminLoginFailure::Password(_)
+            | AdminLoginFailure::SecondFactor(_) => "fault",
         })
     }
 }
@@ -143,6 +146,8 @@ async fn no_login_can_grant_more_permissions_than_it_has() {
     let test = AdminTest::open();
     let here: DomainAccess = DomainAccess::Domains(["here.example".parse().unwrap()].into());
     let some = Rights {
+        role: cassmail_store::Role::Custom,
+        allows_foreign_senders: false,
         scopes: [Scope::AdminsWrite, Scope::AccountsRead].into(),
         domain_access: here,
     };

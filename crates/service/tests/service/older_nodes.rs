@@ -59,10 +59,15 @@ async fn newer_settings(node: &TestNode) -> Vec<Result<(), AdministrationError>>
         messages: Some(Some(Bound::None)),
         ..SendingLimitsChange::default()
     };
+    let caps = cassmail_service::CapsChange {
+        accounts: Some(Some(100)),
+        ..Default::default()
+    };
     vec![
         admin.put_alias(&address("staff@here.example"), staff).await,
         admin.set_forwarding(&carol, forward).await,
         admin.set_logins(&carol, false).await,
+        admin.set_caps(&here, caps).await,
         admin.set_sending_limits(&carol, limits).await,
         admin.set_sending_limits_of(&here, limits).await,
         admin

@@ -63,6 +63,7 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
             let (set, show) = (&limits_api::SET_OF_DOMAIN, &limits_api::SHOW_OF_DOMAIN);
             sending_limits::run(client, set, show, &name, limits).await?;
         }
+        cli::DomainCommand::Caps(args) => super::caps::run(client, args).await?,
         cli::DomainCommand::Disable { name } => {
             set_domain_state(client, &name, AccountState::Disabled).await?;
         }

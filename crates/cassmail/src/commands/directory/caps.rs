@@ -1,0 +1,42 @@
+//! `domain caps`: shows and changes how much may be created in a domain.
+
+use axum::Json;
+use cassmail_admin::Client;
+use cassmail_admin::api::RequestedBound;
+use cassmail_admin::api::caps::{RequestedCaps, SET, SHOW};
+
+use crate::cli::CapsArgs;
+use crate::commands::api::call;
+use crate::commands::sizes::size;
+use crate::exit::Outcome;
+use crate::print;
+
+/// Changes the caps that are named, and prints all of them with what is in use.
+pub(super) async fn run(client: &Client, args: CapsArgs) -> Outcome {
+    let change = RequestedCaps {
+        accounts: args.accounts.map(RequestedBound),
+        aliases: args.aliases.map(RequestedBound),
+        octets: args.total_size.map(RequestedBound),
+    };
+    if change.accounts.is_some() || change.aliases.is_some() || change.octets.is_some() {
+        call(client, &SET, [&args.name], &Json(change)).await?;
+    }
+    let shown = call(client, &SHOW, [&args.name], &()).await?;
+    if args.json {
+        print::data(format!("{shown:#}"));
+        return Ok(());
+    }
+    let line = |name: &str, field: &str, text: fn(u64) -> String| {
+        let [used, cap] = ["in_use", "caps"].map(|part| shown[part][field].as_u64().map(text));
+        print::data(match (used, cap) {
+            (Some(used), Some(cap)) => format!("{name}\t{used} of {cap}"),
+            (Some(used), None) => format!("{name}\t{used}, no cap"),
+            (None, Some(cap)) => format!("{name}\tmore than {cap}: an account has no size limit"),
+            (None, None) => format!("{name}\tno cap"),
+        });
+    };
+    line("accounts", "accounts", |number| number.to_string());
+    line("aliases", "aliases", |number| number.to_string());
+    line("total-size", "octets", size);
+    Ok(())
+}
