@@ -155,13 +155,13 @@ impl From<AdministrationError> for Problem {
             | E::RemovedSinceBackup(_)
             | E::AppPasswordExists(..) => conflict(Kind::AlreadyExists),
             E::DomainInUse(..) | E::DomainHasAlias(..) | E::OlderNodes(..) => conflict(Kind::InUse),
-            E::TooManyAppPasswords(_) | E::TooManySenders(..) | E::TooManyDeputies(..) => {
-                conflict(Kind::TooMany)
-            }
+            E::TooManyAppPasswords(_)
+            | E::TooManySenders(..)
+            | E::TooManyDeputies(..)
+            | E::TooManyEntries(_)
+            | E::CapReached(..)
+            | E::TotalSizeReached(..) => conflict(Kind::TooMany),
             E::DeputyOfItself(_) | E::ForeignDeputy(_) => invalid(Some("to")),
-            E::TooManyEntries(_) | E::CapReached(..) | E::TotalSizeReached(..) => {
-                conflict(Kind::TooMany)
-            }
             E::ForeignSpamAccount(_) => invalid(Some("marked")),
             E::BadVacationText(_) => invalid(Some("text")),
             E::NoSizeLimit(_) => invalid(Some("octets")),

@@ -73,6 +73,12 @@ fn a_change_keeps_what_it_does_not_name_and_prints_its_result() {
         administrator frank now has all scopes for there.example
         admin set frank --all-domains
         administrator frank now has all scopes for the whole server
+        admin set frank --role help-desk --extra mail
+        administrator frank now has role help-desk +mail for the whole server
+        admin set frank --role domain-admin --domain here.example --no-extras
+        administrator frank now has role domain-admin for here.example
+        admin second-factor remove frank
+        administrator frank has no second factor now
         admin password frank --password-stdin
         password of administrator frank changed
         admin remove frank
@@ -247,4 +253,27 @@ fn scopes_are_listed_without_a_store() {
         scopes.done().contains("accounts:read\tView accounts"),
         "{scopes:?}"
     );
+}
+
+#[test]
+fn caps_are_changed_and_shown_with_what_is_in_use() {
+    let server = ALONE.furnished();
+    let quota = ["domain", "quota", "set", "here.example", "--size", "1GiB"];
+    server.run(&quota).done();
+    let caps = [
+        "domain",
+        "caps",
+        "here.example",
+        "--accounts",
+        "9",
+        "--total-size",
+        "50GiB",
+    ];
+    let shown = server.run(&caps);
+    let lines: Vec<_> = shown.done().lines().collect();
+    assert!(
+        lines[0].ends_with(" of 9") && lines[1].ends_with(", no cap"),
+        "{lines:?}"
+    );
+    assert!(lines[2].ends_with(" GiB of 50 GiB"), "{lines:?}");
 }
