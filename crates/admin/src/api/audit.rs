@@ -52,4 +52,35 @@ pub struct AuditEntry {
     pub status: Option<u16>,
     /// The error, if the change failed.
     pub problem: Option<String>,
+    /// The record for people, such as `alice changed the quota of ann@example.org: 12 to 33
+    /// messages`. Its words may change between versions.
+    #[serde(default)]
+    pub sentence: String,
+    /// Who made the change, as the sentence begins, such as `root, on the command line`.
+    #[serde(default)]
+    pub actor: String,
+    /// What the change is about; its name is in the sentence. It may no longer exist.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<AuditSubject>,
+}
+
+/// What a change is about.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AuditSubject {
+    pub kind: SubjectKind,
+    /// The address or the name; the ID of a token.
+    pub name: String,
+}
+
+/// The kinds of things that changes are about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = AuditSubjectKind)]
+pub enum SubjectKind {
+    Domain,
+    Account,
+    Alias,
+    Mailbox,
+    Administrator,
+    Token,
 }

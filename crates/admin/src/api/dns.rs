@@ -13,6 +13,11 @@ pub const LIST_OF_DOMAIN: Endpoint<Domain, (), List<RecordInfo>> =
         .summary("Compares the DNS records of a domain with those that it needs.")
         .domain_in_path();
 
+pub const SHOW_ZONE: Endpoint<Domain, (), Json<ZoneFile>> =
+    Endpoint::get("/v1/domains/{name}/records/zone", Scope::DomainsRead)
+        .summary("Shows the DNS records that a domain needs as lines of a zone file.")
+        .domain_in_path();
+
 pub const CHECK: Endpoint<(), (), Json<OutboundCheck>> =
     Endpoint::get("/v1/outbound/check", Scope::ServiceRead)
         .summary("Compares the DNS records of the server with those that it needs to send mail.");
@@ -20,6 +25,13 @@ pub const CHECK: Endpoint<(), (), Json<OutboundCheck>> =
 pub const SHOW_ROUTE: Endpoint<Address, (), Json<RouteInfo>> =
     Endpoint::get("/v1/outbound/routes/{address}", Scope::ServiceRead)
         .summary("Shows the servers to which mail for an address is sent.");
+
+/// DNS records in the format of RFC 1035 5.1.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ZoneFile {
+    /// Lines to add to the zone of the domain. Names are absolute.
+    pub text: String,
+}
 
 /// A DNS record, as it should be and as it is.
 #[derive(Serialize, Deserialize, ToSchema)]

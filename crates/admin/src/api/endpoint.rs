@@ -43,6 +43,10 @@ pub(crate) struct Definition {
     pub(crate) changes_nothing: bool,
     /// Whether it shows mail or password hashes: the audit log then has the reader.
     pub(crate) records_reader: bool,
+    /// A parameter with which it shows mail: the audit log then has the reader.
+    pub(crate) private_parameter: Option<&'static str>,
+    /// Whether its handler works by other calls, as the same login. The audit log gets those.
+    pub(crate) makes_calls: bool,
     /// What the audit log gets of the body.
     pub(crate) recorded: Recorded,
     /// Whether its handler reads the body piece by piece. Such a call is a part of another one,
@@ -172,6 +176,8 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
                 targets: None,
                 changes_nothing: false,
                 records_reader: false,
+                private_parameter: None,
+                makes_calls: false,
                 recorded: Recorded::Whole,
                 is_streamed: false,
                 lists_mailbox: false,
@@ -228,6 +234,18 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
     pub(super) const fn records_reader(mut self) -> Self {
         self.definition.records_reader = true;
         self
+    }
+
+    /// Shows what is private if a request has this parameter; the audit log then gets the reader.
+    pub(super) const fn records_reader_with(mut self, parameter: &'static str) -> Self {
+        self.definition.private_parameter = Some(parameter);
+        self
+    }
+
+    /// The handler works by other calls, which check permissions and write the audit log.
+    pub(super) const fn makes_calls(mut self) -> Self {
+        self.definition.makes_calls = true;
+        self.checked_by_handler()
     }
 
     /// Of each entry of the input, only this field is written to the audit log.

@@ -1,5 +1,7 @@
 //! `/v1/mailboxes`: the messages of an account.
 
+use std::collections::BTreeMap;
+
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, MessageId};
@@ -18,7 +20,8 @@ pub const SHOW: Endpoint<Address, (), Json<MailboxInfo>> =
 pub const LIST: Endpoint<Address, Query<MailboxPage>, List<MessageInfo>> =
     Endpoint::get("/v1/mailboxes/{address}/messages", Scope::MailRead)
         .summary("Lists the messages of a mailbox.")
-        .domain_in_path();
+        .domain_in_path()
+        .records_reader_with("headers");
 
 pub const SHOW_HEADER: Endpoint<(Address, MessageId), (), Json<MessageHeader>> = Endpoint::get(
     "/v1/mailboxes/{address}/messages/{id}/headers",
@@ -45,13 +48,28 @@ pub const REMOVE_MANY: Endpoint<Address, Json<MessageRemoval>, Json<RemovedMessa
         .domain_in_path();
 
 /// Which page of a mailbox.
-#[derive(Serialize, Deserialize, IntoParams)]
+#[derive(Default, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct MailboxPage {
     /// The ID of the last message on the previous page.
     pub after: Option<String>,
+    /// Default: 1000; with `headers` 100.
     pub limit: Option<usize>,
+    /// Default: `oldest`.
+    #[param(inline)]
+    pub order: Option<MessageOrder>,
+    /// Names of header fields to show, separated by commas, such as `from,subject`. The audit log
+    /// gets the reader, and a page has at most 200 messages.
+    pub headers: Option<String>,
+}
+
+/// Which messages come first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum MessageOrder {
+    Oldest,
+    Newest,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -83,6 +101,10 @@ pub struct MessageInfo {
     pub uidl: String,
     pub octets: u64,
     pub came_at: u64,
+    /// The requested header fields that it has, by their names in lower case: decoded, in one line,
+    /// and cut after 500 characters.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<String, String>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

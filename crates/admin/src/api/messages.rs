@@ -10,11 +10,14 @@ use utoipa::{IntoParams, ToSchema};
 use super::{Endpoint, schemas};
 
 pub const SEARCH: Endpoint<(), Query<TraceQuery>, Json<TracePage>> =
-    Endpoint::get("/v1/messages", Scope::TraceRead).summary("Searches the message trace.");
+    Endpoint::get("/v1/messages", Scope::TraceRead)
+        .summary("Searches the message trace; administrators of single domains get their part.")
+        .checked_by_handler();
 
 pub const SHOW: Endpoint<MessageId, (), Json<MessageTrace>> =
     Endpoint::get("/v1/messages/{id}", Scope::TraceRead)
-        .summary("Shows the history of a message, and which mailboxes contain it.");
+        .summary("Shows the history of a message, and which mailboxes contain it.")
+        .checked_by_handler();
 
 /// Which events of the message trace: all of it has to be so, what is left out may be anything.
 #[derive(Default, Serialize, Deserialize, IntoParams)]
@@ -27,6 +30,14 @@ pub struct TraceQuery {
     pub message_id: Option<String>,
     /// An IP address, or a network of at most /24 (IPv4) or /64 (IPv6).
     pub source: Option<String>,
+    /// The domain of a recipient, of a mailbox, or of the account that sent the message.
+    pub domain: Option<String>,
+    /// The type of the events, such as `refused`.
+    pub event: Option<String>,
+    /// Only refusals for this reason, such as `unknown-recipient`.
+    pub rule: Option<String>,
+    /// Only messages that were accepted and marked as spam or as unverified.
+    pub marked: Option<bool>,
     /// In seconds since 1970.
     pub from: Option<u64>,
     /// In seconds since 1970.
@@ -42,7 +53,8 @@ pub struct TraceQuery {
 pub struct TracePage {
     /// Newest first.
     pub events: Vec<TraceEventInfo>,
-    /// The value of `after` for the next page; omitted on the last page.
+    /// The value of `after` for the next page; omitted on the last page. A search reads a limited
+    /// number of events, so a page can be short or empty although more follow.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
@@ -97,6 +109,15 @@ pub struct TraceEventInfo {
     pub from: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recipients: Vec<TraceRecipient>,
+    /// The recipient that was refused; `recipients` has those that were accepted before.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refused_recipient: Option<String>,
+    /// Whether an accepted message was marked as spam or as unverified.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub marked: bool,
+    /// Whether the sender was notified by a vacation reply, and not by a delivery report.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub vacation: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -15,6 +15,7 @@ pub mod description;
 pub mod dns;
 pub mod domains;
 pub mod exports;
+pub mod file_imports;
 pub mod import_checks;
 pub mod imports;
 pub mod inbound;
