@@ -218,7 +218,10 @@ impl Router {
                     distrust,
                 });
             }
-            let reason = format!("the mail servers of {domain} have no public address");
+            let reason = format!(
+                "the mail servers of {domain} have no public address; an internal server needs an \
+                 [[outbound.route]]"
+            );
             return Err(NoRoute::because(5, 4, 4, &reason));
         }
         let provider = provider(others, &hosts);
