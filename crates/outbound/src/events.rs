@@ -108,6 +108,7 @@ impl OutboundEvents {
                 report,
                 reverse_path: entry.reverse_path.clone(),
                 recipients: recipients.cloned().collect(),
+                is_vacation: false,
             }))
         });
     }

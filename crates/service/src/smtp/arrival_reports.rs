@@ -152,6 +152,7 @@ impl SmtpService {
             report: id,
             reverse_path: transaction.sender.reverse_path.clone(),
             recipients: recipients.into_iter().map(|(to, _)| to).collect(),
+            is_vacation: false,
         }))
     }
 }

@@ -71,6 +71,7 @@ impl SmtpHandler {
                     report,
                     reverse_path: path.clone(),
                     recipients: recipient.named.iter().cloned().collect(),
+                    is_vacation: true,
                 }))),
                 Err(error) => return self.store_failed(&error),
             }

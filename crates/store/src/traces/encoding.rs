@@ -183,6 +183,8 @@ fn put_kind(out: &mut Vec<u8>, kind: &EventKind) {
             out.extend(notice.report.to_key());
             put_path(out, &notice.reverse_path);
             put_list(out, &notice.recipients, put_address);
+            // Older versions ignore what follows the fields that they know.
+            out.extend(notice.is_vacation.then_some(1));
         }
     }
 }
@@ -292,6 +294,7 @@ fn decode(record: &[u8]) -> Option<TraceEvent> {
             report: take_id(decoder)?,
             reverse_path: take_path(decoder)?,
             recipients: decoder.list(take_address)?,
+            is_vacation: decoder.u8() == Some(1),
         })),
         IMPORTED => EventKind::Imported {
             messages: decoder.varint()?,
@@ -483,6 +486,7 @@ mod tests {
             next_at: Some(UnixTime::from_micros(1_700_000_300_000_000)),
         };
         let notice = SenderNotice {
+            is_vacation: true,
             message,
             report: id(),
             reverse_path: attempt.reverse_path.clone(),

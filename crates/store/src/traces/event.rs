@@ -121,6 +121,8 @@ pub struct SenderNotice {
     pub reverse_path: ReversePath,
     /// The recipients that it is about.
     pub recipients: Vec<Address>,
+    /// Whether it is a vacation reply, and not a delivery report.
+    pub is_vacation: bool,
 }
 
 /// A message in the maildrop of an account.
