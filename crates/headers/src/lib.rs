@@ -35,6 +35,7 @@
 mod addresses;
 mod author_domains;
 mod date;
+mod decoded;
 mod editor;
 mod encoded;
 mod entity;
@@ -49,6 +50,7 @@ mod sizer;
 pub use addresses::{addresses, mailboxes};
 pub use author_domains::domains_in;
 pub use date::date;
+pub use decoded::decoded;
 pub use editor::HeaderEditor;
 pub use fields::{Field, Fields};
 pub use filter::{Names, Surrogate};

@@ -3,11 +3,12 @@
 //! Each call lists the mailbox again and returns a page of it; a body is read piece by piece, as by
 //! its owner. Reading the messages of an account leaves a line in the log.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_directory::Receiver;
+use cassmail_headers::{Fields, decoded};
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
 use cassmail_store::{
     BodyReader, DomainEntry, ErrorKind, MailboxView, Records as _, RemovedBy, Store, StoreError,
@@ -25,6 +26,9 @@ const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 
 /// A longer header is cut to this many bytes.
 const MAX_HEADER_SIZE: usize = 256 * 1024;
+
+/// A longer header field in a list is cut to this many characters.
+const MAX_FIELD_CHARS: usize = 500;
 
 /// A mailbox as a whole.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -132,6 +136,42 @@ impl Administration {
         Ok(page.map(MessageSummary::of).collect())
     }
 
+    /// A page of a mailbox in the reverse order of its listing, beginning after `after`.
+    pub async fn newest_messages(
+        &self,
+        address: &Address,
+        after: Option<MessageId>,
+        limit: usize,
+    ) -> AdminResult<Vec<MessageSummary>> {
+        let (_, receiver) = self.receiver(address).await?;
+        let entries = self.listing(receiver).await?;
+        let is_older = |entry: &&MaildropEntry| after.is_none_or(|after| entry.id < after);
+        let page = entries.iter().rev().filter(is_older).take(limit);
+        Ok(page.map(MessageSummary::of).collect())
+    }
+
+    /// For each message, the decoded values of the first header fields with these names. A message
+    /// that was removed meanwhile has none. That leaves one line in the log for all messages.
+    pub async fn header_fields(
+        &self,
+        address: &Address,
+        ids: &[MessageId],
+        names: &[String],
+    ) -> AdminResult<Vec<BTreeMap<String, String>>> {
+        let (address, Receiver { account, .. }) = self.receiver(address).await?;
+        tracing::info!(event = event::MAILBOX_READ, user = %address, messages = ids.len());
+        let mut found = Vec::new();
+        for &id in ids {
+            let read = async { read_header(self.store.open(account, id).await?).await };
+            found.push(match read.await {
+                Ok(header) => decoded_fields(&header.octets, names),
+                Err(error) if error.kind() == ErrorKind::Missing => BTreeMap::new(),
+                Err(error) => return Err(error.into()),
+            });
+        }
+        Ok(found)
+    }
+
     /// Lists a mailbox for an export. That leaves one line in the log, instead of one for each
     /// message.
     pub async fn export_mailbox(&self, address: &Address) -> AdminResult<MailboxExport> {
@@ -151,24 +191,7 @@ impl Administration {
         address: &Address,
         id: MessageId,
     ) -> AdminResult<MessageHeader> {
-        let mut body = self.message(address, id).await?;
-        let mut octets = Vec::new();
-        loop {
-            if let Some(end) = end_of_header(&octets) {
-                octets.truncate(end);
-                break;
-            }
-            if octets.len() > MAX_HEADER_SIZE {
-                break;
-            }
-            match body.next().await? {
-                Some(piece) => octets.extend_from_slice(&piece),
-                None => break,
-            }
-        }
-        let is_cut = octets.len() > MAX_HEADER_SIZE;
-        octets.truncate(MAX_HEADER_SIZE);
-        Ok(MessageHeader { octets, is_cut })
+        Ok(read_header(self.message(address, id).await?).await?)
     }
 
     /// Opens a message, as its owner retrieves it.
@@ -273,6 +296,35 @@ impl Administration {
         let quota = profile.quota.over(of_domain);
         Ok((profile.address, Receiver::new(account, quota)))
     }
+}
+
+async fn read_header(mut body: Box<dyn BodyReader>) -> Result<MessageHeader, StoreError> {
+    let mut octets = Vec::new();
+    loop {
+        if let Some(end) = end_of_header(&octets) {
+            octets.truncate(end);
+            break;
+        }
+        if octets.len() > MAX_HEADER_SIZE {
+            break;
+        }
+        match body.next().await? {
+            Some(piece) => octets.extend_from_slice(&piece),
+            None => break,
+        }
+    }
+    let is_cut = octets.len() > MAX_HEADER_SIZE;
+    octets.truncate(MAX_HEADER_SIZE);
+    Ok(MessageHeader { octets, is_cut })
+}
+
+fn decoded_fields(header: &[u8], names: &[String]) -> BTreeMap<String, String> {
+    let fields = Fields::of(header);
+    let field = |name: &String| {
+        let text = decoded(fields.values(name).next()?);
+        Some((name.clone(), text.chars().take(MAX_FIELD_CHARS).collect()))
+    };
+    names.iter().filter_map(field).collect()
 }
 
 fn no_such_message(error: StoreError, address: &Address, id: MessageId) -> AdministrationError {

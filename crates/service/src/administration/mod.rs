@@ -40,6 +40,7 @@ mod sending_limits;
 mod stored_passwords;
 mod survey;
 mod trace_search;
+mod trace_view;
 
 pub use account_changes::AccountChange;
 pub use account_search::{AccountFilter, AccountOrder, MAX_ACCOUNT_READS, SortPosition};

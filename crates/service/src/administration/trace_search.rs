@@ -8,11 +8,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_directory::Directory;
-use cassmail_mail::{AccountId, Address, Clock, MessageId, Network, UnixTime};
+use cassmail_mail::{
+    AccountId, Address, Clock, Domain, MessageId, Network, RejectReason, UnixTime,
+};
 use cassmail_store::{
     AddressEntry, EventId, EventKind, ResolvedRecipient, Search, Store, StoreResult, TraceEvent,
     TraceKey, TraceQuery,
 };
+use cassmail_telemetry::{InboundAction, Label as _};
+
+use super::trace_view::TraceView;
 
 /// Events per read.
 const PAGE_SIZE: usize = 200;
@@ -38,6 +43,16 @@ pub struct TraceCriteria {
     pub header_id: Option<String>,
     /// The network of the client.
     pub source: Option<SourceRange>,
+    /// Only events of which the administrators of this domain may see a part.
+    pub domain: Option<Domain>,
+    /// Only what administrators of these domains may see; none: everything.
+    pub visible: Option<BTreeSet<Domain>>,
+    /// Only events with this name, see [`TraceSearch::name_of`].
+    pub event: Option<String>,
+    /// Only refusals for this reason.
+    pub rule: Option<RejectReason>,
+    /// Only messages that were marked, or only the other events.
+    pub is_marked: Option<bool>,
     /// Only events from this time on.
     pub from: Option<UnixTime>,
     /// Only events before this time.
@@ -142,18 +157,54 @@ impl TraceSearch {
         self.keep
     }
 
+    /// The name of a kind of events in searches.
+    pub fn name_of(kind: &EventKind) -> &'static str {
+        match kind {
+            EventKind::Accepted(_) => "accepted",
+            EventKind::Refused(_) => "refused",
+            EventKind::Retrieved { .. } => "retrieved",
+            EventKind::Removed { .. } => "removed",
+            EventKind::Imported { .. } => "imported",
+            EventKind::Sent(_) => "sent",
+            EventKind::Deferred(_) => "deferred",
+            EventKind::Failed(_) => "failed",
+            EventKind::Notified(_) => "notified",
+        }
+    }
+
+    /// Whether a message was accepted with a mark. The last of its checks is the decision.
+    pub fn is_marked(kind: &EventKind) -> bool {
+        let EventKind::Accepted(accepted) = kind else {
+            return false;
+        };
+        let decision = accepted
+            .checks
+            .last()
+            .and_then(|last| last.split(' ').next());
+        decision == Some(InboundAction::Marked.text())
+    }
+
     /// Finds events, the newest first.
     pub async fn find(&self, criteria: &TraceCriteria) -> StoreResult<TracePage> {
         let keys = self.keys(criteria).await?;
-        // The address is a filter only if the search uses another key.
         let addresses = match criteria.header_id {
             Some(_) => self.keys_of(criteria.address.as_ref()).await?,
+            None if criteria.visible.is_some() => keys.iter().flatten().cloned().collect(),
+            // The search uses the address as its key.
             None => Vec::new(),
         };
         let filter = EventFilter {
             addresses,
-            source: criteria.source,
+            criteria,
         };
+        let view = |domains: BTreeSet<Domain>| {
+            let is_own = |address: &Address| domains.contains(address.domain());
+            let is_narrow =
+                criteria.header_id.is_some() || criteria.address.as_ref().is_some_and(is_own);
+            self.view(domains, is_narrow)
+        };
+        let mut visible = criteria.visible.clone().map(view);
+        let mut of_domain = criteria.domain.clone().map(|one| view([one].into()));
         let mut query = self.range(criteria);
         let mut events = Vec::new();
         for _ in 0..MAX_PAGES_PER_SEARCH {
@@ -162,9 +213,21 @@ impl TraceSearch {
             let is_last = page.len() < query.limit;
             for event in page {
                 let id = event.id;
-                if filter.matches(&event) {
-                    events.push(event);
+                if !filter.matches(&event) {
+                    continue;
                 }
+                // Compared again, so that nothing is found by a part that is not shown.
+                let shown = match &mut visible {
+                    Some(view) => view.part_of(event).await?.filter(|it| filter.matches(it)),
+                    None => Some(event),
+                };
+                let Some(event) = shown else { continue };
+                if let Some(view) = &mut of_domain
+                    && view.part_of(event.clone()).await?.is_none()
+                {
+                    continue;
+                }
+                events.push(event);
                 if events.len() >= criteria.limit {
                     let more = Some(id);
                     return Ok(TracePage { events, more });
@@ -181,12 +244,42 @@ impl TraceSearch {
 
     /// The trace of a message, and the mailboxes where it is now.
     pub async fn message(&self, id: MessageId) -> StoreResult<MessageTrace> {
-        let query = TraceQuery {
+        let events = self.store.find_traces(self.of_message(id)).await?;
+        self.with_locations(id, events).await
+    }
+
+    /// The part of the trace of a message that administrators of these domains may see.
+    pub async fn message_in(
+        &self,
+        id: MessageId,
+        domains: BTreeSet<Domain>,
+    ) -> StoreResult<MessageTrace> {
+        let (mut view, mut events) = (self.view(domains, true), Vec::new());
+        for event in self.store.find_traces(self.of_message(id)).await? {
+            events.extend(view.part_of(event).await?);
+        }
+        self.with_locations(id, events).await
+    }
+
+    fn view(&self, domains: BTreeSet<Domain>, is_narrow: bool) -> TraceView<'_> {
+        TraceView::new(self, &*self.store, domains, is_narrow)
+    }
+
+    /// The query for all events of a message.
+    pub(super) fn of_message(&self, id: MessageId) -> TraceQuery {
+        TraceQuery {
             key: Some(TraceKey::Message(id)),
             limit: MAX_EVENTS_PER_MESSAGE,
             ..self.range(&TraceCriteria::default())
-        };
-        let mut events = self.store.find_traces(query).await?;
+        }
+    }
+
+    /// Makes a trace of the events of a message, which come newest first.
+    async fn with_locations(
+        &self,
+        id: MessageId,
+        mut events: Vec<TraceEvent>,
+    ) -> StoreResult<MessageTrace> {
         events.reverse();
         let mut locations = Vec::new();
         for account in accounts_of(&events).into_iter().take(MAX_LOCATIONS) {
@@ -296,19 +389,28 @@ impl TraceSearch {
 }
 
 /// Further conditions for an event that has the key.
-struct EventFilter {
+struct EventFilter<'a> {
     /// The event has one of these keys; empty: any event.
     addresses: Vec<TraceKey>,
-    source: Option<SourceRange>,
+    criteria: &'a TraceCriteria,
 }
 
-impl EventFilter {
+impl EventFilter<'_> {
     fn matches(&self, event: &TraceEvent) -> bool {
         let keys = || event.keys();
         let has_address =
             self.addresses.is_empty() || keys().iter().any(|key| self.addresses.contains(key));
         let is_from = |range: SourceRange| event.source.is_some_and(|at| range.contains(at));
-        has_address && self.source.is_none_or(is_from)
+        let (wanted, kind) = (self.criteria, &event.kind);
+        let has_rule = |rule| matches!(kind, EventKind::Refused(one) if one.reason == rule);
+        let has_name = |name: &str| name == TraceSearch::name_of(kind);
+        has_address
+            && wanted.source.is_none_or(is_from)
+            && wanted.rule.is_none_or(has_rule)
+            && wanted.event.as_deref().is_none_or(has_name)
+            && wanted
+                .is_marked
+                .is_none_or(|is| is == TraceSearch::is_marked(kind))
     }
 }
 
