@@ -19,7 +19,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
@@ -48,6 +48,11 @@ pub trait Tls: Send + Sync {
     /// How the accepted connections are protected.
     fn transport(&self) -> Transport {
         Transport::Secured
+    }
+
+    /// Whether a client has to begin with a TLS handshake, and not with a request.
+    fn expects_handshake(&self) -> bool {
+        false
     }
 
     /// Performs the handshake.
@@ -165,7 +170,7 @@ impl AdminListener {
         open.spawn(async move {
             let _permit = permit;
             let _ = stream.set_nodelay(true);
-            match timeout(handshake_timeout, tls.accept(stream)).await {
+            match timeout(handshake_timeout, handshake(&*tls, stream)).await {
                 Ok(Ok(stream)) => {
                     let add_peer = move |request: &mut Extensions| {
                         request.insert(peer);
@@ -182,6 +187,26 @@ impl AdminListener {
             }
         });
     }
+}
+
+/// Performs the handshake. A client that sends a request instead is told to use `https://`.
+async fn handshake(tls: &dyn Tls, mut stream: TcpStream) -> io::Result<Box<dyn ByteStream>> {
+    const ANSWER: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\n\
+        Connection: close\r\n\r\nThis port needs TLS. Use https:// instead of http://.\n";
+    let mut first = [0];
+    if tls.expects_handshake() {
+        stream.peek(&mut first).await?;
+    }
+    // A method begins with a capital letter, a TLS record does not.
+    if !first[0].is_ascii_uppercase() {
+        return tls.accept(stream).await;
+    }
+    stream.write_all(ANSWER).await?;
+    stream.shutdown().await?;
+    // Closing with an unread request would reset the connection, and could discard the answer.
+    let mut request = stream.take(MAX_HEAD_SIZE as u64);
+    tokio::io::copy(&mut request, &mut tokio::io::sink()).await?;
+    Err(io::Error::other("HTTP request instead of a TLS handshake"))
 }
 
 /// Answers the requests of a connection; `add_peer` adds the peer to each of them.

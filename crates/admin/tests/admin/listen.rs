@@ -21,15 +21,18 @@ struct OpenPort {
 
 impl OpenPort {
     async fn with_connections(max: usize) -> Self {
+        let transport = Transport::Clear;
+        Self::with_tls(max, Arc::new(NoTls { transport })).await
+    }
+
+    async fn with_tls(max: usize, tls: Arc<dyn cassmail_admin::Tls>) -> Self {
         let api = TestApi::with_open_health();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (stop, stopped) = watch::channel(false);
         let admin = AdminListener {
             listener,
-            tls: Arc::new(NoTls {
-                transport: Transport::Clear,
-            }),
+            tls,
             connections: Arc::new(Semaphore::new(max)),
             handshake: Duration::from_secs(30),
         };
@@ -130,4 +133,28 @@ async fn shutdown_does_not_wait_for_idle_connections() {
     open.end().await;
     let mut rest = Vec::new();
     idle.read_to_end(&mut rest).await.unwrap();
+}
+
+/// Stands for a port with TLS; no test reaches its handshake.
+struct RequiredTls;
+
+impl cassmail_admin::Tls for RequiredTls {
+    fn expects_handshake(&self) -> bool {
+        true
+    }
+
+    fn accept(&self, _: TcpStream) -> cassmail_admin::Handshake<'_> {
+        Box::pin(async { Err(std::io::ErrorKind::Unsupported.into()) })
+    }
+}
+
+#[tokio::test]
+async fn a_request_without_tls_is_told_to_use_https() {
+    let open = OpenPort::with_tls(1, Arc::new(RequiredTls)).await;
+    let answer = exchange(&mut open.connect().await, CLOSING_REQUEST).await;
+    assert!(
+        answer.starts_with("HTTP/1.1 400 ") && answer.contains("https://"),
+        "{answer}"
+    );
+    open.end().await;
 }

@@ -110,6 +110,10 @@ fn tls(context: &AppContext<'_>) -> Outcome<Option<Arc<dyn Tls>>> {
 struct ServerTls(TlsService);
 
 impl Tls for ServerTls {
+    fn expects_handshake(&self) -> bool {
+        true
+    }
+
     fn accept(&self, stream: TcpStream) -> Handshake<'_> {
         Box::pin(async move {
             let (stream, _) = self.0.accept(stream).await?;
