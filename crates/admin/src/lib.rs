@@ -24,6 +24,7 @@ mod access;
 pub mod api;
 mod client;
 mod control;
+pub mod import;
 mod listen;
 mod monitoring;
 mod pages;

@@ -117,7 +117,14 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "cassmail-admin",
-        &["mail", "store", "outbound", "service", "telemetry"],
+        &[
+            "mail",
+            "store",
+            "outbound",
+            "service",
+            "tables",
+            "telemetry",
+        ],
         &["fjall", "scylla", "rustls", "toml"],
     ),
     (

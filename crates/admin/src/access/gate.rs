@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
+use axum::{Extension, Router};
 use bytes::Bytes;
 use cassmail_mail::{Clock, Domain};
 use cassmail_service::{AdministrationError, AuditedChange, Principal};
@@ -23,8 +23,9 @@ use super::caller::{Origin, login_required};
 use super::etag::{self, ETag};
 use super::resource_locks::ResourceLocks;
 use crate::api::{Definition, PathValues, Recorded, UploadedBody, Verb, is_json};
+use crate::client::Client;
 use crate::problem::Problem;
-use crate::server::{Api, ApiRequest, PermittedCall, Routes, Work};
+use crate::server::{Api, ApiRequest, OwnCalls, PermittedCall, Routes, Work};
 
 /// The state of the gate.
 pub(crate) struct Gate {
@@ -46,12 +47,36 @@ impl Gate {
 
     /// The router in which every path leads through this gate.
     pub(crate) fn into_router(self) -> Router {
+        Arc::new(self).router()
+    }
+
+    fn router(self: Arc<Self>) -> Router {
         let paths = self.routes.paths().into_iter();
         let router = paths.fold(Router::new(), |router, path| {
             router.route(path, any(answer))
         });
-        router.with_state(Arc::new(self))
+        router.with_state(self)
     }
+
+    /// Lets a handler make calls through this gate, as the login of a request.
+    fn own_calls(self: &Arc<Self>, request: &ApiRequest) -> OwnCalls {
+        let mut router = Arc::clone(self)
+            .router()
+            .layer(Extension(request.by.clone()));
+        if let Some(origin) = request.parts.extensions.get::<Origin>() {
+            router = router.layer(Extension(origin.clone()));
+        }
+        OwnCalls {
+            client: Client::InProcess(router),
+            now: self.clock.wall(),
+        }
+    }
+}
+
+fn has_private_parameter(definition: &Definition, request: &Parts) -> bool {
+    let query = request.uri.query().unwrap_or_default();
+    let mut parameters = form_urlencoded::parse(query.as_bytes());
+    parameters.any(|(name, _)| definition.private_parameter == Some(&*name))
 }
 
 /// Answers a request to any path of the API.
@@ -97,11 +122,18 @@ impl Gate {
             parts,
             body,
         };
+        if definition.makes_calls {
+            let api = Api {
+                own_calls: Some(Arc::new(self.own_calls(&request))),
+                ..self.api.clone()
+            };
+            return operation.permit(&api, &request)?.work.await;
+        }
         let call = operation.permit(&self.api, &request)?;
         if definition.is_streamed || definition.changes_nothing {
             return call.work.await;
         }
-        if definition.records_reader {
+        if definition.records_reader || has_private_parameter(&definition, &request.parts) {
             return self.show_recorded(&definition, &request, call).await;
         }
         if definition.method == Verb::Get {

@@ -22,7 +22,7 @@ impl TargetFields {
 
     /// Refuses a target for which a login has no permission. `is_served` says whether its domain is
     /// one of this server.
-    pub(super) fn check(
+    pub(crate) fn check(
         self,
         rights: &Rights,
         target: &Address,

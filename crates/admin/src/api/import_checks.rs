@@ -13,10 +13,11 @@ pub const OF_ACCOUNTS: Endpoint<(), List<NewAccount>, List<ImportResult>> =
         .changes_nothing()
         .domains_in(|List(all)| domains_of(all.iter().map(|new| &new.address)));
 
-/// Only for administrators of the whole server, since it shows which targets exist.
+/// For administrators of single domains it rejects entries about others, whether they exist or not.
 pub const OF_ALIASES: Endpoint<(), List<AliasEntry>, List<AliasVerdictInfo>> =
     Endpoint::post("/v1/aliases/check", Scope::AccountsWrite)
         .summary("Says what the aliases of another server become here, and changes nothing.")
+        .checked_by_handler()
         .changes_nothing();
 
 /// An entry of another server's alias table. Its result may depend on the entries before it.

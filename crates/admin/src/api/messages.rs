@@ -19,6 +19,19 @@ pub const SHOW: Endpoint<MessageId, (), Json<MessageTrace>> =
         .summary("Shows the history of a message, and which mailboxes contain it.")
         .checked_by_handler();
 
+/// The types of events.
+pub(crate) const EVENTS: [&str; 9] = [
+    "accepted",
+    "refused",
+    "retrieved",
+    "removed",
+    "sent",
+    "deferred",
+    "failed",
+    "notified",
+    "imported",
+];
+
 /// Which events of the message trace: all of it has to be so, what is left out may be anything.
 #[derive(Default, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]

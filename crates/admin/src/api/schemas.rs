@@ -84,17 +84,7 @@ pub(crate) fn tried_at() -> Object {
 }
 
 pub(crate) fn trace_event() -> Object {
-    one_of([
-        "accepted",
-        "refused",
-        "retrieved",
-        "removed",
-        "sent",
-        "deferred",
-        "failed",
-        "notified",
-        "imported",
-    ])
+    one_of(super::messages::EVENTS)
 }
 
 pub(crate) fn trace_rule() -> Object {

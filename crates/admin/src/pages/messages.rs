@@ -64,6 +64,7 @@ impl TraceFilter {
             until: None,
             after: given(&self.after),
             limit: Some(limit),
+            ..TraceQuery::default()
         })
     }
 }

@@ -166,6 +166,7 @@ impl PageQuery {
         Query(MailboxPage {
             after: self.after(),
             limit: Some(PAGE_SIZE),
+            ..MailboxPage::default()
         })
     }
 

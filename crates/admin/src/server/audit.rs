@@ -23,7 +23,7 @@ impl From<AuditRecord> for AuditEntry {
             .outcome
             .map(|outcome| (outcome.status, outcome.problem))
             .unzip();
-        Self {
+        let entry = Self {
             id: record.id.to_string(),
             at: record.id.minted_at().as_micros(),
             who: record.who,
@@ -35,7 +35,11 @@ impl From<AuditRecord> for AuditEntry {
             new: value(record.new),
             status,
             problem: problem.flatten(),
-        }
+            sentence: String::new(),
+            actor: String::new(),
+            subject: None,
+        };
+        super::audit_sentence::described(entry)
     }
 }
 

@@ -9,7 +9,7 @@ use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;
 use crate::api::dns::{
     CHECK, LIST_OF_DOMAIN, OutboundCheck, RecordInfo, RecordState, RouteHostInfo, RouteInfo,
-    SHOW_ROUTE,
+    SHOW_ROUTE, SHOW_ZONE, ZoneFile,
 };
 use crate::problem::Problem;
 use crate::status::{dns_findings, log_failure};
@@ -17,6 +17,7 @@ use crate::status::{dns_findings, log_failure};
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
         .serve(LIST_OF_DOMAIN, list_of_domain)
+        .serve(SHOW_ZONE, show_zone)
         .serve(CHECK, check)
         .serve(SHOW_ROUTE, show_route)
 }
@@ -65,6 +66,12 @@ async fn list_of_domain(api: Api, call: Call<Domain, ()>) -> ApiResult<List<Reco
     let noted = dns_findings::note(&api, &domain, &records).await;
     log_failure("note the state of DNS records", noted);
     Ok(List(records.into_iter().map(Into::into).collect()))
+}
+
+async fn show_zone(api: Api, call: Call<Domain, ()>) -> ApiResult<Json<ZoneFile>> {
+    let List(records) = list_of_domain(api, call).await?;
+    let text = super::zone_file::of(&records);
+    Ok(Json(ZoneFile { text }))
 }
 
 async fn check(api: Api, _: Call<(), ()>) -> ApiResult<Json<OutboundCheck>> {

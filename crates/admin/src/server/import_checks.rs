@@ -2,6 +2,7 @@
 
 use cassmail_mail::Address;
 use cassmail_service::{AliasAction, AliasPlan, ForeignAlias};
+use cassmail_store::{DomainAccess, Rights};
 
 use super::accounts::{self, ImportMode};
 use super::aliases::read_targets;
@@ -10,8 +11,13 @@ use crate::api::accounts::{ImportResult, NewAccount};
 use crate::api::import_checks::{
     AliasEntry, AliasVerdictInfo, ImportAction, OF_ACCOUNTS, OF_ALIASES,
 };
-use crate::api::{List, field};
+use crate::api::{List, TargetFields, field};
 use crate::problem::Problem;
+
+const TARGETS: TargetFields = TargetFields {
+    sent: "targets",
+    shown: "targets",
+};
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -31,11 +37,16 @@ async fn of_aliases(
     api: Api,
     call: Call<(), List<AliasEntry>>,
 ) -> ApiResult<List<AliasVerdictInfo>> {
-    let mut entries = Vec::new();
-    let read = call.input.0.into_iter();
-    let read: Vec<_> = read
-        .map(|entry| read_entry(&entry).map(|read| entries.push(read)))
-        .collect();
+    let (mut entries, mut read) = (Vec::new(), Vec::new());
+    for entry in call.input.0 {
+        let entry = match read_entry(&entry) {
+            Ok(entry) => refusal(&api, &call.by.rights, &entry)
+                .await?
+                .map_or(Ok(entry), Err),
+            Err(problem) => Err(problem),
+        };
+        read.push(entry.map(|entry| entries.push(entry)));
+    }
     let mut planned = api.administration.plan_aliases(&entries).await?.into_iter();
     let verdicts = read.into_iter().map_while(|read| match read {
         Ok(()) => planned.next().map(|verdict| match verdict {
@@ -45,6 +56,32 @@ async fn of_aliases(
         Err(problem) => Some(AliasVerdictInfo::rejected(problem.detail)),
     });
     Ok(List(verdicts.collect()))
+}
+
+/// Why an administrator of single domains may not create an entry; none if they may.
+async fn refusal(api: &Api, rights: &Rights, entry: &ForeignAlias) -> ApiResult<Option<Problem>> {
+    if rights.domain_access == DomainAccess::All {
+        return Ok(None);
+    }
+    let (domain, targets) = match entry {
+        ForeignAlias::Address { address, targets } => (address.domain(), &targets[..]),
+        ForeignAlias::CatchAll { domain, target } => (domain, std::slice::from_ref(target)),
+        ForeignAlias::Domain { .. } => {
+            let text = "permission denied: only administrators of the whole server add domains";
+            return Ok(Some(Problem::forbidden(text)));
+        }
+    };
+    if !rights.domain_access.has(domain) {
+        let text = format!("permission denied: you do not administer {domain}");
+        return Ok(Some(Problem::forbidden(text)));
+    }
+    for target in targets {
+        let is_served = api.administration.serves(target.domain()).await?;
+        if let Err(problem) = TARGETS.check(rights, target, is_served) {
+            return Ok(Some(problem));
+        }
+    }
+    Ok(None)
 }
 
 fn read_entry(entry: &AliasEntry) -> ApiResult<ForeignAlias> {

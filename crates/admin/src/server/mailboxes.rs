@@ -1,5 +1,7 @@
 //! `/v1/mailboxes`: the messages of an account.
 
+use std::collections::BTreeMap;
+
 use axum::Json;
 use axum::body::Body;
 use axum::extract::Query;
@@ -10,8 +12,8 @@ use cassmail_telemetry::chain;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::mailboxes::{
-    LIST, MailboxInfo, MailboxPage, MessageHeader, MessageInfo, MessageRemoval, REMOVE,
-    REMOVE_MANY, RemovedMessages, SHOW, SHOW_HEADER, SHOW_RAW,
+    LIST, MailboxInfo, MailboxPage, MessageHeader, MessageInfo, MessageOrder, MessageRemoval,
+    REMOVE, REMOVE_MANY, RemovedMessages, SHOW, SHOW_HEADER, SHOW_RAW,
 };
 use crate::api::quota::QuotaUsageInfo;
 use crate::api::{List, RawMessage, field, optional};
@@ -19,6 +21,12 @@ use crate::problem::Problem;
 
 /// Messages on one page. Each page costs a listing of the whole mailbox, so pages are large.
 const MAX_PAGE_SIZE: usize = 10_000;
+
+/// Messages on a page with header fields: each one is opened.
+const MAX_PAGE_SIZE_WITH_HEADERS: usize = 200;
+
+/// Header fields that one request can name.
+const MAX_HEADER_NAMES: usize = 10;
 
 /// Messages that one request can remove.
 const MAX_REMOVALS_PER_REQUEST: usize = 10_000;
@@ -53,6 +61,7 @@ impl From<MessageSummary> for MessageInfo {
             uidl: summary.uidl.to_string(),
             octets: summary.size,
             came_at: summary.came_at.as_secs(),
+            headers: BTreeMap::new(),
         }
     }
 }
@@ -63,9 +72,51 @@ async fn show(api: Api, call: Call<Address, ()>) -> ApiResult<Json<MailboxInfo>>
 
 async fn list(api: Api, call: Call<Address, Query<MailboxPage>>) -> ApiResult<List<MessageInfo>> {
     let after = optional("after", call.input.after.as_deref())?;
-    let limit = call.input.limit.unwrap_or(1000).clamp(1, MAX_PAGE_SIZE);
-    let summaries = api.administration.messages(&call.at, after, limit).await?;
-    Ok(List(summaries.into_iter().map(MessageInfo::from).collect()))
+    let names = call
+        .input
+        .headers
+        .as_deref()
+        .map(header_names)
+        .transpose()?;
+    let limit = match (&names, call.input.limit) {
+        (None, limit) => limit.unwrap_or(1000).clamp(1, MAX_PAGE_SIZE),
+        (Some(_), Some(limit)) if limit > MAX_PAGE_SIZE_WITH_HEADERS => {
+            let text = format!("expected at most {MAX_PAGE_SIZE_WITH_HEADERS} with headers");
+            return Err(Problem::invalid("limit", text));
+        }
+        (Some(_), limit) => limit.unwrap_or(100).max(1),
+    };
+    let (mailboxes, address) = (&api.administration, &call.at);
+    let summaries = match call.input.order {
+        Some(MessageOrder::Newest) => mailboxes.newest_messages(address, after, limit).await?,
+        Some(MessageOrder::Oldest) | None => mailboxes.messages(address, after, limit).await?,
+    };
+    let ids: Vec<_> = summaries.iter().map(|summary| summary.id).collect();
+    let mut messages: Vec<_> = summaries.into_iter().map(MessageInfo::from).collect();
+    if let Some(names) = names {
+        let fields = mailboxes.header_fields(address, &ids, &names).await?;
+        for (message, headers) in messages.iter_mut().zip(fields) {
+            message.headers = headers;
+        }
+    }
+    Ok(List(messages))
+}
+
+/// Reads names of header fields (RFC 5322 2.2), and returns them in lower case.
+fn header_names(text: &str) -> ApiResult<Vec<String>> {
+    let names = text.split(',').map(|name| name.trim().to_ascii_lowercase());
+    let names: Vec<_> = names.collect();
+    let is_name = |name: &String| {
+        !name.is_empty()
+            && name
+                .bytes()
+                .all(|byte| byte.is_ascii_graphic() && byte != b':')
+    };
+    if names.len() <= MAX_HEADER_NAMES && names.iter().all(is_name) {
+        return Ok(names);
+    }
+    let text = format!("expected 1 to {MAX_HEADER_NAMES} names, such as from,subject");
+    Err(Problem::invalid("headers", text))
 }
 
 async fn show_header(

@@ -1,20 +1,20 @@
 //! `/v1/messages`: searches the message trace.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use axum::Json;
 use axum::extract::Query;
 use axum::http::StatusCode;
-use cassmail_mail::{AccountId, Address, MessageId, UnixTime};
-use cassmail_service::{MessageLocation, TraceCriteria};
+use cassmail_mail::{AccountId, Address, Domain, MessageId, RejectReason, UnixTime};
+use cassmail_service::{MessageLocation, Principal, TraceCriteria, TraceSearch};
 use cassmail_store::{
-    AcceptedMessage, EventKind, RefusedCommand, RemoteAttempt, RemovedBy, ResolvedRecipient,
-    TraceEvent,
+    AcceptedMessage, DomainAccess, EventKind, RefusedCommand, RemoteAttempt, RemovedBy,
+    ResolvedRecipient, TraceEvent,
 };
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::messages::{
-    MessageMailbox, MessageTrace, SEARCH, SHOW, TraceEventInfo, TracePage, TraceQuery,
+    EVENTS, MessageMailbox, MessageTrace, SEARCH, SHOW, TraceEventInfo, TracePage, TraceQuery,
     TraceRecipient,
 };
 use crate::api::{optional, page_size};
@@ -25,7 +25,17 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 async fn search(api: Api, call: Call<(), Query<TraceQuery>>) -> ApiResult<Json<TracePage>> {
-    let found = api.trace_search.find(&read(&call.input)?).await?;
+    let criteria = TraceCriteria {
+        visible: own_domains(&call.by),
+        ..read(&call.input)?
+    };
+    if let (Some(own), Some(domain)) = (&criteria.visible, &criteria.domain)
+        && !own.contains(domain)
+    {
+        let text = format!("permission denied: you do not administer {domain}");
+        return Err(Problem::forbidden(text).about("domain"));
+    }
+    let found = api.trace_search.find(&criteria).await?;
     if found.events.is_empty() {
         is_on(&api)?;
     }
@@ -39,7 +49,10 @@ async fn search(api: Api, call: Call<(), Query<TraceQuery>>) -> ApiResult<Json<T
 
 async fn show(api: Api, call: Call<MessageId, ()>) -> ApiResult<Json<MessageTrace>> {
     let id = call.at;
-    let trace = api.trace_search.message(id).await?;
+    let trace = match own_domains(&call.by) {
+        Some(domains) => api.trace_search.message_in(id, domains).await?,
+        None => api.trace_search.message(id).await?,
+    };
     if trace.events.is_empty() {
         is_on(&api)?;
         let text = format!(
@@ -58,6 +71,32 @@ async fn show(api: Api, call: Call<MessageId, ()>) -> ApiResult<Json<MessageTrac
     }))
 }
 
+/// The domains of an administrator of single domains.
+fn own_domains(login: &Principal) -> Option<BTreeSet<Domain>> {
+    match &login.rights.domain_access {
+        DomainAccess::All => None,
+        DomainAccess::Domains(domains) => Some(domains.clone()),
+    }
+}
+
+/// The one of `all` that has this name; an error lists the names.
+fn choose<T: Copy>(
+    field: &str,
+    text: Option<&str>,
+    all: &[T],
+    name: fn(T) -> &'static str,
+) -> ApiResult<Option<T>> {
+    let Some(text) = text else { return Ok(None) };
+    let found = all.iter().copied().find(|one| name(*one) == text);
+    found.map(Some).ok_or_else(|| {
+        let names: Vec<_> = all.iter().copied().map(name).collect();
+        Problem::invalid(
+            field,
+            format!("expected one of {}, got {text:?}", names.join(", ")),
+        )
+    })
+}
+
 /// Fails if traces are off, so that an empty result is not misunderstood.
 fn is_on(api: &Api) -> ApiResult<()> {
     if api.trace_search.keep().is_some() {
@@ -69,7 +108,14 @@ fn is_on(api: &Api) -> ApiResult<()> {
 
 fn read(query: &TraceQuery) -> ApiResult<TraceCriteria> {
     let seconds = |seconds: u64| UnixTime::from_micros(seconds.saturating_mul(1_000_000));
+    let event = choose("event", query.event.as_deref(), &EVENTS, |name| name)?;
+    let rule_name = |rule: RejectReason| rule.as_str();
     Ok(TraceCriteria {
+        domain: optional("domain", query.domain.as_deref())?,
+        visible: None,
+        event: event.map(str::to_owned),
+        rule: choose("rule", query.rule.as_deref(), RejectReason::ALL, rule_name)?,
+        is_marked: query.marked,
         address: optional("address", query.address.as_deref())?,
         header_id: query.message_id.clone(),
         source: optional("source", query.source.as_deref())?,
@@ -106,7 +152,6 @@ impl AccountAddresses {
             EventKind::Accepted(accepted_message) => self.accepted_message(accepted_message),
             EventKind::Refused(refusal) => of_refusal(refusal),
             EventKind::Retrieved { of, octets } => TraceEventInfo {
-                what: "retrieved".to_owned(),
                 messages: vec![of.message.to_string()],
                 user: Some(of.user.to_string()),
                 size: Some(*octets),
@@ -115,24 +160,20 @@ impl AccountAddresses {
             EventKind::Removed {
                 messages, user, by, ..
             } => TraceEventInfo {
-                what: "removed".to_owned(),
                 messages: messages.iter().map(ToString::to_string).collect(),
                 user: Some(user.to_string()),
                 by: Some(remover(*by).to_owned()),
                 ..TraceEventInfo::default()
             },
             EventKind::Imported { messages, user, .. } => TraceEventInfo {
-                what: "imported".to_owned(),
                 count: Some(*messages),
                 user: Some(user.to_string()),
                 ..TraceEventInfo::default()
             },
-            EventKind::Sent(of) => of_attempt("sent", of),
-            EventKind::Deferred(of) => of_attempt("deferred", of),
-            EventKind::Failed(of) => of_attempt("failed", of),
+            EventKind::Sent(of) | EventKind::Deferred(of) | EventKind::Failed(of) => of_attempt(of),
             EventKind::Notified(notice) => TraceEventInfo {
-                what: "notified".to_owned(),
                 messages: vec![notice.message.to_string(), notice.report.to_string()],
+                vacation: notice.is_vacation,
                 from: Some(bare(&notice.reverse_path.to_string())),
                 recipients: notice.recipients.iter().map(TraceRecipient::of).collect(),
                 ..TraceEventInfo::default()
@@ -141,6 +182,8 @@ impl AccountAddresses {
         TraceEventInfo {
             id: event.id.to_string(),
             at: event.at().as_micros(),
+            what: TraceSearch::name_of(&event.kind).to_owned(),
+            marked: TraceSearch::is_marked(&event.kind),
             node: event.node.clone(),
             session: event.session.map(|session| format!("{session:08x}")),
             source: event.source.map(|source| source.to_string()),
@@ -151,14 +194,13 @@ impl AccountAddresses {
     fn accepted_message(&self, accepted_message: &AcceptedMessage) -> TraceEventInfo {
         let recipients = accepted_message.recipients.iter();
         TraceEventInfo {
-            what: "accepted".to_owned(),
             messages: vec![accepted_message.message.to_string()],
             user: accepted_message.user.as_ref().map(ToString::to_string),
             from: Some(bare(&accepted_message.reverse_path.to_string())),
             recipients: recipients.map(|reached| self.recipient(reached)).collect(),
             size: Some(accepted_message.size),
             message_id: accepted_message.header_id.clone(),
-            helo: Some(accepted_message.smtp_details.helo.clone()),
+            helo: Some(accepted_message.smtp_details.helo.clone()).filter(|helo| !helo.is_empty()),
             with: Some(accepted_message.smtp_details.with.clone()),
             tls: accepted_message.smtp_details.tls.clone(),
             checks: accepted_message.checks.clone(),
@@ -191,9 +233,8 @@ impl TraceRecipient {
     }
 }
 
-fn of_attempt(what: &str, of: &RemoteAttempt) -> TraceEventInfo {
+fn of_attempt(of: &RemoteAttempt) -> TraceEventInfo {
     TraceEventInfo {
-        what: what.to_owned(),
         messages: vec![of.message.to_string()],
         from: Some(bare(&of.reverse_path.to_string())),
         recipients: of.recipients.iter().map(TraceRecipient::of).collect(),
@@ -215,11 +256,11 @@ fn remover(by: RemovedBy) -> &'static str {
 fn of_refusal(refusal: &RefusedCommand) -> TraceEventInfo {
     let path = refusal.reverse_path.as_ref();
     TraceEventInfo {
-        what: "refused".to_owned(),
         messages: refusal.message.iter().map(ToString::to_string).collect(),
         user: refusal.user.as_ref().map(ToString::to_string),
         from: path.map(|path| bare(&path.to_string())),
         recipients: refusal.recipients.iter().map(TraceRecipient::of).collect(),
+        refused_recipient: refusal.recipient.as_ref().map(ToString::to_string),
         command: Some(refusal.command.clone()),
         about: refusal.about.clone(),
         reply: Some(refusal.reply.clone()),

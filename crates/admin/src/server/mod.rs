@@ -7,6 +7,7 @@ mod administrators;
 mod aliases;
 mod app_passwords;
 mod audit;
+mod audit_sentence;
 mod caps;
 mod cluster;
 mod copies;
@@ -14,6 +15,7 @@ mod description;
 mod dns;
 mod domains;
 mod exports;
+mod file_imports;
 mod import_checks;
 mod imports;
 mod inbound;
@@ -38,6 +40,7 @@ mod status;
 mod store;
 mod tokens;
 mod vacation;
+mod zone_file;
 
 use std::sync::{Arc, LazyLock};
 
@@ -52,6 +55,7 @@ use cassmail_service::{
 
 pub use description::description;
 
+pub(crate) use file_imports::OwnCalls;
 use routes::Call;
 pub(crate) use routes::{ApiRequest, PermittedCall, Routes, Work};
 
@@ -73,6 +77,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         search::serve,
         overviews::serve,
         import_checks::serve,
+        file_imports::serve,
         app_passwords::serve,
         senders::serve,
         relays::serve,
@@ -113,6 +118,8 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
 pub(crate) struct Api {
     pub(crate) administration: Administration,
     pub(crate) importer: Importer,
+    /// Only for a handler that works by other calls.
+    pub(crate) own_calls: Option<Arc<OwnCalls>>,
     pub(crate) retention_worker: Arc<RetentionWorker>,
     pub(crate) trace_search: TraceSearch,
     pub(crate) queue: Option<MailQueue>,
@@ -136,6 +143,7 @@ impl Api {
         Self {
             administration: services.administration,
             importer: services.importer,
+            own_calls: None,
             retention_worker: services.retention_worker,
             trace_search: services.trace_search,
             queue: services.queue,

@@ -166,3 +166,21 @@ async fn a_change_is_completed_and_recorded_after_the_client_disconnects() {
     }
     panic!("it was given up");
 }
+
+#[tokio::test]
+async fn a_record_has_a_sentence_and_a_subject() {
+    let api = TestApi::with_accounts().await;
+    for messages in [12, 33] {
+        let quota = json!({ "messages": messages });
+        api.put("/v1/accounts/bob%40here.example/quota", &quota)
+            .await;
+    }
+    let record = &api.get("/v1/audit?limit=1").await.json()[0];
+    let sentence =
+        "the owner, on the command line, changed the quota of bob@here.example: 12 to 33 messages";
+    assert_eq!(record["sentence"], sentence);
+    assert_eq!(
+        record["subject"],
+        json!({ "kind": "account", "name": "bob@here.example" })
+    );
+}

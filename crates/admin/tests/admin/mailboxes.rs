@@ -227,3 +227,33 @@ async fn the_message_trace_shows_removals_by_administrators() {
     );
     removed(other).await;
 }
+
+#[tokio::test]
+async fn the_newest_messages_are_listed_with_subjects_and_their_reader_is_recorded() {
+    let api = TestApi::with_accounts().await;
+    let oldest = deliver(&api, 1, "From: ann@far.example\r\n\r\nSubject: body\r\n").await;
+    let newest = deliver(&api, 2, "SUBJECT: =?utf-8?q?Gr=C3=BC=C3=9Fe?=\r\n\r\nx\r\n").await;
+    let list = async |query: &str| {
+        api.get(&format!("{BOB}/messages?order=newest&{query}"))
+            .await
+    };
+    let readers = async || api.get("/v1/audit?resource=mailboxes").await.json();
+    assert_eq!(list("limit=1").await.json()[0]["id"], newest.to_string());
+    assert_eq!(readers().await, json!([]));
+
+    let first = list("limit=1&%68eaders=from,Subject").await.json();
+    assert_eq!(first[0]["headers"], json!({ "subject": "Gr\u{fc}\u{df}e" }));
+    let sentence = readers().await[0]["sentence"].to_string();
+    assert!(
+        sentence.contains("read header fields of the messages of bob@"),
+        "{sentence}"
+    );
+    let second = list(&format!("after={newest}&headers=from,subject"))
+        .await
+        .json();
+    assert_eq!(second[0]["id"], oldest.to_string());
+    assert_eq!(second[0]["headers"], json!({ "from": "ann@far.example" }));
+    for wrong in ["headers=", "headers=a:b", "headers=from&limit=201"] {
+        list(wrong).await.problem(422);
+    }
+}

@@ -13,6 +13,7 @@ mod description;
 mod dns;
 mod domains;
 mod every_call;
+mod file_imports;
 mod imports;
 mod inbound;
 mod inbound_owners;

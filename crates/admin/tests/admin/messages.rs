@@ -218,3 +218,103 @@ async fn a_search_without_a_recorded_trace_is_an_error() {
     let problem = api.get("/v1/messages?source=192.0.2.7").await.problem(409);
     assert!(problem.contains("set trace.keep_days"), "{problem}");
 }
+
+#[tokio::test]
+async fn events_are_found_by_type_rule_mark_and_domain() {
+    let story = TracedMessage::told().await;
+    let mut marked = story.accepted_message(story.account("bob@here.example").await);
+    if let EventKind::Accepted(accepted) = &mut marked {
+        accepted.checks = vec!["marked rule=dmarc".to_owned()];
+    }
+    story.record(1, marked).await;
+    assert_eq!(story.search("event=accepted").await.len(), 2);
+    let refused = story.search("rule=unknown-recipient").await;
+    assert_eq!(refused.len(), 1);
+    assert_eq!(refused[0]["refused_recipient"], "unknown@here.example");
+    let marked = story.search("marked=true").await;
+    assert_eq!((marked.len(), &marked[0]["marked"]), (1, &json!(true)));
+    assert_eq!(story.search("domain=here.example").await.len(), 5);
+    assert_eq!(story.search("domain=there.example").await.len(), 0);
+    let problem = story.api.get("/v1/messages?event=lost").await.problem(422);
+    assert!(problem.contains("accepted, refused"), "{problem}");
+}
+
+#[tokio::test]
+async fn administrators_of_a_domain_see_nothing_of_other_customers() {
+    let story = TracedMessage::told().await;
+    let api = &story.api;
+    api.domain("there.example").await;
+    api.account("tom@there.example").await;
+    let token = api.token(json!({ "domains": ["there.example"] })).await;
+    let get = async |path: &str| api.as_(&token, "GET", path, "").await;
+    let path = format!("/v1/messages/{}", story.message);
+    get(&path).await.problem(404);
+    get("/v1/messages?domain=here.example").await.problem(403);
+
+    let mut shared = story.accepted_message(story.account("bob@here.example").await);
+    if let EventKind::Accepted(accepted) = &mut shared {
+        accepted.user = Some(address("carol@here.example"));
+        accepted.checks = vec!["entry=@here.example".to_owned()];
+        accepted.recipients.push(ResolvedRecipient {
+            named: Some(address("tom@there.example")),
+            accounts: vec![story.account("tom@there.example").await],
+            copies: vec![story.account("bob@here.example").await],
+        });
+    }
+    story.record(1, shared).await;
+    let forward = cassmail_store::RemoteAttempt {
+        message: story.message,
+        reverse_path: ReversePath::Mailbox(address("tom@there.example")),
+        recipients: vec![address("private@far.example")],
+        server: String::new(),
+        reply: "250 OK".to_owned(),
+        next_at: None,
+    };
+    story.record(1, EventKind::Sent(Box::new(forward))).await;
+    for path in [
+        &*path,
+        "/v1/messages",
+        "/v1/messages?address=tom@there.example",
+    ] {
+        let shown = get(path).await;
+        assert_eq!(
+            shown.json()["events"].as_array().unwrap().len(),
+            1,
+            "{shown:?}"
+        );
+        assert!(shown.text.contains("tom@there.example"), "{shown:?}");
+        for hidden in ["@here.example", "private", "192.0.2.7", "client.example"] {
+            assert!(!shown.text.contains(hidden), "{hidden}: {shown:?}");
+        }
+    }
+    for hidden in [
+        "address=sales@here.example",
+        "address=bob@here.example",
+        "source=192.0.2.7",
+    ] {
+        let found = get(&format!("/v1/messages?{hidden}")).await;
+        assert_eq!(found.json(), json!({ "events": [] }), "{hidden}");
+    }
+}
+
+#[tokio::test]
+async fn a_vacation_reply_is_told_from_a_report() {
+    let story = TracedMessage::told().await;
+    for (hours_ago, is_vacation) in [(1, true), (2, false)] {
+        let notice = cassmail_store::SenderNotice {
+            message: story.message,
+            report: story.message,
+            reverse_path: ReversePath::Mailbox(address("ann@far.example")),
+            recipients: vec![address("bob@here.example")],
+            is_vacation,
+        };
+        story
+            .record(hours_ago, EventKind::Notified(Box::new(notice)))
+            .await;
+    }
+    let found = story.search("event=notified").await;
+    assert_eq!(
+        [&found[0]["vacation"], &found[1]["vacation"]],
+        [&json!(true), &Value::Null]
+    );
+}

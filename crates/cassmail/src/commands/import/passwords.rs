@@ -4,11 +4,11 @@
 use std::collections::HashMap;
 use std::path::Path;
 
+use cassmail_admin::import::COMMA_NOTE;
 use cassmail_mail::Secret;
 use cassmail_service::usual_spelling;
 use cassmail_tables::{AccountRow, AccountTable, ExtraColumns, Line, NoEntry, Text};
 
-use super::account::COMMA_NOTE;
 use super::report::Remarks;
 use super::secret::{self, PasswordValue};
 use crate::exit::Outcome;

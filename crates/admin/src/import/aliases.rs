@@ -1,25 +1,17 @@
-//! `alias import`: asks the server what each line becomes, and then makes these changes.
-
-use std::path::Path;
+//! Asks the server what each line of an alias table becomes, and then makes these changes.
 
 use axum::Json;
-use cassmail_admin::api::import_checks::{AliasEntry, AliasVerdictInfo, ImportAction, OF_ALIASES};
-use cassmail_admin::api::{List, accounts, aliases, domains};
-use cassmail_admin::{Client, ClientError};
 use cassmail_tables::AliasTable;
 
-use super::report::{Noun, Report};
-use crate::commands::api::refused;
-use crate::exit::Outcome;
+use super::ImportError;
+use crate::api::file_imports::{CreatedEntry, ImportReport};
+use crate::api::import_checks::{AliasEntry, AliasVerdictInfo, ImportAction, OF_ALIASES};
+use crate::api::{List, accounts, aliases, domains};
+use crate::client::{Client, ClientError};
 
 /// Maximum size of the entries that are checked together, in bytes of JSON: a request has at most
 /// 8 MiB. That is enough for 80,000 usual aliases.
 const MAX_CHECK_SIZE: usize = 7 << 20;
-
-const NOUN: Noun = Noun {
-    one: "alias",
-    several: "aliases",
-};
 
 /// An entry with its place in the file.
 struct AliasLine {
@@ -30,34 +22,33 @@ struct AliasLine {
 /// Creates the aliases of all correct lines, and names the other lines.
 pub(super) async fn import(
     client: &Client,
-    file: &Path,
     table: AliasTable,
     is_check: bool,
-) -> Outcome {
-    let mut report = Report::new(file, NOUN);
-    let lines = read_lines(table, &mut report);
-    let verdicts = check(client, &lines).await.map_err(refused)?;
+    report: &mut ImportReport,
+) -> Result<(), ImportError> {
+    let lines = read_lines(table, report);
+    let verdicts = check(client, &lines).await.map_err(ImportError::Check)?;
     for (AliasLine { number, entry }, verdict) in lines.into_iter().zip(verdicts) {
         let applied = if is_check {
             Ok(())
         } else {
-            apply(client, entry, &verdict).await
+            apply(client, entry.clone(), &verdict).await
         };
         match applied {
-            Ok(()) => record(&mut report, number, verdict),
+            Ok(()) => record(report, number, entry, verdict),
             // Something was changed since the check.
             Err(ClientError::Refused(problem)) if problem.status != 503 => {
-                report.rejected(number, problem.detail);
+                report.reject(number, problem.detail);
             }
-            Err(error) => return Err(report.interrupted("", refused(error))),
+            Err(error) => return Err(report.interrupted("", error)),
         }
     }
-    report.finish(is_check)
+    Ok(())
 }
 
 /// The lines that can be parsed. Aliases of domains come first, since targets may be in them.
-fn read_lines(table: AliasTable, report: &mut Report<'_>) -> Vec<AliasLine> {
-    report.ignored("columns", &table.ignored_columns);
+fn read_lines(table: AliasTable, report: &mut ImportReport) -> Vec<AliasLine> {
+    report.ignored_columns = table.ignored_columns;
     let mut lines = Vec::new();
     for line in table.lines {
         let number = line.number;
@@ -86,10 +77,10 @@ fn read_lines(table: AliasTable, report: &mut Report<'_>) -> Vec<AliasLine> {
 /// The verdict of the server for each line.
 async fn check(client: &Client, lines: &[AliasLine]) -> Result<Vec<AliasVerdictInfo>, ClientError> {
     let mut verdicts = Vec::with_capacity(lines.len());
-    let mut entries = lines.iter().map(|line| &line.entry).peekable();
+    let mut entries = lines.iter().peekable();
     while entries.peek().is_some() {
         let (mut part, mut size) = (Vec::new(), 0);
-        while let Some(entry) = entries.next_if(|_| size < MAX_CHECK_SIZE) {
+        while let Some(AliasLine { entry, .. }) = entries.next_if(|_| size < MAX_CHECK_SIZE) {
             size += serde_json::json!(entry).to_string().len() + 1;
             part.push(entry.clone());
         }
@@ -147,11 +138,15 @@ async fn apply(
     answer.map(drop)
 }
 
-fn record(report: &mut Report<'_>, line: usize, verdict: AliasVerdictInfo) {
+fn record(report: &mut ImportReport, line: usize, entry: AliasEntry, verdict: AliasVerdictInfo) {
     match verdict.action {
-        ImportAction::Reject => return report.rejected(line, verdict.problem.unwrap_or_default()),
-        ImportAction::Keep => report.existing(),
-        _ => report.created(),
+        ImportAction::Reject => return report.reject(line, verdict.problem.unwrap_or_default()),
+        ImportAction::Keep => report.existing += 1,
+        _ => report.created.push(CreatedEntry {
+            line,
+            address: entry.address,
+            targets: entry.targets,
+        }),
     }
     match verdict.action {
         ImportAction::Forward => report.note(line, "the account forwards, and keeps a copy"),

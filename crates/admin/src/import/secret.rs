@@ -7,7 +7,8 @@ use cassmail_service::{HashError, imported_scheme, marked_password, usual_spelli
 
 /// The meaning of a value in the password column.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum PasswordValue<'a> {
+pub enum PasswordValue<'a> {
+    /// The password itself.
     Password(&'a str),
     /// A hash that the service can verify, and its scheme.
     Hash(&'a str, &'static str),
@@ -19,7 +20,8 @@ pub(crate) enum PasswordValue<'a> {
 
 /// Why a value can be used neither as a password nor as a hash.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum UnusableHash {
+pub enum UnusableHash {
+    /// It is a hash that cannot be verified.
     #[error(
         "{0}; this account needs a new password, or {{PLAIN}} before the value if it is no hash"
     )]
@@ -30,6 +32,7 @@ pub(crate) enum UnusableHash {
     /// The hash is in another file.
     #[error("the hash is in /etc/shadow, not in this file; if the password is x, write {{PLAIN}}x")]
     Shadowed,
+    /// A passwd file does not say what the value is.
     #[error(
         "no scheme before the password; expected, for example, {{PLAIN}} or {{SHA512-CRYPT}}, as \
          in: doveadm pw"
@@ -209,7 +212,10 @@ fn unsupported(scheme: &str) -> UnusableHash {
 }
 
 /// Reads a value that was typed or generated. Here 32 hexadecimal digits are a good password.
-pub(crate) fn typed(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
+///
+/// # Errors
+/// See [`UnusableHash`].
+pub fn typed(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     if let Some(password) = marked_password(value) {
         return Ok(PasswordValue::Password(password));
     }

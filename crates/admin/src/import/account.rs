@@ -1,8 +1,5 @@
 //! Turns a row of another server's user table into the account to create.
 
-use cassmail_admin::api::accounts::NewAccount;
-use cassmail_admin::api::quota::RequestedQuota;
-use cassmail_admin::api::{RequestedBound, Size};
 use cassmail_service::usual_spelling;
 use cassmail_store::AccountState;
 use cassmail_tables::{
@@ -10,24 +7,28 @@ use cassmail_tables::{
 };
 
 use super::secret::{self, PasswordValue};
+use crate::api::accounts::NewAccount;
+use crate::api::quota::RequestedQuota;
+use crate::api::{RequestedBound, Size};
 
 /// The smallest quota without a unit that is taken for bytes: 1 MB. Some servers count in MiB, and
 /// a mailbox of 1024 bytes would refuse all mail.
 const MIN_PLAIN_QUOTA: u64 = 1_000_000;
 
-pub(super) const COMMA_NOTE: &str = "the password is all text after the first comma";
+/// The remark about a line whose password contains the separator.
+pub const COMMA_NOTE: &str = "the password is all text after the first comma";
 
-/// The options of `account import`.
+/// The options of an import.
 #[derive(Debug, Default)]
-pub(crate) struct ImportOptions {
+pub struct ImportOptions {
     /// The domain of names without one.
-    pub(crate) domain: Option<String>,
+    pub domain: Option<String>,
     /// The unit of quotas without one.
-    pub(crate) quota_unit: Option<Size>,
+    pub quota_unit: Option<Size>,
     /// Change nothing, and report what the import would do.
-    pub(crate) is_check: bool,
+    pub is_check: bool,
     /// Mail can be fetched only after the mailboxes were imported.
-    pub(crate) awaits_import: bool,
+    pub awaits_import: bool,
 }
 
 /// An account to create.

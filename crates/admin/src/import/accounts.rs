@@ -1,0 +1,157 @@
+//! Sends the accounts of a table to the server, and records the results.
+
+use std::collections::{BTreeSet, HashSet};
+
+use cassmail_mail::Address;
+use cassmail_service::is_short_password;
+use cassmail_store::DomainAccess;
+use cassmail_tables::{AccountTable, Line, NoEntry, Text};
+
+use super::account::{ImportedAccount, ImportedPassword, RowRules};
+use super::{Import, ImportError};
+use crate::api::file_imports::{CreatedEntry, ImportReport};
+use crate::api::{List, accounts, field, import_checks};
+
+/// Number of accounts in one request.
+const BATCH_SIZE: usize = 1000;
+
+const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
+
+/// Sends accounts in batches.
+struct Batches<'a> {
+    import: &'a Import<'a>,
+    report: &'a mut ImportReport,
+    /// The canonical addresses of all accounts so far. A check does not create them, so the server
+    /// cannot know those of earlier batches.
+    created: HashSet<String>,
+}
+
+/// Creates the accounts of all correct lines, and names the other lines.
+pub(super) async fn import(
+    import: &Import<'_>,
+    text: &Text,
+    report: &mut ImportReport,
+) -> Result<(), ImportError> {
+    let table = AccountTable::of(text).map_err(|reason| ImportError::File(reason.to_string()))?;
+    if has_aliases(&table) {
+        let reason = "the passwords are addresses, as in a table of aliases; import that with: \
+                      cassmail alias import FILE";
+        return Err(ImportError::File(reason.to_owned()));
+    }
+    let mut batches = Batches {
+        import,
+        report,
+        created: HashSet::new(),
+    };
+    batches.send_all(&table).await
+}
+
+/// Whether the table seems to list aliases: it has several rows, and each password is a list of
+/// addresses. With such passwords the owners could not log in, but others could.
+fn has_aliases(table: &AccountTable<'_>) -> bool {
+    let rows = || table.lines().filter_map(|line| line.entry.ok());
+    let are_addresses = |text: &str| {
+        text.split(',')
+            .all(|one| one.trim().parse::<Address>().is_ok())
+    };
+    rows().nth(1).is_some() && rows().all(|row| are_addresses(&row.password))
+}
+
+/// Rejects an account for which the server would refuse its whole batch.
+fn permitted(account: ImportedAccount, access: &DomainAccess) -> Result<ImportedAccount, NoEntry> {
+    if *access == DomainAccess::All {
+        return Ok(account);
+    }
+    let address = field::<Address>("address", &account.address);
+    let address = address.map_err(|problem| NoEntry::Rejected(problem.detail))?;
+    let domain = address.domain();
+    let refusal =
+        || NoEntry::Rejected(format!("permission denied: you do not administer {domain}"));
+    access.has(domain).then_some(account).ok_or_else(refusal)
+}
+
+impl Batches<'_> {
+    async fn send_all(&mut self, table: &AccountTable<'_>) -> Result<(), ImportError> {
+        let today = self.import.now.as_secs() / SECONDS_PER_DAY;
+        let rules = RowRules::new(table, self.import.options, today);
+        let (mut batch, mut ignored_fields) = (Vec::new(), BTreeSet::new());
+        for Line { number, entry } in table.lines() {
+            if let Some(fields) = entry.as_ref().ok().and_then(|row| row.passwd.as_ref()) {
+                ignored_fields.extend(fields.ignored.iter().cloned());
+            }
+            let entry = entry.and_then(|row| rules.account(number, &row));
+            let entry = entry.and_then(|account| permitted(account, self.import.domain_access));
+            batch.extend(self.report.read(Line { number, entry }));
+            if batch.len() == BATCH_SIZE {
+                self.send(&std::mem::take(&mut batch)).await?;
+            }
+        }
+        if !batch.is_empty() {
+            self.send(&batch).await?;
+        }
+        self.report.ignored_columns = table.ignored_columns();
+        self.report.ignored_fields = Vec::from_iter(ignored_fields);
+        Ok(())
+    }
+
+    async fn send(&mut self, batch: &[ImportedAccount]) -> Result<(), ImportError> {
+        let options = self.import.options;
+        let endpoint = if options.is_check {
+            &import_checks::OF_ACCOUNTS
+        } else {
+            &accounts::IMPORT
+        };
+        let request = |account: &ImportedAccount| account.request(options.awaits_import);
+        let sent = List(batch.iter().map(request).collect());
+        let results = self.import.client.call(endpoint, [], &sent).await;
+        let results = results.map_err(|error| {
+            if options.is_check {
+                return ImportError::Check(error);
+            }
+            self.report.interrupted(&imported_lines(batch), error)
+        })?;
+        for (account, result) in batch.iter().zip(results.as_array().into_iter().flatten()) {
+            let address = result["canonical_address"].as_str();
+            if address.is_some_and(|address| self.created.contains(address)) {
+                self.report.reject(account.line, accounts::DUPLICATE);
+            } else if let Some(problem) = result["problem"].as_str() {
+                self.report.reject(account.line, problem);
+            } else {
+                self.created.extend(address.map(str::to_owned));
+                record(self.report, account);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn record(report: &mut ImportReport, account: &ImportedAccount) {
+    report.created.push(CreatedEntry {
+        line: account.line,
+        address: account.address.clone(),
+        targets: Vec::new(),
+    });
+    for note in &account.notes {
+        report.note(account.line, *note);
+    }
+    report.disabled += u64::from(account.is_disabled);
+    match &account.password {
+        ImportedPassword::Hash { scheme, .. } => {
+            *report.schemes.entry((*scheme).to_owned()).or_default() += 1;
+        }
+        ImportedPassword::Missing => report.without_password += 1,
+        ImportedPassword::Clear(text) => {
+            report.short_passwords += u64::from(is_short_password(text));
+        }
+    }
+}
+
+/// Says which lines were imported, after the request for this batch has failed.
+fn imported_lines(batch: &[ImportedAccount]) -> String {
+    let line = |account: Option<&ImportedAccount>| account.map_or(0, |account| account.line);
+    let (first, last) = (line(batch.first()), line(batch.last()));
+    format!(
+        " from the lines before {first}; lines {first} to {last} may have been imported, later \
+         ones were not"
+    )
+}

@@ -1,0 +1,72 @@
+//! Creates the accounts and aliases of another server from its tables, by calls of the API. The
+//! commands and the calls for files both use it; the crate `cassmail-tables` reads the formats.
+//!
+//! Read first: [`Import::run`], then `accounts` and `aliases`.
+
+mod account;
+mod accounts;
+mod aliases;
+mod report;
+pub mod secret;
+
+use cassmail_mail::UnixTime;
+use cassmail_store::DomainAccess;
+use cassmail_tables::{AliasTable, Text};
+
+pub use account::{COMMA_NOTE, ImportOptions};
+
+use crate::api::file_imports::{ImportKind, ImportReport};
+use crate::client::{Client, ClientError};
+
+/// An import of one file.
+pub struct Import<'a> {
+    /// Makes the calls.
+    pub client: &'a Client,
+    /// How the file is read, and whether anything is changed.
+    pub options: &'a ImportOptions,
+    /// The domains of the client's login. Lines about others are rejected one by one.
+    pub domain_access: &'a DomainAccess,
+    /// The present time, for users who have expired.
+    pub now: UnixTime,
+}
+
+/// Why an import did not reach the end of its file.
+#[derive(Debug)]
+pub enum ImportError {
+    /// The file as a whole cannot be used, for this reason. Nothing was changed.
+    File(String),
+    /// A call has failed before anything was changed.
+    Check(ClientError),
+    /// A call has failed that makes changes.
+    Interrupted {
+        /// What was created, and what to do now.
+        state: String,
+        /// The error of the call.
+        error: ClientError,
+    },
+}
+
+impl Import<'_> {
+    /// Creates the entries of all correct lines, and adds a result for each line to the report.
+    /// The alias table of PostfixAdmin is recognized, whatever `kind` is.
+    ///
+    /// # Errors
+    /// See [`ImportError`]; the report has the results until then.
+    pub async fn run(
+        &self,
+        kind: ImportKind,
+        text: &Text,
+        report: &mut ImportReport,
+    ) -> Result<(), ImportError> {
+        report.is_windows_1252 = text.is_windows_1252();
+        let result = if kind == ImportKind::Aliases || AliasTable::is_of_postfixadmin(text) {
+            report.kind = ImportKind::Aliases;
+            let table = AliasTable::read(text, self.options.domain.as_deref());
+            aliases::import(self.client, table, self.options.is_check, report).await
+        } else {
+            accounts::import(self, text, report).await
+        };
+        report.sort();
+        result
+    }
+}

@@ -1,0 +1,439 @@
+//! Describes the records of the audit log in sentences. They are made when a record is read, so
+//! records of older versions get them, too.
+
+use serde_json::Value;
+
+use super::ROUTES;
+use super::routes::Operation;
+use crate::api::audit::{AuditEntry, AuditSubject, SubjectKind};
+use crate::api::{Definition, Size};
+
+/// Maximum number of values of a list that a sentence names.
+const MAX_NAMED_VALUES: usize = 3;
+
+/// What calls do, by method and path after `/v1/`. `{0}` is what the record is about, `{1}` the
+/// last variable of the path. Other calls are described by their summary.
+const PHRASES: &[(&str, &str)] = &[
+    ("POST accounts", "created the account {0}"),
+    ("POST accounts/import", "imported accounts"),
+    (
+        "DELETE accounts/{address}",
+        "removed the account {0} with its mail",
+    ),
+    ("POST accounts/{address}/rename", "renamed the account {0}"),
+    ("PUT accounts/{address}/state", "changed the state of {0}"),
+    ("PUT accounts/{address}/logins", "changed the logins of {0}"),
+    (
+        "PUT accounts/{address}/forward",
+        "changed the forward of {0}",
+    ),
+    (
+        "DELETE accounts/{address}/sessions",
+        "ended the sessions of {0}",
+    ),
+    (
+        "POST accounts/{address}/app-passwords",
+        "created an app password for {0}",
+    ),
+    (
+        "DELETE accounts/{address}/app-passwords/{name}",
+        "removed the app password {1} of {0}",
+    ),
+    (
+        "POST accounts/{address}/copies",
+        "gave a deputy copies of the mail of {0}",
+    ),
+    (
+        "DELETE accounts/{address}/copies/{deputy}",
+        "ended the copies of the mail of {0} for {1}",
+    ),
+    (
+        "POST accounts/{address}/senders",
+        "changed the sender addresses of {0}",
+    ),
+    (
+        "PUT accounts/{address}/vacation",
+        "set the vacation reply of {0}",
+    ),
+    (
+        "DELETE accounts/{address}/vacation",
+        "ended the vacation reply of {0}",
+    ),
+    ("POST administrators", "created the administrator {0}"),
+    (
+        "PUT administrators/{name}",
+        "changed the permissions of the administrator {0}",
+    ),
+    (
+        "DELETE administrators/{name}",
+        "removed the administrator {0}",
+    ),
+    ("PUT self/password", "changed their own password"),
+    ("POST aliases", "created the alias {0}"),
+    ("PUT aliases/{address}", "set the alias {0}"),
+    ("DELETE aliases/{address}", "removed the alias {0}"),
+    ("POST domains", "added the domain {0}"),
+    ("PUT domains/{name}", "changed the postmaster of {0}"),
+    ("DELETE domains/{name}", "removed the domain {0}"),
+    ("POST domains/{name}/rename", "renamed the domain {0}"),
+    (
+        "POST domains/{name}/purge",
+        "removed the domain {0} with its addresses and mail",
+    ),
+    (
+        "GET domains/{name}/password-hashes",
+        "read the password hashes of {0}",
+    ),
+    ("POST exports", "exported mailboxes"),
+    (
+        "GET mailboxes/{address}/messages",
+        "read header fields of the messages of {0}",
+    ),
+    (
+        "GET mailboxes/{address}/messages/{id}/headers",
+        "read the header of message {1} of {0}",
+    ),
+    (
+        "GET mailboxes/{address}/messages/{id}/raw",
+        "read message {1} of {0}",
+    ),
+    (
+        "DELETE mailboxes/{address}/messages/{id}",
+        "removed message {1} of {0}",
+    ),
+    ("POST mailboxes/{address}/remove", "removed messages of {0}"),
+    (
+        "POST mailboxes/{address}/import/begin",
+        "began an import into the mailbox of {0}",
+    ),
+    (
+        "POST mailboxes/{address}/import/end",
+        "ended an import into the mailbox of {0}",
+    ),
+    ("DELETE limits/sources/{source}", "unblocked {1}"),
+    ("DELETE limits/accounts/{address}", "unblocked {0}"),
+    (
+        "DELETE limits/administrators/{name}",
+        "unblocked the administrator {0}",
+    ),
+    ("PUT nodes/this/drain", "changed the draining of a node"),
+    ("POST queue/actions", "changed entries of the queue"),
+    ("POST queue/providers/{name}", "changed the sending to {1}"),
+    ("DELETE queue/senders/{address}", "let {0} send again"),
+    (
+        "DELETE queue/suppressed/{address}",
+        "let users write to {1} again",
+    ),
+    (
+        "PUT relays/networks/{network}",
+        "let the network {1} send without a login",
+    ),
+    (
+        "PUT relays/users/{user}",
+        "let the local user {1} send as an account",
+    ),
+    (
+        "POST quota/recount",
+        "counted all mailboxes that have a quota",
+    ),
+    ("POST store/backup", "backed up the store"),
+    ("POST tokens", "created an API token"),
+    ("DELETE tokens/{id}", "revoked the API token {0}"),
+];
+
+/// What the calls for servers, domains and accounts alike do, by method and the end of the path.
+const SETTING_PHRASES: &[(&str, &str, &str)] = &[
+    ("PUT", "/password", "changed the password of"),
+    ("PUT", "/quota", "changed the quota of"),
+    ("PUT", "/state", "changed the state of"),
+    ("PUT", "/retention", "changed the automatic deletion of"),
+    ("PUT", "/sending-limits", "changed the sending limits of"),
+    ("PUT", "/catch-all", "changed the catch-all of"),
+    ("PUT", "/old-server", "changed the old server of"),
+    ("PUT", "/inbound/marked", "changed the marking of mail for"),
+    (
+        "PUT",
+        "/inbound/entries/{sender}",
+        "set an allow or block entry for {1} at",
+    ),
+    (
+        "DELETE",
+        "/inbound/entries/{sender}",
+        "removed the allow or block entry for {1} at",
+    ),
+];
+
+/// The paths whose next part names a thing; without that part, a field of the request does.
+const SUBJECTS: [(&str, &str, SubjectKind); 9] = [
+    ("/v1/accounts", "address", SubjectKind::Account),
+    ("/v1/aliases", "address", SubjectKind::Alias),
+    ("/v1/domains", "name", SubjectKind::Domain),
+    ("/v1/mailboxes", "address", SubjectKind::Mailbox),
+    ("/v1/administrators", "name", SubjectKind::Administrator),
+    ("/v1/tokens", "id", SubjectKind::Token),
+    ("/v1/limits/accounts", "address", SubjectKind::Account),
+    (
+        "/v1/limits/administrators",
+        "name",
+        SubjectKind::Administrator,
+    ),
+    ("/v1/queue/senders", "address", SubjectKind::Account),
+];
+
+/// The call of a record, with the values of the variables of its path.
+struct RecordedCall<'a> {
+    definition: &'static Definition,
+    variables: Vec<&'a str>,
+}
+
+/// Adds the sentence, the actor and the subject to a record.
+pub(super) fn described(mut entry: AuditEntry) -> AuditEntry {
+    let call = RecordedCall::of(&entry.action, &entry.resource);
+    entry.subject = call
+        .as_ref()
+        .and_then(|call| call.subject(entry.new.as_ref()));
+    entry.actor = actor(&entry.who, &entry.from);
+    let phrase = match &call {
+        Some(call) => call.phrase(&entry),
+        None => format!("made the request {} {}", entry.action, entry.resource),
+    };
+    let comma = if entry.actor.contains(',') { "," } else { "" };
+    let values = values(&entry)
+        .map(|text| format!(": {text}"))
+        .unwrap_or_default();
+    let outcome = match entry.status {
+        None => " (result unknown)",
+        Some(400..) => " (failed)",
+        Some(_) => "",
+    };
+    entry.sentence = format!("{}{comma} {phrase}{values}{outcome}", entry.actor);
+    entry
+}
+
+fn actor(who: &str, from: &str) -> String {
+    let is_local = from.starts_with("the socket") || from == "the command line";
+    if who != "owner" || !is_local {
+        return who.to_owned();
+    }
+    let user = match from.strip_prefix("the socket, ") {
+        Some("user 0") => "root",
+        Some(user) => user,
+        None => "the owner",
+    };
+    format!("{user}, on the command line")
+}
+
+impl<'a> RecordedCall<'a> {
+    /// None for a call that this version does not have.
+    fn of(method: &str, resource: &'a str) -> Option<Self> {
+        let all = ROUTES.all().map(Operation::definition);
+        let all = all.filter(|definition| definition.method.method() == method);
+        let found = all.filter_map(|definition| {
+            let variables = variables(definition.path, resource)?;
+            Some(Self {
+                definition,
+                variables,
+            })
+        });
+        // A variable can contain slashes, so the path that leaves the least to variables fits best.
+        found.min_by_key(|call| call.variables.iter().map(|text| text.len()).sum::<usize>())
+    }
+
+    fn subject(&self, new: Option<&Value>) -> Option<AuditSubject> {
+        SUBJECTS.iter().find_map(|&(start, field, kind)| {
+            let name = match self.definition.path.strip_prefix(start)? {
+                "" => new?[field].as_str()?,
+                rest if rest.starts_with("/{") => self.variables.first()?,
+                _ => return None,
+            };
+            let name = name.to_owned();
+            Some(AuditSubject { kind, name })
+        })
+    }
+
+    fn phrase(&self, entry: &AuditEntry) -> String {
+        let path = self.definition.path;
+        let call = format!("{} {}", entry.action, path.trim_start_matches("/v1/"));
+        let own = PHRASES.iter().find(|(key, _)| *key == call);
+        let own = own.map(|(_, phrase)| (*phrase).to_owned());
+        let mut settings = SETTING_PHRASES.iter();
+        let setting =
+            settings.find(|(method, end, _)| *method == entry.action && path.ends_with(end));
+        let Some(phrase) = own.or(setting.map(|(.., phrase)| format!("{phrase} {{0}}"))) else {
+            let phrase = in_the_past(self.definition.summary);
+            return match (&entry.subject, self.variables.join(", ")) {
+                (Some(subject), _) => format!("{phrase} ({})", subject.name),
+                (None, names) if names.is_empty() => phrase,
+                (None, names) => format!("{phrase} ({names})"),
+            };
+        };
+        let nameless = if setting.is_some() {
+            "the server"
+        } else {
+            "(no name)"
+        };
+        let subject = entry
+            .subject
+            .as_ref()
+            .map_or(nameless, |subject| &subject.name);
+        let last = self.variables.last().copied().unwrap_or_default();
+        let parts: Vec<_> = phrase
+            .split("{0}")
+            .map(|part| part.replace("{1}", last))
+            .collect();
+        parts.join(subject)
+    }
+}
+
+/// The values of the variables of a path in a resource; none if the resource has another path.
+fn variables<'a>(path: &str, resource: &'a str) -> Option<Vec<&'a str>> {
+    let mut literals = path.split(['{', '}']).step_by(2);
+    let mut rest = resource.strip_prefix(literals.next()?)?;
+    let mut values = Vec::new();
+    for literal in literals {
+        let (value, after) = match literal {
+            "" => (rest, ""),
+            _ => rest.rsplit_once(literal)?,
+        };
+        values.push(value);
+        rest = after;
+    }
+    rest.is_empty().then_some(values)
+}
+
+/// The first clause of a summary in the past: "Creates an alias, or ..." becomes "created an
+/// alias".
+fn in_the_past(summary: &str) -> String {
+    let clause = summary
+        .split([',', ';', ':', '.'])
+        .next()
+        .unwrap_or_default();
+    let clause = clause.split(" and returns").next().unwrap_or_default();
+    let (verb, rest) = clause.split_once(' ').unwrap_or((clause, ""));
+    let verb = verb.to_lowercase();
+    let past = match verb.strip_suffix('s').unwrap_or(&verb) {
+        same @ ("let" | "set" | "reset" | "put" | "read") => same.to_owned(),
+        "begin" => "began".to_owned(),
+        "give" => "gave".to_owned(),
+        "hold" => "held".to_owned(),
+        "make" => "made".to_owned(),
+        "run" => "ran".to_owned(),
+        "send" => "sent".to_owned(),
+        "stop" => "stopped".to_owned(),
+        stem => format!("{}ed", stem.trim_end_matches('e')),
+    };
+    format!("{past} {rest}").trim_end().to_owned()
+}
+
+/// The requested values, each after the previous one if that is known and differs.
+fn values(entry: &AuditEntry) -> Option<String> {
+    let new = entry.new.as_ref()?;
+    let Some(fields) = new.as_object() else {
+        return Some(text("", new));
+    };
+    // The old state is that of a whole account or domain, with a field for each setting.
+    let setting = entry
+        .resource
+        .rsplit('/')
+        .next()
+        .unwrap_or_default()
+        .replace('-', "_");
+    let old = entry.old.as_ref().unwrap_or(&Value::Null);
+    let old = old
+        .get(&setting)
+        .filter(|part| part.is_object())
+        .unwrap_or(old);
+    let subject = entry.subject.as_ref().map(|subject| subject.name.as_str());
+    let is_shown = |(name, value): &(&String, &Value)| {
+        let is_name = ["address", "name"].contains(&name.as_str()) && value.as_str() == subject;
+        !(is_name || value.is_null() || **value == "(not shown)")
+    };
+    let changes = fields.iter().filter(is_shown).map(|(name, value)| {
+        let (before, after) = (old.get(name).map(|old| text(name, old)), text(name, value));
+        let before = before.filter(|before| *before != after);
+        let change = before.map_or_else(|| after.clone(), |before| format!("{before} to {after}"));
+        match name.as_str() {
+            "messages" if after.parse::<u64>().is_ok() => format!("{change} messages"),
+            "octets" => format!("size {change}"),
+            _ if *name == setting => change,
+            _ => format!("{} {change}", name.replace('_', " ")),
+        }
+    });
+    let changes: Vec<_> = changes.collect();
+    (!changes.is_empty()).then(|| changes.join("; "))
+}
+
+/// A value in words. Long lists are cut.
+fn text(name: &str, value: &Value) -> String {
+    let number = value.as_u64().or_else(|| value.as_str()?.parse().ok());
+    match (value, number) {
+        (_, Some(0)) if ["octets", "messages"].contains(&name) => "unlimited".to_owned(),
+        (_, Some(bytes)) if name == "octets" => Size(bytes).to_string(),
+        (Value::Bool(is), _) => if *is { "yes" } else { "no" }.to_owned(),
+        (Value::String(text), _) => shortened(text),
+        (Value::Array(all), _) if !all.is_empty() => {
+            let named: Vec<_> = all
+                .iter()
+                .take(MAX_NAMED_VALUES)
+                .map(|one| text(name, one))
+                .collect();
+            match all.len() - named.len() {
+                0 => named.join(", "),
+                more => format!("{} and {more} more", named.join(", ")),
+            }
+        }
+        (Value::Object(fields), _) => {
+            let field = |(name, value): (&String, _)| format!("{name} {}", text(name, value));
+            let fields: Vec<_> = fields.iter().map(field).collect();
+            format!("({})", shortened(&fields.join(", ")))
+        }
+        (Value::Null | Value::Array(_), _) => "none".to_owned(),
+        (Value::Number(number), _) => number.to_string(),
+    }
+}
+
+fn shortened(text: &str) -> String {
+    const MAX_CHARS: usize = 100;
+    let text = text.replace(char::is_control, " ");
+    match text.char_indices().nth(MAX_CHARS) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_phrase_is_that_of_a_call() {
+        for (key, _) in PHRASES {
+            let (method, path) = key.split_once(' ').unwrap();
+            let path = format!("/v1/{path}");
+            let found = RecordedCall::of(method, &path).map(|call| call.definition.path);
+            assert_eq!(found, Some(&*path));
+        }
+    }
+
+    #[test]
+    fn variables_may_contain_slashes() {
+        let call = RecordedCall::of("PUT", "/v1/domains/x.example/inbound/entries/192.0.2.0/24");
+        assert_eq!(call.unwrap().variables, ["x.example", "192.0.2.0/24"]);
+    }
+
+    #[test]
+    fn a_summary_becomes_a_phrase_in_the_past() {
+        assert_eq!(in_the_past("Verifies all data."), "verified all data");
+        assert_eq!(in_the_past("Sets the caps; or not."), "set the caps");
+        assert_eq!(in_the_past("Unblocks an account."), "unblocked an account");
+    }
+
+    #[test]
+    fn the_owner_is_named_by_the_local_user() {
+        assert_eq!(
+            actor("owner", "the socket, user 0"),
+            "root, on the command line"
+        );
+        assert_eq!(actor("owner", "192.0.2.7"), "owner");
+    }
+}

@@ -1,0 +1,96 @@
+//! `/v1/accounts/import-file`, `/v1/aliases/import-file`.
+
+use cassmail_admin::api::file_imports::{ImportFile, MAX_FILE_SIZE};
+use serde_json::{Value, json};
+
+use crate::test_api::TestApi;
+
+const ACCOUNTS: &str = "/v1/accounts/import-file";
+const ALIASES: &str = "/v1/aliases/import-file";
+
+fn file(text: &str, check: bool) -> Value {
+    let domain = Some("here.example".to_owned());
+    json!(ImportFile {
+        domain,
+        check,
+        ..ImportFile::of(text.as_bytes())
+    })
+}
+
+fn lines(list: &Value) -> Vec<u64> {
+    let all = list.as_array().unwrap().iter();
+    all.map(|one| one["line"].as_u64().unwrap()).collect()
+}
+
+#[tokio::test]
+async fn a_check_reports_what_the_import_does_and_passwords_stay_out_of_the_audit_log() {
+    let api = TestApi::with_accounts().await;
+    let text = "Email;Password\r\nnew;a long sesame\r\nbob;another sesame\r\n";
+    let checked = api.post(ACCOUNTS, &file(text, true)).await.json();
+    assert_eq!(
+        checked["created"],
+        json!([{ "line": 2, "address": "new@here.example" }])
+    );
+    assert_eq!(lines(&checked["rejected"]), [3]);
+    api.get("/v1/accounts/new%40here.example")
+        .await
+        .problem(404);
+    assert_eq!(api.post(ACCOUNTS, &file(text, false)).await.json(), checked);
+    assert_eq!(api.get("/v1/accounts/new%40here.example").await.status, 200);
+    let log = api.get("/v1/audit").await.text;
+    assert!(log.contains("imported accounts: new@here.example"), "{log}");
+    assert!(
+        !log.contains("sesame") && !log.contains("import-file"),
+        "{log}"
+    );
+}
+
+#[tokio::test]
+async fn lines_about_other_customers_are_rejected_one_by_one() {
+    let api = TestApi::with_accounts().await;
+    api.domain("there.example").await;
+    api.account("tom@there.example").await;
+    let token = api.token(json!({ "domains": ["here.example"] })).await;
+    let accounts = "new,a long sesame\ntom@there.example,a long sesame\nx@there.example,sesame 2\n";
+    let aliases = "a@here.example bob@here.example\nb@here.example tom@there.example\n\
+                   c@there.example bob@here.example\n";
+    for (path, text) in [(ACCOUNTS, accounts), (ALIASES, aliases)] {
+        for check in [true, false] {
+            let body = file(text, check).to_string();
+            let report = api.as_(&token, "POST", path, &body).await.json();
+            assert_eq!(lines(&report["created"]), [1], "{report}");
+            assert_eq!(lines(&report["rejected"]), [2, 3], "{report}");
+            let reasons = report["rejected"].to_string();
+            assert_eq!(
+                reasons.matches("you do not administer").count(),
+                2,
+                "{report}"
+            );
+        }
+    }
+    let record = &api.get("/v1/audit?limit=1").await.json()[0];
+    assert_eq!(record["subject"]["name"], "a@here.example");
+    assert!(
+        record["who"].as_str().unwrap().starts_with("token "),
+        "{record}"
+    );
+}
+
+#[tokio::test]
+async fn a_file_that_is_too_large_or_not_base64_is_refused() {
+    let api = TestApi::with_accounts().await;
+    let large = file(&"a".repeat(MAX_FILE_SIZE + 1), true);
+    assert!(
+        api.post(ACCOUNTS, &large)
+            .await
+            .problem(422)
+            .contains("split the file")
+    );
+    let plain = json!({ "content": "a,b" });
+    assert!(
+        api.post(ALIASES, &plain)
+            .await
+            .problem(422)
+            .contains("Base64")
+    );
+}
