@@ -28,7 +28,6 @@ use std::process::ExitCode;
 
 use cassmail_admin::Client;
 use cassmail_sendmail::Mode;
-use clap::Parser as _;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::{Cli, Command};
@@ -47,7 +46,7 @@ fn main() -> ExitCode {
     let words: Vec<_> = std::env::args_os().collect();
     let outcome = match commands::sendmail::recognize(&words) {
         Some((mode, arguments)) => commands::sendmail::run(mode, arguments, None, run),
-        None => run(Cli::parse()),
+        None => run(cli::parse()),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -88,7 +87,13 @@ fn run(cli: Cli) -> Outcome {
             runtime.shutdown_background();
             served
         }
-        Command::Config(command) => commands::config::run(target, command),
+        Command::Config(command) => commands::config::run(target, command, || {
+            call(
+                target,
+                commands::server::certificate,
+                cli::CertificateCommand::Reload,
+            )
+        }),
         Command::Domain(command @ cli::DomainCommand::Add { .. }) => {
             connect::with_client_of_new(&runtime()?, target, async |client| {
                 directory::domain(client, command).await

@@ -141,7 +141,8 @@ pub(crate) struct AuditArgs {
     /// Only changes in this domain
     #[arg(long, value_name = "DOMAIN")]
     pub(crate) domain: Option<String>,
-    /// Only changes since TIME: a date (2026-11-27) or a time (2026-11-27T08:00:00Z)
+    /// Only changes since TIME: a date (2026-11-27), a time (2026-11-27T08:00:00Z) or an age (2h,
+    /// 3d)
     #[arg(long, value_name = "TIME", alias = "since")]
     pub(crate) from: Option<String>,
     /// Only changes before TIME, in the same forms
@@ -150,6 +151,9 @@ pub(crate) struct AuditArgs {
     /// Maximum number of changes, the newest first
     #[arg(long, value_name = "N", default_value_t = 100)]
     pub(crate) limit: usize,
+    /// Print each change as a sentence
+    #[arg(long, conflicts_with = "json")]
+    pub(crate) sentences: bool,
     /// Print JSON, with the values before and after
     #[arg(long)]
     pub(crate) json: bool,

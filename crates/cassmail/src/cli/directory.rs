@@ -80,6 +80,9 @@ pub(crate) enum DomainCommand {
         /// Print JSON
         #[arg(long)]
         json: bool,
+        /// Print lines for a zone file
+        #[arg(long, conflicts_with = "json")]
+        zone: bool,
     },
     /// Show and change how much each account of a domain may send
     SendingLimits {

@@ -7,6 +7,7 @@
 mod administration;
 mod directory;
 mod fingerprint;
+mod hints;
 mod inbound;
 mod local_mail;
 mod moving;
@@ -37,6 +38,7 @@ pub(crate) use directory::{
     SendingLimitsArgs,
 };
 pub(crate) use fingerprint::Fingerprint;
+pub(crate) use hints::parse;
 pub(crate) use inbound::{EntryArgs, InboundCommand, VacationArgs};
 pub(crate) use local_mail::{RelayClientArgs, RelayCommand, SendmailArgs};
 pub(crate) use moving::{
@@ -73,7 +75,7 @@ pub(crate) enum Command {
     Setup(SetupArgs),
     /// Run the server
     Serve(ServeArgs),
-    /// Show and check the configuration
+    /// Show, check and reload the configuration
     #[command(subcommand)]
     Config(ConfigCommand),
     /// Add, list, disable and remove domains; set their limits
@@ -294,6 +296,8 @@ pub(crate) enum ConfigCommand {
         #[arg(long)]
         changed: bool,
     },
+    /// Let the running server read its configuration and certificates again, as SIGHUP does
+    Reload,
 }
 
 #[derive(Debug, Subcommand)]
@@ -333,6 +337,12 @@ pub(crate) enum MailboxCommand {
         /// Only messages after this one
         #[arg(long, value_name = "ID")]
         after: Option<String>,
+        /// List the newest message first
+        #[arg(long)]
+        newest: bool,
+        /// Also print these header fields, such as from,subject; the audit log has who did
+        #[arg(long, value_name = "NAMES")]
+        headers: Option<String>,
     },
     /// Print the header of a message
     Headers {
@@ -385,15 +395,16 @@ pub(crate) enum MailboxCommand {
 pub(crate) enum MessageCommand {
     /// Show the history of messages, and why mail was refused
     ///
-    /// WHAT is a message ID, the address of a sender, recipient or mailbox, or a Message-ID header
-    /// in angle brackets. Without it, all events are shown. The newest event is the last.
+    /// WHAT is the ID of a message or a queue entry, the address of a sender, recipient or mailbox,
+    /// a domain of this server, or a Message-ID header in angle brackets. Without it, all events
+    /// are shown. The newest event is the last.
     Trace(TraceArgs),
 }
 
 /// The messages to trace.
 #[derive(Debug, Args)]
 pub(crate) struct TraceArgs {
-    /// A message ID, an address, or a Message-ID header in angle brackets
+    /// A message ID, an address, a domain, or a Message-ID header in angle brackets
     #[arg(value_name = "WHAT")]
     pub(crate) what: Option<String>,
     /// Only events since TIME: a date (2026-11-27), a time (2026-11-27T08:00:00Z) or an age (2h,
@@ -406,6 +417,15 @@ pub(crate) struct TraceArgs {
     /// Only events from this IP address or network, such as 192.0.2.7 or 192.0.2.0/24
     #[arg(long, value_name = "NETWORK")]
     pub(crate) source: Option<String>,
+    /// Only events of this type, such as accepted, refused, deferred or retrieved
+    #[arg(long, value_name = "TYPE")]
+    pub(crate) event: Option<String>,
+    /// Only refusals by this rule, such as unknown-recipient
+    #[arg(long)]
+    pub(crate) rule: Option<String>,
+    /// Only messages that were marked as spam or as unverified
+    #[arg(long)]
+    pub(crate) marked: bool,
     /// Maximum number of events, the newest
     #[arg(long, value_name = "N", default_value = "100")]
     pub(crate) limit: NonZeroU32,

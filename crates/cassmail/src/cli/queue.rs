@@ -29,7 +29,7 @@ pub(crate) enum QueueCommand {
     },
     /// Show an entry with its attempts: why it waits, and what happens next
     Show {
-        /// ID of the entry
+        /// ID of the entry, or of a message for all its entries
         id: String,
         /// Print JSON
         #[arg(long)]

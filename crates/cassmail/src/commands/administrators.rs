@@ -13,9 +13,10 @@ use cassmail_store::{Extra, Role, Scope};
 use serde_json::Value;
 
 use super::api::{self, call, text};
+use super::message::seconds;
 use super::password::PasswordSource;
 use crate::cli::{AdminCommand, AuditArgs, RightsArgs, SecondFactorCommand, TokenCommand};
-use crate::exit::{Failure, Outcome};
+use crate::exit::Outcome;
 use crate::print;
 
 /// Fails before a store is opened if the command could not ask for its password.
@@ -165,8 +166,8 @@ pub(crate) async fn token(client: &Client, command: TokenCommand) -> Outcome {
 
 /// Prints the audit log.
 pub(crate) async fn audit(client: &Client, asked: AuditArgs) -> Outcome {
-    let seconds = |time: &Option<String>| time.as_deref().map(seconds).transpose();
-    let (from, until) = (seconds(&asked.from)?, seconds(&asked.until)?);
+    let from = seconds("from", asked.from.as_deref())?;
+    let until = seconds("until", asked.until.as_deref())?;
     let page = async |after| {
         let query = Query(AuditQuery {
             from,
@@ -182,10 +183,18 @@ pub(crate) async fn audit(client: &Client, asked: AuditArgs) -> Outcome {
     let list = api::read_pages("id", asked.limit, page).await?;
     if asked.json {
         api::print_json(list);
+    } else if asked.sentences {
+        list.iter().for_each(show_sentence);
     } else {
         list.iter().for_each(show_change);
     }
     Ok(())
+}
+
+fn show_sentence(change: &Value) {
+    let at = jiff::Timestamp::from_microsecond(change["at"].as_i64().unwrap_or_default());
+    let at = at.unwrap_or_default().strftime("%Y-%m-%d %H:%M:%S");
+    print::data(format!("{at}\t{}", text(&change["sentence"])));
 }
 
 /// The permissions to give: all scopes of the caller if no role and no scope is named.
@@ -298,31 +307,17 @@ fn day(seconds: i64) -> String {
     time.strftime("%Y-%m-%d").to_string()
 }
 
-/// Parses a date or a time into seconds since 1970.
-fn seconds(time: &str) -> Outcome<u64> {
-    let whole = if time.contains('T') {
-        time.to_owned()
-    } else {
-        format!("{time}T00:00:00Z")
-    };
-    let read: Result<jiff::Timestamp, _> = whole.parse();
-    let read = read.map_err(|_| {
-        Failure::usage(format!(
-            "expected a date such as 2026-11-27 or a time such as 2026-11-27T08:00:00Z, got \
-             {time:?}"
-        ))
-    })?;
-    Ok(u64::try_from(read.as_second()).unwrap_or_default())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn times_are_read_as_days_or_as_timestamps() {
-        assert_eq!(seconds("1970-01-02").unwrap(), 86400);
-        assert_eq!(seconds("1970-01-01T00:01:00Z").unwrap(), 60);
-        assert!(seconds("yesterday").is_err());
+        assert_eq!(seconds("from", Some("1970-01-02")).unwrap(), Some(86400));
+        assert_eq!(
+            seconds("from", Some("1970-01-01T00:01:00Z")).unwrap(),
+            Some(60)
+        );
+        assert!(seconds("from", Some("yesterday")).is_err());
     }
 }

@@ -10,9 +10,14 @@ use crate::print;
 use crate::settings::{self, Source, Target};
 use crate::store_owner::StoreOwner;
 
-/// Runs a `config` command.
-pub(crate) fn run(target: &Target, command: ConfigCommand) -> Outcome {
+/// Runs a `config` command; `reload` asks the running server to reload.
+pub(crate) fn run(
+    target: &Target,
+    command: ConfigCommand,
+    reload: impl FnOnce() -> Outcome,
+) -> Outcome {
     match command {
+        ConfigCommand::Reload => reload()?,
         ConfigCommand::Default => print::data(DEFAULT.trim_end()),
         ConfigCommand::Check => {
             for advice in check(target)? {

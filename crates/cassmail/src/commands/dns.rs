@@ -15,7 +15,12 @@ use crate::print;
 const MAX_CHECKED_DOMAINS: usize = 10;
 
 /// Runs `domain records`.
-pub(super) async fn records(client: &Client, domain: &str, json: bool) -> Outcome {
+pub(super) async fn records(client: &Client, domain: &str, json: bool, zone: bool) -> Outcome {
+    if zone {
+        let file = call(client, &dns::SHOW_ZONE, [domain], &()).await?;
+        print::data(text(&file["text"]).trim_end());
+        return Ok(());
+    }
     show(records_of(client, domain).await?, json);
     Ok(())
 }

@@ -25,9 +25,9 @@ use axum::Json;
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::imports::{self, ImportEnd};
-use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageRemoval};
+use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageOrder, MessageRemoval};
 use cassmail_config::Settings;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use self::listing::{show_as_line, time};
 use super::api::{call, items, refused, text};
@@ -39,6 +39,9 @@ use crate::print;
 /// Number of messages in one request of a listing.
 const PAGE_SIZE: usize = 10_000;
 
+/// Number of messages in one request of a listing with header fields.
+const PAGE_SIZE_WITH_HEADERS: usize = 200;
+
 /// Runs a `mailbox` command.
 pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCommand) -> Outcome {
     match command {
@@ -48,9 +51,22 @@ pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCo
             json,
             limit,
             after,
+            newest,
+            headers,
         } => {
-            let show = if json { show_as_json } else { show_as_line };
-            list(client, &address, (limit, after), show).await
+            let order = newest.then_some(MessageOrder::Newest);
+            list(
+                client,
+                &address,
+                MailboxPage {
+                    after,
+                    limit,
+                    order,
+                    headers,
+                },
+                json,
+            )
+            .await
         }
         MailboxCommand::Headers { address, id, json } => {
             let found = call(client, &mailboxes::SHOW_HEADER, [&address, &id], &()).await?;
@@ -112,33 +128,39 @@ async fn show(client: &Client, address: &str, json: bool) -> Outcome {
     Ok(())
 }
 
-/// Calls `show` for each message, up to `limit`, beginning after the ID `after`.
-async fn list(
-    client: &Client,
-    address: &str,
-    (limit, mut after): (Option<usize>, Option<String>),
-    show: fn(&Value),
-) -> Outcome {
-    let mut left = limit.unwrap_or(usize::MAX);
+/// Prints the messages of a range, which may be larger than a page.
+async fn list(client: &Client, address: &str, range: MailboxPage, json: bool) -> Outcome {
+    let mut left = range.limit.unwrap_or(usize::MAX);
+    let names = range
+        .headers
+        .clone()
+        .unwrap_or_default()
+        .to_ascii_lowercase();
+    let names: Vec<_> = names.split_terminator(',').map(str::trim).collect();
+    let page_size = if names.is_empty() {
+        PAGE_SIZE
+    } else {
+        PAGE_SIZE_WITH_HEADERS
+    };
+    let mut range = Query(range);
     while left > 0 {
-        let asked = left.min(PAGE_SIZE);
-        let range = Query(MailboxPage {
-            after: after.take(),
-            limit: Some(asked),
-        });
+        let asked = left.min(page_size);
+        range.limit = Some(asked);
         let page = items(call(client, &mailboxes::LIST, [address], &range).await?);
-        page.iter().for_each(show);
+        for message in &page {
+            if json {
+                print::data(message);
+            } else {
+                show_as_line(message, &names);
+            }
+        }
         left -= page.len();
         match page.last() {
-            Some(last) if page.len() == asked => after = Some(text(&last["id"]).to_owned()),
+            Some(last) if page.len() == asked => range.after = Some(text(&last["id"]).to_owned()),
             _ => break,
         }
     }
     Ok(())
-}
-
-fn show_as_json(message: &Value) {
-    print::data(message);
 }
 
 /// Replaces control characters, since mail from strangers could control the terminal.

@@ -1,8 +1,11 @@
 //! `message trace`: shows the stored history of messages, event by event.
 
+use std::net::IpAddr;
+
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::messages::{self, TraceQuery};
+use cassmail_mail::EntryId;
 use cassmail_mail::MessageId;
 use cassmail_net::ProcessClock;
 use jiff::{Span, Timestamp};
@@ -18,36 +21,40 @@ enum TraceSubject {
     /// One message, by its ID.
     Id(MessageId),
     /// All events that match.
-    Matching(TraceQuery),
+    Matching(Box<TraceQuery>),
 }
 
 /// Shows the history of the messages that match.
 pub(crate) async fn trace(client: &Client, asked: &TraceArgs) -> Outcome {
     match subject(asked)? {
         TraceSubject::Id(id) => show_message(client, id, asked).await,
-        TraceSubject::Matching(query) => show_matching(client, query, asked).await,
+        TraceSubject::Matching(query) => show_matching(client, *query, asked).await,
     }
 }
 
 fn subject(asked: &TraceArgs) -> Outcome<TraceSubject> {
-    let now = i64::try_from(ProcessClock::system().wall_micros()).unwrap_or(i64::MAX);
-    let now = Timestamp::from_microsecond(now).unwrap_or_default();
-    let time = |name: &'static str, text: &Option<String>| {
-        let read = text.as_deref().map(|text| parse_time(name, text, now));
-        read.transpose()
-    };
-    let seconds = |at: Timestamp| u64::try_from(at.as_second()).unwrap_or_default();
     let mut query = TraceQuery {
-        from: time("from", &asked.from)?.map(seconds),
-        until: time("until", &asked.until)?.map(seconds),
+        from: seconds("from", asked.from.as_deref())?,
+        until: seconds("until", asked.until.as_deref())?,
         source: asked.source.clone(),
+        event: asked.event.clone(),
+        rule: asked.rule.clone(),
+        marked: asked.marked.then_some(true),
         ..TraceQuery::default()
     };
     let is_narrowed = query.from.is_some() || query.until.is_some() || query.source.is_some();
     let Some(text) = asked.what.as_deref().map(str::trim) else {
-        return Ok(TraceSubject::Matching(query));
+        return Ok(TraceSubject::Matching(Box::new(query)));
     };
-    match text.parse() {
+    let is_filtered = query.event.is_some() || query.rule.is_some() || asked.marked;
+    let of_entry = text.parse().map(|entry: EntryId| entry.message);
+    match of_entry.or_else(|_| text.parse::<MessageId>()) {
+        Ok(id) if is_filtered => {
+            let text = format!(
+                "{id} is a message ID: --event, --rule and --marked cannot be used with it"
+            );
+            return Err(Failure::usage(text));
+        }
         Ok(id) if is_narrowed => {
             let text = format!(
                 "{id} is a message ID: --from, --until and --source cannot be used with it"
@@ -56,16 +63,29 @@ fn subject(asked: &TraceArgs) -> Outcome<TraceSubject> {
         }
         Ok(id) => return Ok(TraceSubject::Id(id)),
         Err(_) if text.starts_with('<') => query.message_id = Some(text.to_owned()),
+        Err(_) if text.starts_with('@') => query.domain = text.get(1..).map(str::to_owned),
         Err(_) if text.contains('@') => query.address = Some(text.to_owned()),
+        Err(_) if text.parse::<IpAddr>().is_ok() && query.source.is_none() => {
+            query.source = Some(text.to_owned());
+        }
+        Err(_) if text.contains('.') => query.domain = Some(text.to_owned()),
         Err(_) => {
             let text = format!(
-                "expected a message ID (26 letters and digits), an address, or a Message-ID \
-                 header in angle brackets, got {text:?}"
+                "expected a message ID (26 letters and digits), an address, a domain, or a \
+                 Message-ID header in angle brackets, got {text:?}"
             );
             return Err(Failure::usage(text));
         }
     }
-    Ok(TraceSubject::Matching(query))
+    Ok(TraceSubject::Matching(Box::new(query)))
+}
+
+/// The time of the option `name`, in seconds since 1970.
+pub(super) fn seconds(name: &str, text: Option<&str>) -> Outcome<Option<u64>> {
+    let now = i64::try_from(ProcessClock::system().wall_micros()).unwrap_or(i64::MAX);
+    let now = Timestamp::from_microsecond(now).unwrap_or_default();
+    let time = text.map(|text| parse_time(name, text, now)).transpose()?;
+    Ok(time.map(|at| u64::try_from(at.as_second()).unwrap_or_default()))
 }
 
 /// Parses a day, a time in UTC, or how long ago it was, such as `2h`.
@@ -271,6 +291,9 @@ fn delivery(event: &Value) -> Vec<String> {
     let from = text(&event["from"]);
     let mut lines = match event["reply"].as_str() {
         Some(reply) => vec![format!("to {recipients}: {reply}")],
+        None if event["vacation"] == true => {
+            vec![format!("<{from}> got a vacation reply from {recipients}")]
+        }
         None => vec![format!("<{from}> got a report about {recipients}")],
     };
     if let Some(server) = event["server"].as_str() {

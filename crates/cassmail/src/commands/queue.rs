@@ -37,15 +37,7 @@ pub(crate) async fn run(client: &Client, args: QueueArgs) -> Outcome {
             };
             each(client, query(&filter)?, limit.unwrap_or(usize::MAX), show).await
         }
-        QueueCommand::Show { id, json } => {
-            let entry = call(client, &queue::SHOW_ENTRY, [&id], &()).await?;
-            if json || args.json {
-                print::data(format!("{entry:#}"));
-            } else {
-                details(&entry).iter().for_each(print::data);
-            }
-            Ok(())
-        }
+        QueueCommand::Show { id, json } => show_entries(client, &id, json || args.json).await,
         QueueCommand::Hold(selection) => change(client, ActionWord::Hold, selection, None).await,
         QueueCommand::Release(selection) => {
             change(client, ActionWord::Release, selection, None).await
@@ -230,6 +222,39 @@ fn participle(action: ActionWord) -> &'static str {
         ActionWord::Retry => "due now",
         ActionWord::Cancel => "cancelled",
     }
+}
+
+/// Shows an entry, or all entries of a message.
+async fn show_entries(client: &Client, id: &str, json: bool) -> Outcome {
+    let mut entries = Vec::new();
+    if id.parse::<cassmail_mail::MessageId>().is_ok() {
+        let mut query = Query(QueueQuery {
+            message: Some(id.to_owned()),
+            ..QueueQuery::default()
+        });
+        loop {
+            let mut page = call(client, &queue::LIST_ENTRIES, [], &query).await?;
+            entries.extend(super::api::items(page["entries"].take()));
+            query.after = page["next"].as_str().map(str::to_owned);
+            if query.after.is_none() {
+                break;
+            }
+        }
+    } else {
+        entries.push(call(client, &queue::SHOW_ENTRY, [id], &()).await?);
+    }
+    if entries.is_empty() {
+        let text = format!("message {id} is not in the queue; see: cassmail message trace {id}");
+        return Err(Failure::failed(anyhow::anyhow!(text)));
+    }
+    for entry in &entries {
+        if json {
+            print::data(format!("{entry:#}"));
+        } else {
+            details(entry).iter().for_each(print::data);
+        }
+    }
+    Ok(())
 }
 
 async fn show_all(client: &Client, json: bool) -> Outcome {

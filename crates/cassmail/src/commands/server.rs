@@ -127,6 +127,7 @@ pub(crate) async fn certificate(client: &Client, command: CertificateCommand) ->
                     print::data(format!("{words}: {}", text(name)));
                 }
             }
+            print::remark("configuration and certificates reloaded");
         }
     }
     Ok(())

@@ -269,7 +269,12 @@ pub(crate) fn print_introduction(ports: Ports, folder: &Folder, settings: &Setti
          \n\
          Fetch it as bob:\n\
          \n  \
-         curl --insecure --user bob:{PASSWORD} pop3s://{pop3s}/1\n",
+         curl --insecure --user bob:{PASSWORD} pop3s://{pop3s}/1\n\
+         \n\
+         Commands find this server by its data folder:\n\
+         \n  \
+         cassmail --data '{data}' account list\n",
+        data = folder.path().display().to_string().replace('\'', r"'\''"),
         people = LOCAL_PARTS.join(" "),
     ));
 }

@@ -118,6 +118,14 @@ impl Reloader {
         settings::check(&new, &self.overrides)?;
         let level = settings::level(&new.settings)?;
         let keys = self.read_keys()?;
+        let certificates = self.reloadable.certificates.clone();
+        let described = || {
+            certificates
+                .as_ref()
+                .map(Certificates::described)
+                .unwrap_or_default()
+        };
+        let before = described();
         self.reload_certificates(&new)?;
         self.replace_keys(keys)?;
         // From here on nothing can fail.
@@ -131,7 +139,20 @@ impl Reloader {
         if !self.overrides.contains(&Override::Log) {
             self.reloadable.levels.set(level);
         }
-        let changes = self.changes(&new);
+        let mut changes = self.changes(&new);
+        // A renewed certificate has the path of the previous one, but other names or another end.
+        let after = described();
+        for (setting, is_renewed) in [
+            ("tls.certificate", before.first() != after.first()),
+            (
+                "tls.additional_certificates",
+                before.get(1..) != after.get(1..),
+            ),
+        ] {
+            if is_renewed && !changes.now.iter().any(|name| name == setting) {
+                changes.now.push(setting.to_owned());
+            }
+        }
         self.last = new;
         Ok(changes)
     }

@@ -58,7 +58,9 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
             }
         }
         cli::DomainCommand::Quota(command) => quota::of_domain(client, command).await?,
-        cli::DomainCommand::Records { name, json } => dns::records(client, &name, json).await?,
+        cli::DomainCommand::Records { name, json, zone } => {
+            dns::records(client, &name, json, zone).await?;
+        }
         cli::DomainCommand::SendingLimits { name, limits } => {
             let (set, show) = (&limits_api::SET_OF_DOMAIN, &limits_api::SHOW_OF_DOMAIN);
             sending_limits::run(client, set, show, &name, limits).await?;

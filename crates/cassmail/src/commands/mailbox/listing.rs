@@ -14,14 +14,19 @@ use crate::print;
 pub(super) async fn messages(client: &Client, address: &str) -> Outcome<Vec<MessageInfo>> {
     let page = async |after| {
         let limit = Some(10_000);
-        let page = Query(MailboxPage { after, limit });
+        let page = Query(MailboxPage {
+            after,
+            limit,
+            ..MailboxPage::default()
+        });
         call(client, &mailboxes::LIST, [address], &page).await
     };
     let found = read_pages("id", usize::MAX, page).await?;
     serde_json::from_value(Value::Array(found)).map_err(Failure::unavailable)
 }
 
-pub(super) fn show_as_line(message: &Value) {
+/// Prints a message with the header fields that have these names.
+pub(super) fn show_as_line(message: &Value, names: &[&str]) {
     let id = text(&message["id"]);
     let uidl = text(&message["uidl"]);
     let octets = message["octets"].as_u64().unwrap_or_default();
@@ -31,7 +36,14 @@ pub(super) fn show_as_line(message: &Value) {
     } else {
         format!("\t{uidl}")
     };
-    print::data(format!("{id}\t{}\t{came_at}{imported}", size(octets)));
+    let fields = names
+        .iter()
+        .flat_map(|name| ["\t", text(&message["headers"][name])]);
+    let fields: String = fields.collect();
+    print::data(format!(
+        "{id}\t{}\t{came_at}{fields}{imported}",
+        size(octets)
+    ));
 }
 
 /// A time in seconds since 1970, in UTC.
