@@ -56,6 +56,7 @@ impl ImportFile {
 
 /// What an import has done, or would do.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = FileImportReport)]
 pub struct ImportReport {
     /// What the file has. The alias table of PostfixAdmin is recognized by both calls.
     pub kind: ImportKind,

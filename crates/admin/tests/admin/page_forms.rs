@@ -596,7 +596,7 @@ async fn domain_administrators_see_and_change_only_their_domains() {
     let page = browser.get("/").await.text;
     assert!(!page.contains("<svg class=\"plot\""), "{page}");
     assert!(!page.contains("Forbidden"), "{page}");
-    for (tab, is_there) in [("/domains", true), ("/messages", false), ("/nodes", false)] {
+    for (tab, is_there) in [("/domains", true), ("/messages", true), ("/nodes", false)] {
         let link = format!("<a href=\"{tab}\"");
         assert_eq!(page.contains(&link), is_there, "{tab}: {page}");
     }
