@@ -24,7 +24,7 @@ impl Core {
     pub(crate) async fn domains_version(&self) -> StoreResult<Option<u64>> {
         const VERB: Verb = "check the domains for changes";
         let _guard = self.session.enter(VERB)?;
-        if !self.is_upgrade_finished() {
+        if !self.is_schema_12_gone() {
             return Ok(None);
         }
         let mut hash = Xxh3::new();

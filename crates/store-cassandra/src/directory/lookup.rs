@@ -33,7 +33,7 @@ impl Core {
         let slot = self.current_buckets.slot(id);
         let (head, directory) = self.mailbox(verb, id).await?;
         // A name without an account has to cost the same as one with an account.
-        if head.lifecycle.is_none() && self.is_upgrade_finished() {
+        if head.lifecycle.is_none() && self.is_schema_12_gone() {
             self.current_buckets.forget(id);
             return Ok(None);
         }
@@ -57,7 +57,7 @@ impl Core {
     }
 
     fn copy_in_background(self: &Arc<Self>, id: AccountId) {
-        if !self.is_upgrade_finished() || self.session.breaker.is_degraded() {
+        if !self.is_schema_12_gone() || self.session.breaker.is_degraded() {
             return;
         }
         if let Ok(permit) = Arc::clone(&self.copy_permits.0).try_acquire_owned() {

@@ -29,6 +29,9 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 const QUEUE_SCHEMA: usize = 11;
 pub(crate) const QUEUE_VERSION: i32 = 2;
 
+/// The first schema whose programs write copies of accounts, and a version of the domains.
+const COPIES_SCHEMA: usize = 13;
+
 /// The first schema whose programs know the rules for incoming mail.
 const INBOUND_SCHEMA: usize = 14;
 
@@ -86,15 +89,20 @@ impl Core {
         self.upgrade.finished.load(Ordering::Relaxed) > QUEUE_SCHEMA
     }
 
+    /// Whether an upgrade from schema 12 is finished. Until then programs may run that write no
+    /// copies of accounts and no version of the domains.
+    pub(crate) fn is_schema_12_gone(&self) -> bool {
+        self.upgrade.finished.load(Ordering::Relaxed) >= COPIES_SCHEMA
+    }
+
     /// Whether an upgrade to a version with rules for incoming mail is finished.
     pub(crate) fn is_schema_13_gone(&self) -> bool {
         self.upgrade.finished.load(Ordering::Relaxed) >= INBOUND_SCHEMA
     }
 
     /// Whether `store migrate --finish` has run, or the keyspace was created by this version. Until
-    /// then older programs may run, which write no copies of accounts and no version of the
-    /// domains. Answers from memory; other nodes may learn of the end some seconds earlier or
-    /// later.
+    /// then older programs may run. Answers from memory; other nodes may learn of the end some
+    /// seconds earlier or later.
     pub(crate) fn is_upgrade_finished(&self) -> bool {
         self.upgrade.finished.load(Ordering::Relaxed) >= FILES.len()
     }

@@ -122,7 +122,7 @@ const DELETED_BY_THE_CLOCK: [&str; 3] = ["address_by_domain", "scrub_run", "scru
 /// The version of the schema.
 pub(crate) const SCHEMA: usize = 14;
 
-fn version_row(key: &str, version: usize) -> String {
+pub(crate) fn version_row(key: &str, version: usize) -> String {
     format!("INSERT INTO meta (k, v) VALUES ('{key}', '{version}') USING TIMESTAMP {version}")
 }
 

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use crate::packed_sets::{OLD_KEY, here, pause, paused, read_cell, selectors, write_cell};
 use crate::succession::submit;
-use crate::support::{Keyspace, OffsetClock, SCHEMA, TestServer, noise, replication};
+use crate::support::{Keyspace, OffsetClock, SCHEMA, TestServer, noise, replication, version_row};
 
 const OLD_NODE: Uuid = Uuid::from_u128(1);
 
@@ -34,6 +34,16 @@ impl Upgrade {
             clock,
             store: store.expect("opening"),
         }
+    }
+
+    /// An upgrade from a version whose own upgrade was finished.
+    async fn from_finished(schema: usize) -> Self {
+        let upgrade = Self::from_schema(schema).await;
+        let finished = version_row("finished", schema);
+        upgrade.keyspace.run(&[&finished]).await;
+        let is_pending = upgrade.store.is_upgrade_pending().await;
+        assert!(!is_pending.expect("a read"));
+        upgrade
     }
 
     /// Writes a heartbeat of [`OLD_NODE`], with its version as CQL writes it.
@@ -197,4 +207,14 @@ async fn a_change_keeps_the_fields_of_a_later_version() {
         cell.contains(r#""later":1"#) && cell.contains("disabled"),
         "{cell}"
     );
+}
+
+/// The nodes of schema 13 rely on what the newer ones write.
+#[tokio::test]
+async fn what_an_earlier_upgrade_has_brought_stays_in_use_during_the_next_one() {
+    for (schema, is_used) in [(12, false), (13, true)] {
+        let upgrade = Upgrade::from_finished(schema).await;
+        let version = upgrade.store.domains_version().await.expect("a read");
+        assert_eq!(version.is_some(), is_used, "{schema}");
+    }
 }
