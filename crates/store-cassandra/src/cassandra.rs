@@ -401,6 +401,10 @@ impl Store for Cassandra {
         Box::pin(async { Ok(!self.is_upgrade_pending().await? && self.core.is_schema_13_gone()) })
     }
 
+    fn all_know_caps_and_second_factors(&self) -> StoreFuture<'_, bool> {
+        Box::pin(async { Ok(!self.is_upgrade_pending().await? && self.core.is_schema_14_gone()) })
+    }
+
     fn address_ttl(&self) -> Option<Duration> {
         Some(self.core.current_buckets.ttl)
     }

@@ -64,6 +64,14 @@ pub trait Store:
         Box::pin(async { Ok(!self.is_upgrade_pending().await?) })
     }
 
+    /// Whether every process that may use the store enforces the caps of domains and the second
+    /// factors of administrators. An older one would accept the password alone.
+    ///
+    /// *Cancel*: harmless.
+    fn all_know_caps_and_second_factors(&self) -> StoreFuture<'_, bool> {
+        self.all_know_inbound_rules()
+    }
+
     /// How long a process may trust what it has read of an address or an account, if other
     /// processes change them, too. The time counts from the beginning of the read.
     ///

@@ -133,7 +133,7 @@ pub(crate) async fn defer(target: &Target, what: Switch) -> Outcome {
 pub(crate) async fn migrate_schema(target: &Target, consent: Consent) -> Outcome {
     let options = options(target, "store migrate")?;
     let planned = plan(&options).await.map_err(cluster::open_failure)?;
-    if planned.steps.is_empty() {
+    if planned.found >= planned.needed {
         print::data(format!(
             "the schema is up to date (version {})",
             planned.found
@@ -194,6 +194,9 @@ fn print_migration(migration: &Migration) {
         "changes from schema version {} to {}:",
         migration.found, migration.needed
     ));
+    if migration.steps.is_empty() {
+        print::data("  only the version; no table changes");
+    }
     for step in &migration.steps {
         let effect = match step.effect {
             Effect::Unnoticed => "",

@@ -70,9 +70,8 @@ impl Administration {
         } else {
             let remedy = "upgrade all nodes, then: cassmail store migrate --finish";
             let is_pending = match setting {
-                NewerSetting::InboundRules | NewerSetting::Caps => {
-                    !self.shared_store.all_know_inbound_rules().await?
-                }
+                NewerSetting::InboundRules => !self.shared_store.all_know_inbound_rules().await?,
+                NewerSetting::Caps => !self.shared_store.all_know_caps_and_second_factors().await?,
                 _ => self.shared_store.is_upgrade_pending().await?,
             };
             is_pending.then(|| remedy.to_owned())

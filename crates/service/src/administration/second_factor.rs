@@ -112,7 +112,7 @@ impl SecondFactors {
     /// Refuses a set-up that [`Self::confirm`] would refuse with any code.
     pub async fn check_set_up(&self, name: &AdminName) -> FactorResult<Administrator> {
         // An older node would accept the password alone, and drop the factor from the record.
-        if !self.store.all_know_inbound_rules().await? {
+        if !self.store.all_know_caps_and_second_factors().await? {
             return Err(AdminAccountsError::OlderNodes);
         }
         self.options.secret?;

@@ -105,7 +105,7 @@ pub async fn plan(options: &Options) -> Result<Migration, OpenError> {
 /// Migrates the schema, and returns when all nodes agree on it.
 pub async fn migrate(options: &Options) -> Result<Migration, OpenError> {
     let plan = plan(options).await?;
-    if !plan.steps.is_empty() || plan.found < plan.needed {
+    if plan.found < plan.needed {
         let session = connect(options).await?;
         schema::apply(&session, options, plan.found).await?;
     }
@@ -122,13 +122,7 @@ mod tests {
         assert_eq!(all.needed, FILES.len());
         assert_eq!(all.steps[0].file, FILES[0].name);
         assert_eq!(all.steps[0].what, "CREATE TABLE IF NOT EXISTS address");
-        let last = Migration::from(FILES.len() - 1);
-        assert!(
-            last.steps
-                .iter()
-                .all(|step| step.file == FILES[FILES.len() - 1].name)
-        );
-        assert!(!last.steps.is_empty());
+        assert_eq!(Migration::from(13).steps[0].file, "0014_seen.cql");
         assert_eq!(Migration::from(FILES.len()).steps, []);
     }
 

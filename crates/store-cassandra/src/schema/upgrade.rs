@@ -35,6 +35,9 @@ const COPIES_SCHEMA: usize = 13;
 /// The first schema whose programs know the rules for incoming mail.
 const INBOUND_SCHEMA: usize = 14;
 
+/// The first schema whose programs enforce caps of domains and second factors.
+const CAPS_SCHEMA: usize = 15;
+
 /// A node whose last heartbeat is older no longer restricts any settings.
 const MAX_HEARTBEAT_AGE: Duration = Duration::from_secs(90);
 
@@ -98,6 +101,11 @@ impl Core {
     /// Whether an upgrade to a version with rules for incoming mail is finished.
     pub(crate) fn is_schema_13_gone(&self) -> bool {
         self.upgrade.finished.load(Ordering::Relaxed) >= INBOUND_SCHEMA
+    }
+
+    /// Whether an upgrade to a version with caps and second factors is finished.
+    pub(crate) fn is_schema_14_gone(&self) -> bool {
+        self.upgrade.finished.load(Ordering::Relaxed) >= CAPS_SCHEMA
     }
 
     /// Whether `store migrate --finish` has run, or the keyspace was created by this version. Until

@@ -218,3 +218,18 @@ async fn what_an_earlier_upgrade_has_brought_stays_in_use_during_the_next_one() 
         assert_eq!(version.is_some(), is_used, "{schema}");
     }
 }
+
+#[tokio::test]
+async fn caps_and_second_factors_wait_until_no_node_of_schema_14_can_run() {
+    let upgrade = Upgrade::from_finished(14).await;
+    let store = &upgrade.store;
+    let are_known = async || store.all_know_caps_and_second_factors().await;
+    assert!(store.all_know_inbound_rules().await.expect("a read"));
+    assert!(!are_known().await.expect("a read"));
+    upgrade.beat("5").await;
+    let refused = store.finish_upgrade(&[]).await;
+    assert!(matches!(&refused, Err(FinishError::OlderNodes(nodes)) if ids(nodes) == [OLD_NODE]));
+    let finished = upgrade.finish(&[OLD_NODE], async {}).await;
+    finished.expect("the end of the upgrade");
+    assert!(are_known().await.expect("a read"));
+}

@@ -1,0 +1,2 @@
+-- No table changes. Programs of this version enforce the caps of domains and the second factors of
+-- administrators. Both are fields of records, which older programs ignore.
