@@ -362,6 +362,15 @@ impl Resolver for DnsResolver {
         Box::pin(self.find_mail_hosts(domain, random))
     }
 
+    fn renew<'a>(&'a self, name: &'a Domain) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let Some(name) = dns_name(name) {
+                let renew = |kind| self.search(name.clone(), kind, QueryMode::Renewed);
+                tokio::join!(renew(RecordKind::MailHost), renew(RecordKind::Text));
+            }
+        })
+    }
+
     fn configured_host<'a>(&'a self, host: &'a str, random: u64) -> DnsLookup<'a, Vec<IpAddr>> {
         Box::pin(self.find_configured_host(host, random))
     }

@@ -36,6 +36,8 @@ pub(crate) enum QueryMode {
     Proved,
     /// The cache is neither read nor filled.
     Uncached,
+    /// The cache is not read, and gets the new answer.
+    Renewed,
 }
 
 /// The data of a record.

@@ -44,6 +44,12 @@ pub trait Resolver: RecordSource {
     /// leave out that host and all that are not better, or mail can run in circles.
     fn mail_hosts<'a>(&'a self, domain: &'a Domain, random: u64) -> DnsLookup<'a, Vec<MailHost>>;
 
+    /// Replaces the cached MX and TXT records of a name with the present ones, for an administrator
+    /// who may just have changed them. Without a cache there is nothing to do.
+    fn renew<'a>(&'a self, _name: &'a Domain) -> BoxFuture<'a, ()> {
+        Box::pin(std::future::ready(()))
+    }
+
     /// Finds the addresses of a host that an administrator has configured, such as a smarthost. It
     /// is a name, in `/etc/hosts` or in the DNS, or an address. The search list of the system
     /// completes a name that does not end with a dot.

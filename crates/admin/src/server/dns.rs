@@ -62,7 +62,7 @@ fn dns_check(api: &Api) -> ApiResult<&DnsCheck> {
 
 async fn list_of_domain(api: Api, call: Call<Domain, ()>) -> ApiResult<List<RecordInfo>> {
     let domain = api.administration.domain(&call.at).await?.name;
-    let records = dns_check(&api)?.domain(&domain).await;
+    let records = dns_check(&api)?.domain_renewed(&domain).await;
     let noted = dns_findings::note(&api, &domain, &records).await;
     log_failure("note the state of DNS records", noted);
     Ok(List(records.into_iter().map(Into::into).collect()))

@@ -142,14 +142,17 @@ impl NameServers {
 
     async fn ask_query(&self, query: Query, mode: QueryMode) -> Result<ServerAnswer, DnsFailure> {
         let (cache, max_size) = match mode {
-            QueryMode::Cached => (&self.cache, MAX_CACHED_ANSWER_SIZE),
+            QueryMode::Cached | QueryMode::Renewed => (&self.cache, MAX_CACHED_ANSWER_SIZE),
             QueryMode::Proved => (&self.proved, MAX_CACHED_DNSSEC_ANSWER_SIZE),
             QueryMode::Uncached => {
                 let response = self.ask_servers(&query, mode).await?;
                 return Ok(answer_of(response.map(DnsResponse::into_message)));
             }
         };
-        match cache.get(&query, now()) {
+        match cache
+            .get(&query, now())
+            .filter(|_| mode != QueryMode::Renewed)
+        {
             Some(Ok(message)) => return Ok(answer_of(Ok(message))),
             Some(Err(NetError::Dns(DnsError::NoRecordsFound(none)))) => {
                 return Ok(answer_of(Err(none)));

@@ -1,6 +1,7 @@
 //! The records of a domain: who receives its mail (MX), who may send it (SPF), how it is signed
 //! (DKIM), and what others do with forged mail (DMARC).
 
+use std::collections::BTreeSet;
 use std::iter::successors;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -9,6 +10,7 @@ use cassmail_dns::{LookupError, MailHost};
 use cassmail_mail::{Domain, UnixTime};
 use cassmail_sender_auth::{SpfError, SpfQuery, SpfResult, is_spf_record, may_allow_others};
 use cassmail_telemetry::chain;
+use futures_util::future::join_all;
 
 use super::{DnsCheck, DnsRecord, RecordState};
 use crate::enqueue::signing::{DomainKey, DomainKeys, MailSigner, UnreadableKey};
@@ -59,6 +61,20 @@ impl DnsCheck {
             records.push(self.hostname_spf(own).await);
         }
         records
+    }
+
+    /// [`Self::domain`] for an administrator who may just have fixed the records: those that are
+    /// wrong in the cache are asked for again.
+    pub async fn domain_renewed(&self, domain: &Domain) -> Vec<DnsRecord> {
+        let records = self.domain(domain).await;
+        let is_wrong = |state| matches!(state, RecordState::Missing | RecordState::Different);
+        let stale = records.iter().filter(|record| is_wrong(record.state));
+        let names: BTreeSet<Domain> = stale.filter_map(|it| it.name.parse().ok()).collect();
+        if names.is_empty() {
+            return records;
+        }
+        join_all(names.iter().map(|name| self.resolver().renew(name))).await;
+        self.domain(domain).await
     }
 
     /// The SPF record of the name in EHLO. Other servers use it for mail with a null sender, such

@@ -144,6 +144,31 @@ async fn answers_are_cached_with_and_without_records() {
 }
 
 #[tokio::test]
+async fn a_changed_record_is_found_when_its_name_is_renewed() {
+    let is_changed = Arc::new(AtomicBool::new(false));
+    let changed = Arc::clone(&is_changed);
+    let server = ScriptedServer::start(move |_, _, response| {
+        let value = if changed.load(Ordering::Relaxed) {
+            b"new"
+        } else {
+            b"old"
+        };
+        vec![from_records(
+            &[record("a.example.", 600, text(&[value]))],
+            response,
+        )]
+    })
+    .await;
+    let resolver = resolver(&[&server]);
+    for _ in 0..2 {
+        assert_eq!(texts(&resolver, "a.example").await.unwrap(), ["old"]);
+        is_changed.store(true, Ordering::Relaxed);
+    }
+    resolver.renew(&domain("a.example")).await;
+    assert_eq!(texts(&resolver, "a.example").await.unwrap(), ["new"]);
+}
+
+#[tokio::test]
 async fn a_text_is_found_as_soon_as_it_is_published() {
     let is_published = Arc::new(AtomicBool::new(false));
     let publishes = Arc::clone(&is_published);
