@@ -180,7 +180,7 @@ impl Events {
                 self.record(peer, || EventKind::Notified(notice));
             }
             Event::SmtpRefused(note, transaction) => {
-                self.count_refusal(&note);
+                self.count_refusal(&note, transaction);
                 let from = |of: &Transaction| of.sender.reverse_path.to_string();
                 let to = |of: &Transaction| {
                     recipient_list(of.recipients.iter().map(|to| to.named.as_ref()))
@@ -271,10 +271,13 @@ impl Events {
         }
     }
 
-    fn count_refusal(&self, note: &cassmail_smtp::server::Note) {
+    fn count_refusal(&self, note: &cassmail_smtp::server::Note, of: Option<&Transaction>) {
         self.metrics
             .refusal(self.protocol, !note.reply.is_server_error());
-        if note.verb != Verb::Auth {
+        // A client that pipelines sends its data although all recipients were refused already.
+        let is_repeated = matches!(note.verb, Verb::Data | Verb::Bdat)
+            && of.is_none_or(|transaction| transaction.recipients.is_empty());
+        if note.verb != Verb::Auth && !is_repeated {
             let reason = note.reply.reason().as_str();
             *self.rejections.lock().entry(reason).or_default() += 1;
         }
