@@ -48,10 +48,10 @@ pub trait Connection: Send + Sync {
     fn has_other_centers(&self) -> bool;
 
     /// The data centers by their names, with what is known of their nodes.
-    fn topology(&self) -> BTreeMap<String, DataCenter> {
-        let names = self.data_centers().into_iter();
-        names.map(|name| (name, DataCenter::default())).collect()
-    }
+    fn topology(&self) -> BTreeMap<String, DataCenter>;
+
+    /// The bytes that the keyspace takes on each node that answers, by its address.
+    fn keyspace_sizes(&self) -> BoxFuture<'_, BTreeMap<String, u64>>;
 
     /// The nodes whose disks are too full for new mail.
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>>;

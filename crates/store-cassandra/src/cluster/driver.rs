@@ -83,6 +83,15 @@ impl Driver {
         rows_of(self.session.query_unpaged(statement, ()).await)
     }
 
+    /// The address of a node and the bytes of the keyspace there; none if it does not say.
+    async fn keyspace_size(&self, node: &Arc<Node>) -> Option<(String, u64)> {
+        let tables = query_node::<(String, i64)>(&self.session, node, node_queries::DISK_USAGE);
+        let tables = tables.await.ok()?.into_iter();
+        let own = tables.filter(|(keyspace, _)| *keyspace == self.keyspace);
+        let mebibytes: u64 = own.filter_map(|(_, size)| u64::try_from(size).ok()).sum();
+        Some((node.address.to_string(), mebibytes.saturating_mul(1 << 20)))
+    }
+
     async fn commit_log_mode(&self, node: &Arc<Node>) -> Result<String, QueryError> {
         let mut rows = query_node::<(String,)>(&self.session, node, COMMIT_LOG).await?;
         let mode = rows.pop().map(|(mode,)| mode);
@@ -176,6 +185,15 @@ impl Connection for Driver {
                 .insert(node.address.to_string(), node.is_connected());
         }
         centers
+    }
+
+    fn keyspace_sizes(&self) -> BoxFuture<'_, BTreeMap<String, u64>> {
+        Box::pin(async {
+            let state = self.session.get_cluster_state();
+            let nodes = state.get_nodes_info().iter();
+            let sizes = join_all(nodes.map(|node| self.keyspace_size(node))).await;
+            sizes.into_iter().flatten().collect()
+        })
     }
 
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>> {

@@ -15,12 +15,19 @@ pub struct DataCenter {
     pub nodes: BTreeMap<String, bool>,
 }
 
+impl DataCenter {
+    /// Whether this process has a connection to none of its nodes.
+    pub fn is_away(&self) -> bool {
+        self.nodes.values().all(|is_up| !is_up)
+    }
+}
+
 /// What this process knows of the cluster without a request.
 #[derive(Debug, Clone)]
 pub struct Topology {
     /// The data centers by their names.
     pub data_centers: BTreeMap<String, DataCenter>,
-    /// Whether writes are acknowledged without waiting for every data center.
+    /// Whether writes may be acknowledged without a quorum in every data center.
     pub is_cut: bool,
     /// The nodes from whose queues this process has most recently taken over mail.
     pub taken_over: Vec<Uuid>,
@@ -29,10 +36,20 @@ pub struct Topology {
 impl Cassandra {
     /// The cluster as this process sees it now.
     pub fn topology(&self) -> Topology {
+        let session = &self.core.session;
+        let data_centers = session.connection().topology();
+        let is_missed = |center: &DataCenter| center.replicas != Some(0) && center.is_away();
         Topology {
-            data_centers: self.core.session.connection().topology(),
-            is_cut: self.core.session.breaker.is_open(),
+            // The breaker stays closed if Cassandra knows that replicas are down, and says so at
+            // once. Then only the partitions to heal show that writes fall back.
+            is_cut: session.breaker.is_degraded() || data_centers.values().any(is_missed),
+            data_centers,
             taken_over: self.core.queue.taken_over(),
         }
+    }
+
+    /// The bytes that the keyspace takes on each Cassandra node that answers, by its address.
+    pub async fn keyspace_sizes(&self) -> BTreeMap<String, u64> {
+        self.core.session.connection().keyspace_sizes().await
     }
 }

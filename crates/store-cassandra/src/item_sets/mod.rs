@@ -269,9 +269,10 @@ fn item_rows(rows: Vec<TimedItemCells>) -> BTreeMap<String, ItemRow> {
 fn page_size(set: &ItemSet) -> i32 {
     match set {
         ItemSet::TlsSessions => 8,
-        ItemSet::ImportedMessages(_) | ItemSet::RemovedImports(_) | ItemSet::ImportOrigins(_) => {
-            5000
-        }
+        ItemSet::ImportedMessages(_)
+        | ItemSet::RemovedImports(_)
+        | ItemSet::ImportOrigins(_)
+        | ItemSet::Status(cassmail_store::StatusSet::DnsFindings) => 5000,
         _ => 200,
     }
 }

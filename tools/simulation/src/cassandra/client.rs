@@ -1,16 +1,16 @@
 //! The connection of one process to the model, in place of the driver.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::Clock;
-use cassmail_store_cassandra::Options;
 use cassmail_store_cassandra::connection::{
     BoundRow, Connection, Cql, Page, Paging, Profile, QueryError,
 };
+use cassmail_store_cassandra::{DataCenter, Options};
 use futures_util::future::{BoxFuture, ready};
 use scylla::errors::ExecutionError;
 
@@ -19,6 +19,7 @@ use super::coordinator::{Reply, Route};
 use super::error::{Outcome, Refusal};
 use super::fault::{Fault, Target};
 use super::mutation::Mutation;
+use super::network::NodeState;
 use super::query::Query;
 use super::state::State;
 use super::statement::PREPARED;
@@ -179,6 +180,29 @@ impl Connection for Client {
 
     fn has_other_centers(&self) -> bool {
         self.cluster.layout().data_centers > 1
+    }
+
+    /// A client has a connection to each node that runs and is on its side of a cut.
+    fn topology(&self) -> BTreeMap<String, DataCenter> {
+        let (layout, state) = (self.cluster.layout(), self.cluster.state());
+        let center = |center| {
+            let is_near = state.network.are_on_one_side(self.data_center, center);
+            let is_up = |node| is_near && state.network.state(node) != NodeState::Down;
+            let nodes = layout.nodes_of(center);
+            let seen = DataCenter {
+                replicas: Some(layout.replicas),
+                nodes: nodes
+                    .map(|node| (format!("node {node}"), is_up(node)))
+                    .collect(),
+            };
+            (Cluster::data_center_name(center), seen)
+        };
+        (0..layout.data_centers).map(center).collect()
+    }
+
+    /// The nodes of the model have no disks.
+    fn keyspace_sizes(&self) -> BoxFuture<'_, BTreeMap<String, u64>> {
+        Box::pin(ready(BTreeMap::new()))
     }
 
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>> {

@@ -97,6 +97,12 @@ impl Network {
         };
     }
 
+    /// Whether no cut separates these data centers.
+    pub(super) fn are_on_one_side(&self, one: usize, other: usize) -> bool {
+        let is_cut = |center| self.cut.contains(center * self.layout.nodes);
+        one == other || !(is_cut(one) || is_cut(other))
+    }
+
     /// The nodes that get the messages of this one, itself included unless it is down.
     pub(super) fn reachable(&self, from: usize) -> NodeSet {
         match self.state(from) {

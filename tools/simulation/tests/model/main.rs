@@ -16,6 +16,7 @@
 //! | how much of the index a search of the trace reads | `traces` |
 //! | keys and stops during a cut | `item_sets` |
 //! | first attempts of senders, among several nodes | `seen` |
+//! | what administrators see of the cluster during a cut | `topology` |
 
 mod account_copies;
 mod crowd;
@@ -33,5 +34,6 @@ mod seen;
 mod store;
 mod support;
 mod time;
+mod topology;
 mod traces;
 mod upgrade;
