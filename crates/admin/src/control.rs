@@ -1,5 +1,6 @@
 //! What the API asks of the process that it runs in. The binary implements it.
 
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::path::Path;
 use std::pin::Pin;
@@ -44,8 +45,10 @@ pub struct Machine {
 pub struct Topology {
     /// The data centers, without their cassmail nodes.
     pub data_centers: Vec<DataCenterInfo>,
-    /// Whether writes are acknowledged without waiting for every data center.
+    /// Whether writes may be acknowledged without a quorum in every data center.
     pub is_cut: bool,
+    /// Whether a Cassandra node does not show if it syncs before it acknowledges.
+    pub has_unknown_commit_logs: bool,
     /// The IDs of the nodes whose queues this process has taken over.
     pub taken_over: Vec<String>,
 }
@@ -75,6 +78,16 @@ pub trait StoreControl: Send + Sync {
 
     /// The cassmail nodes on this store.
     fn nodes(&self) -> ControlFuture<'_, Vec<NodeInfo>>;
+
+    /// [`Self::nodes`] without those that are known to have stopped.
+    fn running_nodes(&self) -> ControlFuture<'_, Vec<NodeInfo>> {
+        self.nodes()
+    }
+
+    /// The bytes that the keyspace takes on each Cassandra node that answers, by its address.
+    fn keyspace_sizes(&self) -> ControlFuture<'_, BTreeMap<String, u64>> {
+        Box::pin(std::future::ready(Ok(BTreeMap::new())))
+    }
 
     /// The machine of this process.
     fn machine(&self) -> Machine {

@@ -66,7 +66,7 @@ mod tls_reports;
 
 pub use context::{EndReservation, MailboxQuotas, OutboundContext, OutboundSetup, TraceSink};
 pub use control::counts::WaitingByAge;
-pub use control::queue_control::{QueueAction, hint_may_match_domain};
+pub use control::queue_control::{QueueAction, hint_is_held_or_cancelled, hint_may_match_domain};
 pub use control::queue_view::{DestinationState, DestinationSummary, QueueView};
 pub use cpu_work::CpuWork;
 pub use deliver::handler::OutboundHandler;

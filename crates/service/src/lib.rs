@@ -66,7 +66,7 @@ pub use administration::{
     SourceRangeError, StoredPassword, ThrottleSummary, ThrottleTarget, TraceCriteria, TracePage,
     TraceSearch, draw_secret,
 };
-pub use administration::{AccountSurvey, DomainSurvey};
+pub use administration::{AccountSurvey, StuckEntry};
 pub use administration::{
     AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RelaySummary,
     RenamedDomain, SendingLimitsChange, SendingLimitsReport,

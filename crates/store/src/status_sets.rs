@@ -2,7 +2,7 @@
 //!
 //! Nothing here is needed for mail, so damaged items are left out, and `copy` does not copy them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -62,10 +62,18 @@ impl StatusSet {
         store: &(impl ItemSets + ?Sized),
     ) -> StoreResult<BTreeMap<String, T>> {
         let items = store.items(ItemSet::Status(self), ReadScope::Local).await?;
-        let decoded = items
-            .into_iter()
-            .filter_map(|(key, value)| Some((key, serde_json::from_slice(&value).ok()?)));
-        Ok(decoded.collect())
+        Ok(decoded(items))
+    }
+
+    /// The items with these keys.
+    pub async fn find<T: DeserializeOwned>(
+        self,
+        store: &(impl ItemSets + ?Sized),
+        keys: BTreeSet<String>,
+    ) -> StoreResult<BTreeMap<String, T>> {
+        Ok(decoded(
+            store.find_items(ItemSet::Status(self), keys).await?,
+        ))
     }
 
     /// The item with this key.
@@ -74,9 +82,7 @@ impl StatusSet {
         store: &(impl ItemSets + ?Sized),
         key: &str,
     ) -> StoreResult<Option<T>> {
-        let found = store.find_items(ItemSet::Status(self), [key.to_owned()].into());
-        let value = found.await?.remove(key);
-        Ok(value.and_then(|value| serde_json::from_slice(&value).ok()))
+        Ok(self.find(store, [key.to_owned()].into()).await?.remove(key))
     }
 
     /// Adds or replaces an item. Harmless to repeat.
@@ -99,4 +105,9 @@ impl StatusSet {
         let removals = keys.into_iter().map(|key| (key, Vec::new())).collect();
         ItemSet::Status(self).write(store, removals).await
     }
+}
+
+fn decoded<T: DeserializeOwned>(items: Items) -> BTreeMap<String, T> {
+    let decode = |(key, value): (_, Vec<u8>)| Some((key, serde_json::from_slice(&value).ok()?));
+    items.into_iter().filter_map(decode).collect()
 }

@@ -54,6 +54,12 @@ pub struct ClusterNode {
     pub queued: Option<u64>,
     /// The IDs of the nodes whose queues it has taken over.
     pub taken_over: Vec<String>,
+    /// Partitions that it has written and that are missing in a data center until they are healed.
+    #[serde(default)]
+    pub waiting_for_healing: Option<u64>,
+    /// What does not work in its store, for people.
+    #[serde(default)]
+    pub degraded: Option<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -61,4 +67,7 @@ pub struct CassandraNode {
     pub address: String,
     /// Whether this node has a connection to it.
     pub is_up: bool,
+    /// Bytes that the keyspace takes on its disks; null if it has not said.
+    #[serde(default)]
+    pub keyspace_bytes: Option<u64>,
 }

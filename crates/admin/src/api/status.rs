@@ -30,10 +30,14 @@ pub struct StatusInfo {
     pub version: String,
     /// Null if the server is not running.
     pub started_at: Option<u64>,
-    /// Null until the accounts were counted after a start.
+    /// Null until a large server has counted its accounts after a start.
     pub counts: Option<ServerCounts>,
     /// Free bytes on the disk of the data folder; null if the mail is not stored there.
     pub free_disk_bytes: Option<u64>,
+    /// Bytes that the keyspace takes on all Cassandra nodes that have answered, with all replicas;
+    /// null on one machine.
+    #[serde(default)]
+    pub keyspace_bytes: Option<u64>,
     /// Queue entries of all nodes; null without a queue, or if it cannot be read.
     pub queued: Option<u64>,
     /// Settings that the last reload has found changed, and that need a restart.
@@ -43,7 +47,7 @@ pub struct StatusInfo {
     pub last_backup: Option<JobRun>,
 }
 
-/// What the server holds. It is counted in the background.
+/// What the server holds. A large one is counted in the background.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ServerCounts {
     /// When the oldest of these figures was counted, in seconds since 1970.
@@ -96,7 +100,7 @@ pub enum AttentionKind {
     HeldSenders,
     /// Mail has waited for four hours. Names: destinations.
     DelayedMail,
-    /// Queue entries are held.
+    /// Queue entries are held. Names, for administrators of single domains: destinations.
     HeldMail,
     /// Names: accounts.
     FullMailboxes,
@@ -120,6 +124,8 @@ pub enum AttentionKind {
     NoPostmaster,
     /// Names: accounts.
     AwaitedImports,
+    /// A second factor is required, and not set up. Names: administrators.
+    MissingSecondFactors,
     /// Names: settings.
     NeedsRestart,
     /// Something could not be checked, so this list may be incomplete.

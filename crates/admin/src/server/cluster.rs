@@ -17,21 +17,22 @@ pub(super) fn serve(routes: Routes) -> Routes {
 async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<ClusterOverview>> {
     let (health, topology) = (api.monitoring.store.health(), api.store_control.topology());
     let promise = promise(&api, &health, topology.as_ref());
-    let mut degraded = Vec::from_iter(match health {
-        Health::Healthy => None,
-        Health::Full => Some("a disk is full".to_owned()),
-        Health::Degraded(text) | Health::Unreachable(text) | Health::Poisoned(text) => Some(text),
-    });
+    let mut degraded = Vec::from_iter(node_reports::degradation(health));
     let mut data_centers = topology
         .map(|topology| topology.data_centers)
         .unwrap_or_default();
+    let sizes = api.monitoring.status.keyspace_sizes.lock().clone();
     for node in data_centers
-        .iter()
-        .flat_map(|center| &center.cassandra_nodes)
+        .iter_mut()
+        .flat_map(|center| &mut center.cassandra_nodes)
     {
+        node.keyspace_bytes = sizes.get(&node.address).copied();
         if !node.is_up {
             degraded.push(format!("Cassandra node {} does not respond", node.address));
         }
+    }
+    if api.server.is_none() {
+        degraded.push("the server on this machine is not running".to_owned());
     }
     let nodes = nodes(&api).await.unwrap_or_else(|problem| {
         degraded.push(format!("the nodes could not be listed: {}", problem.detail));
@@ -58,8 +59,10 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<ClusterOverview>> {
 
 /// The nodes with their data centers. Those that have stopped on purpose are left out.
 async fn nodes(api: &Api) -> ApiResult<Vec<(Option<String>, ClusterNode)>> {
-    let mut known = told(api.store_control.nodes().await)?;
+    let mut known = told(api.store_control.running_nodes().await)?;
     let mut reports = node_reports::of_other_nodes(api).await?;
+    // A command that has opened the store is no node.
+    known.retain(|node| !node.is_this || api.server.is_some());
     let this = known.iter().find(|node| node.is_this).cloned();
     reports.extend(this.iter().map(|this| NodeReport {
         id: this.id.clone(),
@@ -84,6 +87,8 @@ async fn nodes(api: &Api) -> ApiResult<Vec<(Option<String>, ClusterNode)>> {
             drained: report.drained,
             queued: report.queued,
             taken_over: report.taken_over,
+            waiting_for_healing: report.waiting_for_healing,
+            degraded: report.degraded,
         };
         (report.data_center, node)
     });
@@ -98,6 +103,8 @@ async fn nodes(api: &Api) -> ApiResult<Vec<(Option<String>, ClusterNode)>> {
             drained: false,
             queued: None,
             taken_over: Vec::new(),
+            waiting_for_healing: None,
+            degraded: None,
         };
         (known.data_center, node)
     });
@@ -120,6 +127,8 @@ fn promise(api: &Api, health: &Health, topology: Option<&Topology>) -> String {
             let counts = api.store_control.cluster();
             let medium = if counts.is_some_and(|counts| counts.periodic_commit_logs > 0) {
                 "in the memory, and some seconds later on the disks,"
+            } else if topology.has_unknown_commit_logs {
+                "in the memory, and perhaps only some seconds later on the disks,"
             } else {
                 "on the disks"
             };
@@ -127,10 +136,10 @@ fn promise(api: &Api, health: &Health, topology: Option<&Topology>) -> String {
             let place = match centers.filter(|center| center.replicas != Some(0)).count() {
                 0 | 1 => "",
                 _ if !topology.is_cut => " in every data center",
-                2 => " in this data center only, until the other one is back and healed",
+                2 => " in this data center; the other one may lack it until it is healed",
                 _ => {
-                    " in this data center and of a majority of all replicas, but not in every \
-                      data center until all are back and healed"
+                    " in this data center, and of a majority of all replicas, without which no \
+                     message gets 250; other data centers may lack it until they are healed"
                 }
             };
             format!("{medium} of a quorum of replicas{place}")

@@ -29,12 +29,14 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
         api.monitoring.store.health(),
         Health::Unreachable(_) | Health::Poisoned(_)
     ) {
+        survey::refresh(&api).await;
         jobs = all_jobs(&api).await.unwrap_or_default();
         if let Some(queue) = &api.queue {
-            view = queue.view().await.ok();
+            view = queue.recent_view().await.ok();
         }
     }
     let last_run = |name| jobs.iter().find(|job| job.name == name)?.last_run.clone();
+    let sizes = api.monitoring.status.keyspace_sizes.lock().clone();
     let machine = api.store_control.machine();
     Ok(Json(StatusInfo {
         sentence,
@@ -42,8 +44,9 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
         name: machine.hostname,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         started_at: api.monitoring.status.started_at.get().copied(),
-        counts: survey::last(&api).await.map(|survey| survey.counts),
+        counts: survey::counts(&api),
         free_disk_bytes: machine.free_disk_bytes,
+        keyspace_bytes: sizes.into_values().reduce(u64::saturating_add),
         queued: view
             .map(|view| attention::waiting_entries(&view, 0) + view.held.iter().sum::<u64>()),
         needs_restart: api
@@ -57,7 +60,7 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
 }
 
 async fn list_attention(api: Api, call: Call<(), ()>) -> ApiResult<List<AttentionItem>> {
-    Ok(List(attention::items(&api, &call.by.rights).await))
+    Ok(List(attention::items(&api, &call.by).await))
 }
 
 async fn list_jobs(api: Api, _: Call<(), ()>) -> ApiResult<List<JobInfo>> {

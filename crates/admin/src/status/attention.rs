@@ -1,16 +1,18 @@
-//! Finds what needs an administrator. It reads only small sets and what the background work has
-//! found; the first findings of each kind are checked again, so that what was solved is gone.
+//! Finds what needs an administrator. It reads only small sets and what the last survey has found;
+//! the findings of an earlier survey are checked again, so that what was solved is gone.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use cassmail_mail::{Address, Domain};
 use cassmail_outbound::QueueView;
-use cassmail_store::{DomainAccess, DomainEntry, Health, Records as _, Rights, Scope};
+use cassmail_service::Principal;
+use cassmail_store::{DomainAccess, Health, Scope};
 
+use super::claims::{self, Claim};
 use super::dns_findings::{self, Finding};
 use super::node_reports::{self, NodeReport};
-use super::{blocked_logins, counted, jobs, survey};
+use super::survey::{self, SurveyAge};
+use super::{blocked_logins, counted, jobs};
 use crate::api::jobs::JobOutcome;
 use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
 use crate::server::{Api, ApiResult};
@@ -19,19 +21,32 @@ use crate::server::{Api, ApiResult};
 const MAX_NAMES: usize = 3;
 
 /// Maximum number of findings of one kind that a call checks again: each needs a few reads.
-const MAX_RECHECKS: usize = 12;
+const MAX_RECHECKS: usize = 128;
 
 /// Certificates that expire in fewer days than this should have been renewed.
 const EXPIRY_WARNING_DAYS: u64 = 14;
 
+/// The words after the number of delayed messages, for one and for many.
+const DELAYED_WORDS: [&str; 2] = [
+    "message has waited for more than four hours",
+    "messages have waited for more than four hours",
+];
+
+/// The words after the number of held messages, for one and for many.
+const HELD_WORDS: [&str; 2] = [
+    "message in the queue is held",
+    "messages in the queue are held",
+];
+
 /// The items that a login may see, the worst first.
-pub(crate) async fn items(api: &Api, rights: &Rights) -> Vec<AttentionItem> {
-    let visible = &rights.domain_access;
-    let may = |scope| rights.scopes.contains(&scope);
+pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
+    let visible = &by.rights.domain_access;
+    let may = |scope| by.rights.scopes.contains(&scope);
     let is_of_server = *visible == DomainAccess::All;
     let mut list = Attention {
         api,
         visible,
+        survey_age: SurveyAge::Missing,
         items: Vec::new(),
     };
     let mut checks = Vec::new();
@@ -49,18 +64,23 @@ pub(crate) async fn items(api: &Api, rights: &Rights) -> Vec<AttentionItem> {
             "Nothing in the storage could be checked.".to_owned(),
         );
     } else {
+        list.survey_age = survey::refresh(api).await;
+        let reports = node_reports::of_other_nodes(api).await;
         if is_of_server && may(Scope::ServiceRead) {
-            checks.push(("The nodes", list.nodes().await));
+            checks.push(("The nodes", reports.clone().map(|all| list.nodes(all))));
             checks.push(("The jobs", list.jobs().await));
         }
         if is_of_server && may(Scope::QueueRead) {
             checks.push(("The queue", list.queue().await));
         }
+        if !is_of_server && may(Scope::QueueRead) {
+            checks.push(("The queue", list.own_queue().await));
+        }
         if may(Scope::QueueRead) {
             checks.push(("Accounts that may not send", list.held_senders().await));
         }
         if may(Scope::LimitsRead) {
-            checks.push(("Blocked logins", list.blocked_accounts().await));
+            checks.push(("Blocked logins", list.blocked_accounts(reports).await));
         }
         if may(Scope::AccountsRead) {
             checks.push(("The mailboxes", list.mailboxes().await));
@@ -68,6 +88,9 @@ pub(crate) async fn items(api: &Api, rights: &Rights) -> Vec<AttentionItem> {
         if may(Scope::DomainsRead) {
             checks.push(("The postmasters", list.postmasters().await));
             checks.push(("The DNS records", list.dns_records().await));
+        }
+        if may(Scope::AdminsRead) {
+            checks.push(("The second factors", list.second_factors(by).await));
         }
     }
     for (what, checked) in checks {
@@ -169,51 +192,8 @@ fn item(kind: Kind, sentence: String) -> AttentionItem {
 struct Attention<'a> {
     api: &'a Api,
     visible: &'a DomainAccess,
+    survey_age: SurveyAge,
     items: Vec<AttentionItem>,
-}
-
-/// What a finding of the background work claims.
-#[derive(Clone, Copy)]
-enum Claim<'a> {
-    IsFull(&'a Address),
-    AwaitsImport(&'a Address),
-    LacksPostmaster(&'a Domain),
-    Exists(&'a Domain),
-}
-
-impl Claim<'_> {
-    async fn holds(self, api: &Api) -> ApiResult<bool> {
-        let administration = &api.administration;
-        Ok(match self {
-            Self::IsFull(address) => administration.survey_account(address).await?.is_full,
-            Self::AwaitsImport(address) => {
-                administration.survey_account(address).await?.awaits_import
-            }
-            Self::LacksPostmaster(domain) => administration.lacks_postmaster(domain).await?,
-            Self::Exists(domain) => api
-                .monitoring
-                .store
-                .get_record::<DomainEntry>(domain)
-                .await?
-                .is_some(),
-        })
-    }
-
-    fn domain(&self) -> &Domain {
-        match self {
-            Self::IsFull(address) | Self::AwaitsImport(address) => address.domain(),
-            Self::LacksPostmaster(domain) | Self::Exists(domain) => domain,
-        }
-    }
-}
-
-impl Display for Claim<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::IsFull(address) | Self::AwaitsImport(address) => address.fmt(f),
-            Self::LacksPostmaster(domain) | Self::Exists(domain) => domain.fmt(f),
-        }
-    }
 }
 
 impl Attention<'_> {
@@ -240,27 +220,38 @@ impl Attention<'_> {
         self.add_counted(kind, words, names, names.len() as u64);
     }
 
-    /// Adds the visible claims, without the first ones that no longer hold.
-    async fn add_claims(
-        &mut self,
-        kind: Kind,
-        words: [&str; 2],
-        mut claims: Vec<Claim<'_>>,
-    ) -> ApiResult<()> {
-        claims.retain(|claim| self.visible.has(claim.domain()));
-        let mut confirmed = 0;
-        for _ in 0..MAX_RECHECKS {
-            let Some(&claim) = claims.get(confirmed).filter(|_| confirmed < MAX_NAMES) else {
-                break;
-            };
-            if claim.holds(self.api).await? {
-                confirmed += 1;
-            } else {
-                claims.remove(confirmed);
-            }
+    /// Adds what the last survey has found of a kind, without what was solved since.
+    async fn add_surveyed(&mut self, kind: Kind, words: [&str; 2]) -> ApiResult<()> {
+        let (mut first, mut total) = survey::claims(self.api, kind, self.visible, MAX_RECHECKS);
+        if self.survey_age != SurveyAge::Current {
+            let solved;
+            (first, solved) = claims::recheck(self.api, first).await?;
+            survey::forget(self.api, kind, &solved);
+            total -= solved.len();
         }
-        self.add_named(kind, words, &claims);
+        if self.survey_age == SurveyAge::Missing {
+            self.add_being_checked();
+        } else if first.is_empty() && total > 0 {
+            // So many were solved at once that the others probably were, too.
+            survey::hurry(self.api);
+            self.add_being_checked();
+        } else {
+            self.add_claims(kind, words, &first, total);
+        }
         Ok(())
+    }
+
+    fn add_being_checked(&mut self) {
+        let text = "Mailboxes and domains are being checked, so this list may be incomplete.";
+        if self.items.iter().all(|item| item.sentence != text) {
+            self.add(Kind::NotChecked, text.to_owned());
+        }
+    }
+
+    fn add_claims(&mut self, kind: Kind, words: [&str; 2], first: &[Claim], total: usize) {
+        let names: BTreeSet<_> = first.iter().map(ToString::to_string).collect();
+        let names = Vec::from_iter(names);
+        self.add_counted(kind, words, &names, total as u64);
     }
 
     fn process(&mut self) {
@@ -293,9 +284,8 @@ impl Attention<'_> {
         self.add_named(Kind::NeedsRestart, words, &server.needs_restart());
     }
 
-    async fn nodes(&mut self) -> ApiResult<()> {
-        let mut reports = vec![NodeReport::of_this_node(self.api)];
-        reports.extend(node_reports::of_other_nodes(self.api).await?);
+    fn nodes(&mut self, mut reports: Vec<NodeReport>) {
+        reports.push(NodeReport::of_this_node(self.api));
         let (mut silent, mut drained) = (Vec::new(), Vec::new());
         for report in reports {
             if report.is_silent(self.api.now()) {
@@ -314,7 +304,6 @@ impl Attention<'_> {
             ["node is drained", "nodes are drained"],
             &drained,
         );
-        Ok(())
     }
 
     async fn jobs(&mut self) -> ApiResult<()> {
@@ -347,26 +336,36 @@ impl Attention<'_> {
         let Some(queue) = &self.api.queue else {
             return Ok(());
         };
-        let view = queue.view().await?;
+        let cancelled = queue.cancelled_entries().await?;
+        let view = queue.recent_view().await?;
         let delayed = view.destinations.iter();
         let delayed =
             delayed.filter(|one| one.waiting.iter().skip(DELAYED).any(|count| *count > 0));
         let names: Vec<_> = delayed.map(|one| &one.to).collect();
-        let words = [
-            "message has waited for more than four hours",
-            "messages have waited for more than four hours",
-        ];
-        self.add_counted(
-            Kind::DelayedMail,
-            words,
-            &names,
-            waiting_entries(&view, DELAYED),
-        );
-        let words = [
-            "message in the queue is held",
-            "messages in the queue are held",
-        ];
-        self.add_counted(Kind::HeldMail, words, &[""; 0], view.held.iter().sum());
+        let total = waiting_entries(&view, DELAYED);
+        self.add_counted(Kind::DelayedMail, DELAYED_WORDS, &names, total);
+        let held = view.held.iter().sum::<u64>().saturating_sub(cancelled);
+        self.add_counted(Kind::HeldMail, HELD_WORDS, &[""; 0], held);
+        Ok(())
+    }
+
+    /// The part of the queue that the visible domains have sent or forwarded.
+    async fn own_queue(&mut self) -> ApiResult<()> {
+        self.add_surveyed(Kind::DelayedMail, DELAYED_WORDS).await?;
+        self.add_surveyed(Kind::HeldMail, HELD_WORDS).await
+    }
+
+    async fn second_factors(&mut self, by: &Principal) -> ApiResult<()> {
+        if self.api.admin_logins.second_factors().is_required() {
+            let mut all = self.api.admins.administrators(by).await?;
+            all.retain(|one| one.second_factor.is_none());
+            let names: Vec<_> = all.iter().map(|one| &one.name).collect();
+            let words = [
+                "administrator has not set up the required second factor",
+                "administrators have not set up the required second factor",
+            ];
+            self.add_named(Kind::MissingSecondFactors, words, &names);
+        }
         Ok(())
     }
 
@@ -380,9 +379,8 @@ impl Attention<'_> {
         Ok(())
     }
 
-    async fn blocked_accounts(&mut self) -> ApiResult<()> {
-        let reports = node_reports::of_other_nodes(self.api).await?;
-        let mut lines = blocked_logins::reported(self.api, &reports, self.visible).await?;
+    async fn blocked_accounts(&mut self, reports: ApiResult<Vec<NodeReport>>) -> ApiResult<()> {
+        let mut lines = blocked_logins::reported(self.api, &reports?, self.visible).await?;
         lines.retain(|line| line.blocked && line.kind == "account");
         let mut names: BTreeSet<_> = lines.into_iter().map(|line| line.name).collect();
         if let Some(live) = &self.api.live_status {
@@ -399,66 +397,43 @@ impl Attention<'_> {
     }
 
     async fn mailboxes(&mut self) -> ApiResult<()> {
-        let Some(survey) = survey::last(self.api).await else {
-            let text = "The mailboxes have not been checked since the start.";
-            self.add(Kind::NotChecked, text.to_owned());
-            return Ok(());
-        };
         let words = [
             "mailbox is full and rejects mail",
             "mailboxes are full and reject mail",
         ];
-        let full = survey.full.iter().map(Claim::IsFull).collect();
-        self.add_claims(Kind::FullMailboxes, words, full).await?;
+        self.add_surveyed(Kind::FullMailboxes, words).await?;
         let words = ["mailbox awaits its import", "mailboxes await their import"];
-        let awaiting = survey
-            .awaiting_import
-            .iter()
-            .map(Claim::AwaitsImport)
-            .collect();
-        self.add_claims(Kind::AwaitedImports, words, awaiting).await
+        self.add_surveyed(Kind::AwaitedImports, words).await
     }
 
     async fn postmasters(&mut self) -> ApiResult<()> {
-        let survey = survey::last(self.api).await.unwrap_or_default();
         let words = [
             "domain has no working postmaster",
             "domains have no working postmaster",
         ];
-        let claims = survey
-            .without_postmaster
-            .iter()
-            .map(Claim::LacksPostmaster)
-            .collect();
-        self.add_claims(Kind::NoPostmaster, words, claims).await
+        self.add_surveyed(Kind::NoPostmaster, words).await
     }
 
     async fn dns_records(&mut self) -> ApiResult<()> {
-        let findings = dns_findings::all(self.api).await?;
-        let with = |wanted| -> Vec<Domain> {
-            let found = findings.iter().filter(|(_, finding)| **finding == wanted);
-            found.filter_map(|(name, _)| name.parse().ok()).collect()
-        };
-        let (wrong, unknown) = (with(Finding::Wrong), with(Finding::Unknown));
-        let words = [
+        let findings = dns_findings::visible(self.api, self.visible).await?;
+        let wrong = [
             "domain has DNS records that are missing or different",
             "domains have DNS records that are missing or different",
         ];
-        self.add_claims(
-            Kind::DnsRecords,
-            words,
-            wrong.iter().map(Claim::Exists).collect(),
-        )
-        .await?;
-        let words = [
+        let unknown = [
             "domain could not be checked, since the DNS did not answer",
             "domains could not be checked, since the DNS did not answer",
         ];
-        self.add_claims(
-            Kind::NotChecked,
-            words,
-            unknown.iter().map(Claim::Exists).collect(),
-        )
-        .await
+        for (wanted, kind, words) in [
+            (Finding::Wrong, Kind::DnsRecords, wrong),
+            (Finding::Unknown, Kind::NotChecked, unknown),
+        ] {
+            let found = findings.iter().filter(|(_, finding)| **finding == wanted);
+            let first = found.clone().take(MAX_RECHECKS);
+            let first = first.filter_map(|(name, _)| name.parse().ok().map(Claim::IsServed));
+            let (first, gone) = claims::recheck(self.api, first.collect()).await?;
+            self.add_claims(kind, words, &first, found.count() - gone.len());
+        }
+        Ok(())
     }
 }

@@ -1,10 +1,11 @@
 //! Remembers which domains have DNS records that are missing or different, and checks daily.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use cassmail_mail::Domain;
 use cassmail_outbound::{DnsRecord, RecordState};
-use cassmail_store::StatusSet;
+use cassmail_store::{DomainAccess, StatusSet};
 use serde::{Deserialize, Serialize};
 
 use super::{counted, jobs};
@@ -14,8 +15,14 @@ use crate::server::{Api, ApiResult};
 /// Seconds from one check of all domains to the next.
 const CHECK_INTERVAL_SECONDS: u64 = 24 * 3600;
 
-/// Seconds after which a check is repeated for which the DNS did not answer.
+/// Seconds after which a check is repeated that was interrupted, or got no answer at all.
 const RETRY_SECONDS: u64 = 3600;
+
+/// Seconds after which a long check reports its progress, so that no other node begins one.
+const PROGRESS_SECONDS: u64 = 600;
+
+/// The pause after each domain, which leaves the name servers and their cache to mail.
+const DOMAIN_PAUSE: Duration = Duration::from_millis(100);
 
 /// Why the records of a domain are not known to be right.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,8 +57,23 @@ pub(crate) async fn note(api: &Api, domain: &Domain, records: &[DnsRecord]) -> A
 }
 
 /// The findings by the names of their domains; these may have been removed since.
-pub(super) async fn all(api: &Api) -> ApiResult<BTreeMap<String, Finding>> {
+async fn all(api: &Api) -> ApiResult<BTreeMap<String, Finding>> {
     Ok(StatusSet::DnsFindings.read(&*api.monitoring.store).await?)
+}
+
+/// The findings of these domains; those of others are not read.
+pub(super) async fn visible(
+    api: &Api,
+    access: &DomainAccess,
+) -> ApiResult<BTreeMap<String, Finding>> {
+    let DomainAccess::Domains(domains) = access else {
+        return all(api).await;
+    };
+    let keys = domains.iter().flat_map(Domain::spellings);
+    let keys = keys.map(|name| name.to_string()).collect();
+    Ok(StatusSet::DnsFindings
+        .find(&*api.monitoring.store, keys)
+        .await?)
 }
 
 /// When the check after this one is due.
@@ -71,32 +93,37 @@ pub(super) async fn check_if_due(api: &Api) -> ApiResult<()> {
     if last.is_some_and(|last| (last.at..next_at(&last)).contains(&api.now())) {
         return Ok(());
     }
-    jobs::record(
-        api,
-        jobs::DNS,
-        JobOutcome::Unfinished,
-        "has begun".to_owned(),
-    )
-    .await;
-    let mut removed = all(api).await?;
+    let (mut removed, mut reported_at) = (all(api).await?, None);
     let (mut checked, mut unanswered) = (0, 0);
-    for domain in api.administration.domains().await? {
+    let mut domains = api.administration.domains().await?;
+    domains.retain(|domain| !domain.is_disabled);
+    for domain in &domains {
+        if reported_at.is_none_or(|at| api.now().abs_diff(at) >= PROGRESS_SECONDS) {
+            let progress = format!("{checked} of {} checked", domains.len());
+            jobs::record(api, jobs::DNS, JobOutcome::Unfinished, progress).await;
+            reported_at = Some(api.now());
+        }
         let records = check.domain(&domain.name).await;
         note(api, &domain.name, &records).await?;
         removed.remove(&domain.name.to_string());
         checked += 1;
         unanswered += u64::from(finding(&records) == Some(Finding::Unknown));
+        api.clock.sleep(DOMAIN_PAUSE).await;
     }
     StatusSet::DnsFindings
         .remove(store, removed.into_keys().collect())
         .await?;
+    // One domain with dead name servers must not make all others be checked every hour.
+    let is_dns_down = checked > 0 && unanswered == checked;
+    let outcome = if is_dns_down {
+        JobOutcome::Failed
+    } else {
+        JobOutcome::Ok
+    };
     let checked = counted(checked, "domain", "domains");
-    let (outcome, result) = match unanswered {
-        0 => (JobOutcome::Ok, format!("{checked} checked")),
-        _ => (
-            JobOutcome::Failed,
-            format!("no answer for {unanswered} of {checked}"),
-        ),
+    let result = match unanswered {
+        0 => format!("{checked} checked"),
+        _ => format!("no answer for {unanswered} of {checked}"),
     };
     jobs::record(api, jobs::DNS, outcome, result).await;
     Ok(())

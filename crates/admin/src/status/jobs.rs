@@ -78,7 +78,8 @@ pub(crate) async fn all(api: &Api) -> ApiResult<Vec<JobInfo>> {
     let last = stored.remove(DNS);
     let next_at = last.as_ref().map(dns_findings::next_at);
     jobs.push(job(DNS, "Check of DNS records", last, next_at));
-    let (last, next_at) = api.monitoring.status.survey_run.lock().clone().unzip();
+    let survey = api.monitoring.status.survey.lock();
+    let (last, next_at) = (survey.last_run.clone(), survey.next_at);
     jobs.push(job(COUNT, "Count of accounts and mail", last, next_at));
     Ok(jobs)
 }

@@ -5,6 +5,7 @@
 
 pub(crate) mod attention;
 pub(crate) mod blocked_logins;
+mod claims;
 pub(crate) mod dns_findings;
 pub(crate) mod jobs;
 pub(crate) mod node_reports;
@@ -12,8 +13,9 @@ pub(crate) mod survey;
 pub(crate) mod traffic_history;
 mod worker;
 
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
 use cassmail_telemetry::event;
 use parking_lot::Mutex;
@@ -29,10 +31,11 @@ pub struct StatusState {
     process: String,
     /// When the server started, in seconds since 1970; not set in a command.
     pub(crate) started_at: OnceLock<u64>,
-    /// The last survey that was completed.
-    survey: Mutex<Option<Arc<survey::Survey>>>,
-    /// The last attempt at a survey, and when the next one is due.
-    survey_run: Mutex<Option<(crate::api::jobs::JobRun, u64)>>,
+    survey: Mutex<survey::SurveyState>,
+    /// Wakes the background when a call has found the last survey too old.
+    survey_wanted: tokio::sync::Notify,
+    /// The bytes of the keyspace on each Cassandra node, by its address.
+    pub(crate) keyspace_sizes: Mutex<BTreeMap<String, u64>>,
     traffic: Mutex<traffic_history::OwnTraffic>,
 }
 
@@ -42,7 +45,8 @@ impl Default for StatusState {
             process: format!("{:016x}", RandomState::new().hash_one(0)),
             started_at: OnceLock::new(),
             survey: Mutex::default(),
-            survey_run: Mutex::default(),
+            survey_wanted: tokio::sync::Notify::new(),
+            keyspace_sizes: Mutex::default(),
             traffic: Mutex::default(),
         }
     }

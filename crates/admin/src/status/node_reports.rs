@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use cassmail_store::{DomainAccess, StatusSet};
+use cassmail_store::{DomainAccess, Health, StatusSet};
 use serde::{Deserialize, Serialize};
 
 use super::blocked_logins::{self, Orders};
@@ -22,6 +22,12 @@ const REPORT_TTL_SECONDS: u64 = 24 * 3600;
 /// Maximum number of sources and accounts in a report, which every node reads.
 const MAX_REPORTED_THROTTLES: usize = 200;
 
+/// A longer list of failed logins is made only for each refresh: each line costs a read.
+const MAX_PROMPT_THROTTLES: usize = 20;
+
+/// Seconds between two removals of obsolete reports, for which all reports are read.
+const CLEANUP_SECONDS: u64 = 600;
+
 /// The state of a node. Times are in seconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -36,6 +42,8 @@ pub(crate) struct NodeReport {
     pub(crate) drained: bool,
     pub(crate) queued: Option<u64>,
     pub(crate) taken_over: Vec<String>,
+    pub(crate) waiting_for_healing: Option<u64>,
+    pub(crate) degraded: Option<String>,
     pub(crate) throttled: Vec<ThrottledInfo>,
     /// The orders to unblock that the node had followed before it listed `throttled`.
     pub(crate) followed: Orders,
@@ -44,7 +52,7 @@ pub(crate) struct NodeReport {
 impl NodeReport {
     /// What this process knows of itself without asking the store.
     pub(crate) fn of_this_node(api: &Api) -> Self {
-        let topology = api.store_control.topology();
+        let (topology, counts) = (api.store_control.topology(), api.store_control.cluster());
         Self {
             at: api.now(),
             name: api.store_control.machine().hostname,
@@ -58,6 +66,8 @@ impl NodeReport {
             taken_over: topology
                 .map(|topology| topology.taken_over)
                 .unwrap_or_default(),
+            waiting_for_healing: counts.map(|counts| counts.waiting_for_healing),
+            degraded: degradation(api.monitoring.store.health()),
             ..Self::default()
         }
     }
@@ -72,6 +82,15 @@ impl NodeReport {
             |other: &Self| other.name == self.name && other.started_at > Some(self.at);
         now.saturating_sub(self.at) >= REPORT_TTL_SECONDS
             || (self.is_silent(now) && all.iter().any(is_successor))
+    }
+}
+
+/// What does not work in a store, for people.
+pub(crate) fn degradation(health: Health) -> Option<String> {
+    match health {
+        Health::Healthy => None,
+        Health::Full => Some("a disk is full".to_owned()),
+        Health::Degraded(text) | Health::Unreachable(text) | Health::Poisoned(text) => Some(text),
     }
 }
 
@@ -105,6 +124,7 @@ async fn read(api: &Api) -> ApiResult<(Vec<NodeReport>, Vec<String>)> {
 pub(super) struct Reporter {
     written: NodeReport,
     followed: Orders,
+    cleaned_at: u64,
 }
 
 impl Reporter {
@@ -112,6 +132,11 @@ impl Reporter {
     pub(super) async fn exchange(&mut self, api: &Api) -> ApiResult<()> {
         let store = &*api.monitoring.store;
         blocked_logins::follow_orders(api, &mut self.followed).await?;
+        let is_fresh = api.now().abs_diff(self.written.at) < REFRESH_SECONDS;
+        let is_costly = self.written.throttled.len() > MAX_PROMPT_THROTTLES;
+        if is_fresh && is_costly {
+            return Ok(());
+        }
         let mut throttled = blocked_logins::of_this_node(api, &DomainAccess::All).await?;
         throttled.sort_by_key(|one| !one.blocked);
         throttled.truncate(MAX_REPORTED_THROTTLES);
@@ -123,19 +148,25 @@ impl Reporter {
             followed: self.followed.clone(),
             ..NodeReport::of_this_node(api)
         };
-        if report == self.written && api.now().abs_diff(report.at) < REFRESH_SECONDS {
+        if is_fresh && report == self.written {
             return Ok(());
         }
         report.at = api.now();
-        let nodes = told(api.store_control.nodes().await)?;
-        if let Some(this) = nodes.into_iter().find(|node| node.is_this) {
-            (report.id, report.data_center) = (this.id, this.data_center);
+        if !is_fresh {
+            let nodes = told(api.store_control.nodes().await)?;
+            if let Some(this) = nodes.into_iter().find(|node| node.is_this) {
+                (report.id, report.data_center) = (this.id, this.data_center);
+            }
         }
         StatusSet::Nodes
             .put(store, &api.monitoring.status.process, &report)
             .await?;
         self.written = report;
-        Ok(StatusSet::Nodes.remove(store, read(api).await?.1).await?)
+        if api.now().abs_diff(self.cleaned_at) >= CLEANUP_SECONDS {
+            StatusSet::Nodes.remove(store, read(api).await?.1).await?;
+            self.cleaned_at = api.now();
+        }
+        Ok(())
     }
 
     /// Removes the report of this node, so that it does not count as silent.

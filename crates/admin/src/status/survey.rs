@@ -1,86 +1,296 @@
-//! Reads all accounts in the background, so that no call has to.
+//! Counts all accounts, and finds the mailboxes, domains and queue entries that need attention.
+//!
+//! A small server is surveyed for each call, so all that it shows is current. A large one is
+//! surveyed in the background: seldom while nobody asks, and otherwise for a hundredth of the time.
 
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cassmail_mail::{Address, Domain};
-use cassmail_store::Usage;
+use cassmail_mail::{Address, Domain, Moment};
+use cassmail_service::AccountSurvey;
+use cassmail_store::{DomainAccess, DomainEntry, Usage};
 
-use super::counted;
+use super::claims::Claim;
+use super::{counted, node_reports};
 use crate::api::jobs::{JobOutcome, JobRun};
-use crate::api::status::ServerCounts;
+use crate::api::status::{AttentionKind as Kind, ServerCounts};
 use crate::server::{Api, ApiResult};
 
-/// Minimum time between two surveys.
-const MIN_REST: Duration = Duration::from_mins(1);
+/// Maximum number of accounts, domains and stuck queue entries that a call surveys itself.
+const MAX_COST_OF_CALL: usize = 200;
 
-/// A survey is followed by a rest of this many times its duration, which bounds its load.
+/// In a cluster, a domain or a queue entry costs as much as this many accounts: its reads cross the
+/// network one after the other.
+const SERIAL_COST_IN_CLUSTER: usize = 20;
+
+/// Maximum number of queue entries that a call lists for its own survey.
+const MAX_LISTED_BY_CALL: usize = 1000;
+
+/// Accounts that are listed at once.
+const PAGE_SIZE: usize = 100;
+
+/// Minimum time between two surveys in the background.
+const MIN_REST: Duration = Duration::from_secs(10);
+
+/// A survey is followed by a rest of this many times its duration for each node, which bounds the
+/// load of all of them.
 const REST_FACTOR: u32 = 100;
 
-/// Maximum time between two surveys.
+/// Maximum rest, and the time between two surveys while nobody asks.
 const MAX_REST: Duration = Duration::from_hours(6);
+
+/// The time after which a survey that has failed is repeated.
+const RETRY_DELAY: Duration = Duration::from_mins(1);
+
+/// What this process knows from its surveys.
+#[derive(Debug, Default)]
+pub(super) struct SurveyState {
+    last: Option<Survey>,
+    /// Whether the last survey cost more than a call may spend.
+    is_large: bool,
+    /// Until then a call starts no survey in the background.
+    rests_until: Option<Moment>,
+    pub(super) last_run: Option<JobRun>,
+    /// When the background surveys again unless a call asks earlier, in seconds since 1970.
+    pub(super) next_at: Option<u64>,
+}
 
 /// What a survey has found.
 #[derive(Debug, Default)]
-pub(crate) struct Survey {
-    pub(crate) counts: ServerCounts,
-    pub(super) full: Vec<Address>,
-    pub(super) awaiting_import: Vec<Address>,
-    pub(super) without_postmaster: Vec<Domain>,
+struct Survey {
+    counts: ServerCounts,
+    claims: BTreeMap<Kind, BTreeMap<Domain, BTreeSet<Claim>>>,
+    cost: usize,
 }
 
-/// Makes a survey; returns the time until the next one.
+/// How recent the last survey is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SurveyAge {
+    /// It was made for this call.
+    Current,
+    Earlier,
+    /// None has ended since the start, or since the server has become large.
+    Missing,
+}
+
+/// Makes the survey current if that is cheap. Otherwise starts one in the background, if it is due.
+pub(crate) async fn refresh(api: &Api) -> SurveyAge {
+    let status = &api.monitoring.status;
+    // A command without a server has no background.
+    let max_cost = api.server.as_ref().map(|_| MAX_COST_OF_CALL);
+    if max_cost.is_none() || !status.survey.lock().is_large {
+        match make(api, max_cost).await {
+            Ok(Some(survey)) => {
+                status.survey.lock().keep(survey, api.now());
+                return SurveyAge::Current;
+            }
+            Ok(None) => {
+                // The server has grown, perhaps by a large import: the last figures would mislead.
+                let mut state = status.survey.lock();
+                (state.is_large, state.last, state.rests_until) = (true, None, None);
+            }
+            Err(problem) => super::log_failure("survey the accounts", Err(problem)),
+        }
+    }
+    if is_due(api) {
+        status.survey_wanted.notify_one();
+    }
+    match status.survey.lock().last {
+        Some(_) => SurveyAge::Earlier,
+        None => SurveyAge::Missing,
+    }
+}
+
+/// Whether the rest after the last survey in the background is over.
+pub(super) fn is_due(api: &Api) -> bool {
+    let until = api.monitoring.status.survey.lock().rests_until;
+    until.is_none_or(|until| api.clock.now() >= until)
+}
+
+/// Starts a survey in the background, however recent the last one is.
+pub(super) fn hurry(api: &Api) {
+    api.monitoring.status.survey.lock().rests_until = None;
+    api.monitoring.status.survey_wanted.notify_one();
+}
+
+/// The figures of the last survey.
+pub(crate) fn counts(api: &Api) -> Option<ServerCounts> {
+    let state = api.monitoring.status.survey.lock();
+    state.last.as_ref().map(|survey| survey.counts)
+}
+
+/// The first `limit` visible claims of a kind, and the number of all visible ones.
+pub(super) fn claims(
+    api: &Api,
+    kind: Kind,
+    visible: &DomainAccess,
+    limit: usize,
+) -> (Vec<Claim>, usize) {
+    let state = api.monitoring.status.survey.lock();
+    let all = state.last.iter().filter_map(|last| last.claims.get(&kind));
+    let own = all.flatten().filter(|(domain, _)| visible.has(domain));
+    let own: Vec<_> = own.map(|(_, claims)| claims).collect();
+    let first = own.iter().copied().flatten().take(limit).cloned().collect();
+    (first, own.into_iter().map(BTreeSet::len).sum())
+}
+
+/// Removes claims that no longer hold, so that the next call checks others.
+pub(super) fn forget(api: &Api, kind: Kind, solved: &[Claim]) {
+    let mut state = api.monitoring.status.survey.lock();
+    if let Some(claims) = state.last.as_mut().and_then(|it| it.claims.get_mut(&kind)) {
+        for claim in solved {
+            if let Some(of_domain) = claims.get_mut(claim.domain()) {
+                of_domain.remove(claim);
+            }
+        }
+    }
+}
+
+/// Makes a survey of any size; returns the time until the next one if nobody asks.
 pub(super) async fn run(api: &Api) -> Duration {
-    let (state, begun_at) = (&api.monitoring.status, api.clock.now());
-    let made = make(api).await;
-    let rest = api.clock.now().since(begun_at).saturating_mul(REST_FACTOR);
-    let (outcome, result, rest) = match made {
+    let begun_at = api.clock.now();
+    let made = make(api, None).await;
+    let took = api.clock.now().since(begun_at);
+    let others = node_reports::of_other_nodes(api).await.unwrap_or_default();
+    let nodes = u32::try_from(others.len() + 1).unwrap_or(u32::MAX);
+    let rest = took.saturating_mul(REST_FACTOR).saturating_mul(nodes);
+    let mut state = api.monitoring.status.survey.lock();
+    let rest = rest.clamp(MIN_REST, MAX_REST);
+    let idle_time = match made {
         Ok(survey) => {
-            let result = counted(survey.counts.accounts, "account", "accounts");
-            *state.survey.lock() = Some(Arc::new(survey));
-            (JobOutcome::Ok, result, rest.clamp(MIN_REST, MAX_REST))
+            if let Some(survey) = survey {
+                state.keep(survey, api.now());
+            }
+            MAX_REST
         }
-        Err(problem) => (JobOutcome::Failed, problem.detail, MIN_REST),
+        Err(problem) => {
+            state.last_run = Some(JobRun {
+                at: api.now(),
+                outcome: JobOutcome::Failed,
+                result: problem.detail,
+            });
+            rest.max(RETRY_DELAY)
+        }
     };
-    let at = api.now();
-    *state.survey_run.lock() = Some((
-        JobRun {
-            at,
-            outcome,
-            result,
-        },
-        at + rest.as_secs(),
-    ));
-    rest
+    state.rests_until = Some(api.clock.now().after(rest));
+    state.next_at = Some(api.now() + idle_time.as_secs());
+    idle_time
 }
 
-/// The last survey; none before the first has ended. A command without a server makes its own.
-pub(crate) async fn last(api: &Api) -> Option<Arc<Survey>> {
-    let state = &api.monitoring.status;
-    if api.server.is_none() && state.survey_run.lock().is_none() {
-        run(api).await;
+impl SurveyState {
+    fn keep(&mut self, survey: Survey, now: u64) {
+        self.is_large = survey.cost > MAX_COST_OF_CALL;
+        self.last_run = Some(JobRun {
+            at: now,
+            outcome: JobOutcome::Ok,
+            result: counted(survey.counts.accounts, "account", "accounts"),
+        });
+        self.last = Some(survey);
     }
-    state.survey.lock().clone()
 }
 
-async fn make(api: &Api) -> ApiResult<Survey> {
-    let (mut survey, mut usage) = (Survey::default(), Some(Usage::default()));
-    survey.counts.counted_at = api.now();
-    for domain in api.administration.domains().await? {
-        if domain.alias_of.is_some() {
-            continue;
+/// Makes a survey; none if it would cost more than `max_cost`.
+async fn make(api: &Api, max_cost: Option<usize>) -> ApiResult<Option<Survey>> {
+    let mut walk = Walk {
+        api,
+        max_cost,
+        survey: Survey::default(),
+        usage: (!api.is_in_cluster()).then(Usage::default),
+    };
+    walk.survey.counts.counted_at = api.now();
+    let mut domains = api.administration.domains().await?;
+    domains.retain(|domain| domain.alias_of.is_none());
+    walk.spend_serially(domains.len());
+    walk.queue().await?;
+    for domain in &domains {
+        walk.domain(domain).await?;
+    }
+    walk.survey.counts.domains = domains.len() as u64;
+    walk.survey.counts.messages = walk.usage.map(|usage| usage.messages);
+    walk.survey.counts.bytes = walk.usage.map(|usage| usage.octets);
+    Ok(walk.is_affordable().then_some(walk.survey))
+}
+
+/// A survey in progress. Its steps do nothing once it has become too costly.
+struct Walk<'a> {
+    api: &'a Api,
+    max_cost: Option<usize>,
+    survey: Survey,
+    usage: Option<Usage>,
+}
+
+impl Walk<'_> {
+    fn is_affordable(&self) -> bool {
+        self.max_cost.is_none_or(|max| self.survey.cost <= max)
+    }
+
+    fn spend_serially(&mut self, count: usize) {
+        let is_remote = self.api.is_in_cluster();
+        self.survey.cost += count * if is_remote { SERIAL_COST_IN_CLUSTER } else { 1 };
+    }
+
+    fn claim(&mut self, kind: Kind, claim: Claim) {
+        let of_kind = self.survey.claims.entry(kind).or_default();
+        of_kind
+            .entry(claim.domain().clone())
+            .or_default()
+            .insert(claim);
+    }
+
+    async fn queue(&mut self) -> ApiResult<()> {
+        let Some(queue) = &self.api.queue else {
+            return Ok(());
+        };
+        let limit = self.max_cost.map_or(usize::MAX, |_| MAX_LISTED_BY_CALL);
+        let (ids, is_complete) = queue.stuck_candidates(limit).await?;
+        self.spend_serially(ids.len() + if is_complete { 0 } else { MAX_COST_OF_CALL + 1 });
+        if !self.is_affordable() {
+            return Ok(());
         }
-        let found = api.administration.survey_domain(&domain).await?;
-        survey.counts.domains += 1;
-        survey.counts.accounts += found.accounts;
-        usage = usage.zip(found.usage).map(|(sum, more)| sum.plus(more));
-        survey.full.extend(found.full);
-        survey.awaiting_import.extend(found.awaiting_import);
-        if api.administration.lacks_postmaster(&domain.name).await? {
-            survey.without_postmaster.push(domain.name);
+        for id in ids {
+            match queue.stuck_entry(id).await? {
+                Some(entry) if entry.is_held => self.claim(Kind::HeldMail, Claim::IsStuck(entry)),
+                Some(entry) => self.claim(Kind::DelayedMail, Claim::IsStuck(entry)),
+                None => {}
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    }
+
+    async fn domain(&mut self, domain: &DomainEntry) -> ApiResult<()> {
+        let (administration, mut after) = (&self.api.administration, None);
+        if self.is_affordable() && administration.lacks_postmaster(&domain.name).await? {
+            self.claim(
+                Kind::NoPostmaster,
+                Claim::LacksPostmaster(domain.name.clone()),
+            );
+        }
+        while self.is_affordable() {
+            let page = administration.survey_accounts(domain, after.as_ref(), PAGE_SIZE);
+            let page = page.await?;
+            let Some((last, _)) = page.last() else { break };
+            after = Some(last.clone());
+            for (address, found) in page {
+                self.account(address, found);
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    }
+
+    fn account(&mut self, address: Address, found: AccountSurvey) {
+        self.survey.cost += 1;
+        self.survey.counts.accounts += 1;
+        self.usage = self
+            .usage
+            .zip(found.usage)
+            .map(|(sum, more)| sum.plus(more));
+        if found.is_full {
+            self.claim(Kind::FullMailboxes, Claim::IsFull(address.clone()));
+        }
+        if found.awaits_import {
+            self.claim(Kind::AwaitedImports, Claim::AwaitsImport(address));
         }
     }
-    survey.counts.messages = usage.map(|usage| usage.messages);
-    survey.counts.bytes = usage.map(|usage| usage.octets);
-    Ok(survey)
 }

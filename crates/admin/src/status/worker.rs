@@ -19,6 +19,9 @@ const TRAFFIC_INTERVAL: Duration = Duration::from_mins(1);
 /// The time between two looks whether the DNS check is due, and from the start to the first.
 const DNS_INTERVAL: Duration = Duration::from_mins(10);
 
+/// The time between two questions to all Cassandra nodes about the size of the keyspace.
+const SIZE_INTERVAL: Duration = Duration::from_mins(10);
+
 /// Maximum time that a shutdown waits for the last writes.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -56,8 +59,22 @@ impl StatusWorker {
             }
         };
         let survey = async {
+            // Of many nodes, only those have to count that are asked.
+            if self.api.is_in_cluster() {
+                self.wait_until_survey_is_wanted().await;
+            }
             loop {
-                clock.sleep(self.survey().await).await;
+                let idle_time = self.survey().await;
+                tokio::select! {
+                    () = clock.sleep(idle_time) => {}
+                    () = self.wait_until_survey_is_wanted() => {}
+                }
+            }
+        };
+        let sizes = async {
+            while self.api.is_in_cluster() {
+                self.measure_keyspace().await;
+                clock.sleep(SIZE_INTERVAL).await;
             }
         };
         let dns = async {
@@ -70,7 +87,7 @@ impl StatusWorker {
         tokio::select! {
             biased;
             _ = stopped.wait_for(|stopped| *stopped) => {}
-            _ = async { tokio::join!(exchange, traffic, survey, dns) } => {}
+            _ = async { tokio::join!(exchange, traffic, survey, sizes, dns) } => {}
         }
         tokio::select! {
             biased;
@@ -92,7 +109,24 @@ impl StatusWorker {
         log_failure("save the traffic", traffic_history::save(&self.api).await);
     }
 
-    /// Counts all accounts; returns the time until that is due again.
+    /// Asks the Cassandra nodes what the keyspace takes on their disks.
+    pub async fn measure_keyspace(&self) {
+        let sizes = self.api.store_control.keyspace_sizes().await;
+        *self.api.monitoring.status.keyspace_sizes.lock() = sizes.unwrap_or_default();
+    }
+
+    /// Waits until a call has found the last survey too old.
+    pub async fn wait_until_survey_is_wanted(&self) {
+        loop {
+            self.api.monitoring.status.survey_wanted.notified().await;
+            // A call during the last survey has left its wish, too.
+            if survey::is_due(&self.api) {
+                return;
+            }
+        }
+    }
+
+    /// Counts all accounts; returns the time until that is due again if nobody asks.
     pub async fn survey(&self) -> Duration {
         survey::run(&self.api).await
     }

@@ -40,6 +40,7 @@ mod socket;
 mod spellings;
 mod status;
 mod status_of_cluster;
+mod status_of_large_server;
 mod store;
 mod test_api;
 mod vacation;

@@ -33,7 +33,7 @@ fn api_with(is_required: bool) -> TestApi {
     })
 }
 
-fn code(api: &TestApi, secret: &str) -> String {
+pub(crate) fn code(api: &TestApi, secret: &str) -> String {
     let secret = totp_rs::Secret::try_from_base32(secret).unwrap();
     let app = totp_rs::Builder::new().with_secret(secret).build().unwrap();
     app.generate(api.clock.wall().as_secs()).to_string()

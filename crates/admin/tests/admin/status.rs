@@ -1,13 +1,17 @@
 //! `/v1/status`, `/v1/attention`, `/v1/jobs`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_service::SecondFactorOptions;
 use cassmail_store::{Health, StatusSet};
 use serde_json::{Value, json};
 
 use crate::mailboxes::deliver;
 use crate::queue::{enqueue, hold_bob};
-use crate::test_api::TestApi;
+use crate::roles::add_erika;
+use crate::second_factor::code;
+use crate::test_api::{FakeStoreControl, TestApi};
 
 const BOB: &str = "bob@here.example";
 const QUOTA: &str = "/v1/accounts/bob%40here.example/quota";
@@ -31,13 +35,10 @@ async fn fill_mailbox_of_bob(api: &TestApi) {
 }
 
 #[tokio::test]
-async fn the_status_has_the_figures_of_the_last_count() {
+async fn the_status_of_a_small_server_has_current_figures() {
     let api = TestApi::with_accounts().await;
     deliver(&api, 1, "ten octets").await;
     enqueue(&api, 2, BOB, "ann@far.example").await;
-    assert_eq!(api.get("/v1/status").await.json()["counts"], Value::Null);
-    assert_eq!(item(&api, "not_checked").await["urgency"], "soon");
-    api.worker.survey().await;
     assert_eq!(item(&api, "not_checked").await, Value::Null);
     let status = api.get("/v1/status").await.json();
     assert_eq!(status["sentence"], "Mail is flowing.");
@@ -67,7 +68,6 @@ async fn the_status_says_the_worst_that_keeps_mail_from_flowing() {
     api.metrics.outbound_unreachable.set(0);
     assert_eq!(api.get("/v1/status").await.json()["urgency"], "soon");
     api.script.set_health(None);
-    api.worker.survey().await;
     assert_eq!(api.get("/v1/attention").await.json(), json!([]));
 }
 
@@ -76,7 +76,6 @@ async fn a_full_mailbox_is_listed_until_its_quota_is_raised() {
     let api = TestApi::with_accounts().await;
     fill_mailbox_of_bob(&api).await;
     api.get(QUOTA).await;
-    api.worker.survey().await;
     let full = json!({
         "kind": "full_mailboxes", "urgency": "now", "names": [BOB], "total": 1,
         "sentence": "1 mailbox is full and rejects mail.",
@@ -94,7 +93,6 @@ async fn an_item_has_three_names_and_the_total() {
         let new = json!({ "address": address, "password": "a password", "awaits_import": true });
         assert_eq!(api.post("/v1/accounts", &new).await.status, 201);
     }
-    api.worker.survey().await;
     assert_eq!(item(&api, "awaited_imports").await["total"], 5);
     assert_eq!(
         api.delete("/v1/accounts/a%40here.example").await.status,
@@ -111,12 +109,12 @@ async fn an_item_has_three_names_and_the_total() {
 #[tokio::test]
 async fn a_domain_is_listed_until_it_has_a_postmaster() {
     let api = TestApi::with_accounts().await;
-    api.worker.survey().await;
     assert_eq!(
         item(&api, "no_postmaster").await["names"],
         json!(["here.example"])
     );
-    api.account("postmaster@here.example").await;
+    let postmaster = json!({ "postmaster": BOB });
+    api.put("/v1/domains/here.example", &postmaster).await;
     assert_eq!(item(&api, "no_postmaster").await, Value::Null);
 }
 
@@ -148,6 +146,181 @@ async fn mail_is_listed_when_it_has_waited_for_four_hours_or_is_held() {
     assert_eq!(item(&api, "held_mail").await["total"], 1);
     act("release").await;
     assert_eq!(item(&api, "held_mail").await, Value::Null);
+    assert_eq!(item(&api, "delayed_mail").await["total"], 1);
+    act("cancel").await;
+    for kind in ["delayed_mail", "held_mail"] {
+        assert_eq!(item(&api, kind).await, Value::Null);
+    }
+}
+
+#[tokio::test]
+async fn administrators_of_domains_see_their_own_delayed_and_held_mail() {
+    let api = TestApi::with_accounts().await;
+    api.domain("there.example").await;
+    let id = enqueue(&api, 1, BOB, "ann@far.example").await;
+    enqueue(&api, 2, "zoe@there.example", "ben@secret.example").await;
+    let token = api.token(json!({ "domains": ["here.example"] })).await;
+    let own = async || {
+        let items = api.as_(&token, "GET", "/v1/attention", "").await.json();
+        let items = items.as_array().unwrap().iter();
+        let items = items.filter(|item| item["kind"] != "no_postmaster");
+        let shown = items.map(|item| json!([item["kind"], item["names"], item["total"]]));
+        shown.collect::<Value>()
+    };
+    assert_eq!(own().await, json!([]));
+    api.clock.advance(Duration::from_hours(5));
+    for (action, expected) in [
+        ("retry", json!([["delayed_mail", ["far.example"], 1]])),
+        ("hold", json!([["held_mail", ["far.example"], 1]])),
+        ("cancel", json!([])),
+    ] {
+        let change = json!({ "action": action, "ids": [id] }).to_string();
+        let changed = api.as_(&token, "POST", "/v1/queue/actions", &change).await;
+        assert_eq!(changed.status, 200);
+        assert_eq!(own().await, expected, "{action}");
+    }
+    assert_eq!(item(&api, "delayed_mail").await["total"], 1);
+}
+
+#[tokio::test]
+async fn a_mailbox_is_listed_until_its_import_has_ended() {
+    let api = TestApi::with_accounts().await;
+    let new =
+        json!({ "address": "a@here.example", "password": "a password", "awaits_import": true });
+    api.post("/v1/accounts", &new).await;
+    assert_eq!(item(&api, "awaited_imports").await["total"], 1);
+    let end = "/v1/mailboxes/a%40here.example/import/end";
+    assert_eq!(api.post(end, &json!({ "opens": true })).await.status, 200);
+    assert_eq!(item(&api, "awaited_imports").await, Value::Null);
+}
+
+#[tokio::test]
+async fn an_administrator_is_listed_until_the_required_second_factor_is_set_up() {
+    const KIND: &str = "missing_second_factors";
+    let store = Arc::default();
+    let [optional, api] = [false, true].map(|is_required| {
+        TestApi::with_store_control(FakeStoreControl {
+            node: Some(("mx1", Arc::clone(&store))),
+            second_factor: SecondFactorOptions {
+                is_required,
+                ..SecondFactorOptions::default()
+            },
+            ..FakeStoreControl::default()
+        })
+    });
+    let erika = add_erika(&api, json!({})).await;
+    assert_eq!(item(&optional, KIND).await, Value::Null);
+    assert_eq!(item(&api, KIND).await["names"], json!(["erika"]));
+    api.domain("here.example").await;
+    let customer = api.token(json!({ "domains": ["here.example"] })).await;
+    let theirs = api.as_(&customer, "GET", "/v1/attention", "").await;
+    assert!(
+        theirs.status == 200 && !theirs.text.contains(KIND),
+        "{theirs:?}"
+    );
+    // Where it is required, only the pages accept a password for the set-up.
+    let key = optional.as_(&erika, "POST", "/v1/self/second-factor/key", "{}");
+    let secret = key.await.json()["secret"].take();
+    let proof = json!({ "secret": secret, "code": code(&api, secret.as_str().unwrap()) });
+    optional
+        .as_(&erika, "POST", "/v1/self/second-factor", &proof.to_string())
+        .await;
+    assert_eq!(item(&api, KIND).await, Value::Null);
+}
+
+#[tokio::test]
+async fn a_server_that_holds_all_mail_says_so() {
+    let api = TestApi::with_store_control(FakeStoreControl {
+        holds_all_mail: true,
+        ..FakeStoreControl::default()
+    });
+    let status = api.get("/v1/status").await.json();
+    assert_eq!(
+        item(&api, "outbound_held").await["sentence"],
+        status["sentence"]
+    );
+}
+
+#[tokio::test]
+async fn a_setting_is_listed_until_a_reload_finds_it_unchanged() {
+    let api = TestApi::empty();
+    api.server.needs_restart.lock().push("hostname".to_owned());
+    assert_eq!(
+        item(&api, "needs_restart").await["names"],
+        json!(["hostname"])
+    );
+    api.post("/v1/certificates/reload", &json!({})).await;
+    assert_eq!(item(&api, "needs_restart").await, Value::Null);
+}
+
+#[tokio::test]
+async fn this_node_is_listed_while_it_is_drained() {
+    let api = TestApi::empty();
+    for (drained, names) in [(true, json!(["mx.here.example"])), (false, Value::Null)] {
+        let change = json!({ "drained": drained });
+        api.put("/v1/nodes/this/drain", &change).await;
+        assert_eq!(item(&api, "drained_nodes").await["names"], names);
+    }
+}
+
+#[tokio::test]
+async fn a_domain_is_listed_until_its_records_are_published_and_shown() {
+    const RECORDS: &str = "/v1/domains/new.example/records";
+    let store = Arc::default();
+    let with_dns = |dns| {
+        TestApi::with_store_control(FakeStoreControl {
+            node: Some(("mx1", Arc::clone(&store))),
+            dns,
+            ..FakeStoreControl::default()
+        })
+    };
+    let before = with_dns(String::new());
+    before.domain("new.example").await;
+    let records = before.get(RECORDS).await.json();
+    let missing = records.as_array().unwrap().iter();
+    let missing = missing.filter(|record| record["state"] != "present");
+    let lines = missing.map(|record| {
+        ["name", "type", "value"]
+            .map(|it| record[it].as_str().unwrap())
+            .join(" ")
+    });
+    let api = with_dns(lines.collect::<Vec<_>>().join("\n"));
+    assert_eq!(item(&api, "dns_records").await["total"], 1);
+    let customer = api.token(json!({ "domains": ["new.example"] })).await;
+    let theirs = api.as_(&customer, "GET", "/v1/attention", "").await;
+    assert!(theirs.text.contains("dns_records"), "{theirs:?}");
+    let shown = api.get(RECORDS).await;
+    assert_eq!(item(&api, "dns_records").await, Value::Null, "{shown:?}");
+}
+
+#[tokio::test]
+async fn one_domain_without_an_answer_does_not_make_the_dns_check_hourly() {
+    let api = TestApi::with_store_control(FakeStoreControl {
+        dns: "lame.example FAIL timeout\n_dmarc.lame.example TXT v=DMARC1; p=none".to_owned(),
+        ..FakeStoreControl::default()
+    });
+    api.domain("lame.example").await;
+    api.domain("here.example").await;
+    api.worker.check_dns().await;
+    let jobs = api.get("/v1/jobs").await.json();
+    let mut jobs = jobs.as_array().unwrap().iter();
+    let dns = jobs.find(|job| job["name"] == "dns").unwrap();
+    assert_eq!(dns["last_run"]["result"], "no answer for 1 of 2 domains");
+    assert_eq!(dns["next_at"], 1_700_086_400);
+}
+
+#[tokio::test]
+async fn a_disabled_domain_needs_neither_postmaster_nor_records() {
+    let api = TestApi::empty();
+    api.domain("a.example").await;
+    api.worker.check_dns().await;
+    assert_eq!(
+        api.get("/v1/attention").await.json()[1]["kind"],
+        "no_postmaster"
+    );
+    let state = json!({ "state": "disabled" });
+    api.put("/v1/domains/a.example/state", &state).await;
+    assert_eq!(api.get("/v1/attention").await.json(), json!([]));
 }
 
 #[tokio::test]
@@ -176,6 +349,9 @@ async fn checks_and_backups_are_remembered_with_their_results() {
     assert_eq!(status["last_check"], run("failed", "1 body is damaged"));
     assert_eq!(status["last_backup"], run("ok", "2 segments copied"));
     assert_eq!(item(&api, "store_errors").await["urgency"], "now");
+    *api.store_control.is_repaired.lock() = true;
+    api.post("/v1/store/check", &json!({})).await;
+    assert_eq!(item(&api, "store_errors").await, Value::Null);
     let failed = run("failed", "the disk is gone");
     StatusSet::Jobs
         .put(&*api.store, "backup", &failed)
@@ -227,7 +403,6 @@ async fn administrators_of_domains_see_only_their_part() {
     hold_bob(&api).await;
     api.put("/v1/nodes/this/drain", &json!({ "drained": true }))
         .await;
-    api.worker.survey().await;
     for (rights, kinds) in [
         (
             json!({ "domains": ["there.example"] }),

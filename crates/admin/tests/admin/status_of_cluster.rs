@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_admin::Topology;
-use cassmail_admin::api::cluster::DataCenterInfo;
+use cassmail_admin::api::cluster::{CassandraNode, DataCenterInfo};
 use cassmail_store::{Health, MemoryStore};
 use cassmail_telemetry::{Outcome, Protocol};
 use serde_json::{Value, json};
@@ -140,17 +140,78 @@ async fn the_meaning_of_250_follows_a_cut() {
     for (centers, is_cut, words) in [
         (1, false, "of a quorum of replicas."),
         (2, false, "in every data center."),
-        (2, true, "in this data center only"),
+        (2, true, "in this data center; the other one may lack it"),
         (3, true, "a majority of all replicas"),
     ] {
         *api.store_control.topology.lock() = Some(Topology {
             data_centers: vec![DataCenterInfo::default(); centers],
             is_cut,
-            taken_over: Vec::new(),
+            ..Topology::default()
         });
         assert!(promise().await.contains(words), "{words}");
     }
+    *api.store_control.topology.lock() = Some(Topology {
+        has_unknown_commit_logs: true,
+        ..Topology::default()
+    });
+    assert!(promise().await.contains("in the memory, and perhaps"));
     api.script
         .set_health(Some(Health::Unreachable("no answer".to_owned())));
     assert!(promise().await.contains("No message gets 250"));
+}
+
+fn data_center(name: &str, is_up: bool) -> DataCenterInfo {
+    DataCenterInfo {
+        name: Some(name.to_owned()),
+        is_away: !is_up,
+        replicas: Some(1),
+        nodes: Vec::new(),
+        cassandra_nodes: vec![CassandraNode {
+            address: format!("{name}:9042"),
+            is_up,
+            keyspace_bytes: None,
+        }],
+    }
+}
+
+#[tokio::test]
+async fn during_a_cut_each_data_center_is_shown_with_its_nodes() {
+    let store = Arc::default();
+    let [one, other] = [("mx1", "dc1"), ("mx2", "dc2")].map(|(name, center)| {
+        TestApi::with_store_control(FakeStoreControl {
+            node: Some((name, Arc::clone(&store))),
+            data_center: Some(center),
+            ..FakeStoreControl::default()
+        })
+    });
+    *other.store_control.waiting_for_healing.lock() = 5;
+    other.worker.exchange().await;
+    *one.store_control.topology.lock() = Some(Topology {
+        data_centers: vec![data_center("dc1", true), data_center("dc2", false)],
+        is_cut: true,
+        taken_over: vec!["mx0".to_owned()],
+        ..Topology::default()
+    });
+    let away = "a data center does not respond";
+    one.script
+        .set_health(Some(Health::Degraded(away.to_owned())));
+    one.clock.advance(Duration::from_mins(2));
+    one.worker.measure_keyspace().await;
+    let shown = one.get("/v1/cluster").await.json();
+    assert_eq!(
+        shown["degraded"],
+        json!([away, "Cassandra node dc2:9042 does not respond"])
+    );
+    let [here, there] = [0, 1].map(|index| &shown["data_centers"][index]);
+    assert_eq!(here["cassandra_nodes"][0]["keyspace_bytes"], 1 << 20);
+    assert_eq!(here["nodes"][0]["taken_over"], json!(["mx0"]));
+    assert_eq!(here["nodes"][0]["degraded"], away);
+    assert_eq!(there["is_away"], true);
+    assert_eq!(there["nodes"][0]["name"], "mx2");
+    assert_eq!(there["nodes"][0]["state"], "silent");
+    assert_eq!(there["nodes"][0]["waiting_for_healing"], 5);
+    assert_eq!(
+        one.get("/v1/status").await.json()["keyspace_bytes"],
+        1 << 20
+    );
 }

@@ -1,5 +1,6 @@
 //! The admin API over a store in memory, and requests to it.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::path::Path;
@@ -18,7 +19,7 @@ use cassmail_admin::{
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_faulty_store::{FaultyStore, Script};
 use cassmail_mail::{Clock, IdMinter, ManualClock, Moment, NodeId, Sleep, UnixTime};
-use cassmail_outbound::{OutboundOptions, OutboundSetup};
+use cassmail_outbound::{OutboundMode, OutboundOptions, OutboundSetup};
 use cassmail_service::{
     Days, Logins, RetentionMode, ServiceOptions, Services, Source, TraceRecorder,
 };
@@ -69,7 +70,15 @@ pub(crate) struct FakeStoreControl {
     pub(crate) retention_mode: Option<RetentionMode>,
     /// The name of this node of a cluster, and the store of all its nodes.
     pub(crate) node: Option<(&'static str, Arc<MemoryStore>)>,
+    pub(crate) data_center: Option<&'static str>,
+    pub(crate) waiting_for_healing: Mutex<u64>,
     pub(crate) topology: Mutex<Option<Topology>>,
+    /// The errors that checks have found were fixed.
+    pub(crate) is_repaired: Mutex<bool>,
+    /// `outbound.mode` is `hold`.
+    pub(crate) holds_all_mail: bool,
+    /// Additional lines for the DNS.
+    pub(crate) dns: String,
     /// Optional and not encrypted by default.
     pub(crate) second_factor: cassmail_service::SecondFactorOptions,
 }
@@ -96,7 +105,7 @@ impl StoreControl for FakeStoreControl {
         self.node.as_ref().map(|_| ClusterInfo {
             requests: 0,
             acknowledged_by_fewer: 0,
-            waiting_for_healing: 0,
+            waiting_for_healing: *self.waiting_for_healing.lock(),
             periodic_commit_logs: 0,
         })
     }
@@ -116,6 +125,13 @@ impl StoreControl for FakeStoreControl {
         self.topology.lock().clone()
     }
 
+    fn keyspace_sizes(&self) -> ControlFuture<'_, BTreeMap<String, u64>> {
+        let centers = self.topology().unwrap_or_default().data_centers;
+        let nodes = centers.into_iter().flat_map(|it| it.cassandra_nodes);
+        let sizes = nodes.filter(|it| it.is_up).map(|it| (it.address, 1 << 20));
+        Box::pin(std::future::ready(Ok(sizes.collect())))
+    }
+
     fn format(&self) -> Option<FormatInfo> {
         Some(FormatInfo {
             number: 1,
@@ -130,7 +146,7 @@ impl StoreControl for FakeStoreControl {
     fn nodes(&self) -> ControlFuture<'_, Vec<NodeInfo>> {
         let this = NodeInfo {
             id: self.node.as_ref().map_or("7", |(name, _)| name).to_owned(),
-            data_center: None,
+            data_center: self.data_center.map(str::to_owned),
             seen_at: None,
             state: NodeState::Alive,
             is_this: true,
@@ -158,7 +174,7 @@ impl StoreControl for FakeStoreControl {
             Err("the disk is gone".to_owned())
         } else {
             Ok(MaintenanceReport {
-                is_well: false,
+                is_well: *self.is_repaired.lock(),
                 lines: vec!["1 body is damaged".to_owned()],
             })
         };
@@ -173,6 +189,8 @@ pub(crate) struct FakeServerControl {
     pub(crate) is_wrong: Mutex<bool>,
     /// Until a reload, the certificate is self-signed and about to expire.
     pub(crate) has_bad_certificate: Mutex<bool>,
+    /// Until a reload, these settings need a restart.
+    pub(crate) needs_restart: Mutex<Vec<String>>,
 }
 
 impl ServerControl for FakeServerControl {
@@ -196,7 +214,12 @@ impl ServerControl for FakeServerControl {
         )
     }
 
+    fn needs_restart(&self) -> Vec<String> {
+        self.needs_restart.lock().clone()
+    }
+
     fn reload(&self) -> ControlFuture<'_, ReloadResult> {
+        self.needs_restart.lock().clear();
         *self.reloads.lock() += 1;
         *self.has_bad_certificate.lock() = false;
         let told = if *self.is_wrong.lock() {
@@ -219,13 +242,18 @@ const DNS: &str = "
     mx.far.example   A    198.51.100.1
 ";
 
-fn outbound() -> OutboundSetup {
+fn outbound(control: &FakeStoreControl) -> OutboundSetup {
+    let table = format!("{DNS}{}", control.dns);
     let all = AllowedNetworks::only(|_| true);
-    let resolver = DnsResolver::from_table(DNS, all, DnsLimits::default());
+    let resolver = DnsResolver::from_table(&table, all, DnsLimits::default());
+    let mut options = OutboundOptions::new("mx.here.example".parse().unwrap());
+    if control.holds_all_mail {
+        options.mode = OutboundMode::Hold;
+    }
     OutboundSetup {
         resolver: Arc::new(resolver.unwrap()),
         web: None,
-        options: OutboundOptions::new("mx.here.example".parse().unwrap()),
+        options,
     }
 }
 
@@ -316,7 +344,7 @@ impl TestApi {
         options.pop3.retention.mode = store_control.retention_mode.unwrap_or(RetentionMode::Off);
         options.pop3.retention.min_age = Days(NonZeroU32::new(7).unwrap());
         options.trace = options.trace.filter(|_| !store_control.has_no_trace);
-        options.outbound = Some(outbound());
+        options.outbound = Some(outbound(&store_control));
         options.second_factor = store_control.second_factor;
         let ids = Arc::new(IdMinter::new(NodeId::from_random(1)));
         let services = Services::new(store.clone(), ids, manual.clone(), &metrics, options);

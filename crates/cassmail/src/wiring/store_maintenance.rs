@@ -1,5 +1,6 @@
 //! Maintenance of the configured store: backup, check and status.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -200,6 +201,27 @@ impl StoreControl for StoreMaintenance {
         })
     }
 
+    fn running_nodes(&self) -> ControlFuture<'_, Vec<NodeInfo>> {
+        let StoreByKind::Cassandra(store) = &self.store else {
+            return self.nodes();
+        };
+        Box::pin(async move {
+            let now = ProcessClock::system().wall_micros() / 1_000_000;
+            let seen = store.nodes().await.map_err(store_error_text)?;
+            let running = seen.iter().filter(|node| node.is_this || !node.has_stopped);
+            Ok(running.map(|node| node_info(node, now)).collect())
+        })
+    }
+
+    fn keyspace_sizes(&self) -> ControlFuture<'_, BTreeMap<String, u64>> {
+        Box::pin(async move {
+            Ok(match &self.store {
+                StoreByKind::Cassandra(store) => store.keyspace_sizes().await,
+                _ => BTreeMap::new(),
+            })
+        })
+    }
+
     fn machine(&self) -> Machine {
         let has_mail = matches!(self.store, StoreByKind::Embedded(_));
         let disk = has_mail
@@ -221,18 +243,23 @@ impl StoreControl for StoreMaintenance {
             .into_iter()
             .map(|(name, center)| DataCenterInfo {
                 name: Some(name),
-                is_away: center.nodes.values().all(|is_up| !is_up),
+                is_away: center.is_away(),
                 replicas: center.replicas.and_then(|count| count.try_into().ok()),
                 nodes: Vec::new(),
                 cassandra_nodes: center
                     .nodes
                     .into_iter()
-                    .map(|(address, is_up)| CassandraNode { address, is_up })
+                    .map(|(address, is_up)| CassandraNode {
+                        address,
+                        is_up,
+                        keyspace_bytes: None,
+                    })
                     .collect(),
             });
         Some(Topology {
             data_centers: centers.collect(),
             is_cut: seen.is_cut,
+            has_unknown_commit_logs: store.figures().unknown_commit_logs > 0,
             taken_over: seen.taken_over.iter().map(ToString::to_string).collect(),
         })
     }

@@ -28,6 +28,8 @@ pub(crate) struct QueueCounts {
     pub(crate) counted_at: UnixTime,
     /// How long the count took.
     pub(crate) took: Duration,
+    /// Whether an administrator has changed entries since.
+    pub(crate) is_outdated: bool,
 }
 
 /// The entries of one destination.

@@ -57,6 +57,7 @@ impl Outbound {
         let changes: Vec<_> = entries.iter().map(|one| self.change(action, one)).collect();
         let changes = stream::iter(changes).buffer_unordered(MAX_CONCURRENT_CHANGES);
         let changed: StoreResult<Vec<bool>> = changes.try_collect().await;
+        self.counts.lock().is_outdated = true;
         self.wake();
         Ok(changed?
             .into_iter()
@@ -124,6 +125,11 @@ impl Outbound {
     pub fn expiry(&self, entry: &QueueEntry) -> UnixTime {
         self.rules().retry.expiry(entry)
     }
+}
+
+/// Whether an entry with this hint is held or cancelled. It has to be read to know which.
+pub fn hint_is_held_or_cancelled(listed: QueueHint) -> bool {
+    listed == HELD_HINT
 }
 
 /// Whether an entry with this hint may have recipients in a domain. If so, it has to be read to

@@ -20,6 +20,9 @@ use crate::{Outbound, OutboundMode};
 /// A queue whose count takes at most this long is counted again for each view.
 const MAX_RECOUNT_TIME: Duration = Duration::from_millis(100);
 
+/// A queue whose count takes at most this long is counted again for each summary.
+const MAX_SUMMARY_RECOUNT_TIME: Duration = Duration::from_millis(10);
+
 /// A cache of the next entry of each shown destination. An entry is read only when it becomes the
 /// next one, so that a view costs few requests.
 pub(crate) type NextEntries = HashMap<DuePosition, NextEntry>;
@@ -71,6 +74,21 @@ impl Outbound {
         Ok(all)
     }
 
+    /// The queue of all nodes for a summary, which has less time than [`Self::view`]: a long queue
+    /// is counted again only after an administrator has changed it.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub async fn recent_view(&self) -> StoreResult<QueueView> {
+        self.read_statuses().await;
+        let max_time = if self.counts.lock().is_outdated {
+            MAX_RECOUNT_TIME
+        } else {
+            MAX_SUMMARY_RECOUNT_TIME
+        };
+        Ok(self.add_other_nodes(self.view_counted_within(max_time).await?))
+    }
+
     /// Shows which providers an administrator has paused, also those for which no mail waits, so
     /// that they are not forgotten.
     fn show_paused(&self, destinations: &mut Vec<DestinationSummary>) {
@@ -97,7 +115,12 @@ impl Outbound {
 impl Outbound {
     /// The queue of this node, without what administrators have paused.
     pub(crate) async fn view_of_node(&self) -> StoreResult<QueueView> {
-        if self.counts.lock().took <= MAX_RECOUNT_TIME {
+        self.view_counted_within(MAX_RECOUNT_TIME).await
+    }
+
+    /// The queue of this node; it is counted again if the last count took at most `max_time`.
+    async fn view_counted_within(&self, max_time: Duration) -> StoreResult<QueueView> {
+        if self.counts.lock().took <= max_time {
             self.count_entries().await?;
         }
         let counts = self.counts.lock().clone();

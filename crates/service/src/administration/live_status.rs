@@ -11,7 +11,9 @@ use cassmail_mail::{AccountId, Address, Clock};
 use cassmail_store::{
     AdminName, Administrator, DomainAccess, LoginService, Records as _, Store, StoreResult,
 };
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
+use super::accounts::MAX_CONCURRENT_READS;
 use super::admin_login::{AdminLogins, id_of_administrator};
 use crate::login::Logins;
 use crate::login::throttle::{ThrottleKey, Throttled};
@@ -139,13 +141,15 @@ impl LiveStatus {
     pub async fn blocked_accounts(&self) -> StoreResult<Vec<Address>> {
         let mut throttled = self.logins.throttle().throttled(self.clock.now());
         throttled.retain(|one| one.used >= one.limit && matches!(one.key, ThrottleKey::Account(_)));
-        let mut blocked = Vec::new();
+        let mut ids = Vec::new();
         for one in sorted(throttled) {
             if let ThrottleKey::Account(id) = one.key {
-                blocked.extend(self.address(id).await?);
+                ids.push(id);
             }
         }
-        Ok(blocked)
+        let reads = stream::iter(ids).map(|id| self.address(id));
+        let blocked: Vec<_> = reads.buffered(MAX_CONCURRENT_READS).try_collect().await?;
+        Ok(blocked.into_iter().flatten().collect())
     }
 
     /// The refusals of SMTP since the start by their reasons, except for those of logins.

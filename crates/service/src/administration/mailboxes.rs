@@ -115,10 +115,7 @@ impl Administration {
             usage,
             oldest: came_at.clone().min(),
             newest: came_at.max(),
-            quota_usage: QuotaUsage {
-                limits: self.quotas.limits(receiver.quota),
-                used: Some(usage),
-            },
+            quota_usage: self.listed_usage(receiver, usage).await?,
         })
     }
 
@@ -270,11 +267,13 @@ impl Administration {
     ) -> AdminResult<(QuotaUsage, Vec<MaildropEntry>)> {
         let (_, receiver) = self.receiver(address).await?;
         let entries = self.listing(receiver).await?;
-        let quota_usage = QuotaUsage {
-            limits: self.quotas.limits(receiver.quota),
-            used: Some(Usage::of(&entries)),
-        };
+        let quota_usage = self.listed_usage(receiver, Usage::of(&entries)).await?;
         Ok((quota_usage, entries))
+    }
+
+    async fn listed_usage(&self, receiver: Receiver, used: Usage) -> AdminResult<QuotaUsage> {
+        let (account, limits) = (receiver.account, self.quotas.limits(receiver.quota));
+        Ok(self.quotas.usage_under(account, limits, Some(used)).await?)
     }
 
     async fn listing(&self, receiver: Receiver) -> AdminResult<Vec<MaildropEntry>> {

@@ -38,6 +38,7 @@ mod second_factor;
 mod senders;
 mod sending_limits;
 mod stored_passwords;
+mod stuck_mail;
 mod survey;
 mod trace_search;
 mod trace_view;
@@ -82,7 +83,8 @@ pub use second_factor::{SecondFactorKey, SecondFactorOptions, SecondFactors, Unr
 pub use senders::SendersChange;
 pub use sending_limits::{SendingLimitsChange, SendingLimitsReport};
 pub use stored_passwords::StoredPassword;
-pub use survey::{AccountSurvey, DomainSurvey};
+pub use stuck_mail::StuckEntry;
+pub use survey::AccountSurvey;
 pub use trace_search::{
     MessageLocation, MessageTrace, SourceRange, SourceRangeError, TraceCriteria, TracePage,
     TraceSearch,

@@ -15,15 +15,15 @@ use super::accounts::AdminResult;
 use super::error::AdministrationError;
 
 /// Entries that are listed at once.
-const PAGE_SIZE: usize = 1000;
+pub(super) const PAGE_SIZE: usize = 1000;
 
 /// At most this many pages are searched for one answer; the next one continues after them.
-const MAX_PAGES_PER_SEARCH: usize = 20;
+pub(super) const MAX_PAGES_PER_SEARCH: usize = 20;
 
 /// Shows and changes the queue. Administrators of single domains see what these send or forward.
 #[derive(Clone)]
 pub struct MailQueue {
-    outbound: Arc<Outbound>,
+    pub(super) outbound: Arc<Outbound>,
 }
 
 /// Which entries are meant: those to which all of it applies.
@@ -109,6 +109,11 @@ impl MailQueue {
     /// How much waits where, and why. It has the mail of all domains.
     pub async fn view(&self) -> StoreResult<QueueView> {
         self.outbound.view().await
+    }
+
+    /// [`Self::view`] for a summary: the counts of a long queue may be a minute old.
+    pub async fn recent_view(&self) -> StoreResult<QueueView> {
+        self.outbound.recent_view().await
     }
 
     /// The number of entries on this node, by the last count.
@@ -263,15 +268,19 @@ impl MailQueue {
     }
 }
 
+fn is_visible(entry: &QueueEntry, visible: &DomainAccess) -> bool {
+    *visible == DomainAccess::All || owner(entry).is_some_and(|domain| visible.has(domain))
+}
+
 /// A forward belongs to the domain of its alias, not to that of its sender. Reports of this server
 /// belong to none of its domains.
-fn is_visible(entry: &QueueEntry, visible: &DomainAccess) -> bool {
+pub(super) fn owner(entry: &QueueEntry) -> Option<&Domain> {
     if let Some(forward) = entry.forward() {
-        return visible.has(forward.alias.domain());
+        return Some(forward.alias.domain());
     }
     match &entry.reverse_path {
-        ReversePath::Mailbox(sender) => visible.has(sender.domain()),
-        ReversePath::Null => *visible == DomainAccess::All,
+        ReversePath::Mailbox(sender) => Some(sender.domain()),
+        ReversePath::Null => None,
     }
 }
 

@@ -3,66 +3,36 @@
 use cassmail_directory::{Receiver, Resolution};
 use cassmail_mail::{Address, Domain};
 use cassmail_store::{AddressEntry, AddressFilter, DomainEntry, Records as _, Usage};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::accounts::{AdminResult, Administration};
-use crate::policy::quota::Fullness;
-
-/// Accounts that are listed at once.
-const PAGE_SIZE: usize = 200;
-
-/// What was found in a domain.
-#[derive(Debug, Clone, Default)]
-pub struct DomainSurvey {
-    /// The number of accounts.
-    pub accounts: u64,
-    /// The mail in their mailboxes; none if the store does not know it without listing them.
-    pub usage: Option<Usage>,
-    /// Accounts that have reached their quota.
-    pub full: Vec<Address>,
-    /// Accounts that await their import.
-    pub awaiting_import: Vec<Address>,
-}
+use super::accounts::{AdminResult, Administration, MAX_CONCURRENT_READS};
 
 /// The state of one account.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct AccountSurvey {
-    /// Whether it has reached its quota.
+    /// Whether its mailbox is full.
     pub is_full: bool,
     /// Whether it awaits its import.
     pub awaits_import: bool,
+    /// The mail in its mailbox; none if the store does not know that without listing it.
+    pub usage: Option<Usage>,
 }
 
 impl Administration {
-    /// Reads every account of a domain, one at a time, so that sessions are not delayed.
-    pub async fn survey_domain(&self, domain: &DomainEntry) -> AdminResult<DomainSurvey> {
-        let mut survey = DomainSurvey {
-            usage: Some(Usage::default()),
-            ..DomainSurvey::default()
-        };
-        let mut after = None;
-        loop {
-            let (name, filter) = (domain.name.clone(), AddressFilter::Accounts);
-            let page = self.store.addresses(name, filter, after, PAGE_SIZE).await?;
-            let Some((last, _)) = page.last() else {
-                return Ok(survey);
-            };
-            after = Some(last.local().clone());
-            for (address, entry) in page {
-                let AddressEntry::Account { id, .. } = entry else {
-                    continue;
-                };
-                let found = self.survey_entry(&entry, domain).await?;
-                survey.accounts += 1;
-                survey.usage = match (survey.usage, self.store.exact_usage(id)) {
-                    (Some(sum), Some(usage)) => Some(sum.plus(usage.await?)),
-                    _ => None,
-                };
-                survey.full.extend(found.is_full.then(|| address.clone()));
-                let awaiting = found.awaits_import.then_some(address);
-                survey.awaiting_import.extend(awaiting);
-            }
-            tokio::task::yield_now().await;
-        }
+    /// The states of at most `limit` accounts of a domain, in the order of their names.
+    pub async fn survey_accounts(
+        &self,
+        domain: &DomainEntry,
+        after: Option<&Address>,
+        limit: usize,
+    ) -> AdminResult<Vec<(Address, AccountSurvey)>> {
+        let (name, filter) = (domain.name.clone(), AddressFilter::Accounts);
+        let after = after.map(|address| address.local().clone());
+        let page = self.store.addresses(name, filter, after, limit).await?;
+        let reads = stream::iter(page).map(|(address, entry)| async move {
+            Ok((address, self.survey_entry(&entry, domain).await?))
+        });
+        reads.buffered(MAX_CONCURRENT_READS).try_collect().await
     }
 
     /// The state of an account by its stored address; nothing is true of a removed one.
@@ -74,9 +44,10 @@ impl Administration {
         }
     }
 
-    /// Whether a domain exists, and rejects mail for its postmaster.
+    /// Whether a domain exists, is enabled, and rejects mail for its postmaster.
     pub async fn lacks_postmaster(&self, name: &Domain) -> AdminResult<bool> {
-        let Some(domain) = self.store.get_record::<DomainEntry>(name).await? else {
+        let domain = self.store.get_record::<DomainEntry>(name).await?;
+        let Some(domain) = domain.filter(|domain| !domain.is_disabled) else {
             return Ok(false);
         };
         let resolution = self.directory.resolve_postmaster_of(&domain).await?;
@@ -101,8 +72,13 @@ impl Administration {
             return Ok(AccountSurvey::default());
         };
         let receiver = Receiver::new(id, profile.quota.over(domain.quota));
+        let usage = match self.store.exact_usage(id) {
+            Some(usage) => Some(usage.await?),
+            None => None,
+        };
         Ok(AccountSurvey {
-            is_full: self.quotas.quota_usage(receiver).await?.fullness() == Fullness::Full,
+            usage,
+            is_full: self.quotas.is_full(receiver).await?,
             awaits_import: profile.awaits_import,
         })
     }

@@ -364,6 +364,49 @@ async fn a_list_of_accounts_shows_what_all_nodes_have_delivered() {
 }
 
 #[tokio::test]
+async fn a_mailbox_that_refuses_mail_just_below_its_limit_is_full_on_every_node() {
+    for store in stores() {
+        let node = TestNode::over(Arc::new(store), MaildropLock::Shared).await;
+        node.deliver(&[BOB], MESSAGE).await;
+        let bob = address(BOB);
+        let usage = async || node.administration.quota(&bob).await.unwrap().quota_usage;
+        let size = usage().await.used.unwrap().octets;
+        for (max, before, after) in [
+            (size * 3 / 2, Fullness::Ample, Fullness::Ample),
+            (size + 1, Fullness::Nearly, Fullness::Full),
+        ] {
+            limit(&node, BOB, octets(max)).await;
+            assert_eq!(usage().await.fullness(), before);
+            assert!(node.deliver(&[BOB], MESSAGE).await.contains("452 4.2.2"));
+            assert_eq!(usage().await.fullness(), after);
+        }
+        node.quotas.flush().await;
+        let other = TestNode::beside(&node);
+        let is_full = async || {
+            let found = other.administration.survey_account(&bob).await;
+            found.unwrap().is_full
+        };
+        assert!(is_full().await);
+        limit(&node, BOB, octets(size * 2)).await;
+        assert!(!is_full().await);
+    }
+}
+
+#[tokio::test]
+async fn a_survey_lists_no_mailbox_that_has_ample_room() {
+    let script = Script::new();
+    let store = FaultyStore::new(Arc::new(MemoryStore::shared()), &script);
+    let node = TestNode::over(Arc::new(store), MaildropLock::Shared).await;
+    limit(&node, BOB, messages(10)).await;
+    node.deliver(&[BOB], MESSAGE).await;
+    node.quotas.flush().await;
+    let listings = script.operations_of(Verb::List);
+    let found = node.administration.survey_account(&address(BOB)).await;
+    assert!(!found.unwrap().is_full);
+    assert_eq!(script.operations_of(Verb::List), listings);
+}
+
+#[tokio::test]
 async fn nearly_full_mailboxes_are_shown() {
     for node in both().await {
         limit(&node, BOB, messages(10)).await;

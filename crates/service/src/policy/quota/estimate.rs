@@ -202,6 +202,11 @@ impl UsageEstimate {
         }
     }
 
+    /// Whether mail was refused since the mailbox last had room.
+    pub(super) fn has_refused(&self) -> bool {
+        self.count.is_some_and(|count| count.full_since.is_some())
+    }
+
     pub(super) fn fullness(&self) -> Fullness {
         self.limits.fullness(self.used().unwrap_or_default())
     }

@@ -50,6 +50,11 @@ impl ExactMailbox {
         }
     }
 
+    /// Whether mail was refused since it last had room; none if only the store knows.
+    pub(super) fn has_refused(&self) -> Option<bool> {
+        self.is_read.then_some(self.full_since.is_some())
+    }
+
     fn has_unsaved(&self) -> bool {
         self.is_read && self.full_since != self.recorded_full_since
     }

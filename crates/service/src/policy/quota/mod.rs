@@ -69,6 +69,8 @@ pub struct QuotaUsage {
     pub limits: QuotaLimits,
     /// What is used; none if it was never counted.
     pub used: Option<Usage>,
+    /// Whether it is just below its size limit, and has refused mail for lack of room.
+    pub refuses_mail: bool,
 }
 
 /// Enforces quotas, for all sessions of a process.
@@ -111,6 +113,9 @@ trait ReservedRoom {
 impl QuotaUsage {
     /// How near the limits it is.
     pub fn fullness(&self) -> Fullness {
+        if self.refuses_mail {
+            return Fullness::Full;
+        }
         self.limits.fullness(self.used.unwrap_or_default())
     }
 }
@@ -254,15 +259,67 @@ impl Quotas {
     /// The store failed.
     pub async fn quota_usage(&self, receiver: Receiver) -> Result<QuotaUsage, StoreError> {
         let limits = self.limits(receiver.quota);
-        let quota_usage = |used| QuotaUsage { limits, used };
-        if limits.are_none() {
-            return Ok(quota_usage(None));
-        }
         let account = receiver.account;
-        if let Some(exact) = self.store.exact_usage(account) {
-            return Ok(quota_usage(Some(exact.await?)));
+        if limits.are_none() {
+            return self.usage_under(account, limits, None).await;
         }
-        Ok(quota_usage(self.estimated_usage(account, limits).await?))
+        let used = match self.store.exact_usage(account) {
+            Some(exact) => Some(exact.await?),
+            None => self.estimated_usage(account, limits).await?,
+        };
+        self.usage_under(account, limits, used).await
+    }
+
+    /// Whether a mailbox is full, for a walk over all accounts: it is listed only if its last count
+    /// is near a limit.
+    pub(crate) async fn is_full(&self, receiver: Receiver) -> StoreResult<bool> {
+        let (account, limits) = (receiver.account, self.limits(receiver.quota));
+        if !limits.are_none() && self.store.exact_usage(account).is_none() {
+            let stored = self.store.usage(account).await?.map(|count| count.usage);
+            let known = self.known(account, |estimate| estimate.used()).flatten();
+            let is_ample = |used| limits.fullness(used) == Fullness::Ample;
+            if stored.into_iter().chain(known).all(is_ample) {
+                return Ok(false);
+            }
+        }
+        Ok(self.quota_usage(receiver).await?.fullness() == Fullness::Full)
+    }
+
+    /// Completes a usage. A refusal counts only just below the size limit: anybody can cause one
+    /// for an emptier mailbox, by declaring a large message.
+    pub(crate) async fn usage_under(
+        &self,
+        account: AccountId,
+        limits: QuotaLimits,
+        used: Option<Usage>,
+    ) -> StoreResult<QuotaUsage> {
+        let size_limit = QuotaLimits {
+            messages: None,
+            ..limits
+        };
+        let is_near = used.is_some_and(|used| size_limit.are_as_good_as_reached(used));
+        Ok(QuotaUsage {
+            limits,
+            used,
+            refuses_mail: is_near && self.has_refused(account).await?,
+        })
+    }
+
+    /// Whether any node has refused mail for a mailbox since it last had room.
+    async fn has_refused(&self, account: AccountId) -> StoreResult<bool> {
+        let exact = self
+            .exact
+            .lock()
+            .get(&account)
+            .and_then(ExactMailbox::has_refused);
+        if let Some(has_refused) = exact {
+            return Ok(has_refused);
+        }
+        if self.known(account, |estimate| estimate.has_refused()) == Some(true) {
+            return Ok(true);
+        }
+        let stored = self.store.usage(account).await?;
+        Ok(stored.is_some_and(|count| count.full_since.is_some()))
     }
 
     /// The exact usage of a mailbox. If the store does not know it, the mailbox is listed, and its
@@ -273,12 +330,11 @@ impl Quotas {
     pub async fn counted(&self, receiver: Receiver) -> Result<QuotaUsage, StoreError> {
         let account = receiver.account;
         let limits = self.limits(receiver.quota);
-        if let Some(exact) = self.store.exact_usage(account) {
-            let used = Some(exact.await?);
-            return Ok(QuotaUsage { limits, used });
-        }
-        let used = Some(self.count(account, limits).await?);
-        Ok(QuotaUsage { limits, used })
+        let used = match self.store.exact_usage(account) {
+            Some(exact) => exact.await?,
+            None => self.count(account, limits).await?,
+        };
+        self.usage_under(account, limits, Some(used)).await
     }
 
     /// Writes new counts now and then, until it is dropped; call [`Quotas::flush`] afterwards.

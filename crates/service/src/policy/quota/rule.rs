@@ -25,7 +25,7 @@ pub enum Fullness {
     Ample,
     /// Nine tenths of a limit are used, which the operator should know.
     Nearly,
-    /// A limit is reached: the next message is refused.
+    /// A limit is reached, or so nearly that mail was refused.
     Full,
 }
 
