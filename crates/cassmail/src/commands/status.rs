@@ -31,12 +31,20 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
     for (name, value) in [
         ("name", Some(text(&status["name"]).to_owned())),
         ("version", Some(text(&status["version"]).to_owned())),
-        ("running since", Some(moment(&status["started_at"]))),
+        (
+            "running since",
+            status
+                .get("started_at")
+                .filter(|at| !at.is_null())
+                .map(moment),
+        ),
         ("domains", number(&counts["domains"])),
         ("accounts", number(&counts["accounts"])),
         ("messages", number(&counts["messages"])),
         ("stored mail", counts["bytes"].as_u64().map(size)),
+        ("counted", counts.get("counted_at").map(moment)),
         ("free disk", status["free_disk_bytes"].as_u64().map(size)),
+        ("keyspace", status["keyspace_bytes"].as_u64().map(size)),
         ("queue entries", number(&status["queued"])),
         ("last check", run(&status["last_check"])),
         ("last backup", run(&status["last_backup"])),
@@ -47,10 +55,25 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
     }
     for item in list(&attention) {
         let (urgency, sentence) = (text(&item["urgency"]), text(&item["sentence"]));
-        let line = format!("{urgency}\t{sentence}\t{}", joined(&item["names"]));
+        let line = format!("{urgency}\t{sentence}\t{}", names(item));
         print::data(line.trim_end());
     }
     Ok(())
+}
+
+/// The names of an item that needs attention, and how many it does not name.
+fn names(item: &Value) -> String {
+    let named = list(&item["names"]).len() as u64;
+    let more = item["total"]
+        .as_u64()
+        .unwrap_or_default()
+        .saturating_sub(named);
+    // These items count messages, and name their destinations.
+    let is_of_queue = matches!(text(&item["kind"]), "delayed_mail" | "held_mail");
+    if named == 0 || more == 0 || is_of_queue {
+        return joined(&item["names"]);
+    }
+    format!("{} and {more} more", joined(&item["names"]))
 }
 
 /// Runs `traffic`.
@@ -105,8 +128,14 @@ pub(crate) async fn jobs(client: &Client, args: StatusArgs) -> Outcome {
         return Ok(());
     }
     for job in &jobs {
-        let (last, next) = (job_run(&job["last_run"]), moment(&job["next_at"]));
-        print::data(format!("{}\t{last}\t{next}", text(&job["name"])));
+        let mut columns = vec![text(&job["name"]).to_owned()];
+        columns.push(match &job["last_run"] {
+            Value::Null => "has not run".to_owned(),
+            run => job_run(run),
+        });
+        let next = job.get("next_at").filter(|at| !at.is_null());
+        columns.extend(next.map(|at| format!("next {}", moment(at))));
+        print::data(columns.join("\t"));
     }
     Ok(())
 }
@@ -126,8 +155,13 @@ pub(crate) async fn cluster(client: &Client, args: StatusArgs) -> Outcome {
         if let Some(name) = center["name"].as_str() {
             let replicas = center["replicas"].as_u64();
             let replicas = replicas.map(|count| print::count(count, "replica", "replicas"));
+            let away = if center["is_away"] == true {
+                "\taway"
+            } else {
+                ""
+            };
             print::data(format!(
-                "data center\t{name}\t{}",
+                "data center\t{name}\t{}{away}",
                 replicas.as_deref().unwrap_or("-")
             ));
         }
@@ -136,7 +170,12 @@ pub(crate) async fn cluster(client: &Client, args: StatusArgs) -> Outcome {
         }
         for node in list(&center["cassandra_nodes"]) {
             let state = if node["is_up"] == false { "down" } else { "up" };
-            print::data(format!("cassandra\t{}\t{state}", text(&node["address"])));
+            let used = node["keyspace_bytes"]
+                .as_u64()
+                .map(size)
+                .unwrap_or_default();
+            let line = format!("cassandra\t{}\t{state}\t{used}", text(&node["address"]));
+            print::data(line.trim_end());
         }
     }
     Ok(())
@@ -150,14 +189,22 @@ fn node_line(node: &Value) -> String {
             .to_owned(),
         node["version"].as_str().unwrap_or("-").to_owned(),
         text(&node["state"]).to_owned(),
-        moment(&node["started_at"]),
     ];
+    let started_at = node.get("started_at").filter(|at| !at.is_null());
+    columns.extend(started_at.map(|at| format!("started {}", moment(at))));
     columns.extend(
         node["queued"]
             .as_u64()
             .map(|count| format!("{count} queued")),
     );
     columns.extend((node["drained"] == true).then(|| "drained".to_owned()));
+    let healing = node["waiting_for_healing"]
+        .as_u64()
+        .filter(|count| *count > 0);
+    columns.extend(
+        healing.map(|count| print::count(count, "partition to heal", "partitions to heal")),
+    );
+    columns.extend(node["degraded"].as_str().map(str::to_owned));
     let taken_over = joined(&node["taken_over"]);
     columns.extend((!taken_over.is_empty()).then(|| format!("has taken over {taken_over}")));
     format!("node\t{}", columns.join("\t"))

@@ -25,6 +25,7 @@ mod search;
 mod sendmail;
 mod serve;
 mod start;
+mod status;
 mod store;
 mod trace;
 mod usage;

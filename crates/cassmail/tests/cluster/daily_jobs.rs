@@ -8,7 +8,7 @@ use cassmail_e2e::{Configuration, Conversation, Deadline, Maildrop, PASSWORD, Po
 const BOB: &str = "bob@here.example";
 
 /// Repeats a check until it succeeds. The other node has caches, and checks logins periodically.
-fn wait_until(what: &str, mut is_true: impl FnMut() -> bool) {
+pub(crate) fn wait_until(what: &str, mut is_true: impl FnMut() -> bool) {
     let deadline = Deadline::after(Duration::from_mins(3));
     while !is_true() {
         assert!(!deadline.passed(), "{what}");

@@ -21,6 +21,7 @@ mod run;
 mod sample_store;
 mod secured;
 mod sending;
+mod status;
 mod timeouts;
 mod upgrade;
 

@@ -1,0 +1,98 @@
+//! `status`, `traffic`, `jobs`, `cluster`.
+
+use serde_json::Value;
+
+use crate::directory::{ALONE, SERVED};
+use crate::run::{ServerFolder, talk};
+
+/// Offers a message for bob; returns the replies.
+fn send(server: &mut ServerFolder) -> String {
+    let log = server.log_with("service.started");
+    let (_, rest) = log.split_once("server.address=").unwrap();
+    let address = rest.split_whitespace().next().unwrap().parse().unwrap();
+    let lines = "EHLO client.example\r\nMAIL FROM:<ann@far.example>\r\n\
+                 RCPT TO:<bob@here.example>\r\nBDAT 14 LAST\r\nSubject: x\r\n\r\nQUIT\r\n";
+    talk(address, lines)
+}
+
+fn output(server: &ServerFolder, command: &str) -> String {
+    let words: Vec<_> = command.split(' ').collect();
+    server.run(&words).done().to_owned()
+}
+
+#[test]
+fn the_status_shows_problems_until_they_are_solved() {
+    let mut server = SERVED.furnished();
+    output(&server, "account quota set bob@here.example --messages 1");
+    for name in ["a", "b", "c", "d"] {
+        output(&server, &format!("domain add {name}.example"));
+    }
+    send(&mut server);
+    let status = output(&server, "status");
+    assert!(
+        status.starts_with("Mail is flowing.\nname\tmx.here.example\n"),
+        "{status}"
+    );
+    for line in [
+        "\ndomains\t5\naccounts\t1\nmessages\t1\n",
+        "\nnow\t1 mailbox is full and rejects mail.\tbob@here.example\n",
+        "\nsoon\t5 domains have no working postmaster.\t\
+         a.example, b.example, c.example and 2 more\n",
+    ] {
+        assert!(status.contains(line), "{line}: {status}");
+    }
+    output(&server, "account quota set bob@here.example --messages 2");
+    let json: Value = serde_json::from_str(&output(&server, "status --json")).unwrap();
+    assert_eq!(json["status"]["counts"]["accounts"], 1);
+    assert_eq!(json["attention"][0]["kind"], "no_postmaster");
+}
+
+#[test]
+fn traffic_and_checks_are_remembered_after_a_restart() {
+    let mut server = SERVED.furnished();
+    output(&server, "account quota set bob@here.example --size 5");
+    assert!(send(&mut server).contains("552 5.2.3"));
+    output(
+        &server,
+        "account quota set bob@here.example --size 9999 --messages 1",
+    );
+    send(&mut server);
+    assert!(send(&mut server).contains("452 4.2.2"));
+    output(&server, "store check");
+    server.stop();
+    server.start();
+    let traffic = output(&server, "traffic --period hour");
+    assert!(
+        traffic.starts_with("received\t1\nmarked\t0\nrejected\t2\n"),
+        "{traffic}"
+    );
+    assert!(
+        traffic.contains("\nrejected: mailbox-full\t2\n"),
+        "{traffic}"
+    );
+    let jobs = output(&server, "jobs");
+    assert!(jobs.contains("\tok\tread 1 message, "), "{jobs}");
+    assert!(jobs.contains("\nbackup\thas not run\n"), "{jobs}");
+    assert!(output(&server, "status").contains("1 mailbox is full"));
+}
+
+#[test]
+fn one_machine_is_a_node_only_while_its_server_runs() {
+    const PROMISE: &str = "250 means that the message is on the disk of this machine.\n";
+    let mut server = ALONE.furnished();
+    let status = output(&server, "status");
+    assert!(
+        status.starts_with("The server is not running.\n"),
+        "{status}"
+    );
+    assert!(
+        status.contains("\naccounts\t1\n") && !status.contains("since"),
+        "{status}"
+    );
+    let stopped = format!("{PROMISE}degraded\tthe server on this machine is not running\n");
+    assert_eq!(output(&server, "cluster"), stopped);
+    server.start();
+    let version = env!("CARGO_PKG_VERSION");
+    let running = format!("{PROMISE}node\tmx.here.example\t{version}\talive\tstarted ");
+    assert!(output(&server, "cluster").starts_with(&running));
+}
