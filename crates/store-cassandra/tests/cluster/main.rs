@@ -14,8 +14,9 @@
 //! scrubs away (`copying`), what a scrub fixes and deletes (`scrubbing`) and what it reads for that
 //! (`walking`), requests that fail on their way (`wire`), faults in a cluster of two data centers
 //! (`faults`, `far_succession`), and that a mailbox which is emptied again and again does not get
-//! more expensive (`tombstones`).
+//! more expensive (`tombstones`). `administering` has what lists and the status of the server read.
 
+mod administering;
 mod checking;
 mod clock;
 mod copying;
