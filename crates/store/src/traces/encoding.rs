@@ -523,6 +523,20 @@ mod tests {
         assert!(pages[0].digests.is_sorted());
     }
 
+    /// The released versions end a record at its length, and ignore what follows their fields.
+    #[test]
+    fn a_vacation_reply_is_the_record_of_a_report_with_one_more_byte() {
+        let mut event = events().remove(8);
+        let vacation = encode(&event);
+        let EventKind::Notified(notice) = &mut event.kind else {
+            panic!("{event:?}");
+        };
+        notice.is_vacation = false;
+        let report = encode(&event);
+        assert_eq!(vacation, [&report[..], &[1]].concat());
+        assert_eq!(decode(&report), Some(event));
+    }
+
     #[test]
     fn pages_are_small_and_have_every_event() {
         let events: Vec<_> = std::iter::repeat_with(events).take(100).flatten().collect();
