@@ -1,18 +1,21 @@
 //! Sends the accounts of a table to the server, and records the results.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashSet};
 
 use cassmail_mail::Address;
 use cassmail_service::is_short_password;
 use cassmail_store::DomainAccess;
 use cassmail_tables::{AccountTable, Line, NoEntry, Text};
+use serde_json::json;
 
 use super::account::{ImportedAccount, ImportedPassword, RowRules};
-use super::{Import, ImportError};
+use super::{Import, ImportError, MAX_CHECK_SIZE};
+use crate::api::accounts::ImportResult;
 use crate::api::file_imports::{CreatedEntry, ImportReport};
 use crate::api::{List, accounts, field, import_checks};
 
-/// Number of accounts in one request.
+/// Number of accounts in one request that creates them.
 const BATCH_SIZE: usize = 1000;
 
 const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
@@ -73,17 +76,33 @@ fn permitted(account: ImportedAccount, access: &DomainAccess) -> Result<Imported
 impl Batches<'_> {
     async fn send_all(&mut self, table: &AccountTable<'_>) -> Result<(), ImportError> {
         let today = self.import.now.as_secs() / SECONDS_PER_DAY;
-        let rules = RowRules::new(table, self.import.options, today);
+        let options = self.import.options;
+        let rules = RowRules::new(table, options, today);
         let (mut batch, mut ignored_fields) = (Vec::new(), BTreeSet::new());
+        let mut size = 0;
         for Line { number, entry } in table.lines() {
             if let Some(fields) = entry.as_ref().ok().and_then(|row| row.passwd.as_ref()) {
                 ignored_fields.extend(fields.ignored.iter().cloned());
             }
             let entry = entry.and_then(|row| rules.account(number, &row));
             let entry = entry.and_then(|account| permitted(account, self.import.domain_access));
-            batch.extend(self.report.read(Line { number, entry }));
-            if batch.len() == BATCH_SIZE {
+            let Some(account) = self.report.read(Line { number, entry }) else {
+                continue;
+            };
+            // Only the accounts of one check add up against the caps of their domain.
+            let is_full = if options.is_check {
+                size += json!(account.request(options.awaits_import))
+                    .to_string()
+                    .len()
+                    + 1;
+                size >= MAX_CHECK_SIZE
+            } else {
+                batch.len() + 1 == BATCH_SIZE
+            };
+            batch.push(account);
+            if is_full {
                 self.send(&std::mem::take(&mut batch)).await?;
+                size = 0;
             }
         }
         if !batch.is_empty() {
@@ -95,33 +114,62 @@ impl Batches<'_> {
     }
 
     async fn send(&mut self, batch: &[ImportedAccount]) -> Result<(), ImportError> {
-        let options = self.import.options;
-        let endpoint = if options.is_check {
-            &import_checks::OF_ACCOUNTS
-        } else {
-            &accounts::IMPORT
-        };
-        let request = |account: &ImportedAccount| account.request(options.awaits_import);
-        let sent = List(batch.iter().map(request).collect());
-        let results = self.import.client.call(endpoint, [], &sent).await;
-        let results = results.map_err(|error| {
-            if options.is_check {
-                return ImportError::Check(error);
-            }
-            self.report.interrupted(&imported_lines(batch), error)
-        })?;
-        for (account, result) in batch.iter().zip(results.as_array().into_iter().flatten()) {
-            let address = result["canonical_address"].as_str();
-            if address.is_some_and(|address| self.created.contains(address)) {
-                self.report.reject(account.line, accounts::DUPLICATE);
-            } else if let Some(problem) = result["problem"].as_str() {
-                self.report.reject(account.line, problem);
-            } else {
-                self.created.extend(address.map(str::to_owned));
-                record(self.report, account);
+        let mut results = self.results(batch).await?;
+        for (batch, results) in batch.chunks(BATCH_SIZE).zip(results.chunks_mut(BATCH_SIZE)) {
+            self.check_repeated(batch, results).await?;
+            for (account, result) in batch.iter().zip(results) {
+                if self.created.contains(&result.canonical_address) {
+                    self.report.reject(account.line, accounts::DUPLICATE);
+                } else if let Some(problem) = &result.problem {
+                    self.report.reject(account.line, problem);
+                } else {
+                    self.created.insert(result.canonical_address.clone());
+                    record(self.report, account);
+                }
             }
         }
         Ok(())
+    }
+
+    /// The import tries an address again that was rejected in an earlier batch. A check sends many
+    /// batches at once, so the server has taken such a line for a duplicate.
+    async fn check_repeated(
+        &self,
+        batch: &[ImportedAccount],
+        results: &mut [ImportResult],
+    ) -> Result<(), ImportError> {
+        let mut seen = HashSet::new();
+        let repeated = batch.iter().zip(results).filter(|(_, result)| {
+            seen.insert(result.canonical_address.clone())
+                && result.problem.as_deref() == Some(accounts::DUPLICATE)
+        });
+        let (again, results): (Vec<_>, Vec<_>) = repeated.unzip();
+        if !again.is_empty() {
+            for (old, new) in results.into_iter().zip(self.results(&again).await?) {
+                *old = new;
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates or checks these accounts in one request.
+    async fn results(
+        &self,
+        batch: &[impl Borrow<ImportedAccount> + Sync],
+    ) -> Result<Vec<ImportResult>, ImportError> {
+        let (client, options) = (self.import.client, self.import.options);
+        let requests = batch
+            .iter()
+            .map(|one| one.borrow().request(options.awaits_import));
+        let sent = List(requests.collect());
+        let List(results) = if options.is_check {
+            let checked = client.ask(&import_checks::OF_ACCOUNTS, [], sent).await;
+            checked.map_err(ImportError::Check)?
+        } else {
+            let imported = client.ask(&accounts::IMPORT, [], sent).await;
+            imported.map_err(|error| self.report.interrupted(&imported_lines(batch), error))?
+        };
+        Ok(results)
     }
 }
 
@@ -147,9 +195,9 @@ fn record(report: &mut ImportReport, account: &ImportedAccount) {
 }
 
 /// Says which lines were imported, after the request for this batch has failed.
-fn imported_lines(batch: &[ImportedAccount]) -> String {
-    let line = |account: Option<&ImportedAccount>| account.map_or(0, |account| account.line);
-    let (first, last) = (line(batch.first()), line(batch.last()));
+fn imported_lines(batch: &[impl Borrow<ImportedAccount>]) -> String {
+    let ends = [batch.first(), batch.last()];
+    let [first, last] = ends.map(|account| account.map_or(0, |account| account.borrow().line));
     format!(
         " from the lines before {first}; lines {first} to {last} may have been imported, later \
          ones were not"

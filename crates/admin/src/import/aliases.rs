@@ -3,15 +3,11 @@
 use axum::Json;
 use cassmail_tables::AliasTable;
 
-use super::ImportError;
+use super::{ImportError, MAX_CHECK_SIZE};
 use crate::api::file_imports::{CreatedEntry, ImportReport};
 use crate::api::import_checks::{AliasEntry, AliasVerdictInfo, ImportAction, OF_ALIASES};
 use crate::api::{List, accounts, aliases, domains};
 use crate::client::{Client, ClientError};
-
-/// Maximum size of the entries that are checked together, in bytes of JSON: a request has at most
-/// 8 MiB. That is enough for 80,000 usual aliases.
-const MAX_CHECK_SIZE: usize = 7 << 20;
 
 /// An entry with its place in the file.
 struct AliasLine {

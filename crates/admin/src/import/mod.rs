@@ -18,6 +18,10 @@ pub use account::{COMMA_NOTE, ImportOptions};
 use crate::api::file_imports::{ImportKind, ImportReport};
 use crate::client::{Client, ClientError};
 
+/// Maximum size of the entries that are checked together, in bytes of JSON: a request has at most
+/// 8 MiB. That is enough for 80,000 usual aliases.
+const MAX_CHECK_SIZE: usize = 7 << 20;
+
 /// An import of one file.
 pub struct Import<'a> {
     /// Makes the calls.

@@ -1,5 +1,6 @@
 //! The caps of a domain.
 
+use cassmail_admin::api::file_imports::ImportFile;
 use serde_json::{Value, json};
 
 use crate::test_api::{ApiAnswer, TestApi};
@@ -146,4 +147,65 @@ async fn nothing_moves_into_a_full_domain_and_a_renamed_domain_keeps_its_caps() 
     );
     let renamed = api.get("/v1/domains/new.example").await.json();
     assert_eq!(renamed["caps"], json!({ "accounts": 2 }));
+}
+
+/// The numbers of created and rejected lines of a file: first of its check, then of its import.
+async fn check_and_import(api: &TestApi, path: &str, text: &str) -> Vec<[usize; 2]> {
+    let mut counts = Vec::new();
+    for check in [true, false] {
+        let file = ImportFile {
+            check,
+            ..ImportFile::of(text.as_bytes())
+        };
+        let report = api.post(path, &json!(file)).await.json();
+        counts.push(["created", "rejected"].map(|list| report[list].as_array().unwrap().len()));
+    }
+    counts
+}
+
+#[tokio::test]
+async fn files_and_their_checks_stop_at_the_caps_also_after_the_first_thousand_lines() {
+    let api = capped(json!({ "accounts": 1012, "aliases": 2 })).await;
+    let accounts = (0..1030).map(|number| format!("u{number}@here.example,*"));
+    let accounts = accounts.collect::<Vec<_>>().join("\n");
+    let counts = check_and_import(&api, "/v1/accounts/import-file", &accounts).await;
+    assert_eq!(counts, [[1010, 20]; 2]);
+    let aliases = ["a", "b", "c"].map(|name| format!("{name}@here.example bob@here.example\n"));
+    let counts = check_and_import(&api, "/v1/aliases/import-file", &aliases.concat()).await;
+    assert_eq!(counts, [[2, 1]; 2]);
+}
+
+#[tokio::test]
+async fn the_quotas_of_a_file_or_of_moving_accounts_count_against_the_total_size() {
+    let api = capped(json!({ "octets": "5GiB" })).await;
+    let text = "email,password,quota\na@here.example,*,2G\nb@here.example,*,2G\n";
+    let counts = check_and_import(&api, "/v1/accounts/import-file", text).await;
+    assert_eq!(counts, [[1, 1]; 2]);
+    let (dora, merge) = ("dora@there.example", "/v1/domains/there.example/rename");
+    let quota = format!("/v1/accounts/{dora}/quota");
+    api.put(&quota, &json!({ "octets": "2GiB" })).await;
+    rename(&api, dora, "dora@here.example").await.problem(409);
+    let to = json!({ "to": "here.example" });
+    api.post(merge, &to).await.problem(409);
+    api.put(&quota, &json!({ "octets": "1GiB" })).await;
+    assert_eq!(rename(&api, dora, "dora@here.example").await.status, 200);
+}
+
+#[tokio::test]
+async fn a_quota_for_many_accounts_is_set_only_while_the_total_size_has_room() {
+    for rights in [json!({}), json!({ "domains": ["here.example"] })] {
+        let api = capped(json!({ "octets": "3GiB" })).await;
+        let login = api.token(rights).await;
+        let change = async |size: &str| {
+            let addresses = ["bob@here.example", "carol@here.example"];
+            let quota = json!({ "octets": size });
+            let body = json!({ "addresses": addresses, "action": "quota", "quota": quota });
+            let (path, body) = ("/v1/accounts/changes", body.to_string());
+            let results = api.as_(&login, "POST", path, &body).await.json();
+            [0, 1].map(|place| results[place]["problem"].is_null())
+        };
+        assert_eq!(change("none").await, [false, false]);
+        assert_eq!(change("2GiB").await, [true, false]);
+        assert_eq!(api.get(CAPS).await.json()["in_use"]["octets"], 3_u64 << 30);
+    }
 }

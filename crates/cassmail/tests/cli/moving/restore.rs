@@ -114,3 +114,19 @@ fn a_message_is_restored_once_from_backups_before_and_after_its_restore() {
         .done();
     assert_eq!(bob.texts(), texts);
 }
+
+#[test]
+fn a_full_domain_gets_mail_back_from_a_backup_but_no_account() {
+    let ann = Move::new(SERVED);
+    ann.import(&["--mbox", &ann.mbox("in", &[("a", letter("a"))])])
+        .done();
+    let (run, backup) = (|words: &[&str]| ann.server.run(words), ann.path("backup"));
+    run(&["store", "backup", &backup]).done();
+    run(&["domain", "caps", "here.example", "--accounts", "1"]).done();
+    ann.mailbox("remove", &[&ann.field("id")[0]]).done();
+    ann.mailbox("restore", &["--from", &backup]).done();
+    assert_eq!(ann.texts().len(), 1);
+    run(&["account", "remove", &ann.address, "--yes"]).done();
+    ann.mailbox("restore", &["--from", &backup])
+        .says(1, "does not exist");
+}
