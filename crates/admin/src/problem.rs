@@ -88,6 +88,15 @@ impl Problem {
     }
 }
 
+/// A message without its last clause, if that names a command or an option of one.
+pub(crate) fn without_command(text: &str) -> &str {
+    let names_command = |clause: &str| clause.contains(": cassmail ") || clause.contains(": --");
+    let parts = text
+        .rsplit_once("; ")
+        .filter(|(_, last)| names_command(last));
+    parts.map_or(text, |(before, _)| before)
+}
+
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);

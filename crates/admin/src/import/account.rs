@@ -223,7 +223,8 @@ fn quota(value: &str, unit: Option<Size>) -> Result<Option<u64>, NoEntry> {
     match bytes {
         0 => Ok(None),
         1..MIN_PLAIN_QUOTA if !has_unit => Err(NoEntry::rejected(
-            "quota: too small for a number of bytes; name its unit, for example: --quota-unit MiB",
+            "quota: too small for a number of bytes, so its unit has to be named; for example: \
+             --quota-unit MiB",
         )),
         _ => Ok(Some(bytes)),
     }

@@ -149,7 +149,7 @@ fn record(report: &mut ImportReport, line: usize, entry: AliasEntry, verdict: Al
         ImportAction::AddDomain => {
             report.note(
                 line,
-                "the domain is an alias; see: cassmail domain records DOMAIN",
+                "the domain is an alias and needs DNS records; see: cassmail domain records DOMAIN",
             );
         }
         _ => {}

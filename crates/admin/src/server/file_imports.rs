@@ -14,7 +14,7 @@ use crate::api::file_imports::{
 use crate::api::{Size, optional};
 use crate::client::{Client, ClientError};
 use crate::import::{Import, ImportError, ImportOptions};
-use crate::problem::Problem;
+use crate::problem::{Problem, without_command};
 
 /// Lets a handler make other calls as its caller, with their checks and their audit records.
 pub(crate) struct OwnCalls {
@@ -50,8 +50,10 @@ async fn import(
     };
     let mut report = ImportReport::default();
     match import.run(kind, &text, &mut report).await {
-        Ok(()) => Ok(Json(report)),
-        Err(ImportError::File(reason)) => Err(Problem::invalid("content", reason)),
+        Ok(()) => Ok(Json(without_commands(report))),
+        Err(ImportError::File(reason)) => {
+            Err(Problem::invalid("content", without_command(&reason)))
+        }
         Err(ImportError::Check(error)) => Err(problem_of(error)),
         Err(ImportError::Interrupted { state, error }) => {
             let mut problem = problem_of(error);
@@ -59,6 +61,19 @@ async fn import(
             Err(problem)
         }
     }
+}
+
+/// Who uploads a file may have no shell on the server.
+fn without_commands(mut report: ImportReport) -> ImportReport {
+    let lists = [
+        &mut report.rejected,
+        &mut report.left_out,
+        &mut report.notes,
+    ];
+    for remark in lists.into_iter().flatten() {
+        remark.text.truncate(without_command(&remark.text).len());
+    }
+    report
 }
 
 fn text_of(file: &ImportFile) -> ApiResult<Text> {

@@ -94,3 +94,32 @@ async fn a_file_that_is_too_large_or_not_base64_is_refused() {
             .contains("Base64")
     );
 }
+
+#[tokio::test]
+async fn the_remarks_about_a_file_name_no_commands_or_options() {
+    let api = TestApi::with_accounts().await;
+    let accounts = "email,password,quota\nann,*,\nb@gone.example,*,\nc@here.example,*,1024\n";
+    let aliases = "bob@here.example carol@here.example\n@also.example @here.example\n";
+    let mixed_up = "a@here.example,bob@here.example\nb@here.example,bob@here.example\n";
+    let mut answers = String::new();
+    for (path, text) in [
+        (ACCOUNTS, accounts),
+        (ALIASES, aliases),
+        (ACCOUNTS, mixed_up),
+    ] {
+        answers += &api
+            .post(path, &json!(ImportFile::of(text.as_bytes())))
+            .await
+            .text;
+    }
+    for end in [
+        "name without a domain",
+        "domain gone.example does not exist",
+        "so its unit has to be named",
+        "which would get no more mail",
+        "needs DNS records",
+        "as in a table of aliases",
+    ] {
+        assert!(answers.contains(&format!("{end}\"")), "{end}: {answers}");
+    }
+}
