@@ -5,11 +5,16 @@ use crate::api::dns::{RecordInfo, RecordState};
 /// Maximum size of one string of a TXT record, in bytes (RFC 1035 3.3).
 const MAX_STRING_SIZE: usize = 255;
 
+/// Says why a domain has no other record than MX.
+const ONLY_MX: &str = "; no SPF, DKIM or DMARC record is needed, since outbound.mode is off";
+
 /// The lines for these records. Those that must not be copied as they are become comments.
 pub(super) fn of(records: &[RecordInfo]) -> String {
+    let is_only_mx = records.iter().all(|record| record.kind == "MX");
     records
         .iter()
         .flat_map(lines)
+        .chain(is_only_mx.then(|| ONLY_MX.to_owned()))
         .map(|line| line + "\n")
         .collect()
 }
@@ -26,7 +31,13 @@ fn lines(record: &RecordInfo) -> Vec<String> {
         .note
         .as_deref()
         .or(values.is_empty().then_some("no value is known"));
-    let comment = note.map(|note| format!("; {name} {kind}: {note}"));
+    let is_unchecked = record.state == RecordState::Unknown && !values.is_empty();
+    let advice = if is_unchecked {
+        "; keep a record that exists"
+    } else {
+        ""
+    };
+    let comment = note.map(|note| format!("; {name} {kind}: {note}{advice}"));
     let records = values.iter().map(|value| match kind.as_str() {
         "TXT" => format!("{name}. IN TXT {}", strings(value)),
         "MX" if !value.ends_with('.') => format!("{name}. IN MX {value}."),
@@ -79,6 +90,15 @@ mod tests {
         );
         let expected = format!("x.example. IN TXT \"{}\" \"\\\"b\\010\"\n", "a".repeat(255));
         assert_eq!(of(&[key]), expected);
+    }
+
+    #[test]
+    fn a_record_that_could_not_be_looked_up_is_written_with_a_warning() {
+        let mut spf = record("TXT", "v=spf1 mx -all", RecordState::Unknown);
+        spf.note = Some("no answer".to_owned());
+        let expected = "; x.example TXT: no answer; keep a record that exists\n\
+                        x.example. IN TXT \"v=spf1 mx -all\"\n";
+        assert_eq!(of(&[spf]), expected);
     }
 
     #[test]

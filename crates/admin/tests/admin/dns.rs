@@ -66,3 +66,15 @@ async fn a_page_shows_what_to_publish() {
     let value = "<code>10 mx.here.example.</code></td><td>present</td>";
     assert!(page.text.contains(value), "{}", page.text);
 }
+
+#[tokio::test]
+async fn the_zone_of_a_server_that_does_not_send_says_why_it_has_only_mx() {
+    let api = TestApi::with_accounts().await;
+    let zone = api
+        .get("/v1/domains/here.example/records/zone")
+        .await
+        .json();
+    let lines: Vec<_> = zone["text"].as_str().unwrap().lines().collect();
+    assert_eq!(lines[0], "here.example. IN MX 10 mx.here.example.");
+    assert!(lines[1].ends_with("outbound.mode is off"), "{lines:?}");
+}

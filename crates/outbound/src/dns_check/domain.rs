@@ -150,7 +150,10 @@ impl DnsCheck {
     ) -> DnsRecord {
         let texts = match texts {
             Err(error @ LookupError::Failed(_)) => {
-                return DnsRecord::not_found("TXT", domain, error);
+                let terms = self.spf_terms(own, &of_hostname);
+                let value = self.smarthost().is_none().then(|| whole_spf(&terms));
+                let unknown = DnsRecord::not_found("TXT", domain, error);
+                return DnsRecord { value, ..unknown };
             }
             texts => texts.unwrap_or_default(),
         };
@@ -179,19 +182,8 @@ impl DnsCheck {
                 },
             };
         }
-        let sources = self.sources(of_hostname.clone());
-        let is_known = |address: &&IpAddr| of_hostname.contains(address);
-        let others = sources.iter().filter(|address| !is_known(address));
-        let others = others.map(|address| match address {
-            IpAddr::V4(address) => format!("ip4:{address}"),
-            IpAddr::V6(address) => format!("ip6:{address}"),
-        });
-        let mut terms: Vec<String> = others.collect();
-        if terms.len() < sources.len() || terms.is_empty() {
-            terms.insert(0, own);
-        }
-        let terms = terms.join(" ");
-        let whole = format!("v=spf1 {terms} -all");
+        let terms = self.spf_terms(own, &of_hostname);
+        let (whole, sources) = (whole_spf(&terms), self.sources(of_hostname));
         match &found[..] {
             [] => record.with_value(whole),
             [one] => {
@@ -202,6 +194,22 @@ impl DnsCheck {
                 .with_value(whole)
                 .with_note(&"other servers ignore SPF records if there are several"),
         }
+    }
+
+    /// The SPF terms that let this server send. `own` allows the addresses of the hostname.
+    fn spf_terms(&self, own: String, of_hostname: &[IpAddr]) -> String {
+        let sources = self.sources(of_hostname.to_vec());
+        let is_known = |address: &&IpAddr| of_hostname.contains(address);
+        let others = sources.iter().filter(|address| !is_known(address));
+        let others = others.map(|address| match address {
+            IpAddr::V4(address) => format!("ip4:{address}"),
+            IpAddr::V6(address) => format!("ip6:{address}"),
+        });
+        let mut terms: Vec<String> = others.collect();
+        if terms.len() < sources.len() || terms.is_empty() {
+            terms.insert(0, own);
+        }
+        terms.join(" ")
     }
 
     /// The state and the reason if the only SPF record seems to forbid the smarthost. A smarthost
@@ -288,7 +296,8 @@ impl DnsCheck {
             };
             let texts = match self.resolver().texts(&asked).await.result {
                 Err(error @ LookupError::Failed(_)) => {
-                    return DnsRecord::not_found("TXT", &name, error);
+                    return DnsRecord::not_found("TXT", &name, error)
+                        .with_value(MINIMAL_DMARC_RECORD);
                 }
                 texts => texts.unwrap_or_default(),
             };
@@ -300,6 +309,11 @@ impl DnsCheck {
         }
         DnsRecord::new("TXT", &name, RecordState::Missing).with_value(MINIMAL_DMARC_RECORD)
     }
+}
+
+/// The SPF record that allows only these terms.
+fn whole_spf(terms: &str) -> String {
+    format!("v=spf1 {terms} -all")
 }
 
 /// The state of an SPF record that could not be evaluated.

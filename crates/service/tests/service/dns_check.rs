@@ -98,6 +98,8 @@ async fn a_domain_is_complete_when_all_that_was_recommended_is_published() {
 
     world.dns.is_silent.store(true, Ordering::Relaxed);
     assert_eq!(world.states().await, [RecordState::Unknown; 5]);
+    let records = world.records().await;
+    assert!(records.iter().all(|one| one.value.is_some()), "{records:?}");
 }
 
 #[tokio::test]
