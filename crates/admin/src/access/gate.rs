@@ -22,6 +22,7 @@ use super::body::{self, without_secrets};
 use super::caller::{Origin, login_required};
 use super::etag::{self, ETag};
 use super::resource_locks::ResourceLocks;
+use crate::api::account_changes::ChangeResult;
 use crate::api::{Definition, PathValues, Recorded, UploadedBody, Verb, is_json};
 use crate::client::Client;
 use crate::problem::Problem;
@@ -178,8 +179,13 @@ impl Gate {
             None => None,
         };
         let record = self.begin(definition, request, &call.domains).await?;
-        let done = call.work.await;
-        let outcome = outcome_of(&done);
+        let mut done = call.work.await;
+        let mut outcome = outcome_of(&done);
+        if definition.records_failures
+            && let Ok(response) = &mut done
+        {
+            outcome.problem = failures_in(response).await;
+        }
         log(definition, &record, &outcome);
         self.end(record, outcome).await;
         let mut response = done?;
@@ -295,6 +301,16 @@ fn outcome_of(done: &Result<Response, Problem>) -> AuditOutcome {
         Err(problem) => (problem.status, Some(problem.detail.clone())),
     };
     AuditOutcome { status, problem }
+}
+
+/// Names the addresses for which a call has failed; none if there are none.
+async fn failures_in(response: &mut Response) -> Option<String> {
+    let body = response.body_mut().collect().await.ok()?.to_bytes();
+    *response.body_mut() = body.clone().into();
+    let results: Vec<ChangeResult> = serde_json::from_slice(&body).ok()?;
+    let failed = results.into_iter().filter(|one| one.problem.is_some());
+    let failed: Vec<_> = failed.map(|one| one.address).collect();
+    (!failed.is_empty()).then(|| format!("failed for {}", failed.join(", ")))
 }
 
 fn audit_failed(error: StoreError, outcome: &str) -> Problem {

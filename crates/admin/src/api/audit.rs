@@ -50,7 +50,7 @@ pub struct AuditEntry {
     pub new: Option<Value>,
     /// The HTTP status of the response; null: the result is unknown.
     pub status: Option<u16>,
-    /// The error, if the change failed.
+    /// The error, if the change or a part of it failed.
     pub problem: Option<String>,
     /// The record for people, such as `alice changed the quota of ann@example.org: 12 to 33
     /// messages`. Its words may change between versions.

@@ -47,6 +47,8 @@ pub(crate) struct Definition {
     pub(crate) private_parameter: Option<&'static str>,
     /// Whether its handler works by other calls, as the same login. The audit log gets those.
     pub(crate) makes_calls: bool,
+    /// Whether it answers with a result for each address. The audit log gets those that failed.
+    pub(crate) records_failures: bool,
     /// What the audit log gets of the body.
     pub(crate) recorded: Recorded,
     /// Whether its handler reads the body piece by piece. Such a call is a part of another one,
@@ -178,6 +180,7 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
                 records_reader: false,
                 private_parameter: None,
                 makes_calls: false,
+                records_failures: false,
                 recorded: Recorded::Whole,
                 is_streamed: false,
                 lists_mailbox: false,
@@ -246,6 +249,12 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
     pub(super) const fn makes_calls(mut self) -> Self {
         self.definition.makes_calls = true;
         self.checked_by_handler()
+    }
+
+    /// The output has an `address` and a `problem` for each entry of the input.
+    pub(super) const fn records_failures(mut self) -> Self {
+        self.definition.records_failures = true;
+        self
     }
 
     /// Of each entry of the input, only this field is written to the audit log.

@@ -1,10 +1,12 @@
 //! Describes the records of the audit log in sentences. They are made when a record is read, so
 //! records of older versions get them, too.
 
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::ROUTES;
 use super::routes::Operation;
+use crate::api::account_changes::{self, AccountAction};
 use crate::api::audit::{AuditEntry, AuditSubject, SubjectKind};
 use crate::api::{Definition, Size};
 
@@ -68,6 +70,15 @@ const PHRASES: &[(&str, &str)] = &[
         "DELETE administrators/{name}",
         "removed the administrator {0}",
     ),
+    (
+        "DELETE administrators/{name}/second-factor",
+        "removed the second factor of the administrator {0}",
+    ),
+    ("POST self/second-factor", "set up their own second factor"),
+    (
+        "DELETE self/second-factor",
+        "removed their own second factor",
+    ),
     ("PUT self/password", "changed their own password"),
     ("POST aliases", "created the alias {0}"),
     ("PUT aliases/{address}", "set the alias {0}"),
@@ -75,6 +86,7 @@ const PHRASES: &[(&str, &str)] = &[
     ("POST domains", "added the domain {0}"),
     ("PUT domains/{name}", "changed the postmaster of {0}"),
     ("DELETE domains/{name}", "removed the domain {0}"),
+    ("PUT domains/{name}/caps", "changed the caps of {0}"),
     ("POST domains/{name}/rename", "renamed the domain {0}"),
     (
         "POST domains/{name}/purge",
@@ -193,21 +205,42 @@ pub(super) fn described(mut entry: AuditEntry) -> AuditEntry {
         .as_ref()
         .and_then(|call| call.subject(entry.new.as_ref()));
     entry.actor = actor(&entry.who, &entry.from);
-    let phrase = match &call {
-        Some(call) => call.phrase(&entry),
-        None => format!("made the request {} {}", entry.action, entry.resource),
-    };
+    let (phrase, values) = of_many_accounts(&entry).unwrap_or_else(|| {
+        let phrase = match &call {
+            Some(call) => call.phrase(&entry),
+            None => format!("made the request {} {}", entry.action, entry.resource),
+        };
+        (phrase, values(&entry))
+    });
     let comma = if entry.actor.contains(',') { "," } else { "" };
-    let values = values(&entry)
-        .map(|text| format!(": {text}"))
-        .unwrap_or_default();
+    let values = values.map(|text| format!(": {text}")).unwrap_or_default();
     let outcome = match entry.status {
         None => " (result unknown)",
         Some(400..) => " (failed)",
+        Some(_) if entry.problem.is_some() => " (with failures)",
         Some(_) => "",
     };
     entry.sentence = format!("{}{comma} {phrase}{values}{outcome}", entry.actor);
     entry
+}
+
+/// The phrase and the values of one change for many accounts; none for other records.
+fn of_many_accounts(entry: &AuditEntry) -> Option<(String, Option<String>)> {
+    let is_it = entry.resource == account_changes::APPLY.definition.path;
+    let new = entry.new.as_ref().filter(|_| is_it)?;
+    let verb = match AccountAction::deserialize(&new["action"]).ok()? {
+        AccountAction::Enable => "enabled",
+        AccountAction::Disable => "disabled",
+        AccountAction::Quota => "changed the quota of",
+        AccountAction::Remove => "removed",
+    };
+    let count = new["addresses"].as_array()?.len();
+    let noun = if count == 1 { "account" } else { "accounts" };
+    let mut values = vec![text("addresses", &new["addresses"])];
+    let quota = new["quota"].as_object().into_iter().flatten();
+    let quota = quota.filter(|(_, value)| !value.is_null());
+    values.extend(quota.map(|(name, value)| change("quota", name, None, value)));
+    Some((format!("{verb} {count} {noun}"), Some(values.join("; "))))
 }
 
 fn actor(who: &str, from: &str) -> String {
@@ -346,28 +379,46 @@ fn values(entry: &AuditEntry) -> Option<String> {
     let subject = entry.subject.as_ref().map(|subject| subject.name.as_str());
     let is_shown = |(name, value): &(&String, &Value)| {
         let is_name = ["address", "name"].contains(&name.as_str()) && value.as_str() == subject;
-        !(is_name || value.is_null() || **value == "(not shown)")
+        let is_omitted = value.is_null() && !(entry.action == "PUT" && is_grant(name));
+        !(is_name || is_omitted || **value == "(not shown)")
     };
-    let changes = fields.iter().filter(is_shown).map(|(name, value)| {
-        let (before, after) = (old.get(name).map(|old| text(name, old)), text(name, value));
-        let before = before.filter(|before| *before != after);
-        let change = before.map_or_else(|| after.clone(), |before| format!("{before} to {after}"));
-        match name.as_str() {
-            "messages" if after.parse::<u64>().is_ok() => format!("{change} messages"),
-            "octets" => format!("size {change}"),
-            _ if *name == setting => change,
-            _ => format!("{} {change}", name.replace('_', " ")),
-        }
-    });
+    let changes = fields.iter().filter(is_shown);
+    let changes = changes.map(|(name, value)| change(&setting, name, old.get(name), value));
     let changes: Vec<_> = changes.collect();
     (!changes.is_empty()).then(|| changes.join("; "))
 }
 
+/// The change of one field of a setting in words.
+fn change(setting: &str, name: &str, old: Option<&Value>, new: &Value) -> String {
+    let (before, after) = (old.map(|old| text(name, old)), text(name, new));
+    let before = before.filter(|before| *before != after);
+    let change = before.map_or_else(|| after.clone(), |before| format!("{before} to {after}"));
+    match name {
+        "messages" if after.parse::<u64>().is_ok() => format!("{change} messages"),
+        "octets" if setting == "caps" => format!("total size {change}"),
+        "octets" => format!("size {change}"),
+        _ if name == setting => change,
+        _ => format!("{} {change}", name.replace('_', " ")),
+    }
+}
+
+/// Whether a field has permissions, for which null means all.
+fn is_grant(name: &str) -> bool {
+    ["domains", "scopes"].contains(&name)
+}
+
 /// A value in words. Long lists are cut.
 fn text(name: &str, value: &Value) -> String {
-    let number = value.as_u64().or_else(|| value.as_str()?.parse().ok());
+    let read = |text: &str| match name {
+        "octets" => text.parse().ok().map(|Size(bytes)| bytes),
+        _ => text.parse().ok(),
+    };
+    let number = value.as_u64().or_else(|| read(value.as_str()?));
     match (value, number) {
-        (_, Some(0)) if ["octets", "messages"].contains(&name) => "unlimited".to_owned(),
+        (_, Some(0)) if ["octets", "messages", "accounts", "aliases"].contains(&name) => {
+            "unlimited".to_owned()
+        }
+        (Value::Null, _) if is_grant(name) => "all".to_owned(),
         (_, Some(bytes)) if name == "octets" => Size(bytes).to_string(),
         (Value::Bool(is), _) => if *is { "yes" } else { "no" }.to_owned(),
         (Value::String(text), _) => shortened(text),

@@ -7,6 +7,7 @@ use cassmail_store::{ErrorKind, ListedKind, Reason};
 use serde_json::{Value, json};
 use tower_service::Service as _;
 
+use crate::roles::add_erika;
 use crate::test_api::TestApi;
 
 async fn log(api: &TestApi, query: &str) -> Vec<Value> {
@@ -183,4 +184,63 @@ async fn a_record_has_a_sentence_and_a_subject() {
         record["subject"],
         json!({ "kind": "account", "name": "bob@here.example" })
     );
+}
+
+/// The latest sentence of the audit log, without the owner at its start.
+pub(crate) async fn last_sentence(api: &TestApi) -> String {
+    let record = &api.get("/v1/audit?limit=1").await.json()[0];
+    let sentence = record["sentence"].as_str().unwrap();
+    sentence.replace("the owner, on the command line, ", "")
+}
+
+#[tokio::test]
+async fn changes_of_caps_and_roles_have_sentences() {
+    let api = TestApi::with_accounts().await;
+    add_erika(
+        &api,
+        json!({ "role": "help-desk", "domains": ["here.example"] }),
+    )
+    .await;
+    let created = "created the administrator erika: domains here.example; role help-desk";
+    assert_eq!(last_sentence(&api).await, created);
+    let quota = json!({ "octets": "1GiB" });
+    api.put("/v1/domains/here.example/quota", &quota).await;
+    let (caps, erika) = ("/v1/domains/here.example/caps", "/v1/administrators/erika");
+    for (path, change, sentence) in [
+        (
+            caps,
+            json!({ "accounts": 5, "octets": "9GiB" }),
+            "changed the caps of here.example: accounts 5; total size 9 GiB",
+        ),
+        (
+            caps,
+            json!({ "accounts": 0 }),
+            "changed the caps of here.example: accounts 5 to unlimited",
+        ),
+        (
+            erika,
+            json!({ "role": "read-only", "domains": null }),
+            "changed the permissions of the administrator erika: domains here.example to all; \
+             role help-desk to read-only",
+        ),
+    ] {
+        api.put(path, &change).await;
+        assert_eq!(last_sentence(&api).await, sentence);
+    }
+}
+
+#[tokio::test]
+async fn a_change_of_many_accounts_is_recorded_with_those_for_which_it_failed() {
+    let api = TestApi::with_accounts().await;
+    let (path, bob) = ("/v1/accounts/changes", "bob@here.example");
+    let change = json!({ "addresses": [bob], "action": "quota", "quota": { "octets": "2GiB" } });
+    api.post(path, &change).await;
+    let sentence = "changed the quota of 1 account: bob@here.example; size 2 GiB";
+    assert_eq!(last_sentence(&api).await, sentence);
+    let change = json!({ "addresses": [bob, "x@here.example"], "action": "remove" });
+    assert_eq!(api.post(path, &change).await.json()[0]["address"], bob);
+    let sentence = "removed 2 accounts: bob@here.example, x@here.example (with failures)";
+    assert_eq!(last_sentence(&api).await, sentence);
+    let record = &api.get("/v1/audit?limit=1").await.json()[0];
+    assert_eq!(record["problem"], "failed for x@here.example");
 }

@@ -7,6 +7,7 @@ use cassmail_service::SecondFactorOptions;
 use cassmail_store::{Administrator, Records as _, StoreSecret};
 use serde_json::{Value, json};
 
+use crate::audit::last_sentence;
 use crate::pages::PASSWORD;
 use crate::roles::add_erika;
 use crate::test_api::{FakeStoreControl, TestApi};
@@ -177,4 +178,16 @@ async fn the_set_up_is_refused_while_an_older_node_may_run() {
         .await
         .problem(409);
     assert!(text.contains("older version"), "{text}");
+}
+
+#[tokio::test]
+async fn the_audit_log_says_who_has_set_up_and_removed_a_second_factor() {
+    let Enrolled { api, .. } = Enrolled::new().await;
+    assert_eq!(
+        last_sentence(&api).await,
+        "erika set up their own second factor"
+    );
+    api.delete("/v1/administrators/erika/second-factor").await;
+    let removed = "removed the second factor of the administrator erika";
+    assert_eq!(last_sentence(&api).await, removed);
 }
