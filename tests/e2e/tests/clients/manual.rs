@@ -11,7 +11,7 @@ const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 
 #[test]
 fn accounts_are_managed_as_the_manual_describes() {
-    assert_eq!(manual_run("manual/accounts.md"), 17);
+    assert_eq!(manual_run("manual/accounts.md"), 18);
 }
 
 /// The text of a file from a page of the manual.
