@@ -3,7 +3,9 @@
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{Configuration, Conversation, Deadline, Maildrop, PASSWORD, Port, Server};
+use cassmail_e2e::{
+    Configuration, Conversation, Deadline, Maildrop, PASSWORD, Port, Server, settings,
+};
 
 const BOB: &str = "bob@here.example";
 
@@ -63,4 +65,39 @@ fn settings_and_withdrawn_logins_reach_the_other_node() {
         offer(&second, BOB).contains("550 5.2.1 ")
     });
     run("domain remove here.example --with-accounts");
+}
+
+#[test]
+fn another_node_finds_accounts_with_their_logins_keeps_caps_and_shows_the_cluster() {
+    let configuration = Configuration::default();
+    let mut first = Server::configured_with(&configuration, "");
+    first.administer(&["domain", "add", "here.example"], "");
+    let accounts = format!("{BOB},{PASSWORD}\nann@here.example,{PASSWORD}\n");
+    first.administer(&["account", "import", "-"], &accounts);
+    first.administer(&["domain", "caps", "here.example", "--accounts", "2"], "");
+    Maildrop::open_under_tls(first.port(Port::Pop3s), BOB).expect("a login");
+    // A node saves logins when it stops.
+    first.restart_as(settings::binary());
+    let second = first
+        .next_to(&configuration, "")
+        .expect("the store is on a cluster");
+    let printed = |command: &str| {
+        let done = second.command(&command.split(' ').collect::<Vec<_>>(), "");
+        String::from_utf8(done.assert_success().stdout).expect("text")
+    };
+    assert_eq!(printed("search bob"), format!("account\t{BOB}\n"));
+    let listed = printed("account list --domain here.example --sort last-login");
+    let has_none: Vec<_> = listed
+        .lines()
+        .map(|line| line.contains("not recorded"))
+        .collect();
+    assert_eq!(has_none, [true, false], "{listed}");
+    let refused = second.command(&["account", "import", "-"], "eve@here.example,*\n");
+    assert!(
+        format!("{refused:?}").contains("capped at 2"),
+        "{refused:?}"
+    );
+    let cluster = printed("cluster");
+    let node = &settings::cassandra().contact_points[0];
+    assert!(cluster.contains(node), "{cluster}");
 }
