@@ -80,7 +80,27 @@ pub struct WaitingInfo {
     pub older: u64,
 }
 
+impl QueueInfo {
+    /// The entries by age, with those that are held.
+    pub fn all_waiting(&self) -> impl Iterator<Item = &WaitingInfo> {
+        let named = self.destinations.iter().map(|one| &one.waiting);
+        named.chain([&self.others, &self.held])
+    }
+
+    /// The number of all entries.
+    pub fn total(&self) -> u64 {
+        self.all_waiting().map(WaitingInfo::total).sum()
+    }
+}
+
 impl WaitingInfo {
+    /// Their number.
+    pub fn total(&self) -> u64 {
+        [self.hour, self.four_hours, self.day, self.older]
+            .iter()
+            .sum()
+    }
+
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         [self.hour, self.four_hours, self.day, self.older] == [0; 4]
@@ -163,6 +183,8 @@ pub struct SuppressedInfo {
 pub struct QueueQuery {
     /// A recipient, or the domain of one.
     pub to: Option<String>,
+    /// A destination, as `/v1/queue` names it.
+    pub provider: Option<String>,
     /// The sender, or their domain.
     pub from: Option<String>,
     /// The time since the message was accepted, in seconds, at least.

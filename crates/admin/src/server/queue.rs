@@ -176,6 +176,7 @@ impl QueueQuery {
     fn read(&self) -> ApiResult<(QueueFilter, QueueRange)> {
         let filter = QueueFilter {
             to: optional("to", self.to.as_deref())?,
+            provider: self.provider.clone(),
             from: optional("from", self.from.as_deref())?,
             older_than: self.older_than.map(Duration::from_secs),
             is_held: self.held.unwrap_or_default(),

@@ -90,6 +90,9 @@ pub(crate) struct QueueFilterArgs {
     /// Only entries with this recipient, or with recipients in this domain
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) to: Option<String>,
+    /// Only entries for this destination, as "cassmail queue" names it
+    #[arg(long, value_name = "NAME")]
+    pub(crate) provider: Option<String>,
     /// Only mail of this sender, or of this domain
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) from: Option<String>,
@@ -105,7 +108,7 @@ pub(crate) struct QueueFilterArgs {
 }
 
 /// The options that select entries without their IDs.
-const FILTERS: [&str; 6] = ["to", "from", "older", "held", "message", "all"];
+const FILTERS: [&str; 7] = ["to", "provider", "from", "older", "held", "message", "all"];
 
 /// Entries by their IDs, or those that match.
 #[derive(Debug, Args)]

@@ -109,6 +109,7 @@ fn query(filter: &QueueFilterArgs) -> Outcome<QueueQuery> {
     };
     Ok(QueueQuery {
         to: filter.to.clone(),
+        provider: filter.provider.clone(),
         from: filter.from.clone(),
         older_than: filter.older.as_ref().map(seconds).transpose()?,
         held: filter.held.then_some(true),

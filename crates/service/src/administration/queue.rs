@@ -31,6 +31,8 @@ pub struct MailQueue {
 pub struct QueueFilter {
     /// A recipient that waits.
     pub to: Option<AddressPattern>,
+    /// The provider of the recipients, as the summary of the queue names it.
+    pub provider: Option<String>,
     /// The sender.
     pub from: Option<AddressPattern>,
     /// The time since their messages were accepted, at least.
@@ -143,7 +145,8 @@ impl MailQueue {
                 after = Some(due.position);
                 if filter.may_match(&due, now) {
                     let entry = self.find(due.position.id, visible).await?;
-                    let entry = entry.filter(|entry| filter.matches(entry));
+                    let entry = entry
+                        .filter(|entry| filter.matches(entry) && self.has_provider(entry, filter));
                     entries.extend(entry.map(|entry| self.summary(entry)));
                 }
                 if entries.len() >= range.limit {
@@ -256,6 +259,11 @@ impl MailQueue {
     async fn find(&self, id: EntryId, visible: &DomainAccess) -> StoreResult<Option<QueueEntry>> {
         let entry = self.outbound.entry(id).await?;
         Ok(entry.filter(|entry| is_visible(entry, visible)))
+    }
+
+    fn has_provider(&self, entry: &QueueEntry, filter: &QueueFilter) -> bool {
+        let provider = filter.provider.as_ref();
+        provider.is_none_or(|name| self.outbound.has_destination(entry, name))
     }
 
     fn summary(&self, entry: QueueEntry) -> QueueEntrySummary {
