@@ -1,153 +1,245 @@
 //! The pages for aliases.
 
 use axum::extract::{Path, Query};
-use axum::response::Response;
-use axum::routing::{get, post};
+use axum::routing::get;
 use axum::{Json, Router};
+use cassmail_store::{AliasSenders, Extra};
 use maud::{Markup, html};
 
 use super::PageState;
-use super::api_client::path;
-use super::layout::Tab;
+use super::domains::no_domain;
+use super::frame::{Outcome, Page, PageUser, Shown, Submission, Tab, Typed, go_to, query};
 use super::parts::{
-    PageQuery, address_field, choose_domain, confirmation, form, list_with, readable_name, table,
-    target,
+    Column, DomainChoice, Field, Form, ListQuery, PAGE_SIZE, Table, alias_path, button_link,
+    caution, count, empty, joined, main_link, readable_name,
 };
-use super::user::{NextPages, PageUser, SubmittedForm};
-use crate::api::List;
+use crate::api::addresses;
 use crate::api::aliases::{self, AliasTargets, NewAlias};
-use crate::problem::Problem;
+use crate::api::search::{self, AliasQuery, AliasRow};
 
 pub(super) fn routes() -> Router<PageState> {
     Router::new()
-        .route("/aliases", get(list).post(add))
+        .route("/aliases", get(list))
+        .route("/new/alias", get(add_form).post(add))
         .route("/aliases/{address}", get(one).post(change))
-        .route("/aliases/{address}/remove", post(remove))
-}
-
-fn at(address: &str) -> String {
-    path(&["aliases", address])
+        .route("/aliases/{address}/remove", get(remove_form).post(remove))
 }
 
 /// The path of the list that contains an alias.
-fn home(address: &str) -> String {
-    list_with("/aliases", address)
-}
-
-async fn list(user: PageUser, page_query: Query<PageQuery>) -> Response {
-    let body = if page_query.domain.is_empty() {
-        choose_domain(&user, "/aliases").await
-    } else {
-        list_shown(&user, &page_query).await
-    };
-    user.show("Aliases", Tab::Aliases, body)
-}
-
-async fn list_shown(user: &PageUser, page_query: &PageQuery) -> Result<Markup, Problem> {
-    let domain = page_query.domain.as_str();
-    let page = page_query.of_domain();
-    let List(aliases) = user.get(&aliases::LIST, [], &page).await?;
-    let rows = aliases.iter().map(|alias| {
-        let address = &alias.address;
-        vec![
-            html! { a href=(at(address)) { (readable_name(address)) } },
-            html! {
-                @for one in &alias.targets {
-                    div { (target(one, &alias.missing, &alias.disabled)) }
-                }
-                @if alias.senders.is_some() { span.hint { "only for users who have logged in" } }
-            },
-        ]
-    });
-    let rows: Vec<_> = rows.collect();
-    let last = aliases.last().map(|alias| alias.address.as_str());
-    let title = format!("Aliases of {}", readable_name(domain));
-    let only = [("domain", domain)];
-    Ok(html! {
-        (table(&title, &["Address", "Delivers to"], &rows))
-        (page_query.next_link(rows.len(), "/aliases", &only, last))
-        (form(user, "/aliases", None, &html! {
-            fieldset {
-                legend { "Add alias" }
-                (address_field(domain))
-                (targets_field(""))
-                button { "Add alias" }
-            }
-        }))
-    })
-}
-
-fn targets_field(value: &str) -> Markup {
-    html! {
-        label {
-            "Delivers to"
-            span.hint { "one address per line" }
-            textarea name="targets" rows="4" required autocapitalize="none" spellcheck="false" {
-                (value)
-            }
-        }
-    }
-}
-
-async fn add(submitted: SubmittedForm) -> Response {
-    let address = submitted.form.text("address").trim();
-    let new = NewAlias {
-        address: address.to_owned(),
-        targets: submitted.form.words("targets"),
-        senders: None,
-    };
-    let done = submitted.change(&aliases::ADD, [], &Json(new)).await;
-    let notice = submitted.with_warnings(format!("Alias {address} created."), address, address);
-    submitted.redirect(done, &home(address), notice.await)
-}
-
-async fn one(user: PageUser, Path(address): Path<String>) -> Response {
-    let body = one_shown(&user, &address).await;
-    user.show(
-        &format!("Alias {}", readable_name(&address)),
-        Tab::Aliases,
-        body,
+fn list_with(address: &str) -> String {
+    query(
+        "/aliases",
+        &[("domain", address.rsplit('@').next().unwrap_or_default())],
     )
 }
 
-async fn one_shown(user: &PageUser, address: &str) -> Result<Markup, Problem> {
-    let alias = user.get_tagged(&aliases::SHOW, [address], &()).await?;
-    let (tag, Json(alias)) = (Some(alias.tag.as_str()), alias.shown);
-    Ok(html! {
-        p { a href=(home(address)) { "All aliases of this domain" } }
-        (form(user, &at(address), tag, &html! {
-            fieldset {
-                legend { "Recipients" }
-                (targets_field(&alias.targets.join("\n")))
-                button { "Save" }
-            }
-        }))
-        section {
-            h2 { "Remove alias" }
-            (form(user, &format!("{}/remove", at(address)), tag, &html! {
-                (confirmation("Remove this alias"))
-                button.bad { "Remove" }
-            }))
-        }
+async fn list(user: PageUser, list: ListQuery) -> Outcome {
+    let page = Page::new(Tab::Aliases, "Aliases");
+    let domains = DomainChoice::of(&user).await?;
+    if domains.is_empty() {
+        return page.show(no_domain(&user));
+    }
+    let domain = [("domain", list.text("domain"))];
+    page.aside(html! {
+        (main_link(user.offer(&aliases::ADD, query("/new/alias", &domain)), "Add alias"))
+        (button_link(user.offer(&aliases::ADD, query("/import/aliases", &domain)), "Import"))
+    })
+    .show(html! {
+        (list.filters().search("q", "Part of an address").domain(&domains).finish())
+        (list.or_problem(found(&user, &list).await)?)
     })
 }
 
-async fn change(Path(address): Path<String>, submitted: SubmittedForm) -> Response {
-    let targets = submitted.form.words("targets");
-    let new = Json(AliasTargets {
-        targets,
-        senders: None,
+async fn found(user: &PageUser, list: &ListQuery) -> Shown {
+    let wanted = Query(AliasQuery {
+        domain: list.given("domain"),
+        q: list.given("q"),
+        after: list.after(),
+        limit: Some(PAGE_SIZE),
     });
-    let done = submitted.change(&aliases::PUT, [&address], &new).await;
-    let notice = submitted.with_warnings("Alias changed.".to_owned(), &address, &address);
-    submitted.redirect(done, &at(&address), notice.await)
+    let Json(page) = user.get(&search::ALIASES, [], &wanted).await?;
+    let mut table = Table::new(
+        "Aliases",
+        [Column::text("Address"), Column::text("Delivers to")],
+    );
+    for row in &page.aliases {
+        let address = &row.alias.address;
+        let link = html! { a href=(alias_path(address)) { (readable_name(address)) } };
+        table.row([&link, &targets(user, row)]);
+    }
+    Ok(match &page.next {
+        Some(next) if page.aliases.is_empty() => list.search_on(next),
+        None if page.aliases.is_empty() && wanted.q.is_some() => empty(
+            "No alias matches.",
+            button_link(Some(list.with("q", "")), "Show all"),
+        ),
+        next => html! {
+            (table.or(empty("No aliases yet. An alias gives a mailbox a further address.", "")))
+            (list.paging(next.as_deref()))
+        },
+    })
 }
 
-async fn remove(Path(address): Path<String>, submitted: SubmittedForm) -> Response {
-    let next = NextPages {
-        own: at(&address),
-        list: home(&address),
-        notice: format!("Alias {address} removed."),
+/// The first targets; those that get no mail come before the others.
+fn targets(user: &PageUser, row: &AliasRow) -> Markup {
+    let alias = &row.alias;
+    let mut targets: Vec<_> = alias.targets.iter().collect();
+    targets.sort_by_cached_key(|one| !alias.missing.contains(one) && !alias.disabled.contains(one));
+    let shown = targets.iter().map(|one| {
+        if row.remote.contains(one) {
+            html! { (readable_name(one)) span.quiet { " (other server)" } }
+        } else {
+            user.target(one, &alias.missing, &alias.disabled)
+        }
+    });
+    html! {
+        (joined(shown, targets.len()))
+        @if alias.senders.is_some() { span.hint { "Only for users who have logged in" } }
+    }
+}
+
+pub(super) fn targets_hint(user: &PageUser) -> &'static str {
+    match (user.has_extra(Extra::Forwards), user.has_all_domains()) {
+        (true, _) => "One address on each line, here or at other servers",
+        (false, true) => "One address of this server on each line",
+        (false, false) => "One address of your domains on each line",
+    }
+}
+
+fn with_targets<'a>(
+    form: Form<'a>,
+    user: &PageUser,
+    targets: &str,
+    is_restricted: bool,
+) -> Form<'a> {
+    form.field(
+        Field::of_kind("textarea", "targets", "Delivers to")
+            .value(targets)
+            .hint(targets_hint(user)),
+    )
+    .tick(
+        "restricted",
+        "Only users who have logged in may write to it",
+        is_restricted,
+    )
+}
+
+fn senders_sent(form: &Typed) -> AliasSenders {
+    if form.is_set("restricted") {
+        AliasSenders::LoggedIn
+    } else {
+        AliasSenders::Anyone
+    }
+}
+
+async fn add_form(user: PageUser, list: ListQuery) -> Outcome {
+    user.needs(&aliases::ADD)?;
+    let target = list.text("target");
+    let domain = target
+        .rsplit_once('@')
+        .map_or(list.text("domain"), |(_, domain)| domain);
+    let back = list_with(domain);
+    let page = Page::new(Tab::Aliases, "Add alias").below(&back, "Aliases");
+    let domains = DomainChoice::of(&user).await?;
+    if domains.is_empty() {
+        return page.show(no_domain(&user));
+    }
+    let form = user.own_form().new_address(domains.names(), domain);
+    page.show(with_targets(form, &user, target, false).submit("Add alias", &back))
+}
+
+async fn add(sent: Submission) -> Outcome {
+    let new = Json(NewAlias {
+        address: sent.form.new_address(),
+        targets: sent.form.words("targets"),
+        senders: Some(senders_sent(&sent.form)),
+    });
+    sent.change(&aliases::ADD, [], &new).await?;
+    saved(&sent, &new.address, &new.targets).await
+}
+
+async fn saved(sent: &Submission, address: &str, targets: &[String]) -> Outcome {
+    let name = readable_name(address);
+    let sentence = match targets {
+        [target] => format!("{name} delivers to {target}."),
+        _ => format!("{name} delivers to {}.", count(targets.len(), "address")),
     };
-    submitted.remove(&aliases::REMOVE, [&address], next).await
+    go_to(
+        list_with(address),
+        sent.with_warnings(sentence, address, &name).await,
+    )
+}
+
+async fn one(user: PageUser, Path(address): Path<String>) -> Outcome {
+    let tagged = user.get_tagged(&aliases::SHOW, [&address], &()).await?;
+    let Json(alias) = &tagged.shown;
+    let target = |one: &String| user.address(one);
+    let Json(delivery) = user.get(&addresses::SHOW, [&address], &()).await?;
+    let dead = &delivery.dead_targets;
+    let remove = user.offer(&aliases::REMOVE, alias_path(&address) + "/remove");
+    let form = user.own_form().tag(&tagged.tag);
+    let form = with_targets(
+        form,
+        &user,
+        &alias.targets.join("\n"),
+        alias.senders.is_some(),
+    );
+    Page::new(Tab::Aliases, readable_name(&alias.address))
+        .below(list_with(&address), "Aliases")
+        .state(html! {
+            "An alias that delivers to "
+            (joined(alias.targets.iter().map(target), alias.targets.len())) "."
+        })
+        .aside(button_link(remove, "Remove"))
+        .show(html! {
+            @if !dead.is_empty() {
+                (caution(html! {
+                    "Missing or disabled, so they get no mail: "
+                    (joined(dead.iter().map(target), dead.len())) "."
+                }))
+            }
+            @if user.may(&aliases::PUT) {
+                (form.submit("Save", &list_with(&address)))
+            } @else {
+                ul.card { @for one in &alias.targets { li { (readable_name(one)) } } }
+            }
+        })
+}
+
+async fn change(Path(address): Path<String>, sent: Submission) -> Outcome {
+    let new = Json(AliasTargets {
+        targets: sent.form.words("targets"),
+        senders: Some(senders_sent(&sent.form)),
+    });
+    sent.change(&aliases::PUT, [&address], &new).await?;
+    saved(&sent, &address, &new.targets).await
+}
+
+async fn remove_form(user: PageUser, Path(address): Path<String>) -> Outcome {
+    user.needs(&aliases::REMOVE)?;
+    let tagged = user.get_tagged(&aliases::SHOW, [&address], &()).await?;
+    let (name, targets) = (
+        readable_name(&address),
+        count(tagged.shown.targets.len(), "address"),
+    );
+    let form = user
+        .own_form()
+        .tag(&tagged.tag)
+        .text(caution(format!(
+            "Mail for {name} will no longer reach its {targets}. No mail is removed."
+        )))
+        .confirmation(&format!("Remove {name}"));
+    Page::new(Tab::Aliases, "Remove alias")
+        .below(alias_path(&address), name)
+        .show(form.submit_removal("Remove alias", &alias_path(&address)))
+}
+
+async fn remove(Path(address): Path<String>, sent: Submission) -> Outcome {
+    sent.check_confirmed()?;
+    sent.change(&aliases::REMOVE, [&address], &()).await?;
+    let sentence = format!("The alias {} was removed.", readable_name(&address));
+    go_to(
+        list_with(&address),
+        sent.with_references(sentence, &address).await,
+    )
 }

@@ -1,5 +1,7 @@
 //! Login and logout.
 
+use std::sync::atomic::Ordering;
+
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, Request, State};
@@ -8,21 +10,25 @@ use axum::response::Response;
 use axum::routing::{get, post};
 use cassmail_mail::Secret;
 use cassmail_service::AdminLoginAttempt;
-use maud::{Markup, html};
+use maud::html;
 use serde::Deserialize;
 
 use super::PageState;
-use super::layout::{document, problem_markup};
+use super::frame::{
+    BrowserConnection, Submission, Typed, check_origin, layout, login_problem, own_path, see_other,
+};
+use super::parts::{problem_box, sentence};
 use super::sessions::cookie;
-use super::user::{BrowserConnection, Form, SubmittedForm, check_origin, login_problem, see_other};
 use crate::access::LoginRefusal;
 use crate::listen::Transport;
 use crate::problem::Problem;
 
 pub(super) fn routes() -> Router<PageState> {
-    Router::new()
-        .route("/login", get(login_form).post(log_in))
-        .route("/logout", post(log_out))
+    Router::new().route("/login", get(login_form).post(log_in))
+}
+
+pub(super) fn logout_route() -> Router<PageState> {
+    Router::new().route("/logout", post(log_out))
 }
 
 #[derive(Deserialize)]
@@ -31,9 +37,12 @@ struct LoginQuery {
     to: String,
 }
 
-async fn login_form(query: Result<Query<LoginQuery>, QueryRejection>) -> Response {
+async fn login_form(
+    State(state): State<PageState>,
+    query: Result<Query<LoginQuery>, QueryRejection>,
+) -> Response {
     let to = query.map_or_else(|_| String::new(), |Query(query)| query.to);
-    document("Log in", StatusCode::OK, None, &shown(&to, None))
+    password_page(&state, &to, "", None).await
 }
 
 async fn log_in(State(state): State<PageState>, request: Request) -> Response {
@@ -41,29 +50,27 @@ async fn log_in(State(state): State<PageState>, request: Request) -> Response {
     let opened = async {
         check_origin(&parts)?;
         let connection = BrowserConnection::of(&parts, &state)?;
-        let form = Form::read(body, &state).await?;
+        // Without its type it is no upload, which may be far larger.
+        let form = Typed::read(body, &HeaderMap::new(), &state).await?;
         Ok((connection, form))
     };
     let (connection, form) = match opened.await {
         Ok(opened) => opened,
-        Err(problem) => return refused("", &problem),
+        Err(problem) => return password_page(&state, "", "", Some(&problem)).await,
     };
-    let to = form.text("to");
+    let (to, name) = (form.text("to"), form.text("name"));
     let step = match form.optional(PENDING) {
         None => check_password(&state, connection, &form).await,
         Some(pending) => check_code(&state, connection, pending, &form).await,
     };
     match step {
-        Err(why_not) => refused(to, &login_problem(why_not)),
+        Err(why_not) => password_page(&state, to, name, Some(&login_problem(why_not))).await,
         Ok(Step::Expired) => {
             let text = "the time for the code is over; log in again";
-            refused(to, &Problem::new(StatusCode::UNAUTHORIZED, text))
+            let problem = Problem::new(StatusCode::UNAUTHORIZED, text);
+            password_page(&state, to, name, Some(&problem)).await
         }
-        Ok(Step::Code { pending, problem }) => {
-            let status = problem.as_ref().map_or(StatusCode::OK, status_of);
-            let body = code_shown(to, &pending, problem.as_ref());
-            document("Log in", status, None, &body)
-        }
+        Ok(Step::Code { pending, problem }) => code_page(&state, to, &pending, problem.as_ref()),
         Ok(Step::Session(secret)) => {
             // Ends the previous session of this browser.
             state.sessions.end(&parts.headers, connection.transport);
@@ -91,7 +98,7 @@ enum Step {
 async fn check_password(
     state: &PageState,
     connection: BrowserConnection,
-    form: &Form,
+    form: &Typed,
 ) -> Result<Step, LoginRefusal> {
     let name = form.text("name").trim().to_owned();
     let admin_state = state.sessions.admin_state(&name).await?;
@@ -114,7 +121,7 @@ async fn check_code(
     state: &PageState,
     connection: BrowserConnection,
     pending: &str,
-    form: &Form,
+    form: &Typed,
 ) -> Result<Step, LoginRefusal> {
     let Some(admin_state) = state.sessions.pending(pending).await? else {
         return Ok(Step::Expired);
@@ -140,30 +147,9 @@ async fn check_code(
     })
 }
 
-fn status_of(problem: &Problem) -> StatusCode {
-    match StatusCode::from_u16(problem.status) {
-        // With 401 a browser would show its own password prompt.
-        Ok(StatusCode::UNAUTHORIZED) | Err(_) => StatusCode::FORBIDDEN,
-        Ok(status) => status,
-    }
-}
-
-fn refused(to: &str, problem: &Problem) -> Response {
-    document(
-        "Log in",
-        status_of(problem),
-        None,
-        &shown(to, Some(problem)),
-    )
-}
-
-async fn log_out(
-    State(state): State<PageState>,
-    headers: HeaderMap,
-    submitted: SubmittedForm,
-) -> Response {
-    let transport = submitted.user.transport;
-    state.sessions.end(&headers, transport);
+async fn log_out(headers: HeaderMap, sent: Submission) -> Response {
+    let transport = sent.user.transport;
+    sent.user.state.sessions.end(&headers, transport);
     with_cookie(see_other("/login"), transport, None)
 }
 
@@ -174,91 +160,70 @@ fn with_cookie(mut response: Response, transport: Transport, secret: Option<&str
     response
 }
 
-/// The path to open after a login: never one of another site.
-fn own_path(to: &str) -> &str {
-    let is_own = to.starts_with('/')
-        && !to.starts_with("//")
-        && to
-            .bytes()
-            .all(|octet| octet.is_ascii_graphic() && octet != b'\\');
-    if is_own { to } else { "/" }
+async fn has_no_administrator(state: &PageState) -> bool {
+    if state.has_administrators.load(Ordering::Relaxed) {
+        return false;
+    }
+    let found = state.logins.logins.has_administrators().await;
+    state
+        .has_administrators
+        .store(found == Some(true), Ordering::Relaxed);
+    found == Some(false)
 }
 
-fn shown(to: &str, problem: Option<&Problem>) -> Markup {
-    html! {
-        main #main tabindex="-1" {
-            h1 { "Log in" }
-            @if let Some(problem) = problem {
-                (problem_markup(problem))
+async fn password_page(
+    state: &PageState,
+    to: &str,
+    name: &str,
+    problem: Option<&Problem>,
+) -> Response {
+    let is_new = has_no_administrator(state).await;
+    let main = html! {
+        h1 { "Log in" }
+        @if let Some(problem) = problem { (problem_box(problem)) }
+        form.fields method="post" action="/login" {
+            input type="hidden" name="to" value=(own_path(to));
+            div.field {
+                label for="name" { "Name" }
+                input #name type="text" name="name" value=(name) required autocomplete="username"
+                    autocapitalize="none" spellcheck="false" autofocus[name.is_empty()];
             }
-            form method="post" action="/login" {
-                input type="hidden" name="to" value=(own_path(to));
-                fieldset {
-                    legend { "cassmail administrator" }
-                    label {
-                        "Name"
-                        input type="text" name="name" required autocomplete="username"
-                            autocapitalize="none" spellcheck="false";
-                    }
-                    label {
-                        "Password"
-                        input type="password" name="password" required
-                            autocomplete="current-password";
-                    }
-                    button { "Log in" }
+            div.field {
+                label for="password" { "Password" }
+                input #password type="password" name="password" required
+                    autocomplete="current-password" autofocus[!name.is_empty()];
+            }
+            button.primary { "Log in" }
+        }
+        @if is_new {
+            p.quiet {
+                "There is no administrator yet. Create one on the server: "
+                code.whole { "cassmail admin add NAME" }
+            }
+        }
+    };
+    layout::without_session(state, "Log in", problem, &main)
+}
+
+fn code_page(state: &PageState, to: &str, pending: &str, problem: Option<&Problem>) -> Response {
+    let main = html! {
+        h1 { "Log in" }
+        form.fields method="post" action="/login" {
+            input type="hidden" name="to" value=(own_path(to));
+            input type="hidden" name=(PENDING) value=(pending);
+            div.field {
+                label for="code" {
+                    "Code" span.hint { "From your authenticator app, or a recovery code" }
+                }
+                input #code type="text" name="code" required autofocus autocomplete="one-time-code"
+                    autocapitalize="none" spellcheck="false" aria-invalid=[problem.map(|_| "true")]
+                    aria-describedby=[problem.map(|_| "error")];
+                @if let Some(problem) = problem {
+                    span.error #error { (sentence(&problem.detail)) }
                 }
             }
-            p.hint {
-                "To create an administrator, run " code { "cassmail admin add" } " on the server."
-            }
+            button.primary { "Log in" }
         }
-    }
-}
-
-fn code_shown(to: &str, pending: &str, problem: Option<&Problem>) -> Markup {
-    html! {
-        main #main tabindex="-1" {
-            h1 { "Log in" }
-            @if let Some(problem) = problem {
-                (problem_markup(problem))
-            }
-            form method="post" action="/login" {
-                input type="hidden" name="to" value=(own_path(to));
-                input type="hidden" name=(PENDING) value=(pending);
-                label {
-                    "Code of your authenticator app, or a recovery code"
-                    input type="text" name="code" required autofocus autocomplete="one-time-code"
-                        autocapitalize="none" spellcheck="false";
-                }
-                button { "Log in" }
-            }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::own_path;
-
-    #[test]
-    fn logins_never_redirect_to_another_site() {
-        for own in ["/", "/domains?after=x", "/accounts/a%40b"] {
-            assert_eq!(own_path(own), own);
-        }
-        let others = [
-            "",
-            "x",
-            "//x",
-            "https://x",
-            "/\\x",
-            "/\tx",
-            "/a b",
-            "\\/x",
-            "/x\r\nSet-Cookie: a=b",
-            "javascript:x",
-        ];
-        for other in others {
-            assert_eq!(own_path(other), "/", "{other:?}");
-        }
-    }
+    };
+    layout::without_session(state, "Log in", problem, &main)
 }

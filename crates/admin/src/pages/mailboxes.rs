@@ -3,124 +3,139 @@
 use axum::extract::{Path, Query};
 use axum::http::{HeaderValue, header};
 use axum::response::Response;
-use axum::routing::{get, post};
+use axum::routing::get;
 use axum::{Json, Router};
-use maud::{Markup, html};
+use maud::html;
 
 use super::PageState;
-use super::accounts::{self, usage};
-use super::api_client::path;
-use super::layout::Tab;
-use super::parts::{PageQuery, confirmation, form, octets, readable_name, section, table, time};
-use super::user::{NextPages, PageUser, SubmittedForm};
-use crate::api::{List, mailboxes};
-use crate::problem::Problem;
+use super::frame::{Failure, Outcome, Page, PageUser, Submission, Tab, go_to, path, query};
+use super::parts::{
+    Column, ListQuery, PAGE_SIZE, Selection, Table, account_path, button_link, caution, count,
+    empty, readable_name, shortened, size,
+};
+use crate::api::mailboxes::{self, MailboxPage, MessageOrder, MessageRemoval};
+use crate::api::{List, accounts, messages, restores, store};
 
 pub(super) fn routes() -> Router<PageState> {
     Router::new()
         .route("/mailboxes/{address}", get(list))
+        .route("/mailboxes/{address}/remove", get(remove_form).post(remove))
         .route("/mailboxes/{address}/{id}", get(one))
         .route("/mailboxes/{address}/{id}/raw", get(raw))
-        .route("/mailboxes/{address}/{id}/remove", post(remove))
 }
 
 fn at(address: &str) -> String {
     path(&["mailboxes", address])
 }
 
-async fn list(
-    user: PageUser,
-    Path(address): Path<String>,
-    page_query: Query<PageQuery>,
-) -> Response {
-    let body = html! {
-        p { a href=(accounts::at(&address)) { "Account" } }
-        (section("Summary", summary(&user, &address).await))
-        (section("Messages", messages(&user, &address, &page_query).await))
-    };
-    let title = format!("Mailbox of {}", readable_name(&address));
-    user.show(&title, Tab::Accounts, Ok(body))
+fn page_of(address: &str, title: impl Into<String>) -> Page {
+    Page::new(Tab::Accounts, title).below(
+        at(address),
+        format!("Mailbox of {}", readable_name(address)),
+    )
 }
 
-async fn summary(user: &PageUser, address: &str) -> Result<Markup, Problem> {
-    let Json(mailbox) = user.get(&mailboxes::SHOW, [address], &()).await?;
-    Ok(html! {
-        dl {
-            dt { "Messages" } dd { (mailbox.messages) }
-            dt { "Size" } dd { (octets(mailbox.octets)) }
-            @if mailbox.oldest.is_some() {
-                dt { "Oldest message" } dd { (time(mailbox.oldest)) }
-            }
-            @if mailbox.newest.is_some() {
-                dt { "Newest message" } dd { (time(mailbox.newest)) }
-            }
-        }
-        @if let Some(quota) = &mailbox.quota {
-            (usage(quota.used.as_ref(), Some(&quota.limits), Some(&quota.fullness)))
-        }
-    })
-}
-
-async fn messages(
-    user: &PageUser,
-    address: &str,
-    page_query: &PageQuery,
-) -> Result<Markup, Problem> {
-    let page = page_query.of_mailbox();
-    let List(messages) = user.get(&mailboxes::LIST, [address], &page).await?;
-    let rows = messages.iter().map(|message| {
-        let id = message.id.as_str();
-        vec![
-            html! { a href=(path(&["mailboxes", address, id])) { (id) } },
-            time(Some(message.came_at)),
-            html! { (octets(message.octets)) },
-            html! { a href=(path(&["messages", id])) { "trace" } },
-        ]
+async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> Outcome {
+    let Json(mailbox) = user.get(&mailboxes::SHOW, [&address], &()).await?;
+    let wanted = Query(MailboxPage {
+        after: list.after(),
+        limit: Some(PAGE_SIZE),
+        order: Some(MessageOrder::Newest),
+        headers: Some("from,subject".to_owned()),
     });
-    let rows: Vec<_> = rows.collect();
-    let last = messages.last().map(|message| message.id.as_str());
-    Ok(html! {
-        (table("Messages", &["Message", "Received", "Size", "Trace"], &rows))
-        (page_query.next_link(rows.len(), &at(address), &[], last))
-    })
+    let List(messages) = user.get(&mailboxes::LIST, [&address], &wanted).await?;
+    let selection = Selection {
+        path: &(at(&address) + "/remove"),
+        actions: if user.may(&mailboxes::REMOVE_MANY) && !messages.is_empty() {
+            &[("remove", "Remove")]
+        } else {
+            &[]
+        },
+        list: None,
+    };
+    let columns = [
+        Column::text("Subject"),
+        Column::text("From"),
+        Column::short("Received"),
+        Column::number("Size").wide(),
+    ];
+    let mut table = Table::new("Messages, the newest first", columns);
+    for message in &messages {
+        let header = |name| {
+            message
+                .headers
+                .get(name)
+                .filter(|text| !text.trim().is_empty())
+        };
+        let subject =
+            header("subject").map_or_else(|| "(no subject)".to_owned(), |text| shortened(text));
+        let link =
+            html! { a href=(path(&["mailboxes", &address, &message.id])) { bdi { (subject) } } };
+        let from =
+            html! { bdi { (header("from").map(|text| shortened(text)).unwrap_or_default()) } };
+        table.selectable_row(
+            selection
+                .tick("id", &message.id)
+                .map(|tick| tick.about(&subject)),
+            [
+                &link,
+                &from,
+                &user.time(message.came_at),
+                &size(message.octets),
+            ],
+        );
+    }
+    let limit = mailbox.quota.as_ref().and_then(|quota| quota.limits.octets);
+    let of = limit
+        .map(|limit| format!(" of {}", size(limit)))
+        .unwrap_or_default();
+    let mut page = Page::new(
+        Tab::Accounts,
+        format!("Mailbox of {}", readable_name(&address)),
+    );
+    if user.may(&accounts::SHOW) {
+        page = page.below(account_path(&address), "Account");
+    }
+    let restore = user.offer(&restores::RESTORE, at(&address) + "/restore");
+    let store = user.get(&store::SHOW, [], &()).await;
+    let restore = restore.filter(|_| store.is_ok_and(|store| store.kind == "embedded"));
+    page.aside(button_link(restore, "Restore from a backup"))
+        .state(format!(
+            "{}, {}{of}.",
+            count(mailbox.messages, "message"),
+            size(mailbox.octets)
+        ))
+        .show(html! {
+            (selection.around(&table.or(empty("No messages.", ""))))
+            (list.paging_of(&messages, |message| &message.id))
+        })
 }
 
-async fn one(user: PageUser, Path((address, id)): Path<(String, String)>) -> Response {
-    let body = one_shown(&user, &address, &id).await;
-    user.show(&format!("Message {id}"), Tab::Accounts, body)
-}
-
-async fn one_shown(user: &PageUser, address: &str, id: &str) -> Result<Markup, Problem> {
+async fn one(user: PageUser, Path((address, id)): Path<(String, String)>) -> Outcome {
     let Json(shown) = user
-        .get(&mailboxes::SHOW_HEADER, [address, id], &())
+        .get(&mailboxes::SHOW_HEADER, [&address, &id], &())
         .await?;
-    let here = path(&["mailboxes", address, id]);
-    Ok(html! {
-        p {
-            a href=(at(address)) { "Mailbox of " (address) } ", "
-            a href=(path(&["messages", id])) { "message trace" } ", "
-            a href=(format!("{here}/raw")) download { "download the message" }
-        }
-        h2 { "Header" }
-        @if shown.is_cut { p.warn { "Only the beginning of the header is shown." } }
-        pre { (shown.header) }
-        section {
-            h2 { "Remove message" }
-            (form(user, &format!("{here}/remove"), None, &html! {
-                (confirmation("Remove this message from this mailbox permanently"))
-                button.bad { "Remove" }
-            }))
-        }
-    })
+    let remove = query(&(at(&address) + "/remove"), &[("id", &id)]);
+    // Most mail is older than the trace.
+    let trace = user.get(&messages::SHOW, [&id], &()).await.ok();
+    page_of(&address, "Header of a message")
+        .aside(html! {
+            (button_link(trace.map(|_| path(&["messages", &id])), "Trace"))
+            a.button href=(path(&["mailboxes", &address, &id, "raw"])) download { "Download" }
+            (button_link(user.offer(&mailboxes::REMOVE_MANY, remove), "Remove"))
+        })
+        .show(html! {
+            @if shown.is_cut { (caution("Only the beginning of the header is shown.")) }
+            pre.text { (shown.header) }
+        })
 }
 
 /// The message as the API returns it, and never as a page: it may contain foreign HTML.
-async fn raw(user: PageUser, Path((address, id)): Path<(String, String)>) -> Response {
-    let shown = user.get_raw(&mailboxes::SHOW_RAW, [&address, &id]);
-    let mut response = match shown.await {
-        Ok(response) => response,
-        Err(problem) => return user.show("Message not available", Tab::Accounts, Err(problem)),
-    };
+async fn raw(
+    user: PageUser,
+    Path((address, id)): Path<(String, String)>,
+) -> Result<Response, Failure> {
+    let mut response = user.get_raw(&mailboxes::SHOW_RAW, [&address, &id]).await?;
     let headers = response.headers_mut();
     let fields = [
         (header::CONTENT_TYPE, "application/octet-stream"),
@@ -132,15 +147,40 @@ async fn raw(user: PageUser, Path((address, id)): Path<(String, String)>) -> Res
     for (name, value) in fields {
         headers.insert(name, HeaderValue::from_static(value));
     }
-    response
+    Ok(response)
 }
 
-async fn remove(Path((address, id)): Path<(String, String)>, submitted: SubmittedForm) -> Response {
-    let next = NextPages {
-        own: path(&["mailboxes", &address, &id]),
-        list: at(&address),
-        notice: format!("Message {id} removed."),
-    };
-    let removed = submitted.remove(&mailboxes::REMOVE, [&address, &id], next);
-    removed.await
+async fn remove_form(user: PageUser, Path(address): Path<String>, list: ListQuery) -> Outcome {
+    user.needs(&mailboxes::REMOVE_MANY)?;
+    let ids = list.fields.all("id");
+    let title = format!("Remove {}", count(ids.len(), "message"));
+    if ids.is_empty() {
+        let back = button_link(Some(at(&address)), "Back to the list");
+        return page_of(&address, title).show(empty(
+            "No message is selected. Tick the boxes in the list first.",
+            back,
+        ));
+    }
+    let form = user
+        .own_form()
+        .hidden("ids", &ids.join(" "))
+        .text(caution(
+            "What is removed cannot be fetched again. Other mailboxes keep their copies.",
+        ))
+        .confirmation(&format!("{title} for good"));
+    page_of(&address, &title).show(form.submit_removal(&title, &at(&address)))
+}
+
+async fn remove(Path(address): Path<String>, sent: Submission) -> Outcome {
+    sent.check_confirmed()?;
+    let removal = Json(MessageRemoval {
+        ids: sent.form.words("ids"),
+    });
+    let Json(done) = sent
+        .change(&mailboxes::REMOVE_MANY, [&address], &removal)
+        .await?;
+    go_to(
+        at(&address),
+        format!("Removed {}.", count(done.removed, "message")),
+    )
 }

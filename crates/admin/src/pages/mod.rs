@@ -3,9 +3,8 @@
 //!
 //! A page is a client of the API in the same process. [`ApiClient`] calls the router behind
 //! the login with the permissions of the administrator, so access control, tags and the audit log
-//! apply, and pages can do nothing else. [`PageUser`](user::PageUser) is a request with a session,
-//! [`SubmittedForm`](user::SubmittedForm) a form that is proved to come from a page of that
-//! session.
+//! apply, and pages can do nothing else. [`frame`] has what stands around every page, [`parts`]
+//! what pages are made of; the other modules are the pages.
 //!
 //! Everything works without the script. Texts from outside (names, subjects, addresses) are only
 //! put into a page through `maud`, which escapes them.
@@ -13,30 +12,23 @@
 mod accounts;
 mod administrators;
 mod aliases;
-mod api_client;
-mod assets;
-mod audit;
 mod domains;
-mod inbound;
-mod layout;
-mod limits;
+mod frame;
+mod imports;
 mod login;
 mod mailboxes;
 mod messages;
-mod nodes;
-mod not_found;
 mod overview;
 mod parts;
-mod passwords;
-mod plot;
 mod queue;
 mod rules;
+mod search;
 mod sessions;
-mod user;
-mod vacation;
+mod system;
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use axum::Router;
 use axum::extract::Request;
@@ -46,9 +38,10 @@ use axum::response::Response;
 use cassmail_mail::Clock;
 use cassmail_service::Source;
 
-pub(crate) use api_client::ApiClient;
+pub(crate) use frame::ApiClient;
 
 use crate::access::{LoginAuthenticator, add_security_headers};
+use frame::{assets, dispatch, not_found};
 use sessions::Sessions;
 
 /// What the pages need besides the API.
@@ -56,13 +49,18 @@ use sessions::Sessions;
 pub struct Pages {
     /// Verifies names and passwords.
     pub logins: Arc<LoginAuthenticator>,
+    /// The name of this server.
+    pub hostname: String,
 }
 
 /// The shared state of the pages.
 #[derive(Clone)]
 pub(crate) struct PageState {
     logins: Arc<LoginAuthenticator>,
+    hostname: Arc<str>,
     sessions: Arc<Sessions>,
+    /// Whether an administrator was seen, so that the login page need not look again.
+    has_administrators: Arc<AtomicBool>,
     api_client: ApiClient,
     clock: Arc<dyn Clock>,
     source_of: Arc<dyn Fn(IpAddr) -> Source + Send + Sync>,
@@ -78,7 +76,9 @@ impl PageState {
         let sessions = Sessions::new(Arc::clone(&pages.logins.logins), Arc::clone(&clock));
         Self {
             logins: pages.logins,
+            hostname: pages.hostname.into(),
             sessions: Arc::new(sessions),
+            has_administrators: Arc::default(),
             api_client,
             clock,
             source_of,
@@ -92,24 +92,24 @@ pub(crate) fn with_pages(api: Router, state: PageState) -> Router {
         state.clone(),
         not_found::answer_browsers,
     ));
-    let pages = Router::new()
-        .merge(assets::routes())
-        .merge(login::routes())
+    let with_sessions = Router::new()
         .merge(overview::routes())
+        .merge(search::routes())
         .merge(domains::routes())
         .merge(accounts::routes())
-        .merge(vacation::routes())
         .merge(aliases::routes())
-        .merge(inbound::routes())
+        .merge(rules::routes())
+        .merge(imports::routes())
         .merge(mailboxes::routes())
         .merge(messages::routes())
         .merge(queue::routes())
-        .merge(limits::routes())
-        .merge(nodes::routes())
+        .merge(system::routes())
         .merge(administrators::routes())
-        .merge(audit::routes())
-        .layer(from_fn(add_page_headers))
-        .with_state(state);
+        .merge(login::logout_route());
+    let pages = dispatch::with_sessions(with_sessions, &state)
+        .merge(assets::routes())
+        .merge(login::routes().with_state(state))
+        .layer(from_fn(add_page_headers));
     pages.fallback_service(api)
 }
 

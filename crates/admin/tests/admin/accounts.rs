@@ -345,3 +345,25 @@ async fn passwords_shorter_than_the_configured_length_are_refused() {
     let set = api.put(&format!("{BOB}/password"), &enough).await;
     assert_eq!(set.status, 204);
 }
+
+#[tokio::test]
+async fn lists_continue_after_an_address_or_a_local_part() {
+    let api = TestApi::with_accounts().await;
+    let alias = json!({ "address": "x@here.example", "targets": ["bob@here.example"] });
+    assert_eq!(api.post("/v1/aliases", &alias).await.status, 201);
+    for (list, last) in [
+        ("accounts", "carol@here.example"),
+        ("retention", "carol@here.example"),
+        ("aliases", "x@here.example"),
+    ] {
+        for after in ["bob", "bob@here.example", "bob@HERE.example"] {
+            let path = format!("/v1/{list}?domain=here.example&after={after}");
+            let rest = api.get(&path).await.json();
+            assert_eq!(rest.as_array().unwrap().len(), 1, "{path}");
+            assert_eq!(rest[0]["address"], last, "{path}");
+        }
+        let elsewhere = format!("/v1/{list}?domain=here.example&after=bob@there.example");
+        let problem = api.get(&elsewhere).await.problem(422);
+        assert!(problem.starts_with("after: "), "{problem}");
+    }
+}

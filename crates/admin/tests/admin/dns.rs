@@ -2,7 +2,6 @@
 
 use serde_json::json;
 
-use crate::pages::with_accounts;
 use crate::test_api::TestApi;
 
 #[tokio::test]
@@ -52,19 +51,6 @@ async fn the_server_and_the_way_to_a_recipient_are_checked() {
     let none = route("ann@none.example").await;
     let problem = none["problem"].as_str().unwrap();
     assert!(problem.contains("does not exist"), "{problem}");
-}
-
-#[tokio::test]
-async fn a_page_shows_what_to_publish() {
-    let api = with_accounts().await;
-    let mut browser = api.browser();
-    browser.enter().await;
-    let domain = browser.get("/domains/here.example").await;
-    let link = "href=\"/domains/here.example/records\"";
-    assert!(domain.text.contains(link), "{}", domain.text);
-    let page = browser.get("/domains/here.example/records").await;
-    let value = "<code>10 mx.here.example.</code></td><td>present</td>";
-    assert!(page.text.contains(value), "{}", page.text);
 }
 
 #[tokio::test]

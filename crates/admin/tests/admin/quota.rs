@@ -3,7 +3,6 @@
 use serde_json::{Value, json};
 
 use crate::mailboxes::deliver;
-use crate::pages::{PASSWORD, with_accounts};
 use crate::test_api::TestApi;
 
 const BOB: &str = "/v1/accounts/bob%40here.example/quota";
@@ -130,23 +129,6 @@ async fn domain_administrators_cannot_exceed_the_quota_of_the_domain() {
     put(BOB, json!({ "octets": "4999" })).await.problem(403);
     let shown = api.get(BOB).await.json();
     assert_eq!(shown["limits"], json!({ "messages": 7, "octets": 5000 }));
-}
-
-#[tokio::test]
-async fn domain_administrators_see_the_domain_quota_without_a_form() {
-    let api = with_accounts().await;
-    let sold = json!({ "octets": "1048576" });
-    assert_eq!(api.put(DOMAIN, &sold).await.status, 204);
-    let rights = json!({ "domains": ["here.example"] });
-    api.administrator("erika", rights).await;
-    let form = "action=\"/domains/here.example/quota\"";
-    for (name, has_form) in [("alice", true), ("erika", false)] {
-        let mut browser = api.browser();
-        assert_eq!(browser.log_in(name, PASSWORD).await.status, 303);
-        let page = browser.get("/domains/here.example").await.text;
-        assert_eq!(page.contains(form), has_form, "{name}: {page}");
-        assert_eq!(page.contains("1.0 MiB"), !has_form, "{name}: {page}");
-    }
 }
 
 #[tokio::test]

@@ -153,7 +153,7 @@ async fn retention_rules_are_shown_with_the_mode_of_the_server() {
             let page = browser.get(page).await.text;
             assert!(page.contains(said), "{name}: {page}");
             assert_eq!(
-                page.contains("(retention.mode)"),
+                page.contains("no mail is deleted"),
                 !said.is_empty(),
                 "{page}"
             );

@@ -23,7 +23,7 @@ struct Enrolled {
     recovery_codes: Value,
 }
 
-fn api_with(is_required: bool) -> TestApi {
+pub(crate) fn api_with(is_required: bool) -> TestApi {
     let secret = Ok(Some(StoreSecret::of(b"of all nodes")));
     TestApi::with_store_control(FakeStoreControl {
         second_factor: SecondFactorOptions {

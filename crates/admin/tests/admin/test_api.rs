@@ -357,6 +357,7 @@ impl TestApi {
         });
         let traffic = Arc::new(Traffic::new());
         let pages = Pages {
+            hostname: "mx.here.example".to_owned(),
             logins: Arc::clone(&logins),
         };
         let access = RemoteAccess {

@@ -76,6 +76,7 @@ fn router(context: &AppContext<'_>, monitoring: &Monitoring) -> Outcome<Router> 
     });
     let pages = Pages {
         logins: Arc::clone(&logins),
+        hostname: crate::settings::hostname(context.settings).to_string(),
     };
     let access = RemoteAccess {
         authenticators: vec![logins],

@@ -268,6 +268,12 @@ impl AdminLogins {
         }))
     }
 
+    /// Whether anybody can log in by name; none if the store fails.
+    pub async fn has_administrators(&self) -> Option<bool> {
+        let all = self.store.list_records::<Administrator>().await;
+        all.ok().map(|all| !all.is_empty())
+    }
+
     /// The login throttle of administrators.
     pub(crate) fn throttle(&self) -> &LoginThrottle {
         &self.throttle

@@ -1,0 +1,30 @@
+//! Building blocks of the pages.
+
+mod blocks;
+mod domain_choice;
+mod fields;
+mod form;
+mod limit_field;
+mod links;
+mod lists;
+mod selection;
+mod table;
+mod warnings;
+mod words;
+
+pub(super) use blocks::{
+    Rows, button_link, caution, empty, facts, figures, gauge, main_link, problem_box, quiet,
+    secret, section, usage,
+};
+pub(super) use domain_choice::DomainChoice;
+pub(super) use fields::{Choice, Field};
+pub(super) use form::Form;
+pub(super) use limit_field::{Limit, Unit, limit_sent};
+pub(super) use links::{account_path, alias_path, domain_path, link_if};
+pub(super) use lists::{Filters, ListQuery, PAGE_SIZE};
+pub(super) use selection::{ALL, Selection, Tick};
+pub(super) use table::{Column, Table};
+pub(super) use words::{
+    clock_time, count, day, duration, joined, number, readable_name, sentence, short_day,
+    shortened, shortened_to, size, word,
+};

@@ -1,0 +1,129 @@
+//! The search in the header. What is typed decides where it leads.
+
+use std::net::IpAddr;
+
+use axum::extract::Query;
+use axum::routing::get;
+use axum::{Json, Router};
+use maud::{Markup, html};
+
+use super::PageState;
+use super::frame::{Outcome, Page, PageUser, Tab, go_to, path, query};
+use super::parts::{
+    ListQuery, account_path, alias_path, button_link, caution, count, domain_path, empty, number,
+    readable_name, section,
+};
+use crate::api::search::{self, Matches, NameKind, SearchQuery};
+use crate::api::{domains, messages, queue};
+
+pub(super) fn routes() -> Router<PageState> {
+    Router::new().route("/search", get(show))
+}
+
+/// The page of a message or a queue entry with this ID, or the messages of a client or with a
+/// Message-ID.
+async fn of_mail(user: &PageUser, text: &str) -> Option<String> {
+    if text.parse::<IpAddr>().is_ok() || text.starts_with('<') {
+        return in_messages(user, text);
+    }
+    if text.contains(['@', '/']) {
+        None
+    } else if user.get(&queue::SHOW_ENTRY, [text], &()).await.is_ok() {
+        Some(path(&["queue", text]))
+    } else {
+        user.get(&messages::SHOW, [text], &())
+            .await
+            .ok()
+            .map(|_| path(&["messages", text]))
+    }
+}
+
+fn in_messages(user: &PageUser, text: &str) -> Option<String> {
+    user.offer(
+        &messages::SEARCH,
+        query("/messages", &[("q", text), ("period", "all")]),
+    )
+}
+
+async fn show(user: PageUser, list: ListQuery) -> Outcome {
+    let (text, page) = (list.text("q"), Page::new(Tab::None, "Search"));
+    let field = list
+        .filters()
+        .search("q", "Account, domain, alias or message")
+        .finish();
+    if text.is_empty() {
+        return page
+            .state("Type a part of a name, an IP address, or the ID of a message.")
+            .show(field);
+    }
+    if let Some(path) = of_mail(&user, text).await {
+        return go_to(path, "");
+    }
+    let found = match user
+        .get(
+            &search::SEARCH,
+            [],
+            &Query(SearchQuery { q: text.to_owned() }),
+        )
+        .await
+    {
+        Ok(Json(found)) => found,
+        Err(problem) => return page.show(html! { (field) (list.or_problem(Err(problem))?) }),
+    };
+    let sees_domains = user.may(&domains::SHOW);
+    match found.exact.map(|exact| (exact.kind, exact.name)) {
+        Some((NameKind::Account, name)) => return go_to(account_path(&name), ""),
+        Some((NameKind::Alias, name)) => return go_to(alias_path(&name), ""),
+        Some((NameKind::Domain, name)) if sees_domains => return go_to(domain_path(&name), ""),
+        _ => {}
+    }
+    let mut groups = vec![
+        (
+            "Accounts",
+            &found.accounts,
+            account_path as fn(&str) -> String,
+        ),
+        ("Aliases", &found.aliases, alias_path),
+    ];
+    if sees_domains {
+        groups.insert(0, ("Domains", &found.domains, domain_path));
+    }
+    let total: u64 = groups.iter().map(|(_, matches, _)| matches.count).sum();
+    let mail = button_link(
+        in_messages(&user, text).filter(|_| text.contains(['@', '.'])),
+        "Search messages",
+    );
+    let stopped = found.stopped_in.as_ref().map(|domain| {
+        caution(format!(
+            "The time ran out in {}. Search there in the list of accounts.",
+            readable_name(domain)
+        ))
+    });
+    let stopped = stopped.unwrap_or_default();
+    if total == 0 {
+        let nothing = format!(
+            "Nothing contains \"{text}\". Searched: accounts, aliases and domains that you \
+             administer."
+        );
+        return page.show(html! { (field) (stopped) (empty(nothing, mail)) });
+    }
+    page.state(format!("Found {} with \"{text}\".", count(total, "name")))
+        .aside(mail)
+        .show(html! {
+            (field) (stopped)
+            @for (title, matches, path_of) in groups { (group(title, matches, path_of, text)) }
+        })
+}
+
+fn group(title: &str, matches: &Matches, path_of: fn(&str) -> String, text: &str) -> Markup {
+    let all = query(&format!("/{}", title.to_lowercase()), &[("q", text)]);
+    let shown = html! {
+        ul.card.found {
+            @for name in &matches.names { li { a href=(path_of(name)) { (readable_name(name)) } } }
+        }
+        @if matches.count > matches.names.len().try_into().unwrap_or(u64::MAX) {
+            p.links { a href=(all) { "All " (number(matches.count)) } }
+        }
+    };
+    html! { @if matches.count > 0 { (section(title, Ok(shown))) } }
+}

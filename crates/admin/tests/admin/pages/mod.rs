@@ -1,0 +1,28 @@
+//! The web pages, used through a small browser. Effects are read through the API.
+
+mod accounts;
+mod administrators;
+mod aliases;
+mod browser;
+mod crawl;
+mod daily_jobs;
+mod domains;
+mod fixtures;
+mod foreign_texts;
+mod form;
+mod guards;
+mod html;
+mod imports;
+mod incoming;
+mod limits;
+mod lists;
+mod mail;
+mod many_accounts;
+mod own_login;
+mod queue;
+mod sessions;
+mod sizes;
+mod system;
+mod wrong_fields;
+
+pub(crate) use fixtures::{PASSWORD, with_accounts};
