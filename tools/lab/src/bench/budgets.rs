@@ -450,6 +450,30 @@ pub(super) const TRACE_LOOKUP: Budget = Budget {
     half_way: None,
     decimals: 1,
 };
+pub(super) const WEB_PAGE: Budget = Budget {
+    what: "a web page, the slowest of all: median",
+    unit: "ms",
+    bound: Bound::AtMost,
+    wanted: 100.0,
+    half_way: None,
+    decimals: 1,
+};
+pub(super) const WEB_SEARCH: Budget = Budget {
+    what: "a search on the web pages, the slowest of all: median",
+    unit: "ms",
+    bound: Bound::AtMost,
+    wanted: 1000.0,
+    half_way: None,
+    decimals: 0,
+};
+pub(super) const WEB_PAGE_SIZE: Budget = Budget {
+    what: "the largest web page",
+    unit: "kB",
+    bound: Bound::AtMost,
+    wanted: 100.0,
+    half_way: None,
+    decimals: 0,
+};
 pub(super) const FULL_CPU: Budget = Budget {
     what: "CPU per mail with all messages there, to that with none",
     unit: "times",

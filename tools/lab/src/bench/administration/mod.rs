@@ -1,11 +1,12 @@
 //! Measures how long an administrator waits in a large store: for an import, a page of each list,
-//! the trace of a message; and whether deliveries cost more there.
+//! the trace of a message, each web page; and whether deliveries cost more there.
 
-use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, TcpStream};
+mod http;
+mod web_pages;
+
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use xtask::command::{output, say};
 
@@ -17,12 +18,10 @@ use super::machine::MachineInfo;
 use super::options::Options;
 use super::people::{address, write_import};
 use super::place::{Place, free_ports};
-use super::report::{Table, median, write_json, write_section};
+use super::report::{Table, write_json, write_section};
+use http::{HttpApi, PageTimes};
 
 const RUN_TIMEOUT: Duration = Duration::from_mins(30);
-
-/// How often each page is requested.
-const REQUESTS_PER_PAGE: usize = 25;
 
 /// The size of the store.
 #[derive(Debug, Clone, Copy)]
@@ -52,20 +51,21 @@ const SMALL: StoreSize = StoreSize {
     timed: 200,
 };
 
-/// The time of each answer to a request, in milliseconds.
-#[derive(Debug)]
-struct PageTimes {
-    what: &'static str,
-    times: Vec<f64>,
-    octets: usize,
-}
-
 struct AdministrationResults {
     import: Duration,
     before: Load,
     after: Load,
     lists: Vec<PageTimes>,
     trace: PageTimes,
+    web_pages: Vec<PageTimes>,
+    searches: Vec<PageTimes>,
+}
+
+impl AdministrationResults {
+    fn all(&self) -> impl Iterator<Item = &PageTimes> {
+        let api = self.lists.iter().chain([&self.trace]);
+        api.chain(&self.web_pages).chain(&self.searches)
+    }
 }
 
 /// Measures, prints the table, and fails if a request takes too long.
@@ -94,7 +94,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let lines = lines(&figures);
     let text = text(&lines, &figures, (&machine, options, size));
     say(&format!("\n{text}"));
-    let pages = figures.lists.iter().chain([&figures.trace]);
+    let pages = figures.all();
     let pages = pages.map(|page| json!({ "what": page.what, "ms": page.times }));
     let json = json!({
         "store": options.store,
@@ -125,7 +125,7 @@ fn measure(
     let token = output(cassmail.command(&["token", "add", "bench"]))?;
     let api = HttpApi {
         port: api,
-        token: token.trim_end().to_owned(),
+        login: format!("Authorization: Bearer {}", token.trim_end()),
     };
     for n in 1..=size.aliases {
         let alias = format!("alias{n}@example.org");
@@ -178,7 +178,11 @@ fn measure(
         "the trace of a message",
         &format!("/v1/messages/{}", full.message),
     )?;
+    say("web pages");
+    let browser = web_pages::log_in(&api)?;
     Ok(AdministrationResults {
+        web_pages: web_pages::time_pages(&browser, &full)?,
+        searches: web_pages::time_searches(&browser)?,
         import,
         before,
         after,
@@ -227,79 +231,29 @@ fn fullest(api: &HttpApi, size: StoreSize) -> Result<FullMailbox> {
     Ok(fullest.context("there is no mail")?.1)
 }
 
-/// The HTTP API without TLS, with a connection for each request as on the command line.
-struct HttpApi {
-    port: u16,
-    token: String,
-}
-
-impl HttpApi {
-    fn get(&self, path: &str) -> Result<String> {
-        self.ask("GET", path, "")
-    }
-
-    fn post(&self, path: &str, body: &Value) -> Result<String> {
-        self.ask("POST", path, &body.to_string())
-    }
-
-    /// Sends a request; returns the body of a successful reply.
-    fn ask(&self, method: &str, path: &str, body: &str) -> Result<String> {
-        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))?;
-        stream.set_read_timeout(Some(Duration::from_mins(1)))?;
-        let request = format!(
-            "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
-             Authorization: Bearer {}\r\nContent-Type: application/json\r\n\
-             Content-Length: {}\r\n\r\n{body}",
-            self.token,
-            body.len()
-        );
-        stream.write_all(request.as_bytes())?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        let is_well = answer.starts_with("HTTP/1.1 20");
-        match answer.split_once("\r\n\r\n") {
-            Some((_, body)) if is_well => Ok(body.to_owned()),
-            _ => bail!("{method} {path}: {answer}"),
-        }
-    }
-
-    fn time(&self, what: &'static str, path: &str) -> Result<PageTimes> {
-        let mut page = PageTimes {
-            what,
-            times: Vec::with_capacity(REQUESTS_PER_PAGE),
-            octets: 0,
-        };
-        for _ in 0..REQUESTS_PER_PAGE {
-            let begin = clock::now();
-            page.octets = self.get(path)?.len();
-            let took = clock::now().duration_since(begin);
-            page.times.push(took.as_secs_f64() * 1000.0);
-        }
-        Ok(page)
-    }
-}
-
-impl PageTimes {
-    fn median(&self) -> f64 {
-        median(self.times.iter().copied()).unwrap_or_default()
-    }
-
-    fn slowest(&self) -> f64 {
-        self.times.iter().copied().fold(0.0, f64::max)
-    }
-}
-
 fn lines(figures: &AdministrationResults) -> Vec<BudgetLine> {
     let line = |budget, measured| BudgetLine {
         budget,
         measured: Some(measured),
     };
-    let pages = figures.lists.iter().map(PageTimes::median);
+    let slowest = |all: &[PageTimes]| all.iter().map(PageTimes::median).fold(0.0, f64::max);
+    let sizes = figures
+        .web_pages
+        .iter()
+        .chain(&figures.searches)
+        .map(|page| page.octets);
+    let largest = sizes.max().and_then(|octets| u32::try_from(octets).ok());
     let cpu = |load: &Load| load.cpu_per("mails");
     vec![
         line(budgets::IMPORT, figures.import.as_secs_f64()),
-        line(budgets::LIST, pages.fold(0.0, f64::max)),
+        line(budgets::LIST, slowest(&figures.lists)),
         line(budgets::TRACE_LOOKUP, figures.trace.median()),
+        line(budgets::WEB_PAGE, slowest(&figures.web_pages)),
+        line(budgets::WEB_SEARCH, slowest(&figures.searches)),
+        line(
+            budgets::WEB_PAGE_SIZE,
+            f64::from(largest.unwrap_or(u32::MAX)) / 1000.0,
+        ),
         line(
             budgets::FULL_CPU,
             cpu(&figures.after) / cpu(&figures.before).max(1e-9),
@@ -313,7 +267,7 @@ fn text(
     (machine, options, size): (&MachineInfo, &Options, StoreSize),
 ) -> String {
     let mut pages = Table::new(&["page", "median", "slowest", "octets"]);
-    for page in figures.lists.iter().chain([&figures.trace]) {
+    for page in figures.all() {
         pages.row(vec![
             page.what.to_owned(),
             format!("{:.1} ms", page.median()),

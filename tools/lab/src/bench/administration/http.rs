@@ -1,0 +1,95 @@
+//! Times requests to the admin port.
+
+use std::io::{Read as _, Write as _};
+use std::net::{Ipv4Addr, TcpStream};
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use serde_json::Value;
+
+use crate::bench::clock;
+use crate::bench::report::median;
+
+/// How often each page is requested.
+const REQUESTS_PER_PAGE: usize = 25;
+
+/// The time of each answer to a request, in milliseconds.
+#[derive(Debug)]
+pub(super) struct PageTimes {
+    pub(super) what: &'static str,
+    pub(super) times: Vec<f64>,
+    pub(super) octets: usize,
+}
+
+/// The admin port without TLS, with a connection for each request as on the command line.
+pub(super) struct HttpApi {
+    pub(super) port: u16,
+    /// The header field that logs in.
+    pub(super) login: String,
+}
+
+impl HttpApi {
+    pub(super) fn get(&self, path: &str) -> Result<String> {
+        self.ask("GET", path, "")
+    }
+
+    pub(super) fn post(&self, path: &str, body: &Value) -> Result<String> {
+        self.ask("POST", path, &body.to_string())
+    }
+
+    /// Sends a request; returns the body of a successful reply.
+    fn ask(&self, method: &str, path: &str, body: &str) -> Result<String> {
+        let answer = self.exchange(method, path, ("application/json", body))?;
+        let is_well = answer.starts_with("HTTP/1.1 20");
+        match answer.split_once("\r\n\r\n") {
+            Some((_, body)) if is_well => Ok(body.to_owned()),
+            _ => bail!("{method} {path}: {answer}"),
+        }
+    }
+
+    /// Sends a request with the type and the text of its body; returns the whole reply.
+    pub(super) fn exchange(
+        &self,
+        method: &str,
+        path: &str,
+        (kind, body): (&str, &str),
+    ) -> Result<String> {
+        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))?;
+        stream.set_read_timeout(Some(Duration::from_mins(1)))?;
+        let request = format!(
+            "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{}\r\n\
+             Content-Type: {kind}\r\nContent-Length: {}\r\n\r\n{body}",
+            self.login,
+            body.len()
+        );
+        stream.write_all(request.as_bytes())?;
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer)?;
+        Ok(answer)
+    }
+
+    pub(super) fn time(&self, what: &'static str, path: &str) -> Result<PageTimes> {
+        let mut page = PageTimes {
+            what,
+            times: Vec::with_capacity(REQUESTS_PER_PAGE),
+            octets: 0,
+        };
+        for _ in 0..REQUESTS_PER_PAGE {
+            let begin = clock::now();
+            page.octets = self.get(path)?.len();
+            let took = clock::now().duration_since(begin);
+            page.times.push(took.as_secs_f64() * 1000.0);
+        }
+        Ok(page)
+    }
+}
+
+impl PageTimes {
+    pub(super) fn median(&self) -> f64 {
+        median(self.times.iter().copied()).unwrap_or_default()
+    }
+
+    pub(super) fn slowest(&self) -> f64 {
+        self.times.iter().copied().fold(0.0, f64::max)
+    }
+}
