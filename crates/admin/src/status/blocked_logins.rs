@@ -5,16 +5,24 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use axum::http::StatusCode;
 use cassmail_mail::{Address, UnixTime};
 use cassmail_service::LiveStatus;
 use cassmail_store::{AdminName, DomainAccess, StatusSet};
 
 use super::node_reports::{self, NodeReport};
 use crate::api::limits::ThrottledInfo;
+use crate::problem::Problem;
 use crate::server::{Api, ApiResult};
 
 /// How long an order is kept for nodes that have not read it yet.
 const ORDER_TTL: Duration = Duration::from_mins(10);
+
+/// Maximum number of open orders for the accounts of one domain: every node reads all orders.
+const MAX_ORDERS_OF_DOMAIN: usize = 200;
+
+/// The same for an account without known failed logins, so that room is left for the others.
+const MAX_PRECAUTIONS_OF_DOMAIN: usize = 20;
 
 /// When orders to unblock were given, in microseconds since 1970, by the keys of their targets.
 pub(crate) type Orders = BTreeMap<String, u64>;
@@ -129,11 +137,16 @@ pub(crate) async fn unblock(api: &Api, live: &LiveStatus, target: Target) -> Api
     let order = async {
         let reports = node_reports::of_other_nodes(api).await?;
         let lines = reported(api, &reports, &DomainAccess::All).await?;
-        // Also if no report has it: reports are some seconds old, and limited in length.
-        StatusSet::Unblocks
-            .put(&*api.monitoring.store, &key, &now)
-            .await?;
-        Ok(lines.iter().any(|line| keys_of(line).contains(&key)))
+        let was_elsewhere = lines.iter().any(|line| keys_of(line).contains(&key));
+        if may_order(api, &target, was_here || was_elsewhere).await? {
+            StatusSet::Unblocks
+                .put(&*api.monitoring.store, &key, &now)
+                .await?;
+        } else if was_elsewhere {
+            let text = "too many accounts of this domain were unblocked; try again in ten minutes";
+            return Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, text));
+        }
+        Ok(was_elsewhere)
     };
     match order.await {
         Ok(was_elsewhere) => Ok(was_here || was_elsewhere),
@@ -144,6 +157,48 @@ pub(crate) async fn unblock(api: &Api, live: &LiveStatus, target: Target) -> Api
         }
         Err(problem) => Err(problem),
     }
+}
+
+/// Whether an order can matter, and its domain has room for it. It can also if no failed logins
+/// are known: reports are some seconds old, and limited in length.
+async fn may_order(api: &Api, target: &Target, is_known: bool) -> ApiResult<bool> {
+    // Only administrators of the whole server unblock the others.
+    let Target::Account(address) = target else {
+        return Ok(true);
+    };
+    let limit = if is_known {
+        MAX_ORDERS_OF_DOMAIN
+    } else if has_account(api, address).await? {
+        MAX_PRECAUTIONS_OF_DOMAIN
+    } else {
+        return Ok(false);
+    };
+    let orders: Orders = StatusSet::Unblocks.read(&*api.monitoring.store).await?;
+    let domain = address.domain().canonical();
+    let of_domain = orders.keys().filter(|key| match Target::of_key(key) {
+        Some(Target::Account(other)) => other.domain().canonical() == domain,
+        _ => false,
+    });
+    Ok(orders.contains_key(&target.key()) || of_domain.count() < limit)
+}
+
+async fn has_account(api: &Api, address: &Address) -> ApiResult<bool> {
+    match api
+        .administration
+        .account_summary(address)
+        .await
+        .map_err(Problem::from)
+    {
+        Err(problem) if problem.status >= 500 => Err(problem),
+        found => Ok(found.is_ok()),
+    }
+}
+
+/// Those of the orders that concern these lines; a report needs no others.
+pub(super) fn orders_about(lines: &[ThrottledInfo], orders: &Orders) -> Orders {
+    let keys = lines.iter().flat_map(keys_of);
+    keys.filter_map(|key| orders.get(&key).map(|at| (key, *at)))
+        .collect()
 }
 
 /// Follows the orders that are not in `followed` yet, and removes expired ones.

@@ -45,7 +45,7 @@ pub(crate) struct NodeReport {
     pub(crate) waiting_for_healing: Option<u64>,
     pub(crate) degraded: Option<String>,
     pub(crate) throttled: Vec<ThrottledInfo>,
-    /// The orders to unblock that the node had followed before it listed `throttled`.
+    /// The orders to unblock lines of `throttled` that the node had followed before it listed them.
     pub(crate) followed: Orders,
 }
 
@@ -144,8 +144,8 @@ impl Reporter {
             at: self.written.at,
             id: self.written.id.clone(),
             data_center: self.written.data_center.clone(),
+            followed: blocked_logins::orders_about(&throttled, &self.followed),
             throttled,
-            followed: self.followed.clone(),
             ..NodeReport::of_this_node(api)
         };
         if is_fresh && report == self.written {

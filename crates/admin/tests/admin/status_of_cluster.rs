@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cassmail_admin::Topology;
 use cassmail_admin::api::cluster::{CassandraNode, DataCenterInfo};
-use cassmail_store::{Health, MemoryStore};
+use cassmail_store::{Health, MemoryStore, StatusSet};
 use cassmail_telemetry::{Outcome, Protocol};
 use serde_json::{Value, json};
 
@@ -112,6 +112,58 @@ async fn what_one_node_blocks_is_listed_and_unblocked_on_another() {
     );
     one.worker.exchange().await;
     assert_eq!(other.get("/v1/limits").await.json()[0]["used"], 1);
+}
+
+async fn unblock(api: &TestApi, address: &str) -> u16 {
+    let path = format!("/v1/limits/accounts/{address}");
+    api.delete(&path).await.status.as_u16()
+}
+
+async fn open_orders(api: &TestApi) -> usize {
+    let orders = StatusSet::Unblocks.read::<u64>(&*api.store).await;
+    orders.unwrap().len()
+}
+
+#[tokio::test]
+async fn needless_orders_to_unblock_are_few_and_leave_room_for_needed_ones() {
+    let (one, other) = two_nodes();
+    one.domain("here.example").await;
+    one.account("bob@here.example").await;
+    assert_eq!(unblock(&other, "nobody@here.example").await, 404);
+    assert_eq!(open_orders(&one).await, 0);
+    let users = (0..30).map(|number| format!("user{number}@here.example"));
+    one.plain_accounts(users.clone()).await;
+    for user in users {
+        assert_eq!(unblock(&other, &user).await, 404);
+    }
+    assert_eq!(open_orders(&one).await, 20);
+    assert!(!one.log_in_to_mail("bob@here.example", "a guess").await);
+    one.worker.exchange().await;
+    let reports = StatusSet::Nodes.read::<Value>(&*one.store).await.unwrap();
+    assert_eq!(reports.values().next().unwrap()["followed"], json!({}));
+    assert_eq!(unblock(&other, "bob@here.example").await, 204);
+    assert_eq!(open_orders(&one).await, 21);
+}
+
+#[tokio::test]
+async fn a_domain_with_too_many_orders_to_unblock_holds_up_no_other() {
+    let (one, other) = two_nodes();
+    for domain in ["here.example", "there.example"] {
+        let bob = format!("bob@{domain}");
+        one.domain(domain).await;
+        one.account(&bob).await;
+        assert!(!one.log_in_to_mail(&bob, domain).await);
+    }
+    one.worker.exchange().await;
+    for number in 0..200 {
+        let key = format!("account/user{number}@here.example");
+        let ordered = StatusSet::Unblocks.put(&*one.store, &key, &0).await;
+        ordered.unwrap();
+    }
+    assert_eq!(unblock(&other, "bob@here.example").await, 429);
+    assert_eq!(unblock(&other, "bob@there.example").await, 204);
+    assert_eq!(unblock(&one, "bob@here.example").await, 204);
+    assert_eq!(open_orders(&one).await, 201);
 }
 
 #[tokio::test]
