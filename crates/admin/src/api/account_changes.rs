@@ -1,5 +1,7 @@
 //! `/v1/accounts/changes`: one change for many accounts.
 
+use std::collections::BTreeMap;
+
 use axum::Json;
 use cassmail_store::Scope;
 use serde::{Deserialize, Serialize};
@@ -17,10 +19,28 @@ pub const APPLY: Endpoint<(), Json<AccountChanges>, List<ChangeResult>> =
 /// Maximum number of addresses in one call: its audit record has them all.
 pub const MAX_ADDRESSES: usize = 1000;
 
+/// The addresses of each domain, for a call each: only the record of a call about one domain is in
+/// the audit log of its administrators. All stay together if one is invalid, to be refused.
+pub fn by_domain(addresses: &[String]) -> Vec<Vec<String>> {
+    let domains = domains_of(addresses);
+    if domains.len() < addresses.len() {
+        return vec![addresses.to_vec()];
+    }
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for (domain, address) in domains.iter().zip(addresses) {
+        groups
+            .entry(domain.to_string())
+            .or_default()
+            .push(address.clone());
+    }
+    groups.into_values().collect()
+}
+
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AccountChanges {
-    /// From 1 to 1,000 accounts.
+    /// From 1 to 1,000 accounts. If they are in several domains, only administrators of the whole
+    /// server see the audit record.
     pub addresses: Vec<String>,
     pub action: AccountAction,
     /// Only for the action `quota`, which needs it.

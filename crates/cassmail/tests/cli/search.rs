@@ -56,3 +56,22 @@ fn accounts_are_found_shown_and_changed_together() {
     assert!(said.contains("1 account removed"), "{said}");
     assert_eq!(run("account list").done(), "");
 }
+
+#[test]
+fn a_change_of_many_accounts_has_an_audit_record_for_each_domain() {
+    let server = ALONE.furnished();
+    let run = |line: &str| server.run(&line.split(' ').collect::<Vec<_>>());
+    run("domain add there.example").done();
+    run("account bulk disable bob@here.example no@there.example").error(1);
+    let audit = run("audit");
+    let log = audit.done();
+    let records: Vec<_> = log
+        .lines()
+        .filter(|line| line.contains("no@there"))
+        .collect();
+    assert!(
+        matches!(records[..], [one] if !one.contains("bob@")),
+        "{log}"
+    );
+    assert!(run("account list --disabled").done().contains("bob@"));
+}

@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 use super::list::matching;
 use crate::api::List;
 use crate::api::account_changes::{
-    APPLY, AccountAction, AccountChanges, ChangeResult, MAX_ADDRESSES,
+    APPLY, AccountAction, AccountChanges, ChangeResult, MAX_ADDRESSES, by_domain,
 };
 use crate::api::search::{self, AccountQuery};
 use crate::pages::frame::{Outcome, Page, PageUser, Submission, Tab, go_to, query};
@@ -197,7 +197,8 @@ pub(super) async fn apply(sent: Submission) -> Outcome {
         return Err(Problem::new(StatusCode::PRECONDITION_FAILED, text).into());
     }
     let mut results = Vec::new();
-    for addresses in selected.addresses.chunks(MAX_ADDRESSES) {
+    let domains = by_domain(&selected.addresses);
+    for addresses in domains.iter().flat_map(|all| all.chunks(MAX_ADDRESSES)) {
         let changes = Json(AccountChanges {
             addresses: addresses.to_vec(),
             action,

@@ -135,6 +135,30 @@ async fn all_accounts_of_a_customer_are_none_of_another_one() {
 }
 
 #[tokio::test]
+async fn a_change_in_two_domains_is_in_the_audit_log_of_each() {
+    let api = with_accounts().await;
+    api.domain("there.example").await;
+    api.account("dave@there.example").await;
+    let mut browser = api.alice().await;
+    let question = browser.submit("/accounts", "Disable", &[ALL]).await;
+    browser.press(&question, "Disable", &[]).await.done();
+    for (domain, own, foreign) in [
+        ("here.example", "bob@", "dave@"),
+        ("there.example", "dave@", "bob@"),
+    ] {
+        let token = api.token(json!({ "domains": [domain] })).await;
+        let log = api.as_(&token, "GET", "/v1/audit", "").await.json();
+        let mut records = log.as_array().unwrap().iter().map(ToString::to_string);
+        let record = records.find(|one| one.contains("/v1/accounts/changes"));
+        let record = record.expect(domain);
+        assert!(
+            record.contains(own) && !record.contains(foreign),
+            "{record}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn the_accounts_of_a_call_that_has_failed_are_named() {
     let api = with_users(1001).await;
     let mut browser = api.alice().await;

@@ -2,7 +2,9 @@
 
 use axum::Json;
 use cassmail_admin::Client;
-use cassmail_admin::api::account_changes::{APPLY, AccountAction, AccountChanges};
+use cassmail_admin::api::account_changes::{
+    APPLY, AccountAction, AccountChanges, MAX_ADDRESSES, by_domain,
+};
 
 use crate::cli::BulkCommand;
 use crate::commands::api::{self, call, text};
@@ -31,20 +33,33 @@ pub(super) async fn run(client: &Client, command: BulkCommand) -> Outcome {
             (accounts, AccountAction::Remove, None, "removed")
         }
     };
-    let changes = Json(AccountChanges {
-        addresses: named.addresses,
-        action,
-        quota,
-    });
-    let results = api::items(call(client, &APPLY, [], &changes).await?);
-    let mut failed = 0;
-    for result in &results {
-        if let Some(problem) = result["problem"].as_str() {
-            print::remark(format!("{}: {problem}", text(&result["address"])));
-            failed += 1;
+    // The server refuses too many addresses before any is changed.
+    let calls = if named.addresses.len() > MAX_ADDRESSES {
+        vec![named.addresses]
+    } else {
+        by_domain(&named.addresses)
+    };
+    let (mut changed, mut failed) = (0, 0);
+    for addresses in calls {
+        let changes = Json(AccountChanges {
+            addresses,
+            action,
+            quota: quota.clone(),
+        });
+        let answer = call(client, &APPLY, [], &changes).await;
+        if answer.is_err() && changed > 0 {
+            print::remark(format!("{} {done} before the error", accounts(changed)));
+        }
+        for result in api::items(answer?) {
+            if let Some(problem) = result["problem"].as_str() {
+                print::remark(format!("{}: {problem}", text(&result["address"])));
+                failed += 1;
+            } else {
+                changed += 1;
+            }
         }
     }
-    print::remark(format!("{} {done}", accounts(results.len() - failed)));
+    print::remark(format!("{} {done}", accounts(changed)));
     if failed > 0 {
         let text = format!("{} not {done}", accounts(failed));
         return Err(Failure::failed(anyhow::anyhow!(text)));
