@@ -43,14 +43,28 @@ impl AliasTable {
     /// Reads a file in whichever form it is. `domain` completes names without one.
     pub fn read(text: &Text, domain: Option<&str>) -> Self {
         let table = Table::of(text);
-        let found = [ALIAS, ADDRESS].into_iter().find_map(|words| {
-            let headings = Headings::find(&table, &[words, TARGETS])?;
-            Some((Columns::of(&headings, words)?, headings))
-        });
-        match found {
+        match Columns::find(&table) {
             Some((columns, headings)) => of_table(&table, &headings, &columns, domain),
             None => of_file(text.as_str(), domain),
         }
+    }
+
+    /// The number of each line, and how many targets it has. Unlike [`Self::read`], it needs no
+    /// memory for each target.
+    pub fn count_targets(text: &Text) -> Vec<(usize, usize)> {
+        let table = Table::of(text);
+        let Some((columns, headings)) = Columns::find(&table) else {
+            let count = |entry: FileEntry<'_>| (entry.line, words(&entry.targets).count());
+            return alias_file::entries(text.as_str())
+                .into_iter()
+                .map(count)
+                .collect();
+        };
+        let rows = table
+            .rows()
+            .filter(|row| !row.is_comment() && !headings.is_at(row));
+        rows.map(|row| (row.line, words(row.cell(columns.targets)).count()))
+            .collect()
     }
 
     /// Whether a file is the table `alias` of PostfixAdmin, with its headings.
@@ -60,6 +74,13 @@ impl AliasTable {
 }
 
 impl Columns {
+    fn find<'a>(table: &Table<'a>) -> Option<(Self, Headings<'a>)> {
+        [ALIAS, ADDRESS].into_iter().find_map(|words| {
+            let headings = Headings::find(table, &[words, TARGETS])?;
+            Some((Self::of(&headings, words)?, headings))
+        })
+    }
+
     fn of(headings: &Headings<'_>, address: Words) -> Option<Self> {
         Some(Self {
             address: headings.columns(address).next()?,

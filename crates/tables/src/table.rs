@@ -63,6 +63,18 @@ impl<'a> Table<'a> {
         with_headings.unwrap_or_else(|| with(usual_separator(text)))
     }
 
+    /// How many characters of a text may separate cells. A row needs memory for each of its cells,
+    /// and this count needs none.
+    pub fn count_separators(text: &Text) -> usize {
+        let text = text.as_str();
+        match declared_separator(text) {
+            Some((separator, text)) => text.matches(separator).count(),
+            None => text
+                .matches(|c| c == COLON || SEPARATORS.contains(&c))
+                .count(),
+        }
+    }
+
     /// The separator of its cells.
     pub fn separator(&self) -> char {
         self.separator

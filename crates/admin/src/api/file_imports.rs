@@ -24,13 +24,25 @@ pub const OF_ALIASES: Endpoint<(), Json<ImportFile>, Json<ImportReport>> =
 /// Maximum size of a file in bytes, so that it fits into a request as Base64.
 pub const MAX_FILE_SIZE: usize = 5 << 20;
 
+/// Maximum number of lines in a file: the answer has a result for each.
+pub const MAX_LINES: usize = 10_000;
+
+/// Maximum number of characters in a file that can separate columns: 50 for each line.
+pub const MAX_SEPARATORS: usize = 50 * MAX_LINES;
+
+/// Maximum number of targets in a line of aliases.
+pub const MAX_TARGETS_OF_LINE: usize = 1000;
+
+/// Maximum number of targets in a file of aliases.
+pub const MAX_TARGETS: usize = 30_000;
+
 /// A file to import.
 #[derive(Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportFile {
-    /// The bytes of the file in Base64; at most 5 MiB before they are encoded.
+    /// The bytes of the file in Base64; at most 5 MiB before they are encoded, and 10,000 lines.
     pub content: String,
-    /// The domain of names without one.
+    /// The domain of names without one. The caller has to administer it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<String>,
     /// For accounts: the unit of quotas without one, such as `MiB`. Omitted: bytes.

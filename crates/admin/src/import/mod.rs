@@ -63,7 +63,7 @@ impl Import<'_> {
         report: &mut ImportReport,
     ) -> Result<(), ImportError> {
         report.is_windows_1252 = text.is_windows_1252();
-        let result = if kind == ImportKind::Aliases || AliasTable::is_of_postfixadmin(text) {
+        let result = if is_of_aliases(kind, text) {
             report.kind = ImportKind::Aliases;
             let table = AliasTable::read(text, self.options.domain.as_deref());
             aliases::import(self.client, table, self.options.is_check, report).await
@@ -73,4 +73,9 @@ impl Import<'_> {
         report.sort();
         result
     }
+}
+
+/// Whether an import of this kind reads a file as one of aliases.
+pub(crate) fn is_of_aliases(kind: ImportKind, text: &Text) -> bool {
+    kind == ImportKind::Aliases || AliasTable::is_of_postfixadmin(text)
 }

@@ -120,6 +120,8 @@ pub(crate) struct Api {
     pub(crate) importer: Importer,
     /// Only for a handler that works by other calls.
     pub(crate) own_calls: Option<Arc<OwnCalls>>,
+    /// Locked while a file is imported or checked.
+    pub(crate) file_import: Arc<tokio::sync::Mutex<()>>,
     pub(crate) retention_worker: Arc<RetentionWorker>,
     pub(crate) trace_search: TraceSearch,
     pub(crate) queue: Option<MailQueue>,
@@ -144,6 +146,7 @@ impl Api {
             administration: services.administration,
             importer: services.importer,
             own_calls: None,
+            file_import: Arc::default(),
             retention_worker: services.retention_worker,
             trace_search: services.trace_search,
             queue: services.queue,

@@ -1,6 +1,6 @@
 //! `/v1/accounts/import-file`, `/v1/aliases/import-file`.
 
-use cassmail_admin::api::file_imports::{ImportFile, MAX_FILE_SIZE};
+use cassmail_admin::api::file_imports::{ImportFile, MAX_FILE_SIZE, MAX_LINES, MAX_SEPARATORS};
 use serde_json::{Value, json};
 
 use crate::test_api::TestApi;
@@ -122,4 +122,66 @@ async fn the_remarks_about_a_file_name_no_commands_or_options() {
     ] {
         assert!(answers.contains(&format!("{end}\"")), "{end}: {answers}");
     }
+}
+
+#[tokio::test]
+async fn a_file_with_too_many_lines_separators_or_targets_is_refused() {
+    let api = TestApi::with_accounts().await;
+    let targets = |count| "bob ".repeat(count);
+    let wide = |separator: &str| separator.repeat(MAX_SEPARATORS + 1);
+    let in_line = "1000 targets in line 2, got 1001";
+    for (path, text, reason) in [
+        (ACCOUNTS, "a,*\n".repeat(MAX_LINES + 1), "10000 lines"),
+        (ALIASES, "a bob\n".repeat(MAX_LINES + 1), "10000 lines"),
+        (ACCOUNTS, wide(","), "500000 separators"),
+        (
+            ACCOUNTS,
+            format!("sep=x\n{}", wide("x")),
+            "500000 separators",
+        ),
+        (ALIASES, format!("\na {}\n bob", targets(1000)), in_line),
+        (
+            ACCOUNTS,
+            format!("address,goto\na,{}", targets(1001)),
+            in_line,
+        ),
+        (
+            ALIASES,
+            format!("a {}\n", targets(1000)).repeat(31),
+            "30000 targets",
+        ),
+    ] {
+        let refusal = api.post(path, &file(&text, true)).await.problem(422);
+        assert!(refusal.contains(reason), "{reason}: {refusal}");
+        assert!(refusal.contains("command line"), "{refusal}");
+    }
+    let largest = format!("{}a {}\n", "#\n".repeat(MAX_LINES - 1), targets(1000));
+    let report = api.post(ALIASES, &file(&largest, true)).await.json();
+    assert_eq!(lines(&report["created"]), [MAX_LINES as u64]);
+}
+
+#[tokio::test]
+async fn names_are_not_completed_with_the_domain_of_another_customer() {
+    let api = TestApi::with_accounts().await;
+    api.domain("there.example").await;
+    let token = api.token(json!({ "domains": ["there.example"] })).await;
+    let body = file("a,b", true).to_string();
+    for path in [ACCOUNTS, ALIASES] {
+        let refusal = api.as_(&token, "POST", path, &body).await.problem(403);
+        assert!(
+            refusal.contains("do not administer here.example"),
+            "{refusal}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_second_file_is_refused_until_the_first_is_imported() {
+    let api = TestApi::with_accounts().await;
+    let (first, second) = (file("a bob", false), file("b bob", false));
+    let (done, refused) = tokio::join!(api.post(ALIASES, &first), api.post(ALIASES, &second));
+    assert_eq!(lines(&done.json()["created"]), [1]);
+    assert!(refused.problem(503).contains("one at a time"));
+    let again = api.post(ALIASES, &second).await.json();
+    assert_eq!(lines(&again["created"]), [1]);
 }

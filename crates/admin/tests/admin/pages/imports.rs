@@ -77,7 +77,7 @@ async fn the_largest_file_passes_both_steps() {
     let api = with_accounts().await;
     let mut browser = api.alice().await;
     let line = "team@here.example bob@here.example\n";
-    let comments = format!("#{}\n", "x".repeat(98)).repeat(MAX_FILE_SIZE / 100);
+    let comments = format!("#{}\n", "x".repeat(998)).repeat(MAX_FILE_SIZE / 1000);
     let file = format!("{line}{comments}");
     let checked = browser
         .submit("/import/aliases", "Check", &[("file", &file)])
