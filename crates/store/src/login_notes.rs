@@ -14,6 +14,8 @@ pub enum LoginNote {
     LastUse(TokenId),
     /// The time step (RFC 6238 4.2) of the last code that an administrator has used.
     LastStep(AdminName),
+    /// How many wrong codes in a row were entered for an administrator, and when the last one was.
+    WrongCodes(AdminName),
 }
 
 const KIND: RecordKind = RecordKind::WorkerState;
@@ -24,6 +26,7 @@ impl LoginNote {
             Self::LastLogin(name) => format!("admin-login/{name}"),
             Self::LastUse(id) => format!("token-use/{id}"),
             Self::LastStep(name) => format!("admin-code/{name}"),
+            Self::WrongCodes(name) => format!("admin-wrong-codes/{name}"),
         }
     }
 

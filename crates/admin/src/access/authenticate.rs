@@ -50,6 +50,8 @@ pub enum LoginRefusal {
     Wrong,
     /// Too many failed logins from this source or for this name.
     TooMany,
+    /// After wrong codes of the second factor, the next one is checked in this many seconds.
+    CodeTooEarly(u64),
     /// The login cannot be checked now.
     Unavailable,
 }
@@ -153,7 +155,7 @@ fn login_problem(refused: LoginRefusal) -> RefusalAnswer {
             let methods = "Basic realm=\"cassmail\", charset=\"UTF-8\", Bearer realm=\"cassmail\"";
             (login_required(), Some((header::WWW_AUTHENTICATE, methods)))
         }
-        LoginRefusal::TooMany => {
+        LoginRefusal::TooMany | LoginRefusal::CodeTooEarly(_) => {
             let text = "too many failed logins from your address; try again in a few minutes";
             let problem = Problem::new(StatusCode::TOO_MANY_REQUESTS, text);
             (problem, Some((header::RETRY_AFTER, "300")))
@@ -240,6 +242,7 @@ impl LoginAuthenticator {
                 self.metrics.limit_refusals_total.of(*limit).inc();
                 limit.text().to_owned()
             }
+            AdminLoginFailure::CodeTooEarly(_) => "too many wrong codes".to_owned(),
             AdminLoginFailure::Store(error) => chain(error).to_string(),
             AdminLoginFailure::Password(error) => chain(error).to_string(),
             AdminLoginFailure::SecondFactor(error) => error.to_string(),
@@ -253,6 +256,7 @@ impl LoginAuthenticator {
         Err(match failure {
             AdminLoginFailure::Wrong(_) => LoginRefusal::Wrong,
             AdminLoginFailure::TooMany(_) => LoginRefusal::TooMany,
+            AdminLoginFailure::CodeTooEarly(wait) => LoginRefusal::CodeTooEarly(wait.as_secs()),
             AdminLoginFailure::Store(_)
             | AdminLoginFailure::Password(_)
             | AdminLoginFailure::SecondFactor(_) => LoginRefusal::Unavailable,

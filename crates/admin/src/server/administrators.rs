@@ -154,7 +154,7 @@ async fn set_own_password(api: Api, call: Call<(), Json<OwnPasswordChange>>) -> 
         let checked = api.admin_logins.check(&login, source).await;
         checked.map_err(|failure| match failure {
             AdminLoginFailure::Wrong(_) => Problem::invalid("current_password", "wrong password"),
-            AdminLoginFailure::TooMany(_) => {
+            AdminLoginFailure::TooMany(_) | AdminLoginFailure::CodeTooEarly(_) => {
                 let text = "too many wrong passwords; try again in a few minutes";
                 Problem::new(StatusCode::TOO_MANY_REQUESTS, text)
             }

@@ -14,6 +14,7 @@ use crate::test_api::{FakeStoreControl, TestApi};
 
 const OWN: &str = "/v1/self/second-factor";
 const STEP: Duration = Duration::from_secs(30);
+const DAY: Duration = Duration::from_hours(24);
 
 /// The administrator erika, who has set up her second factor.
 struct Enrolled {
@@ -68,10 +69,14 @@ impl Enrolled {
 
     /// The status of the answer to a code, which is sent some time after the password.
     async fn log_in_after(&self, delay: Duration, code: &str) -> u16 {
+        self.answer_after(delay, code).await.0
+    }
+
+    async fn answer_after(&self, delay: Duration, code: &str) -> (u16, String) {
         let mut browser = self.api.browser();
         let asked = browser.log_in("erika", PASSWORD).await;
         if asked.status != 200 {
-            return asked.status.as_u16();
+            return (asked.status.as_u16(), asked.text.clone());
         }
         assert!(!browser.is_in().await);
         let (_, rest) = asked.text.split_once(r#"name="pending" value=""#).unwrap();
@@ -81,7 +86,15 @@ impl Enrolled {
             .post("/login", &[("pending", pending), ("code", code)])
             .await;
         assert_eq!(browser.is_in().await, answer.status == 303);
-        answer.status.as_u16()
+        (answer.status.as_u16(), answer.text.clone())
+    }
+
+    /// Enters wrong codes so slowly that the login throttle forgets each before the next.
+    async fn guess_daily(&self, days: usize) {
+        for _ in 0..days {
+            self.api.clock.advance(DAY);
+            assert_eq!(self.log_in("wrong").await, 403);
+        }
     }
 
     async fn log_in(&self, code: &str) -> u16 {
@@ -119,6 +132,45 @@ async fn wrong_codes_block_like_wrong_passwords() {
     }
     erika.api.clock.advance(STEP);
     assert_eq!(erika.log_in(&erika.code()).await, 429);
+}
+
+#[tokio::test]
+async fn wrong_codes_in_a_row_cause_a_wait_that_unblocking_does_not_end() {
+    let erika = Enrolled::new().await;
+    erika.guess_daily(8).await;
+    erika.api.delete("/v1/limits/administrators/erika").await;
+    let (status, text) = erika.answer_after(Duration::ZERO, &erika.code()).await;
+    assert_eq!(status, 429);
+    assert!(text.contains("wait about 17 hours"), "{text}");
+    assert!(text.contains("A new password ends the wait"), "{text}");
+    erika.api.clock.advance(DAY);
+    assert_eq!(erika.log_in(&erika.code()).await, 303);
+    erika.guess_daily(1).await;
+    assert_eq!(erika.log_in(&erika.code()).await, 303);
+}
+
+#[tokio::test]
+async fn parallel_codes_share_one_attempt() {
+    let erika = Enrolled::new().await;
+    erika.guess_daily(3).await;
+    erika.api.clock.advance(DAY);
+    let (one, other) = tokio::join!(erika.log_in("000000"), erika.log_in("000001"));
+    assert_eq!((one.min(other), one.max(other)), (403, 429));
+}
+
+#[tokio::test]
+async fn a_new_password_or_a_recovery_code_ends_the_wait() {
+    let erika = Enrolled::new().await;
+    erika.guess_daily(3).await;
+    assert_eq!(erika.log_in(&erika.code()).await, 429);
+    let new = json!({ "password": PASSWORD });
+    let set = erika.api.put("/v1/administrators/erika/password", &new);
+    assert_eq!(set.await.status, 204);
+    assert_eq!(erika.log_in(&erika.code()).await, 303);
+    erika.guess_daily(3).await;
+    let recovery = erika.recovery_codes[0].as_str().unwrap();
+    assert_eq!(erika.log_in(recovery).await, 303);
+    assert_eq!(erika.log_in(&erika.code()).await, 303);
 }
 
 #[tokio::test]

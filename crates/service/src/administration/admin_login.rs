@@ -6,6 +6,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cassmail_mail::{AccountId, Clock, Secret, hex};
 use cassmail_store::{
@@ -18,7 +19,7 @@ use subtle::ConstantTimeEq as _;
 
 use super::administrators::AdminAccountsError;
 use super::last_logins::LastLogins;
-use super::second_factor::{SecondFactorOptions, SecondFactors};
+use super::second_factor::{CodeVerdict, SecondFactorOptions, SecondFactors};
 use crate::login::PasswordCache;
 use crate::login::password::{PasswordError, Passwords, WaitingClient};
 use crate::login::throttle::{AttemptOutcome, LoginThrottle, ThrottleOptions, ThrottledName};
@@ -102,6 +103,8 @@ pub enum AdminLoginFailure {
     Wrong(&'static str),
     /// Refused without a check, since this limit is reached.
     TooMany(Limit),
+    /// The code was not checked: the wait after wrong codes lasts this much longer.
+    CodeTooEarly(Duration),
     /// The store failed.
     Store(StoreError),
     /// The password could not be checked.
@@ -372,13 +375,14 @@ impl AdminLogins {
         one: Administrator,
     ) -> Result<Principal, AdminLoginFailure> {
         let redeemed = self.second_factors.redeem(&one.name, code.expose()).await;
-        if !redeemed.map_err(AdminLoginFailure::SecondFactor)? {
-            return Err(AdminLoginFailure::Wrong("wrong or used code"));
+        match redeemed.map_err(AdminLoginFailure::SecondFactor)? {
+            CodeVerdict::Right => Ok(Principal {
+                identity: AdminIdentity::Administrator(one.name),
+                rights: one.rights,
+            }),
+            CodeVerdict::Wrong => Err(AdminLoginFailure::Wrong("wrong or used code")),
+            CodeVerdict::TooEarly(wait) => Err(AdminLoginFailure::CodeTooEarly(wait)),
         }
-        Ok(Principal {
-            identity: AdminIdentity::Administrator(one.name),
-            rights: one.rights,
-        })
     }
 
     fn verify_token(

@@ -191,7 +191,13 @@ impl AdminAccounts {
             password_hash,
             ..one
         };
-        Ok(self.store.put_record(&changed).await?)
+        self.store.put_record(&changed).await?;
+        self.end_wait_for_code(name).await
+    }
+
+    async fn end_wait_for_code(&self, name: &AdminName) -> AdminAccountsResult<()> {
+        let note = LoginNote::WrongCodes(name.clone());
+        Ok(note.remove(&*self.store).await?)
     }
 
     /// Removes an administrator's second factor; it is no error if there is none.
@@ -204,7 +210,7 @@ impl AdminAccounts {
         if one.second_factor.take().is_some() {
             self.store.put_record(&one).await?;
         }
-        Ok(())
+        self.end_wait_for_code(name).await
     }
 
     /// The start of the day of a login's last use, in seconds since 1970; none if it is not known.
@@ -254,6 +260,7 @@ impl AdminAccounts {
         self.store.remove_record::<Administrator>(name).await?;
         self.forget(LoginNote::LastLogin(name.clone())).await;
         self.forget(LoginNote::LastStep(name.clone())).await;
+        self.forget(LoginNote::WrongCodes(name.clone())).await;
         Ok(())
     }
 

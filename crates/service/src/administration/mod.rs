@@ -42,6 +42,7 @@ mod stuck_mail;
 mod survey;
 mod trace_search;
 mod trace_view;
+mod wrong_codes;
 
 pub use account_changes::AccountChange;
 pub use account_search::{AccountFilter, AccountOrder, MAX_ACCOUNT_READS, SortPosition};

@@ -3,6 +3,7 @@
 //! A set-up stores nothing until a code has proved that the app has the key.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cassmail_mail::{Clock, Secret, hex};
 use cassmail_store::{
@@ -15,6 +16,7 @@ use totp_rs::Builder;
 
 use super::admin_login::token_digest;
 use super::administrators::AdminAccountsError;
+use super::wrong_codes::WrongCodes;
 
 /// Bytes of a key, as RFC 4226 4 recommends.
 const KEY_LENGTH: usize = 20;
@@ -47,8 +49,17 @@ pub struct SecondFactors {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
     options: SecondFactorOptions,
-    /// Held from reading to writing, so that two requests cannot use one code.
+    /// Held from reading to writing, so that parallel requests cannot share a code or an attempt.
     turn: Mutex<()>,
+}
+
+/// What became of a code.
+pub(super) enum CodeVerdict {
+    Right,
+    /// It is wrong or was used before.
+    Wrong,
+    /// It was not checked: the wait after wrong codes lasts this much longer.
+    TooEarly(Duration),
 }
 
 type FactorResult<T> = Result<T, AdminAccountsError>;
@@ -147,27 +158,28 @@ impl SecondFactors {
         Ok(codes)
     }
 
-    /// Uses up a code of the app or a recovery code; false if it is wrong or was used before.
-    pub(super) async fn redeem(&self, name: &AdminName, code: &str) -> FactorResult<bool> {
+    /// Uses up a code of the app or a recovery code.
+    pub(super) async fn redeem(&self, name: &AdminName, code: &str) -> FactorResult<CodeVerdict> {
         let _turn = self.turn.lock().await;
         let Some(mut one) = self.store.get_record::<Administrator>(name).await? else {
-            return Ok(false);
+            return Ok(CodeVerdict::Wrong);
         };
         let Some(factor) = &mut one.second_factor else {
-            return Ok(false);
+            return Ok(CodeVerdict::Wrong);
         };
         let code = plain(code);
         if code.len() != 2 * RECOVERY_CODE_LENGTH {
             return self.redeem_timed(name, factor, &code).await;
         }
+        // Recovery codes cannot be guessed, so they need no wait, and guesses lock nobody out.
         let digest = token_digest(&code);
         let is_it = |stored: &String| bool::from(stored.as_bytes().ct_eq(digest.as_bytes()));
         let Some(place) = factor.recovery_codes.iter().position(is_it) else {
-            return Ok(false);
+            return Ok(CodeVerdict::Wrong);
         };
         factor.recovery_codes.remove(place);
         self.store.put_record(&one).await?;
-        Ok(true)
+        self.accept(name).await
     }
 
     async fn redeem_timed(
@@ -175,23 +187,34 @@ impl SecondFactors {
         name: &AdminName,
         factor: &SecondFactor,
         code: &str,
-    ) -> FactorResult<bool> {
+    ) -> FactorResult<CodeVerdict> {
         let key = unseal(self.options.secret?.as_ref(), &key_name(name), &factor.key)?;
         let key = SecondFactorKey(key.try_into().map_err(|_| AdminAccountsError::BadKey)?);
-        let Some(step) = key.step_of(code, self.clock.wall().as_secs()) else {
-            return Ok(false);
+        let (store, now) = (&*self.store, self.clock.wall());
+        let note = LoginNote::WrongCodes(name.clone());
+        let wrong = note.get(store).await?.map(WrongCodes::from_note);
+        let wrong = wrong.unwrap_or_default();
+        if let Some(wait) = wrong.wait_at(now) {
+            return Ok(CodeVerdict::TooEarly(wait));
+        }
+        // Counted before the check, so that no failed or cancelled write gives a free guess.
+        note.put(store, wrong.and_one_at(now).to_note()).await?;
+        let Some(step) = key.step_of(code, now.as_secs()) else {
+            return Ok(CodeVerdict::Wrong);
         };
         // RFC 6238 5.2: a code is accepted once.
         let note = LoginNote::LastStep(name.clone());
-        if note
-            .get(&*self.store)
-            .await?
-            .is_some_and(|last| step <= last)
-        {
-            return Ok(false);
+        if note.get(store).await?.is_some_and(|last| step <= last) {
+            return Ok(CodeVerdict::Wrong);
         }
-        note.put(&*self.store, step).await?;
-        Ok(true)
+        note.put(store, step).await?;
+        self.accept(name).await
+    }
+
+    async fn accept(&self, name: &AdminName) -> FactorResult<CodeVerdict> {
+        let note = LoginNote::WrongCodes(name.clone());
+        note.remove(&*self.store).await?;
+        Ok(CodeVerdict::Right)
     }
 }
 

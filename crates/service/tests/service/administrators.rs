@@ -73,7 +73,7 @@ impl AdminTest {
         let checked = self.logins.check(login, source).await;
         checked.map_err(|failure| match failure {
             AdminLoginFailure::Wrong(why) => why,
-            AdminLoginFailure::TooMany(_) => "too many",
+            AdminLoginFailure::TooMany(_) | AdminLoginFailure::CodeTooEarly(_) => "too many",
             AdminLoginFailure::Store(_)
             | AdminLoginFailure::Password(_)
             | AdminLoginFailure::SecondFactor(_) => "fault",

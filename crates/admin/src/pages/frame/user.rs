@@ -17,6 +17,7 @@ use crate::access::{LoginPeer, LoginRefusal, Origin, is_cross_site};
 use crate::api::{Answer, Endpoint, Input, PathVariables};
 use crate::listen::Transport;
 use crate::pages::PageState;
+use crate::pages::parts::duration;
 use crate::pages::sessions::ResumedSession;
 use crate::problem::Problem;
 
@@ -96,6 +97,14 @@ pub(in crate::pages) fn login_problem(refused: LoginRefusal) -> Problem {
             StatusCode::TOO_MANY_REQUESTS,
             "too many failed logins from your address or for this name; try again in a few minutes",
         ),
+        LoginRefusal::CodeTooEarly(seconds) => {
+            let wait = duration(seconds.max(1).next_multiple_of(60));
+            let text = format!(
+                "too many wrong codes; wait about {wait}, or enter a recovery code. If they were \
+                 not yours, somebody knows your password. A new password ends the wait"
+            );
+            return Problem::new(StatusCode::TOO_MANY_REQUESTS, text);
+        }
         LoginRefusal::Unavailable => (
             StatusCode::SERVICE_UNAVAILABLE,
             "login is temporarily unavailable; try again later",
