@@ -133,7 +133,8 @@ pub struct Rights {
 pub struct SecondFactor {
     /// The key for time-based codes (RFC 6238), as [`seal`](crate::seal) has written it.
     pub key: String,
-    /// SHA-256 of each unused recovery code, in hexadecimal.
+    /// SHA-256 of each recovery code, in hexadecimal. A [`LoginNote`](crate::LoginNote) says which
+    /// are used.
     pub recovery_codes: Vec<String>,
 }
 

@@ -16,6 +16,8 @@ pub enum LoginNote {
     LastStep(AdminName),
     /// How many wrong codes in a row were entered for an administrator, and when the last one was.
     WrongCodes(AdminName),
+    /// The recovery codes that an administrator has used: a bit for each, the lowest for the first.
+    UsedRecoveryCodes(AdminName),
 }
 
 const KIND: RecordKind = RecordKind::WorkerState;
@@ -27,6 +29,7 @@ impl LoginNote {
             Self::LastUse(id) => format!("token-use/{id}"),
             Self::LastStep(name) => format!("admin-code/{name}"),
             Self::WrongCodes(name) => format!("admin-wrong-codes/{name}"),
+            Self::UsedRecoveryCodes(name) => format!("admin-recovery/{name}"),
         }
     }
 

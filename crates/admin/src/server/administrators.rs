@@ -117,11 +117,11 @@ async fn show_self(api: Api, call: Call<(), ()>) -> ApiResult<Json<CallerInfo>> 
     if let AdminIdentity::Administrator(name) = &by.identity {
         // An administrator whose last domain was removed is within nobody's domains.
         let own = api.admins.administrator(&Principal::owner(), name).await?;
-        let factor = own.second_factor;
+        let factors = api.admin_logins.second_factors();
         second_factor = Some(SecondFactorInfo {
-            is_set_up: factor.is_some(),
-            is_required: api.admin_logins.second_factors().is_required(),
-            recovery_codes_left: factor.map_or(0, |factor| factor.recovery_codes.len()),
+            is_set_up: own.second_factor.is_some(),
+            is_required: factors.is_required(),
+            recovery_codes_left: factors.recovery_codes_left(&own).await?,
         });
     }
     let scope = |scope: &Scope| ScopeInfo {

@@ -1,10 +1,12 @@
 //! The second factor of administrators.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::Clock as _;
 use cassmail_service::SecondFactorOptions;
-use cassmail_store::{Administrator, Records as _, StoreSecret};
+use cassmail_store::copy::{CopyOptions, Progress, copy};
+use cassmail_store::{Administrator, Records as _, Store, StoreSecret, Timeout};
 use serde_json::{Value, json};
 
 use crate::audit::last_sentence;
@@ -122,6 +124,52 @@ async fn a_recovery_code_is_accepted_once_and_only_soon_after_the_password() {
     assert_eq!(erika.log_in_after(10 * STEP, code).await, 403);
     assert_eq!(erika.log_in(&code.to_uppercase()).await, 303);
     assert_eq!(erika.log_in(code).await, 403);
+}
+
+#[tokio::test]
+async fn a_recovery_code_is_used_up_without_a_write_of_the_administrator() {
+    let erika = Enrolled::new().await;
+    let stored = async || {
+        erika
+            .api
+            .store
+            .list_records::<Administrator>()
+            .await
+            .unwrap()
+    };
+    let before = stored().await;
+    for (place, expected) in [(0, 303), (4, 303), (0, 403), (4, 403)] {
+        let code = erika.recovery_codes[place].as_str().unwrap();
+        assert_eq!(erika.log_in(code).await, expected);
+    }
+    assert_eq!(stored().await, before);
+
+    let Enrolled {
+        api, basic, secret, ..
+    } = &erika;
+    api.delete("/v1/administrators/erika/second-factor").await;
+    let body = json!({ "secret": secret, "code": erika.code() }).to_string();
+    let new = api.as_(basic, "POST", OWN, &body).await.json();
+    let first = new["recovery_codes"][0].as_str().unwrap();
+    assert_eq!(erika.log_in(first).await, 303);
+}
+
+#[tokio::test]
+async fn a_used_recovery_code_stays_used_in_a_copy_of_the_store() {
+    let mut erika = Enrolled::new().await;
+    let codes = erika.recovery_codes.take();
+    let [used, unused] = [0, 1].map(|place| codes[place].as_str().unwrap());
+    assert_eq!(erika.log_in(used).await, 303);
+    let old = std::mem::replace(&mut erika.api, api_with(false));
+    let [source, target]: [Arc<dyn Store>; 2] = [old.store.clone(), erika.api.store.clone()];
+    let options = CopyOptions {
+        max_concurrent: 1,
+        timeout: Timeout(DAY),
+    };
+    let progress = Progress::default();
+    copy(&source, &target, options, &progress).await.unwrap();
+    assert_eq!(erika.log_in(used).await, 403);
+    assert_eq!(erika.log_in(unused).await, 303);
 }
 
 #[tokio::test]

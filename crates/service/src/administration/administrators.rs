@@ -261,6 +261,8 @@ impl AdminAccounts {
         self.forget(LoginNote::LastLogin(name.clone())).await;
         self.forget(LoginNote::LastStep(name.clone())).await;
         self.forget(LoginNote::WrongCodes(name.clone())).await;
+        self.forget(LoginNote::UsedRecoveryCodes(name.clone()))
+            .await;
         Ok(())
     }
 

@@ -142,29 +142,43 @@ impl SecondFactors {
         code: &str,
     ) -> FactorResult<Vec<Secret>> {
         let _turn = self.turn.lock().await;
-        let mut one = self.check_set_up(name).await?;
+        self.check_set_up(name).await?;
         let step = key.step_of(&plain(code), self.clock.wall().as_secs());
         let step = step.ok_or(AdminAccountsError::WrongCode)?;
         let codes = (0..RECOVERY_CODE_COUNT).map(|_| draw_recovery_code());
         let codes = codes.collect::<Result<Vec<_>, _>>()?;
         let digests = codes.iter().map(|code| token_digest(&plain(code.expose())));
+        let store = &*self.store;
+        LoginNote::LastStep(name.clone()).put(store, step).await?;
+        let used = LoginNote::UsedRecoveryCodes(name.clone());
+        used.remove(store).await?;
+        // Read again, so that the record is written right after it was read.
+        let mut one = self.check_set_up(name).await?;
         one.second_factor = Some(SecondFactor {
             key: seal(self.options.secret?.as_ref(), &key_name(name), &key.0)?,
             recovery_codes: digests.collect(),
         });
-        // Both at once: the record is written soon after it was read.
-        let note = LoginNote::LastStep(name.clone());
-        tokio::try_join!(self.store.put_record(&one), note.put(&*self.store, step))?;
+        self.store.put_record(&one).await?;
         Ok(codes)
+    }
+
+    /// How many recovery codes an administrator has not used yet.
+    pub async fn recovery_codes_left(&self, one: &Administrator) -> FactorResult<usize> {
+        let Some(factor) = &one.second_factor else {
+            return Ok(0);
+        };
+        let note = LoginNote::UsedRecoveryCodes(one.name.clone());
+        let used = note.get(&*self.store).await?.unwrap_or(0);
+        Ok(unused_codes(factor, used).count())
     }
 
     /// Uses up a code of the app or a recovery code.
     pub(super) async fn redeem(&self, name: &AdminName, code: &str) -> FactorResult<CodeVerdict> {
         let _turn = self.turn.lock().await;
-        let Some(mut one) = self.store.get_record::<Administrator>(name).await? else {
+        let Some(one) = self.store.get_record::<Administrator>(name).await? else {
             return Ok(CodeVerdict::Wrong);
         };
-        let Some(factor) = &mut one.second_factor else {
+        let Some(factor) = &one.second_factor else {
             return Ok(CodeVerdict::Wrong);
         };
         let code = plain(code);
@@ -174,11 +188,12 @@ impl SecondFactors {
         // Recovery codes cannot be guessed, so they need no wait, and guesses lock nobody out.
         let digest = token_digest(&code);
         let is_it = |stored: &String| bool::from(stored.as_bytes().ct_eq(digest.as_bytes()));
-        let Some(place) = factor.recovery_codes.iter().position(is_it) else {
+        let note = LoginNote::UsedRecoveryCodes(name.clone());
+        let used = note.get(&*self.store).await?.unwrap_or(0);
+        let Some((bit, _)) = unused_codes(factor, used).find(|(_, stored)| is_it(stored)) else {
             return Ok(CodeVerdict::Wrong);
         };
-        factor.recovery_codes.remove(place);
-        self.store.put_record(&one).await?;
+        note.put(&*self.store, used | bit).await?;
         self.accept(name).await
     }
 
@@ -216,6 +231,13 @@ impl SecondFactors {
         note.remove(&*self.store).await?;
         Ok(CodeVerdict::Right)
     }
+}
+
+/// The digests of the recovery codes whose bits are not set in `used`, each with its bit.
+fn unused_codes(factor: &SecondFactor, used: u64) -> impl Iterator<Item = (u64, &String)> {
+    let bits = (0..u64::BITS).map(|place| 1_u64 << place);
+    bits.zip(&factor.recovery_codes)
+        .filter(move |(bit, _)| used & bit == 0)
 }
 
 /// The name to which the encryption of a key is bound.

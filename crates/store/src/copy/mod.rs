@@ -35,9 +35,9 @@ use cassmail_mail::{AccountId, Address, Domain, Uidl, UnixTime};
 pub use self::progress::{Progress, ProgressSnapshot};
 pub use self::transfer::return_path;
 use crate::{
-    AddressEntry, AdminName, Administrator, Adoption, DomainEntry, ErrorKind, ItemSet, ReadScope,
-    Record, Records as _, RulesOwner, Store, StoreError, StoreResult, Timeout, Token, TokenId,
-    further_senders, put_further_senders, put_sending_stops, sending_stops,
+    AddressEntry, AdminName, Administrator, Adoption, DomainEntry, ErrorKind, ItemSet, LoginNote,
+    ReadScope, Record, Records as _, RulesOwner, Store, StoreError, StoreResult, Timeout, Token,
+    TokenId, further_senders, put_further_senders, put_sending_stops, sending_stops,
 };
 
 /// Address records that are read at once.
@@ -208,12 +208,31 @@ pub async fn copy(
 impl Copier<'_> {
     async fn copy_administration(&mut self) -> Result<(), CopyError> {
         for one in self.listed_records::<Administrator>().await? {
+            self.copy_used_recovery_codes(&one).await?;
             self.copy_listed(one, CopyFault::Administrator).await?;
         }
         for token in self.listed_records::<Token>().await? {
             self.copy_listed(token, CopyFault::Token).await?;
         }
         Ok(())
+    }
+
+    /// A used recovery code must not work again at the target.
+    async fn copy_used_recovery_codes(&self, one: &Administrator) -> Result<(), CopyError> {
+        let note = LoginNote::UsedRecoveryCodes(one.name.clone());
+        let used = note.get(&**self.source).await;
+        let Some(used) = used.map_err(CopyError::Source)? else {
+            return Ok(());
+        };
+        let copy = async {
+            let there = self.target.get_record::<Administrator>(&one.name).await?;
+            if there.is_some_and(|there| there.second_factor != one.second_factor) {
+                return Ok(());
+            }
+            let used_there = note.get(&**self.target).await?.unwrap_or(0);
+            note.put(&**self.target, used | used_there).await
+        };
+        copy.await.map_err(CopyError::Target)
     }
 
     /// An account that may not send here must not begin to send from the target. The other server
