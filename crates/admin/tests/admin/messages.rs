@@ -5,7 +5,7 @@ use std::time::Duration;
 use cassmail_mail::{AccountId, Address, IdMinter, MessageId, NodeId, ReversePath, UnixTime};
 use cassmail_store::{
     AcceptedMessage, AddressEntry, EventId, EventKind, MailboxMessage, RefusedCommand,
-    RejectReason, RemovedBy, ResolvedRecipient, SmtpDetails, TraceEvent,
+    RejectReason, RemovedBy, ResolvedRecipient, SmtpDetails, TraceEvent, put_domain_handover,
 };
 use serde_json::{Value, json};
 
@@ -111,6 +111,31 @@ impl TracedMessage {
         };
         let keep = Duration::from_hours(24);
         self.api.store.record([event].into(), keep).await.unwrap();
+    }
+
+    /// Makes a domain older than the events.
+    async fn backdate(&self, domain: &str) {
+        let (domain, at) = (
+            domain.parse().unwrap(),
+            UnixTime::from_micros(NOW - 4 * HOUR),
+        );
+        put_domain_handover(&*self.api.store, &domain, at)
+            .await
+            .unwrap();
+    }
+
+    /// How many events and audit records a new administrator of these domains sees.
+    async fn seen_by(&self, domains: &[&str]) -> (usize, usize) {
+        let token = self.api.token(json!({ "domains": domains })).await;
+        let get = async |path: &str| self.api.as_(&token, "GET", path, "").await;
+        let events = get("/v1/messages").await.json()["events"].take();
+        let events = events.as_array().unwrap().len();
+        let one = get(&format!("/v1/messages/{}", self.message)).await;
+        assert_eq!(one.status, if events == 0 { 404 } else { 200 });
+        (
+            events,
+            get("/v1/audit").await.text.matches(r#""action""#).count(),
+        )
     }
 
     async fn search(&self, query: &str) -> Vec<Value> {
@@ -245,6 +270,7 @@ async fn administrators_of_a_domain_see_nothing_of_other_customers() {
     let api = &story.api;
     api.domain("there.example").await;
     api.account("tom@there.example").await;
+    story.backdate("there.example").await;
     let token = api.token(json!({ "domains": ["there.example"] })).await;
     let get = async |path: &str| api.as_(&token, "GET", path, "").await;
     let path = format!("/v1/messages/{}", story.message);
@@ -295,6 +321,39 @@ async fn administrators_of_a_domain_see_nothing_of_other_customers() {
         let found = get(&format!("/v1/messages?{hidden}")).await;
         assert_eq!(found.json(), json!({ "events": [] }), "{hidden}");
     }
+}
+
+#[tokio::test]
+async fn the_next_owner_of_a_domain_sees_neither_its_trace_nor_its_audit_log() {
+    let story = TracedMessage::told().await;
+    let api = &story.api;
+    story.backdate("here.example").await;
+    let (events, records) = story.seen_by(&["here.example"]).await;
+    assert!(events == 4 && records > 1, "{events} {records}");
+    let purged = api.post("/v1/domains/here.example/purge", &json!({})).await;
+    assert_eq!(purged.status, 200, "{purged:?}");
+    api.clock.advance(Duration::from_mins(1));
+    api.domain("here.example").await;
+    api.account("dora@here.example").await;
+    // The one record is that of the new account.
+    assert_eq!(story.seen_by(&["here.example"]).await, (0, 1));
+    assert_eq!(story.search("domain=here.example").await.len(), 4);
+}
+
+#[tokio::test]
+async fn a_renamed_domain_keeps_its_history_and_gets_none_of_its_new_name() {
+    let story = TracedMessage::told().await;
+    let api = &story.api;
+    story.backdate("here.example").await;
+    let mut earlier = story.refusal();
+    if let EventKind::Refused(refused) = &mut earlier {
+        refused.recipient = Some(address("former@new.example"));
+    }
+    story.record(1, earlier).await;
+    let to = json!({ "to": "new.example" });
+    let renamed = api.post("/v1/domains/here.example/rename", &to).await;
+    assert_eq!(renamed.status, 200, "{renamed:?}");
+    assert_eq!(story.seen_by(&["here.example", "new.example"]).await.0, 4);
 }
 
 #[tokio::test]

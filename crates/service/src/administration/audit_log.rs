@@ -9,6 +9,8 @@ use std::time::Duration;
 use cassmail_mail::{Clock, Domain, IdMinter, MessageId, UnixTime};
 use cassmail_store::{AuditOutcome, AuditRecord, AuditSpan, DomainAccess, Store, StoreError};
 
+use super::handovers::Handovers;
+
 /// Writes the audit log and reads it.
 #[derive(Clone)]
 pub struct AuditLog {
@@ -131,14 +133,18 @@ impl AuditLog {
             behind: filter.behind,
             limit: PAGE_SIZE,
         };
+        let handovers = match domain_access {
+            DomainAccess::All => Handovers::default(),
+            DomainAccess::Domains(domains) => Handovers::of(&*self.store, domains).await?,
+        };
         let mut found = Vec::new();
         for _ in 0..MAX_PAGES_PER_SEARCH {
             let page = self.store.audit(span).await?;
             let is_last = page.len() < PAGE_SIZE;
             span.behind = page.last().map(|record| record.id);
-            let asked = page
-                .into_iter()
-                .filter(|record| matches(record, filter) && is_visible(record, domain_access));
+            let asked = page.into_iter().filter(|record| {
+                matches(record, filter) && is_visible(record, domain_access, &handovers)
+            });
             found.extend(asked);
             if is_last || found.len() >= filter.limit {
                 break;
@@ -149,10 +155,12 @@ impl AuditLog {
     }
 }
 
-fn is_visible(record: &AuditRecord, domain_access: &DomainAccess) -> bool {
+fn is_visible(record: &AuditRecord, domain_access: &DomainAccess, handovers: &Handovers) -> bool {
     match (domain_access, &record.domain) {
         (DomainAccess::All, _) => true,
-        (DomainAccess::Domains(_), Some(domain)) => domain_access.has(domain),
+        (DomainAccess::Domains(_), Some(domain)) => {
+            domain_access.has(domain) && !handovers.is_before(domain, record.id.minted_at())
+        }
         (DomainAccess::Domains(_), None) => false,
     }
 }

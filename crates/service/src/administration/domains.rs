@@ -48,6 +48,7 @@ impl Administration {
         let mut entry = DomainEntry::new(name);
         entry.postmaster = self.recipient_name(postmaster).await?;
         self.choose_mark_style().await?;
+        self.note_handover(&entry.name).await?;
         Ok(self.changed(self.store.put_record(&entry).await)?)
     }
 
@@ -56,6 +57,7 @@ impl Administration {
         self.check_new_domain(&name).await?;
         self.check_all_nodes_know(NewerSetting::DomainAlias).await?;
         let entry = DomainEntry::alias(name, self.hosted(of).await?.name);
+        self.note_handover(&entry.name).await?;
         Ok(self.changed(self.store.put_record(&entry).await)?)
     }
 
@@ -156,6 +158,7 @@ impl Administration {
         .await?;
         self.forget_rules(RulesOwner::Domain(name.canonical()))
             .await?;
+        self.note_handover(&name).await?;
         self.changed(self.store.remove_record::<DomainEntry>(&name).await)?;
         self.figures.retain(|domain| *domain != name);
         remove_domain_keys(&*self.store, &name).await;

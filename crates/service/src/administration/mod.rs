@@ -20,6 +20,7 @@ mod deputies;
 mod domain_figures;
 mod domains;
 mod error;
+mod handovers;
 mod inbound;
 mod last_logins;
 mod live_status;

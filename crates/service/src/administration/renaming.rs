@@ -175,6 +175,8 @@ impl Administration {
                     // It may still have those from before it became an alias.
                     self.forget_rules(RulesOwner::Domain(name.canonical()))
                         .await?;
+                } else {
+                    self.note_handover(&name).await?;
                 }
                 self.share_administrators(&old.name, &name).await?;
                 self.changed(self.store.put_record(&renamed(old, &name)).await)?;

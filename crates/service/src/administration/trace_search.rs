@@ -203,7 +203,10 @@ impl TraceSearch {
                 criteria.header_id.is_some() || criteria.address.as_ref().is_some_and(is_own);
             self.view(domains, is_narrow)
         };
-        let mut visible = criteria.visible.clone().map(view);
+        let mut visible = match criteria.visible.clone() {
+            Some(domains) => Some(view(domains).since_handovers().await?),
+            None => None,
+        };
         let mut of_domain = criteria.domain.clone().map(|one| view([one].into()));
         let mut query = self.range(criteria);
         let mut events = Vec::new();
@@ -254,7 +257,8 @@ impl TraceSearch {
         id: MessageId,
         domains: BTreeSet<Domain>,
     ) -> StoreResult<MessageTrace> {
-        let (mut view, mut events) = (self.view(domains, true), Vec::new());
+        let mut view = self.view(domains, true).since_handovers().await?;
+        let mut events = Vec::new();
         for event in self.store.find_traces(self.of_message(id)).await? {
             events.extend(view.part_of(event).await?);
         }

@@ -1,0 +1,40 @@
+//! Keeps the history of a domain from the next customer who gets it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cassmail_mail::{Domain, UnixTime};
+use cassmail_store::{Store, StoreResult, domain_handover, put_domain_handover};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+
+use super::accounts::{Administration, MAX_CONCURRENT_READS};
+
+/// Since when some domains belong to their present administrators.
+#[derive(Default)]
+pub(super) struct Handovers(BTreeMap<Domain, Option<UnixTime>>);
+
+impl Handovers {
+    pub(super) async fn of(store: &dyn Store, domains: &BTreeSet<Domain>) -> StoreResult<Self> {
+        let mut reads = Vec::new();
+        for domain in domains {
+            reads.push(async move {
+                let at = domain_handover(store, domain).await;
+                at.map(|at| (domain.canonical(), at))
+            });
+        }
+        let reads = stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS);
+        Ok(Self(reads.try_collect().await?))
+    }
+
+    /// Whether a domain may have been another customer's at this time.
+    pub(super) fn is_before(&self, domain: &Domain, at: UnixTime) -> bool {
+        let handover = self.0.get(&domain.canonical()).copied().flatten();
+        handover.is_some_and(|handover| at < handover)
+    }
+}
+
+impl Administration {
+    /// Called before a domain is added or removed, so that a repetition makes up for a failure.
+    pub(super) async fn note_handover(&self, domain: &Domain) -> StoreResult<()> {
+        put_domain_handover(&*self.store, domain, self.clock.wall()).await
+    }
+}

@@ -1,0 +1,36 @@
+//! When a domain was last added or removed. What happened before may concern another customer.
+//!
+//! The time is a record of its own: it outlasts the domain and its renaming, older nodes cannot
+//! drop it, and mail does not read it. A copy of the store needs none, since it has neither trace
+//! nor audit log.
+
+use cassmail_mail::{Domain, UnixTime};
+
+use crate::{ErrorKind, RecordKind, RecordRows, StoreError, StoreResult};
+
+const KIND: RecordKind = RecordKind::WorkerState;
+
+fn name(domain: &Domain) -> String {
+    format!("domain-handover/{}", domain.canonical())
+}
+
+/// When a domain was last added or removed; none if only earlier versions have done that.
+pub async fn domain_handover(
+    store: &(impl RecordRows + ?Sized),
+    domain: &Domain,
+) -> StoreResult<Option<UnixTime>> {
+    let row = store.get_row(KIND, name(domain)).await?;
+    let micros = row.map(|row| serde_json::from_slice(&row)).transpose();
+    let corrupt = |error| StoreError::caused(ErrorKind::Corrupt, KIND.read_verb(), error);
+    Ok(micros.map_err(corrupt)?.map(UnixTime::from_micros))
+}
+
+/// Records that a domain is added or removed.
+pub async fn put_domain_handover(
+    store: &(impl RecordRows + ?Sized),
+    domain: &Domain,
+    at: UnixTime,
+) -> StoreResult<()> {
+    let row = at.as_micros().to_string().into_bytes();
+    store.put_row(KIND, name(domain), row).await
+}
