@@ -185,7 +185,7 @@ pub struct QueueQuery {
     pub to: Option<String>,
     /// A destination, as `/v1/queue` names it.
     pub provider: Option<String>,
-    /// The sender, or their domain.
+    /// The sender or their domain, or the account that has logged in to send.
     pub from: Option<String>,
     /// The time since the message was accepted, in seconds, at least.
     pub older_than: Option<u64>,

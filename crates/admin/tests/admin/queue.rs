@@ -101,6 +101,11 @@ async fn entries_are_listed_page_by_page_and_by_filter() {
     assert_eq!(ids(&api, "").await, [&*bobs, &*carols]);
     assert_eq!(ids(&api, "?to=far.example").await, [&*bobs]);
     assert_eq!(ids(&api, "?provider=Far.example").await, [&*bobs]);
+    assert_eq!(
+        ids(&api, "?to=Ann@far.example&from=BOB@here.example").await,
+        [&*bobs]
+    );
+    assert_eq!(ids(&api, "?to=@far.example").await, [&*bobs]);
     assert_eq!(ids(&api, "?from=carol@here.example").await, [&*carols]);
     assert_eq!(ids(&api, "?older_than=3600").await, [""; 0]);
     let first = api.get(&format!("{ENTRIES}?limit=1")).await.json();

@@ -93,7 +93,7 @@ pub(crate) struct QueueFilterArgs {
     /// Only entries for this destination, as "cassmail queue" names it
     #[arg(long, value_name = "NAME")]
     pub(crate) provider: Option<String>,
-    /// Only mail of this sender, or of this domain
+    /// Only mail of this sender or account, or of this domain
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) from: Option<String>,
     /// Only mail that was accepted at least this time ago, such as 90m, 2h or 3d

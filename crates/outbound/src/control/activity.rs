@@ -24,22 +24,6 @@ impl Outbound {
             .insert(id, Activity { entries, text });
     }
 
-    /// Whether an entry is for the destination that the summary of the queue shows by this name:
-    /// its provider, or its domain until this node knows the servers of that.
-    pub fn has_destination(&self, entry: &QueueEntry, name: &str) -> bool {
-        let mut state = self.state();
-        let provider = state.scheduler.servers(hint_of(entry).destination).provider;
-        let mut domains = entry
-            .waiting()
-            .map(|recipient| recipient.domain().to_string());
-        state
-            .scheduler
-            .window(provider)
-            .name
-            .eq_ignore_ascii_case(name)
-            || domains.any(|domain| domain.eq_ignore_ascii_case(name))
-    }
-
     /// What keeps this node from sending an entry now, besides the time of its next attempt.
     pub fn waits_for(&self, entry: &QueueEntry) -> Option<String> {
         if entry.state != EntryState::Active {

@@ -6,6 +6,7 @@
 pub(crate) mod activity;
 pub(crate) mod counting;
 pub(crate) mod counts;
+mod filters;
 pub(crate) mod node_status;
 pub(crate) mod other_nodes;
 pub(crate) mod queue_control;

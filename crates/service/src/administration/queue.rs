@@ -4,7 +4,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Address, Domain, EntryId, MessageId, ReversePath, UnixTime};
+use cassmail_mail::{AccountId, Address, Domain, EntryId, MessageId, ReversePath, UnixTime};
 use cassmail_outbound::{Outbound, QueueAction, QueueView, hint_may_match_domain};
 use cassmail_store::{
     DomainAccess, DueEntry, DuePosition, EntryState, HeldSender, QueueEntry, StoreResult,
@@ -33,7 +33,7 @@ pub struct QueueFilter {
     pub to: Option<AddressPattern>,
     /// The provider of the recipients, as the summary of the queue names it.
     pub provider: Option<String>,
-    /// The sender.
+    /// The sender, or the account that has logged in to send.
     pub from: Option<AddressPattern>,
     /// The time since their messages were accepted, at least.
     pub older_than: Option<Duration>,
@@ -43,7 +43,7 @@ pub struct QueueFilter {
     pub message: Option<MessageId>,
 }
 
-/// An address, or all addresses of a domain.
+/// An address in upper or lower case, or all addresses of a domain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AddressPattern {
     /// One address.
@@ -137,6 +137,10 @@ impl MailQueue {
         visible: &DomainAccess,
     ) -> StoreResult<QueuePage> {
         let now = self.outbound.time();
+        let account = match &filter.from {
+            Some(AddressPattern::Address(address)) => self.outbound.account_at(address).await?,
+            _ => None,
+        };
         let (mut after, mut entries) = (range.after, Vec::new());
         for _ in 0..MAX_PAGES_PER_SEARCH {
             let listed = self.outbound.list(after, PAGE_SIZE).await?;
@@ -145,8 +149,9 @@ impl MailQueue {
                 after = Some(due.position);
                 if filter.may_match(&due, now) {
                     let entry = self.find(due.position.id, visible).await?;
-                    let entry = entry
-                        .filter(|entry| filter.matches(entry) && self.has_provider(entry, filter));
+                    let entry = entry.filter(|entry| {
+                        filter.matches(entry, account) && self.has_provider(entry, filter)
+                    });
                     entries.extend(entry.map(|entry| self.summary(entry)));
                 }
                 if entries.len() >= range.limit {
@@ -303,13 +308,13 @@ impl QueueFilter {
             && to.is_none_or(|domain| hint_may_match_domain(domain, due.hint))
     }
 
-    fn matches(&self, entry: &QueueEntry) -> bool {
+    fn matches(&self, entry: &QueueEntry, account: Option<AccountId>) -> bool {
         let is_from = |from: &AddressPattern| match &entry.reverse_path {
             ReversePath::Mailbox(sender) => from.matches(sender),
             ReversePath::Null => false,
         };
         let is_to = |to: &AddressPattern| entry.waiting().any(|one| to.matches(one));
-        self.from.as_ref().is_none_or(is_from)
+        (self.from.as_ref().is_none_or(is_from) || (account.is_some() && entry.account == account))
             && self.to.as_ref().is_none_or(is_to)
             && (!self.is_held || entry.state == EntryState::Held)
     }
@@ -325,7 +330,10 @@ impl AddressPattern {
 
     fn matches(&self, address: &Address) -> bool {
         match self {
-            Self::Address(own) => own.canonical() == address.canonical(),
+            Self::Address(own) => {
+                own.local().to_lowercase() == address.local().to_lowercase()
+                    && own.domain().canonical() == address.domain().canonical()
+            }
             Self::Domain(own) => own.canonical() == address.domain().canonical(),
         }
     }
@@ -335,6 +343,7 @@ impl FromStr for AddressPattern {
     type Err = AddressPatternError;
 
     fn from_str(text: &str) -> Result<Self, AddressPatternError> {
+        let text = text.strip_prefix('@').unwrap_or(text);
         if text.contains('@') {
             let address = text.parse().map_err(|_| AddressPatternError);
             return address.map(Self::Address);

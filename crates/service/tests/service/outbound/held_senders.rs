@@ -167,3 +167,27 @@ async fn mail_of_a_disabled_account_is_held() {
     world.settle();
     assert_eq!(world.servers.copies(OTHER), 1);
 }
+
+#[tokio::test]
+async fn the_mail_of_an_account_is_found_whatever_sender_it_has_named() {
+    let (world, queue) = with_waiting_mail().await;
+    let of = async |from: &str| {
+        let from = Some(from.parse().unwrap());
+        let filter = QueueFilter {
+            from,
+            ..QueueFilter::default()
+        };
+        queue
+            .list(&filter, ALL, &DomainAccess::All)
+            .await
+            .unwrap()
+            .entries
+            .len()
+    };
+    let before = (of(DAVE).await, of("bob@here.example").await);
+    let submission = "EHLO pc.example\r\nAUTH PLAIN AGRhdmUAb3BlbiBzZXNhbWU=\r\n\
+                      MAIL FROM:<Dave+tag@here.example>\r\nRCPT TO:<ann@far.example>\r\nDATA\r\n\
+                      From: dave@here.example\r\n\r\nText\r\n.\r\nQUIT\r\n";
+    world.node.submission(submission.as_bytes()).await;
+    assert_eq!((of(DAVE).await - 1, of("bob@here.example").await), before);
+}
