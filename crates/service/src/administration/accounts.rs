@@ -420,6 +420,7 @@ impl Administration {
     pub(crate) fn changed<T>(&self, done: Result<T, StoreError>) -> Result<T, StoreError> {
         self.directory.clear_cache();
         self.import_targets.clear();
+        self.figures.note_change(self.clock.now());
         done
     }
 

@@ -24,6 +24,9 @@ const FOREGROUND_TIMEOUT: Duration = Duration::from_millis(50);
 /// reloading a page causes.
 const TTL_PER_COUNT_TIME: u32 = 100;
 
+/// The same after an administrator has changed something on this node, and wants to see the effect.
+const TTL_PER_COUNT_TIME_AFTER_CHANGE: u32 = 3;
+
 /// Figures of this age are counted again, however long that takes.
 const MAX_TTL: Duration = Duration::from_hours(1);
 
@@ -68,14 +71,27 @@ pub(crate) struct FiguresCache(Mutex<CacheState>);
 
 #[derive(Default)]
 struct CacheState {
-    /// The figures of each domain, and until when they are not counted again.
-    known: HashMap<Domain, (DomainFigures, Moment)>,
+    known: HashMap<Domain, KnownFigures>,
+    /// When this node last changed a domain or an address.
+    changed_at: Option<Moment>,
     waiting: VecDeque<DomainCount>,
     /// The domain that the background counts now; none if it does not run.
     running: Option<Domain>,
 }
 
+/// The figures of a domain, with the times of their count.
+struct KnownFigures {
+    figures: DomainFigures,
+    begun_at: Moment,
+    ended_at: Moment,
+    took: Duration,
+}
+
 impl FiguresCache {
+    pub(crate) fn note_change(&self, now: Moment) {
+        self.0.lock().changed_at = Some(now);
+    }
+
     /// Forgets the domains that were removed: a name may be added again for another customer.
     pub(crate) fn retain(&self, exists: impl Fn(&Domain) -> bool) {
         let mut state = self.0.lock();
@@ -85,8 +101,17 @@ impl FiguresCache {
 
     fn needs_count(&self, domain: &Domain, now: Moment) -> bool {
         let state = self.0.lock();
-        let known = state.known.get(domain);
-        known.is_none_or(|(_, until)| now >= *until) && !state.is_counting(domain)
+        let is_stale = |known: &KnownFigures| {
+            let factor = if state.changed_at >= Some(known.begun_at) {
+                TTL_PER_COUNT_TIME_AFTER_CHANGE
+            } else {
+                TTL_PER_COUNT_TIME
+            };
+            now >= known
+                .ended_at
+                .after(known.took.saturating_mul(factor).min(MAX_TTL))
+        };
+        state.known.get(domain).is_none_or(is_stale) && !state.is_counting(domain)
     }
 }
 
@@ -110,6 +135,8 @@ struct DomainCount {
     /// Accounts that were listed, and not read yet.
     unread: Vec<Address>,
     figures: DomainFigures,
+    /// When its first step began.
+    begun_at: Option<Moment>,
     /// The time that its steps took.
     took: Duration,
 }
@@ -122,6 +149,7 @@ impl DomainCount {
             scan: NameScan::new(vec![domain.clone()], NamePattern::default()),
             unread: Vec::new(),
             figures: DomainFigures::default(),
+            begun_at: None,
             took: Duration::ZERO,
         }
     }
@@ -155,7 +183,9 @@ impl Administration {
         }
         let state = self.figures.0.lock();
         let known = domains.iter().map(|domain| state.known.get(&domain.name));
-        Ok(known.map(|known| known.map(|known| known.0)).collect())
+        Ok(known
+            .map(|known| known.map(|known| known.figures))
+            .collect())
     }
 
     /// Counts a domain now, however long it takes.
@@ -174,7 +204,8 @@ impl Administration {
     /// Makes one step of a count: a read of names, or of some accounts.
     async fn count_some(&self, count: &mut DomainCount) -> AdminResult<()> {
         let begun_at = self.clock.now();
-        if count.figures.counted_at == UnixTime::default() {
+        if count.begun_at.is_none() {
+            count.begun_at = Some(begun_at);
             count.figures.counted_at = self.clock.wall();
         }
         if !count.unread.is_empty() {
@@ -201,8 +232,13 @@ impl Administration {
         if figures.counted_at == UnixTime::default() {
             figures.counted_at = self.clock.wall();
         }
-        let ttl = count.took.saturating_mul(TTL_PER_COUNT_TIME).min(MAX_TTL);
-        let known = (figures, self.clock.now().after(ttl));
+        let ended_at = self.clock.now();
+        let known = KnownFigures {
+            figures,
+            begun_at: count.begun_at.unwrap_or(ended_at),
+            ended_at,
+            took: count.took,
+        };
         let mut state = self.figures.0.lock();
         state.known.insert(count.domain.clone(), known);
         figures
