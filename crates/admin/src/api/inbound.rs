@@ -2,10 +2,11 @@
 //! an account.
 
 use axum::Json;
+use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
 use cassmail_store::{Scope, SenderPattern};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use super::{Endpoint, List, PathVariable};
 
@@ -13,7 +14,7 @@ pub const STATUS: Endpoint<(), (), Json<InboundStatusInfo>> =
     Endpoint::get("/v1/inbound", Scope::DomainsRead)
         .summary("Shows what is checked, and what became of the mail of the last days.");
 
-pub const LIST_OF_SERVER: Endpoint<(), (), List<EntryInfo>> =
+pub const LIST_OF_SERVER: Endpoint<(), Query<EntriesQuery>, List<EntryInfo>> =
     Endpoint::get("/v1/inbound/entries", Scope::AccountsRead)
         .summary("Lists the entries of the server, of all domains and of all accounts.");
 
@@ -34,7 +35,7 @@ pub const SET_MARKED_OF_SERVER: Endpoint<(), Json<MarkedRequest>, ()> =
         .summary("Changes how the marked mail of the server looks.")
         .changes(&SHOW_MARKED_OF_SERVER);
 
-pub const LIST_OF_DOMAIN: Endpoint<Domain, (), List<EntryInfo>> =
+pub const LIST_OF_DOMAIN: Endpoint<Domain, Query<EntriesQuery>, List<EntryInfo>> =
     Endpoint::get("/v1/domains/{name}/inbound/entries", Scope::AccountsRead)
         .summary("Lists the entries of a domain and of its accounts.")
         .domain_in_path();
@@ -64,7 +65,7 @@ pub const SET_MARKED_OF_DOMAIN: Endpoint<Domain, Json<MarkedRequest>, ()> =
         .domain_in_path()
         .changes(&SHOW_MARKED_OF_DOMAIN);
 
-pub const LIST_OF_ACCOUNT: Endpoint<Address, (), List<EntryInfo>> = Endpoint::get(
+pub const LIST_OF_ACCOUNT: Endpoint<Address, Query<EntriesQuery>, List<EntryInfo>> = Endpoint::get(
     "/v1/accounts/{address}/inbound/entries",
     Scope::AccountsRead,
 )
@@ -100,6 +101,14 @@ pub const SET_MARKED_OF_ACCOUNT: Endpoint<Address, Json<MarkedRequest>, ()> = En
 .changes(&SHOW_MARKED_OF_ACCOUNT);
 
 impl PathVariable for SenderPattern {}
+
+#[derive(Default, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct EntriesQuery {
+    /// Leave out the entries of the domains and accounts in it, which take a read of each account.
+    pub own: Option<bool>,
+}
 
 /// The settings and warnings are those of this node, the counts those of all.
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -1,6 +1,7 @@
 //! `.../inbound`.
 
 use axum::Json;
+use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
 use cassmail_service::{COUNTED_DAYS, InboundEntry, InboundMode, Marked, RulesScope};
 use cassmail_store::{Access, SenderPattern};
@@ -8,8 +9,8 @@ use cassmail_store::{Access, SenderPattern};
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;
 use crate::api::inbound::{
-    self as calls, EntryAccess, EntryInfo, EntryRequest, InboundCountsInfo, InboundStatusInfo,
-    MarkedInfo, MarkedRequest,
+    self as calls, EntriesQuery, EntryAccess, EntryInfo, EntryRequest, InboundCountsInfo,
+    InboundStatusInfo, MarkedInfo, MarkedRequest,
 };
 use crate::problem::Problem;
 
@@ -113,8 +114,14 @@ async fn status(api: Api, _: Call<(), ()>) -> ApiResult<Json<InboundStatusInfo>>
     }))
 }
 
-async fn list<At: ScopePath>(api: Api, call: Call<At, ()>) -> ApiResult<List<EntryInfo>> {
-    let entries = api.administration.inbound_entries(&call.at.scope()).await?;
+async fn list<At: ScopePath>(
+    api: Api,
+    call: Call<At, Query<EntriesQuery>>,
+) -> ApiResult<List<EntryInfo>> {
+    let entries = match (call.at.scope(), call.input.own) {
+        (scope, Some(true)) => api.administration.own_inbound_entries(&scope).await?,
+        (scope, _) => api.administration.inbound_entries(&scope).await?,
+    };
     Ok(List(entries.into_iter().map(EntryInfo::from).collect()))
 }
 

@@ -92,6 +92,13 @@ async fn a_list_has_the_entries_of_its_owner_and_of_all_in_it() {
     assert_eq!(api.inbound_entries(SERVER).await, all);
     assert_eq!(api.inbound_entries(HERE).await, all[1..3]);
     assert_eq!(api.inbound_entries(BOB).await, all[2..3]);
+    for owner in [SERVER, HERE, BOB] {
+        let own = api
+            .get(&format!("{owner}/inbound/entries?own=true"))
+            .await
+            .json();
+        assert_eq!(own.as_array().unwrap().len(), 1, "{own}");
+    }
     assert_eq!(api.inbound_entries(CAROL).await, [""; 0]);
 }
 

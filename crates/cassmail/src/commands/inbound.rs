@@ -1,6 +1,7 @@
 //! `inbound`: the state of the checks of incoming mail, entries, and the style of marks.
 
 use axum::Json;
+use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::inbound::{self as calls, EntryAccess, EntryRequest, MarkedRequest};
 use serde_json::Value;
@@ -143,9 +144,13 @@ async fn remove(client: &Client, entry: EntryArgs) -> Outcome {
 
 async fn list(client: &Client, scope: Scope<'_>, json: bool) -> Outcome {
     let list = api::items(match scope {
-        Scope::Server => call(client, &calls::LIST_OF_SERVER, [], &()).await?,
-        Scope::Domain(name) => call(client, &calls::LIST_OF_DOMAIN, [name], &()).await?,
-        Scope::Account(name) => call(client, &calls::LIST_OF_ACCOUNT, [name], &()).await?,
+        Scope::Server => call(client, &calls::LIST_OF_SERVER, [], &Query::default()).await?,
+        Scope::Domain(name) => {
+            call(client, &calls::LIST_OF_DOMAIN, [name], &Query::default()).await?
+        }
+        Scope::Account(name) => {
+            call(client, &calls::LIST_OF_ACCOUNT, [name], &Query::default()).await?
+        }
     });
     if json {
         api::print_json(list);

@@ -134,16 +134,25 @@ impl Administration {
         }
         let mut entries = Vec::new();
         for scope in scopes {
-            for (sender, access) in self.rules(&scope).await?.entries {
-                let scope = scope.clone();
-                entries.push(InboundEntry {
-                    scope,
-                    sender,
-                    access,
-                });
-            }
+            entries.extend(self.own_inbound_entries(&scope).await?);
         }
         Ok(entries)
+    }
+
+    /// The entries of a scope alone.
+    pub async fn own_inbound_entries(&self, scope: &RulesScope) -> AdminResult<Vec<InboundEntry>> {
+        let entry = |(sender, access)| InboundEntry {
+            scope: scope.clone(),
+            sender,
+            access,
+        };
+        Ok(self
+            .rules(scope)
+            .await?
+            .entries
+            .into_iter()
+            .map(entry)
+            .collect())
     }
 
     async fn accounts_with_rules(&self, domain: &Domain) -> AdminResult<Vec<Address>> {

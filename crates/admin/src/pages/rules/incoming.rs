@@ -1,12 +1,13 @@
 //! Allowed and blocked senders, and how marked mail looks: for the server, a domain or an account.
 
 use axum::Json;
+use axum::extract::Query;
 use maud::{Markup, html};
 
 use super::Owner;
 use crate::api::List;
 use crate::api::inbound::{
-    self as calls, EntryAccess, EntryInfo, EntryRequest, MarkedInfo, MarkedRequest,
+    self as calls, EntriesQuery, EntryAccess, EntryInfo, EntryRequest, MarkedInfo, MarkedRequest,
 };
 use crate::pages::frame::{Outcome, Page, PageUser, Submission, Tab, Tagged, go_to, query};
 use crate::pages::parts::{
@@ -96,14 +97,21 @@ fn style_words(style: &str) -> String {
     }
 }
 
-/// A page of its own, since the entries of a domain or the server take a read of each account.
 pub(super) async fn show(user: PageUser, list: ListQuery) -> Outcome {
     let name = list.text("for");
     let level = Level::of(name);
+    let is_own = list.given("within").is_none();
+    let wanted = Query(EntriesQuery { own: Some(is_own) });
+    let within = match (level, is_own) {
+        (Level::Account, _) => None,
+        (Level::Domain, true) => Some(("yes", "Show those of its accounts, too")),
+        (Level::Server, true) => Some(("yes", "Show those of all domains and accounts, too")),
+        (_, false) => Some(("", "Show only its own")),
+    };
     let List(entries) = match level {
-        Level::Server => user.get(&calls::LIST_OF_SERVER, [], &()).await?,
-        Level::Domain => user.get(&calls::LIST_OF_DOMAIN, [name], &()).await?,
-        Level::Account => user.get(&calls::LIST_OF_ACCOUNT, [name], &()).await?,
+        Level::Server => user.get(&calls::LIST_OF_SERVER, [], &wanted).await?,
+        Level::Domain => user.get(&calls::LIST_OF_DOMAIN, [name], &wanted).await?,
+        Level::Account => user.get(&calls::LIST_OF_ACCOUNT, [name], &wanted).await?,
     };
     let form = |page: &str| {
         let path = query(&format!("/inbound/rules/{page}"), &[("for", name)]);
@@ -130,7 +138,11 @@ pub(super) async fn show(user: PageUser, list: ListQuery) -> Outcome {
         ))
         .aside(main_link(form("add"), "Add sender"))
         .show(html! {
-            (rows.titled("Marked mail")) (section("Senders", Ok(table(&user, &list, &entries))))
+            (rows.titled("Marked mail"))
+            (section("Senders", Ok(table(&user, &list, &entries))))
+            @if let Some((value, label)) = within {
+                p.links { a href=(list.with("within", value)) { (label) } }
+            }
         })
 }
 
@@ -177,7 +189,7 @@ fn table(user: &PageUser, list: &ListQuery, entries: &[EntryInfo]) -> Markup {
     };
     html! {
         @if entries.len() > PAGE_SIZE {
-            (list.filters().keep("for").search("q", "Part of a sender").finish())
+            (list.filters().keep("for").keep("within").search("q", "Part of a sender").finish())
         }
         (table.or(nothing))
         (paging)

@@ -138,7 +138,7 @@ async fn stored_names_stay_text_and_their_links_lead_to_them() {
         "/queue/suppressed",
         "/mailboxes/bob@here.example",
         "/messages",
-        "/inbound/rules",
+        "/inbound/rules?within=yes",
         "/administrators",
         "/accounts/bob@here.example",
         "/audit",
@@ -147,7 +147,9 @@ async fn stored_names_stay_text_and_their_links_lead_to_them() {
         check_harmless(&page);
         page.shows("<b>");
     }
-    browser.change("/inbound/rules", "Remove", &[]).await;
+    browser
+        .change("/inbound/rules?within=yes", "Remove", &[])
+        .await;
     let name = "a/b?c#d%e&f";
     let typed = [("name", name), ("password", super::PASSWORD)];
     let account = browser.change("/new/account", "Add", &typed).await;

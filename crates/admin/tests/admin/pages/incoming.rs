@@ -54,13 +54,13 @@ async fn entries_are_added_and_removed_on_each_page() {
 async fn the_entry_of_an_account_is_removed_on_the_page_of_its_domain() {
     let api = with_accounts().await;
     api.set_entry(BOB, "shop.example", "block").await;
+    let mut browser = api.alice().await;
+    let own = browser.open(OF_DOMAIN).await;
+    own.lacks("shop.example");
+    let all = browser.follow(&own, "Show those of its accounts").await;
     assert_eq!(
-        api.alice()
-            .await
-            .change(OF_DOMAIN, "Remove: shop", &[])
-            .await
-            .path,
-        OF_DOMAIN
+        browser.press(&all, "Remove: shop", &[]).await.done().path,
+        all.path
     );
     assert_eq!(api.inbound_entries(BOB).await, [""; 0]);
 }
