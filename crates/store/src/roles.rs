@@ -156,8 +156,9 @@ impl Extra {
         }
     }
 
-    /// Foreign senders are no scope: customers with all scopes would get it by an upgrade.
-    fn scopes(self) -> &'static [Scope] {
+    /// Its scopes. Foreign senders have none: customers with all scopes would get that by an
+    /// upgrade.
+    pub fn scopes(self) -> &'static [Scope] {
         match self {
             Self::Mail => &[Scope::MailRead, Scope::MailWrite],
             Self::Forwards => &[Scope::ForwardsWrite],

@@ -2,6 +2,7 @@
 
 use axum::Json;
 use axum::extract::Path;
+use cassmail_store::AdminName;
 use maud::html;
 
 use super::LIST;
@@ -22,6 +23,12 @@ fn at(name: &str) -> String {
 
 fn page_of(name: &str, title: &str) -> Page {
     Page::new(Tab::Administrators, title).below(at(name), name)
+}
+
+/// One's own password and second factor have pages that ask for the password.
+fn is_own(user: &PageUser, name: &str) -> bool {
+    name.parse::<AdminName>()
+        .is_ok_and(|name| name.as_str() == user.name())
 }
 
 /// The administrator whom a form changes.
@@ -64,8 +71,7 @@ pub(super) async fn show(user: PageUser, Path(name): Path<String>) -> Outcome {
     let Json(own) = user.get(&SHOW_SELF, [], &()).await?;
     let change =
         |page: &str| user.offer(&administrators::SET_RIGHTS, format!("{}/{page}", at(&name)));
-    // One's own password and second factor have pages that ask for proof.
-    let is_own = own.name.as_ref() == Some(&one.name);
+    let is_own = is_own(&user, &name);
     let mut rows = Rows::default();
     let role = html! {
         (role_words(&own, &one.role, &one.extras))
@@ -135,7 +141,7 @@ pub(super) async fn set_role(Path(name): Path<String>, sent: Submission) -> Outc
     });
     sent.change(&administrators::SET_RIGHTS, [&name], &change)
         .await?;
-    let next = if name == sent.user.name() {
+    let next = if is_own(&sent.user, &name) {
         "/".to_owned()
     } else {
         at(&name)
@@ -147,6 +153,9 @@ pub(super) async fn set_role(Path(name): Path<String>, sent: Submission) -> Outc
 }
 
 pub(super) async fn password_form(user: PageUser, Path(name): Path<String>) -> Outcome {
+    if is_own(&user, &name) {
+        return go_to("/self/password", "");
+    }
     let form = user
         .own_form()
         .tag(&to_change(&user, &name).await?.tag)
@@ -156,6 +165,9 @@ pub(super) async fn password_form(user: PageUser, Path(name): Path<String>) -> O
 }
 
 pub(super) async fn set_password(Path(name): Path<String>, sent: Submission) -> Outcome {
+    if is_own(&sent.user, &name) {
+        return go_to("/self/password", "");
+    }
     let new = Json(NewAdminPassword {
         password: sent.form.text("password").to_owned(),
     });
@@ -165,6 +177,9 @@ pub(super) async fn set_password(Path(name): Path<String>, sent: Submission) -> 
 }
 
 pub(super) async fn factor_form(user: PageUser, Path(name): Path<String>) -> Outcome {
+    if is_own(&user, &name) {
+        return go_to("/self/second-factor", "");
+    }
     let form = user
         .own_form()
         .tag(&to_change(&user, &name).await?.tag)
@@ -177,6 +192,9 @@ pub(super) async fn factor_form(user: PageUser, Path(name): Path<String>) -> Out
 }
 
 pub(super) async fn remove_factor(Path(name): Path<String>, sent: Submission) -> Outcome {
+    if is_own(&sent.user, &name) {
+        return go_to("/self/second-factor", "");
+    }
     sent.check_confirmed()?;
     sent.change(&second_factor::REMOVE, [&name], &()).await?;
     go_to(at(&name), format!("{name} has no second factor now."))

@@ -104,7 +104,9 @@ pub(super) async fn second_factor(user: PageUser) -> Outcome {
                 }
             }
         })
-        .field(Field::text("code", "The code that the app shows").autocomplete("one-time-code"));
+        .field(Field::text("code", "The code that the app shows").autocomplete("one-time-code"))
+        .password_of(&user.name())
+        .field(current_password());
     let need = if is_required {
         "This server requires one."
     } else {
@@ -117,6 +119,9 @@ pub(super) async fn second_factor(user: PageUser) -> Outcome {
 }
 
 pub(super) async fn set_up(sent: Submission) -> Result<Response, Failure> {
+    sent.user
+        .check_password(CURRENT, sent.form.text(CURRENT))
+        .await?;
     let confirmation = Json(Confirmation {
         secret: sent.form.text("secret").to_owned(),
         code: sent.form.text("code").trim().to_owned(),

@@ -1,5 +1,6 @@
 //! The role, the domains and the extra permissions of an administrator or a token.
 
+use cassmail_store::Extra;
 use maud::{Markup, html};
 
 use crate::api::administrators::{AdministratorInfo, CallerInfo, RequestedRights};
@@ -84,8 +85,18 @@ pub(super) fn with_rights<'a>(
         .all_scopes
         .iter()
         .filter(|one| own.scopes.contains(&one.scope));
+    // What an extra includes is ticked there alone, so that one tick less revokes it.
+    let ticked = Extra::ALL
+        .into_iter()
+        .filter(|extra| has(|one| &one.extras, &extra.name().to_owned()));
+    let included: Vec<_> = ticked
+        .flat_map(Extra::scopes)
+        .map(|scope| scope.name())
+        .collect();
     let scopes = scopes.map(|one| {
-        let is_chosen = chosen == CUSTOM && has(|one| &one.scopes, &one.scope);
+        let is_chosen = chosen == CUSTOM
+            && has(|one| &one.scopes, &one.scope)
+            && !included.contains(&one.scope.as_str());
         Choice::new(&one.scope, sentence(&one.meaning), is_chosen).hint(&one.scope)
     });
     let mut form = form
@@ -126,7 +137,9 @@ pub(super) fn rights_sent(form: &Typed) -> Result<RequestedRights, Problem> {
             "choose \"Only these\", or empty this field",
         )),
         (false, true, ..) => Err(Problem::invalid("domains", "name at least one domain")),
-        (.., true, true) => Err(Problem::invalid("scopes", "tick at least one permission")),
+        (.., true, true) if !form.is_set("extras") => {
+            Err(Problem::invalid("scopes", "tick at least one permission"))
+        }
         (.., false, false) => Err(Problem::invalid(
             "scopes",
             "choose the role Custom, or tick none of these",

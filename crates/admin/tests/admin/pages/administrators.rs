@@ -173,3 +173,41 @@ async fn a_token_is_shown_once_and_works_until_it_is_revoked() {
     browser.press(&refused, "Revoke", &[CONFIRMED]).await.done();
     assert_eq!(api.as_(&bearer, "GET", "/v1/domains", "").await.status, 401);
 }
+
+#[tokio::test]
+async fn an_extra_that_is_unticked_is_revoked_with_its_scopes() {
+    let api = with_accounts().await;
+    let scopes = ["accounts:read", "mail:read", "mail:write"];
+    api.administrator("erin", json!({ "scopes": scopes })).await;
+    let mut browser = api.alice().await;
+    let page = browser.open("/administrators/erin/role").await;
+    browser
+        .send(&page.form("Save").untick("extras").set("extras", "forwards"))
+        .await
+        .done();
+    let now = api.shown("/v1/administrators/erin").await;
+    assert_eq!(now["scopes"], json!(["accounts:read", "forwards:write"]));
+}
+
+#[tokio::test]
+async fn the_pages_for_others_do_not_spare_anybody_their_own_password() {
+    let api = with_accounts().await;
+    api.administrator("erin", json!({})).await;
+    let mut browser = api.alice().await;
+    let form = browser
+        .open("/administrators/erin/password")
+        .await
+        .form("Change");
+    let fields = [
+        ("form_token", form.value("form_token")),
+        ("password", "another long one"),
+        ("confirmed", "yes"),
+    ];
+    for page in ["password", "second-factor"] {
+        let answer = browser
+            .post(&format!("/administrators/alice/{page}"), &fields)
+            .await;
+        assert_eq!(answer.header("location"), format!("/self/{page}"));
+    }
+    assert!(browser.is_in().await);
+}

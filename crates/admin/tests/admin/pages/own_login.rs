@@ -10,6 +10,7 @@ use super::{PASSWORD, with_accounts};
 use crate::second_factor::{api_with, code};
 use crate::test_api::TestApi;
 
+const KNOWN: (&str, &str) = ("current_password", PASSWORD);
 const FACTOR: &str = "/self/second-factor";
 
 async fn with_alice(is_required: bool) -> TestApi {
@@ -23,7 +24,11 @@ async fn set_up(api: &TestApi) -> (String, String) {
     let mut browser = api.alice().await;
     let page = browser.open(FACTOR).await;
     let done = browser
-        .press(&page, "Set up", &[("code", &code(api, &page.secret()))])
+        .press(
+            &page,
+            "Set up",
+            &[("code", &code(api, &page.secret())), KNOWN],
+        )
         .await;
     assert!(!browser.is_in().await);
     api.clock.advance(Duration::from_secs(30));
@@ -70,7 +75,7 @@ async fn a_wrong_code_keeps_the_key_that_the_app_has() {
     let mut browser = api.alice().await;
     let page = browser.open(FACTOR).await;
     let refused = browser
-        .press(&page, "Set up", &[("code", "none")])
+        .press(&page, "Set up", &[("code", "none"), KNOWN])
         .await
         .expect(422);
     assert_eq!(
@@ -79,8 +84,19 @@ async fn a_wrong_code_keeps_the_key_that_the_app_has() {
     );
     assert_eq!(has_factor(&api).await, false);
     assert_ne!(browser.open(FACTOR).await.secret(), page.secret());
-    let typed = [("code", &*code(&api, &page.secret()))];
-    browser.press(&refused, "Set up", &typed).await.expect(200);
+    let right = ("code", &*code(&api, &page.secret()));
+    let guessed = browser
+        .press(
+            &refused,
+            "Set up",
+            &[right, ("current_password", "a guess")],
+        )
+        .await;
+    assert_eq!(guessed.wrong_fields(), ["current_password"]);
+    browser
+        .press(&refused, "Set up", &[right, KNOWN])
+        .await
+        .expect(200);
     assert_eq!(has_factor(&api).await, true);
 }
 
@@ -128,11 +144,7 @@ async fn a_recovery_code_lets_one_in_to_remove_the_second_factor() {
     assert_eq!(refused.wrong_fields(), ["current_password"]);
     assert_eq!(has_factor(&api).await, true);
     browser
-        .press(
-            &refused,
-            "Remove",
-            &[CONFIRMED, ("current_password", PASSWORD)],
-        )
+        .press(&refused, "Remove", &[CONFIRMED, KNOWN])
         .await
         .expect(200);
     assert_eq!(has_factor(&api).await, false);
@@ -161,7 +173,7 @@ async fn while_a_required_second_factor_is_missing_only_its_set_up_and_the_logou
     let mut browser = api.browser();
     let page = after_password(&mut browser).await.expect(200);
     assert_eq!(page.path, FACTOR);
-    let form = page.form("Set up").set("code", "none");
+    let form = page.form("Set up").filled(&[("code", "none"), KNOWN]);
     let refused = browser.send(&form.clone().forged("page", "/domains")).await;
     refused.expect(422).lacks("secret.example");
     let fields = [
