@@ -11,7 +11,7 @@ use super::domains::no_domain;
 use super::frame::{Outcome, Page, PageUser, Shown, Submission, Tab, Typed, go_to, query};
 use super::parts::{
     Column, DomainChoice, Field, Form, ListQuery, PAGE_SIZE, Table, alias_path, button_link,
-    caution, count, empty, joined, main_link, readable_name,
+    caution, count, domain_of, empty, joined, main_link, readable_name,
 };
 use crate::api::addresses;
 use crate::api::aliases::{self, AliasTargets, NewAlias};
@@ -27,10 +27,7 @@ pub(super) fn routes() -> Router<PageState> {
 
 /// The path of the list that contains an alias.
 fn list_with(address: &str) -> String {
-    query(
-        "/aliases",
-        &[("domain", address.rsplit('@').next().unwrap_or_default())],
-    )
+    query("/aliases", &[("domain", domain_of(address))])
 }
 
 async fn list(user: PageUser, list: ListQuery) -> Outcome {

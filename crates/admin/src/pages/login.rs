@@ -31,18 +31,22 @@ pub(super) fn logout_route() -> Router<PageState> {
     Router::new().route("/logout", post(log_out))
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct LoginQuery {
     #[serde(default)]
     to: String,
+    /// Set if a form was sent without a session.
+    unsaved: Option<String>,
 }
 
 async fn login_form(
     State(state): State<PageState>,
     query: Result<Query<LoginQuery>, QueryRejection>,
 ) -> Response {
-    let to = query.map_or_else(|_| String::new(), |Query(query)| query.to);
-    password_page(&state, &to, "", None).await
+    let LoginQuery { to, unsaved } = query.map(|Query(query)| query).unwrap_or_default();
+    let text = "your session had ended, so the form was not saved; log in, and send it again";
+    let problem = unsaved.map(|_| Problem::new(StatusCode::OK, text));
+    password_page(&state, &to, "", problem.as_ref()).await
 }
 
 async fn log_in(State(state): State<PageState>, request: Request) -> Response {

@@ -38,6 +38,17 @@ async fn of_mail(user: &PageUser, text: &str) -> Option<String> {
     }
 }
 
+/// An address as mail programs copy it, without what stands around it.
+fn without_name(text: &str) -> &str {
+    let named = text
+        .strip_suffix('>')
+        .and_then(|text| text.rsplit_once(" <"));
+    named.map_or_else(
+        || text.strip_prefix("mailto:").unwrap_or(text),
+        |(_, address)| address,
+    )
+}
+
 fn in_messages(user: &PageUser, text: &str) -> Option<String> {
     user.offer(
         &messages::SEARCH,
@@ -46,7 +57,7 @@ fn in_messages(user: &PageUser, text: &str) -> Option<String> {
 }
 
 async fn show(user: PageUser, list: ListQuery) -> Outcome {
-    let (text, page) = (list.text("q"), Page::new(Tab::None, "Search"));
+    let (text, page) = (without_name(list.text("q")), Page::new(Tab::None, "Search"));
     let field = list
         .filters()
         .search("q", "Account, domain, alias or message")

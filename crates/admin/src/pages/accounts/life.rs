@@ -13,7 +13,8 @@ use crate::api::overviews;
 use crate::pages::domains::no_domain;
 use crate::pages::frame::{Outcome, Page, PageUser, Submission, Tab, go_to, query};
 use crate::pages::parts::{
-    DomainChoice, Field, ListQuery, account_path, caution, count, joined, readable_name, size, word,
+    DomainChoice, Field, ListQuery, account_path, caution, count, domain_of, joined, readable_name,
+    size, word,
 };
 use crate::pages::rules::{quota_fields, quota_sent};
 
@@ -171,10 +172,7 @@ pub(super) async fn remove_form(user: PageUser, Path(address): Path<String>) -> 
 pub(super) async fn remove(Path(address): Path<String>, sent: Submission) -> Outcome {
     sent.check_confirmed()?;
     sent.change(&accounts::REMOVE, [&address], &()).await?;
-    let list = query(
-        "/accounts",
-        &[("domain", address.rsplit('@').next().unwrap_or_default())],
-    );
+    let list = query("/accounts", &[("domain", domain_of(&address))]);
     let sentence = format!("{} and its mail were removed.", readable_name(&address));
     go_to(list, sent.with_references(sentence, &address).await)
 }

@@ -1,5 +1,8 @@
 //! The list of accounts.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use axum::Json;
 use axum::extract::Query;
 use cassmail_store::AccountState;
@@ -7,15 +10,19 @@ use maud::{Markup, html};
 
 use super::changes;
 use crate::api::overviews::{self, AccountRow, FiguresQuery};
-use crate::api::search::{self, AccountQuery, AccountSort};
+use crate::api::search::{self, AccountPage, AccountQuery, AccountSort};
 use crate::api::{Maybe, accounts};
 use crate::pages::domains::no_domain;
 use crate::pages::frame::{Outcome, Page, PageUser, Tab, query, read_word};
 use crate::pages::parts::{
-    Column, DomainChoice, ListQuery, PAGE_SIZE, Selection, Table, button_link, count, empty,
-    main_link, quiet, readable_name, size, usage, word,
+    Column, DomainChoice, ListQuery, PAGE_SIZE, Selection, Table, button_link, count, domain_of,
+    empty, main_link, quiet, readable_name, size, usage, word,
 };
 use crate::problem::Problem;
+
+/// No further call is begun after this time, or after this many.
+const PATIENCE: Duration = Duration::from_millis(800);
+const MAX_CALLS: usize = 100;
 
 /// The values of the filter `show`.
 const SHOWN: [(&str, &str); 7] = [
@@ -82,7 +89,7 @@ pub(super) async fn show(user: PageUser, list: ListQuery) -> Outcome {
     let page = match domain.zip(figures) {
         Some((domain, figures)) => page.state(html! {
             (count(figures.accounts, "account")) " in " (user.domain(&domain)) ", with "
-            (size(figures.used.octets)) " of mail."
+            (size(figures.used.octets)) " of mail." (user.counted(figures.counted_at))
         }),
         None => page,
     };
@@ -100,14 +107,14 @@ async fn found(
         .given("sort")
         .map(|sort| read_word("sort", &sort))
         .transpose()?;
-    let wanted = Query(AccountQuery {
+    let mut wanted = Query(AccountQuery {
         domain,
         sort,
         after: list.after(),
         limit: Some(PAGE_SIZE),
         ..matching(list)?
     });
-    let Json(page) = user.get(&search::ACCOUNTS, [], &wanted).await?;
+    let page = search(user, &mut wanted).await?;
     if page.accounts.is_empty() {
         return Ok(page
             .next
@@ -129,6 +136,16 @@ async fn found(
         list: Some(list),
         ..changes::selection(user)
     };
+    let mut disabled = Vec::new();
+    let domains = page
+        .accounts
+        .iter()
+        .map(|row| domain_of(&row.account.address));
+    for domain in domains.collect::<BTreeSet<_>>() {
+        if super::is_domain_disabled(user, domain).await {
+            disabled.push(domain);
+        }
+    }
     let mut table = Table::new("Accounts", columns);
     for row in &page.accounts {
         let account = &row.account;
@@ -140,7 +157,7 @@ async fn found(
             selection.tick("address", &account.address),
             [
                 &user.account(&account.address),
-                &state(row),
+                &state(row, &disabled),
                 &used,
                 &last_login,
             ],
@@ -149,9 +166,32 @@ async fn found(
     Ok(html! { (selection.around(&table)) (list.paging(page.next.as_deref())) })
 }
 
+/// Searches on while a page is not full and there is time, since one call reads only some of the
+/// accounts of a large server.
+async fn search(user: &PageUser, wanted: &mut Query<AccountQuery>) -> Result<AccountPage, Problem> {
+    let (clock, mut accounts) = (&user.state.clock, Vec::new());
+    let begun = clock.now();
+    for _ in 0..MAX_CALLS {
+        let Json(page) = user.get(&search::ACCOUNTS, [], wanted).await?;
+        accounts.extend(page.accounts);
+        wanted.after = page.next;
+        wanted.limit = PAGE_SIZE
+            .checked_sub(accounts.len())
+            .filter(|room| *room > 0);
+        if wanted.after.is_none() || wanted.limit.is_none() || clock.now().since(begun) >= PATIENCE
+        {
+            break;
+        }
+    }
+    Ok(AccountPage {
+        accounts,
+        next: wanted.after.take(),
+    })
+}
+
 fn nothing(list: &ListQuery, wanted: &AccountQuery) -> Markup {
     let all = query("/accounts", &[("domain", list.text("domain"))]);
-    let is_filtered = wanted.q.is_some() || !list.text("show").is_empty() || wanted.after.is_some();
+    let is_filtered = wanted.q.is_some() || !list.text("show").is_empty() || list.after().is_some();
     match &wanted.domain {
         _ if is_filtered => empty("No account matches.", button_link(Some(all), "Show all")),
         Some(domain) => empty(
@@ -166,9 +206,14 @@ fn nothing(list: &ListQuery, wanted: &AccountQuery) -> Markup {
 }
 
 /// All that is not normal about an account, or "enabled".
-fn state(row: &AccountRow) -> Markup {
+fn state(row: &AccountRow, disabled_domains: &[&str]) -> Markup {
     let account = &row.account;
     let marks = [
+        (
+            disabled_domains.contains(&domain_of(&account.address)),
+            "warn",
+            "domain disabled",
+        ),
         (account.state == AccountState::Disabled, "warn", "disabled"),
         (account.fullness.as_deref() == Some("full"), "bad", "full"),
         (!row.may_send, "bad", "may not send"),

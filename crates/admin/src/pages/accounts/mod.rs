@@ -14,6 +14,7 @@ use super::PageState;
 use super::frame::{Page, PageUser, Tab, path};
 use super::parts::{account_path, readable_name};
 use crate::api::accounts::{self, AccountInfo};
+use crate::api::domains;
 use crate::problem::Problem;
 
 pub(super) fn routes() -> Router<PageState> {
@@ -70,4 +71,11 @@ async fn read(user: &PageUser, address: &str) -> Result<(AccountInfo, String), P
     let tagged = user.get_tagged(&accounts::SHOW, [address], &()).await?;
     let Json(account) = tagged.shown;
     Ok((account, tagged.tag))
+}
+
+/// False for a user who may not see the domain.
+async fn is_domain_disabled(user: &PageUser, name: &str) -> bool {
+    user.get(&domains::SHOW, [name], &())
+        .await
+        .is_ok_and(|domain| domain.is_disabled)
 }

@@ -12,7 +12,7 @@ use crate::api::{
 };
 use crate::pages::frame::{Outcome, Page, PageUser, Shown, Tab, path, query};
 use crate::pages::parts::{
-    Rows, alias_path, button_link, count, joined, quiet, readable_name, size, usage,
+    Rows, alias_path, button_link, count, domain_of, joined, quiet, readable_name, size, usage,
 };
 use crate::pages::queue::release_button;
 use crate::pages::rules;
@@ -34,13 +34,17 @@ pub(super) async fn show(user: PageUser, Path(address): Path<String>) -> Outcome
             user.offer(&queue::LIST_ENTRIES, query("/queue", &[("from", address)])),
         ),
     ];
-    let domain = address.rsplit('@').next().unwrap_or_default();
+    let domain = domain_of(address);
     Page::new(Tab::Accounts, readable_name(address))
         .below(
             query("/accounts", &[("domain", domain)]),
             format!("Accounts of {}", readable_name(domain)),
         )
-        .state(state(&user, row))
+        .state(state(
+            &user,
+            row,
+            super::is_domain_disabled(&user, domain).await,
+        ))
         .aside(html! { @for (label, path) in links { (button_link(path, label)) } })
         .show(html! {
             (troubles(&user, row).titled("Needs your attention"))
@@ -50,7 +54,7 @@ pub(super) async fn show(user: PageUser, Path(address): Path<String>) -> Outcome
         })
 }
 
-fn state(user: &PageUser, row: &AccountRow) -> Markup {
+fn state(user: &PageUser, row: &AccountRow, is_domain_disabled: bool) -> Markup {
     let account = &row.account;
     let share = account
         .used
@@ -64,6 +68,9 @@ fn state(user: &PageUser, row: &AccountRow) -> Markup {
     html! {
         @match account.state {
             AccountState::Disabled => span.warn { "Disabled: it rejects mail and logins" },
+            AccountState::Enabled if is_domain_disabled => {
+                span.warn { "Its domain is disabled: it rejects mail and logins" }
+            }
             AccountState::Enabled if !row.may_send => span.bad { "May not send" },
             AccountState::Enabled if account.awaits_import => span.warn { "Awaits its import" },
             AccountState::Enabled => "Enabled",

@@ -53,14 +53,19 @@ pub(super) async fn show(user: PageUser, Path(name): Path<String>) -> Outcome {
     } else {
         html! { "This server accepts its mail." }
     };
-    page.state(state).aside(figures(numbers)).show(html! {
-        @if user.only_domain().is_some() { (own_attention(&user).await) }
-        (records)
-        (moving(&user, &domain, counted.as_ref(), &tag).titled("Move from another server"))
-        (addresses(&user, &domain, counted.as_ref()).titled("Addresses"))
-        (settings(&user, &domain).await?)
-        (actions(&user, &domain, &tag).titled("Domain"))
-    })
+    let age = counted
+        .as_ref()
+        .map(|counted| user.counted(counted.counted_at));
+    page.state(html! { (state) (age.unwrap_or_default()) })
+        .aside(figures(numbers))
+        .show(html! {
+            @if user.only_domain().is_some() { (own_attention(&user).await) }
+            (records)
+            (moving(&user, &domain, counted.as_ref(), &tag).titled("Move from another server"))
+            (addresses(&user, &domain, counted.as_ref()).titled("Addresses"))
+            (settings(&user, &domain).await?)
+            (actions(&user, &domain, &tag).titled("Domain"))
+        })
 }
 
 fn moving(

@@ -7,7 +7,7 @@ use super::{page_of, read};
 use crate::api::caps::{self, RequestedCaps};
 use crate::api::domains::{self, CatchAll, OldServer, Postmaster};
 use crate::pages::frame::{Outcome, PageUser, Submission, go_to};
-use crate::pages::parts::{Field, Limit, Unit, count, domain_path, limit_sent, readable_name};
+use crate::pages::parts::{Field, Limit, Unit, domain_path, limit_sent, readable_name};
 
 pub(super) async fn postmaster_form(user: PageUser, Path(name): Path<String>) -> Outcome {
     user.needs(&domains::SET_POSTMASTER)?;
@@ -79,22 +79,27 @@ pub(super) async fn set_catch_all(Path(name): Path<String>, sent: Submission) ->
 
 pub(super) async fn caps_form(user: PageUser, Path(name): Path<String>) -> Outcome {
     user.needs(&caps::SET)?;
-    let (_, tag) = read(&user, &name).await?;
-    let Json(shown) = user.get(&caps::SHOW, [&name], &()).await?;
+    let (domain, tag) = read(&user, &name).await?;
+    let caps = domain.caps.as_ref();
     let mut form = user.own_form().tag(&tag);
     for (name, label, unit, own) in [
         (
             "accounts",
             "Accounts",
             Unit::Of("account"),
-            shown.caps.accounts,
+            caps.and_then(|caps| caps.accounts),
         ),
-        ("aliases", "Aliases", Unit::Of("alias"), shown.caps.aliases),
+        (
+            "aliases",
+            "Aliases",
+            Unit::Of("alias"),
+            caps.and_then(|caps| caps.aliases),
+        ),
         (
             "octets",
             "Total size: the sum of the quotas of all accounts",
             Unit::Bytes,
-            shown.caps.octets,
+            caps.and_then(|caps| caps.octets),
         ),
     ] {
         form = form.limit(&Limit {
@@ -106,14 +111,8 @@ pub(super) async fn caps_form(user: PageUser, Path(name): Path<String>) -> Outco
             may_be_unlimited: true,
         });
     }
-    let (accounts, aliases) = (
-        count(shown.in_use.accounts, "account"),
-        count(shown.in_use.aliases, "alias"),
-    );
     page_of(&name, "Caps")
-        .state(format!(
-            "Administrators of this domain cannot lift them. In use: {accounts}, {aliases}."
-        ))
+        .state("Administrators of this domain cannot lift them. A cap removes nothing that exists.")
         .show(form.submit("Save", &domain_path(&name)))
 }
 

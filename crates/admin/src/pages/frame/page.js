@@ -22,6 +22,32 @@ for (const value of navigator.clipboard ? all("[data-copy]") : []) {
   value.after(" ", button);
 }
 
+// "Select all that match" stands for every row, and a row that is unticked ends that.
+for (const box of all(".selection input[type=checkbox]")) {
+  const rows = all("tbody input[type=checkbox]", box.form);
+  box.form.addEventListener("change", ({ target }) => {
+    if (target === box) {
+      rows.forEach((row) => { row.checked = box.checked; });
+    } else if (!target.checked) {
+      box.checked = false;
+    }
+  });
+}
+
+// A double click sends a form once: the first answer may have a secret that is never shown again.
+// After a while it can be sent again, since the user may have stopped the browser.
+let sentAt = -Infinity;
+window.addEventListener("pageshow", () => { sentAt = -Infinity; });
+document.addEventListener("submit", (event) => {
+  if (event.target.getAttribute("method") !== "post") {
+    return;
+  } else if (event.timeStamp - sentAt < 10 * 1000) {
+    event.preventDefault();
+  } else {
+    sentAt = event.timeStamp;
+  }
+});
+
 // Typing into the field of a choice selects that choice.
 for (const choice of all(".choice:has(input[type=radio])")) {
   choice.addEventListener("input", () => {

@@ -253,7 +253,11 @@ fn to_login(parts: &Parts) -> Response {
     } else {
         ""
     };
-    see_other(&query("/login", &[("to", to)]))
+    let is_lost = parts.method == Method::POST && path != "/logout";
+    see_other(&query(
+        "/login",
+        &[("to", to), ("unsaved", if is_lost { "yes" } else { "" })],
+    ))
 }
 
 /// RFC 9110 15.4.4.

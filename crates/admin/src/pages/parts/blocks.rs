@@ -24,8 +24,7 @@ pub(in crate::pages) fn section(title: &str, inner: Shown) -> Markup {
 pub(in crate::pages) fn problem_box(problem: &Problem) -> Markup {
     let (text, advice) = match (problem.kind, problem.status) {
         (_, 412) => (
-            "Someone else has changed this since you opened the page. Nothing was saved."
-                .to_owned(),
+            "This has changed since you opened the page. Nothing was saved.".to_owned(),
             "Check the present values, and save again if your change is still right.",
         ),
         (Kind::NoPermission, _) => (

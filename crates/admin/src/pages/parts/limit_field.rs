@@ -110,6 +110,14 @@ pub(in crate::pages) fn limit_sent(
     let text = match form.optional(name) {
         None => return Ok(None),
         Some("own") => {
+            // As the pages print numbers. In a size, a comma may be meant as the decimal point.
+            let is_grouped =
+                unit.is_empty() && amount.split(',').skip(1).all(|group| group.len() == 3);
+            let amount = if is_grouped {
+                amount.replace(',', "")
+            } else {
+                amount
+            };
             let text = format!("{amount} {unit}").trim().to_owned();
             let is_number = amount.starts_with(|first: char| first.is_ascii_digit());
             let is_whole = !unit.is_empty() || amount.bytes().all(|digit| digit.is_ascii_digit());

@@ -21,6 +21,11 @@ pub(in crate::pages) fn domain_path(name: &str) -> String {
     path(&["domains", name])
 }
 
+/// The domain of an address; a domain itself.
+pub(in crate::pages) fn domain_of(name: &str) -> &str {
+    name.rsplit('@').next().unwrap_or_default()
+}
+
 pub(in crate::pages) fn link_if(is_allowed: bool, path: &str, text: &str) -> Markup {
     html! { @if is_allowed { a href=(path) { (text) } } @else { (text) } }
 }

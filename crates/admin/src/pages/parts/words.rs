@@ -109,6 +109,12 @@ impl PageUser {
         time_at(self.now(), seconds)
     }
 
+    /// A sentence with the age of figures, unless they are of this moment.
+    pub(in crate::pages) fn counted(&self, seconds: u64) -> Markup {
+        let age = self.now().saturating_sub(seconds);
+        html! { @if age > 1 { " Counted " (duration(age)) " ago." } }
+    }
+
     /// A time that is known to the day.
     pub(in crate::pages) fn last_day(&self, seconds: u64) -> Markup {
         html! {

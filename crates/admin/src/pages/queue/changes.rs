@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use axum::Json;
 use axum::extract::Query;
+use axum::http::StatusCode;
 use maud::html;
 
 use super::entries::{FILTERS, entry_table, matching};
@@ -20,6 +21,9 @@ const MAX_CALLS: usize = 1000;
 
 /// The field with the time at which the page was shown. Newer mail is left alone.
 const SHOWN_AT: &str = "shown_at";
+
+/// The field with the number of entries that the page has named, if it has counted all.
+const COUNTED: &str = "counted";
 
 pub(super) fn selection(user: &PageUser) -> Selection<'static> {
     const ACTIONS: [(&str, &str); 4] = [
@@ -108,7 +112,10 @@ pub(super) async fn form(user: PageUser, list: ListQuery) -> Outcome {
         let text = "No entry is selected, or the selected ones are not in the queue of this node.";
         return page.show(empty(text, button_link(Some(back), "Back to the list")));
     }
-    let form = user.own_form().hidden(SHOWN_AT, &user.now().to_string());
+    let mut form = user.own_form().hidden(SHOWN_AT, &user.now().to_string());
+    if !has_more {
+        form = form.hidden(COUNTED, &entries.len().to_string());
+    }
     let form = match action {
         ActionWord::Cancel => form
             .text(caution("Their recipients will never get these messages."))
@@ -160,6 +167,11 @@ pub(super) async fn apply(sent: Submission) -> Outcome {
         let ids = list.fields.all("id").into_iter();
         (ids.map(str::to_owned).collect(), false)
     };
+    let counted = sent.form.text(COUNTED).parse();
+    if list.fields.is_set(ALL) && counted.is_ok_and(|counted: usize| ids.len() > counted) {
+        let text = "more entries match now than the page has named";
+        return Err(Problem::new(StatusCode::PRECONDITION_FAILED, text).into());
+    }
     let (mut changed, mut others) = (0_usize, 0_usize);
     for ids in Vec::from_iter(ids).chunks(MAX_COUNTED) {
         let request = Json(QueueChangeRequest {

@@ -15,7 +15,7 @@ pub(super) use sending::add_sending_limits;
 
 use super::PageState;
 use super::frame::{Page, PageUser, Tab};
-use super::parts::{account_path, domain_path, readable_name};
+use super::parts::{account_path, domain_of, domain_path, readable_name};
 use crate::api::quota::QuotaInfo;
 use crate::api::retention::{Mode, RetentionInfo};
 use crate::api::{accounts, domains};
@@ -66,7 +66,7 @@ impl<'a> Owner<'a> {
     }
 
     fn domain(self) -> &'a str {
-        self.0.rsplit('@').next().unwrap_or_default()
+        domain_of(self.0)
     }
 
     fn path(self) -> String {

@@ -5,7 +5,7 @@ use axum::extract::Path;
 
 use super::Owner;
 use crate::api::quota::{self, LimitsInfo, QuotaInfo, RequestedQuota};
-use crate::api::{accounts, domains};
+use crate::api::{domains, overviews};
 use crate::pages::frame::{Outcome, PageUser, Submission, Typed, go_to};
 use crate::pages::parts::{Limit, Unit, limit_sent};
 use crate::problem::Problem;
@@ -116,9 +116,9 @@ pub(super) async fn set(Path(name): Path<String>, sent: Submission) -> Outcome {
     let limits = if owner.is_account() {
         sent.change(&quota::SET_OF_ACCOUNT, [&name], &new).await?;
         sent.user
-            .get(&accounts::SHOW, [&name], &())
+            .get(&overviews::OF_ACCOUNT, [&name], &())
             .await
-            .map(|now| now.0.limits)
+            .map(|now| now.0.row.account.limits)
     } else {
         sent.change(&quota::SET_OF_DOMAIN, [&name], &new).await?;
         sent.user

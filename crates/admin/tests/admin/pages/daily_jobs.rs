@@ -1,4 +1,4 @@
-//! Relays, backups, and the warnings after a change with which mail no longer arrives.
+//! Relays, backups, and what the pages say after a change.
 
 use std::path::PathBuf;
 
@@ -98,4 +98,43 @@ async fn a_new_password_names_the_app_passwords_that_stay_valid() {
         .change("/accounts/bob%40here.example/password", "Change", &typed)
         .await;
     changed.shows("Still valid: 1 app password.");
+}
+
+#[tokio::test]
+async fn a_saved_limit_is_confirmed_with_its_value() {
+    let api = with_accounts().await;
+    let typed = [
+        ("octets", "own"),
+        ("octets_amount", "3"),
+        ("messages", "own"),
+        ("messages_amount", "1,000"),
+    ];
+    let saved = api
+        .alice()
+        .await
+        .change("/accounts/bob%40here.example/quota", "Save", &typed)
+        .await;
+    assert_eq!(
+        saved.notice(),
+        "Quota of bob@here.example: 3 GiB and 1,000 messages."
+    );
+}
+
+#[tokio::test]
+async fn the_accounts_of_a_disabled_domain_are_not_called_enabled() {
+    let api = with_accounts().await;
+    api.set(
+        "/v1/domains/here.example/state",
+        json!({ "state": "disabled" }),
+    )
+    .await;
+    let mut browser = api.alice().await;
+    browser
+        .open("/accounts?q=bob")
+        .await
+        .shows("domain disabled");
+    let found = browser
+        .open("/search?q=Bob+Miller+%3Cbob%40here.example%3E")
+        .await;
+    found.shows("Its domain is disabled");
 }
