@@ -138,6 +138,11 @@ impl PageUser {
             .resume(&parts.headers, connection.transport, is_at_work);
         let resumed = match resumed.await {
             Some(Ok(resumed)) => resumed,
+            Some(Err(LoginRefusal::Unavailable)) => {
+                let text = "the storage cannot be read, so no page can be shown; the command \
+                            cassmail status says more";
+                return Err(refused(Problem::new(StatusCode::SERVICE_UNAVAILABLE, text)));
+            }
             Some(Err(why)) => return Err(refused(login_problem(why))),
             None => return Err(to_login(parts)),
         };
