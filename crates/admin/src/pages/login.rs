@@ -184,7 +184,7 @@ async fn password_page(
     let is_new = has_no_administrator(state).await;
     let main = html! {
         h1 { "Log in" }
-        @if let Some(problem) = problem { (problem_box(problem)) }
+        @if let Some(problem) = problem { div #error { (problem_box(problem)) } }
         form.fields method="post" action="/login" {
             input type="hidden" name="to" value=(own_path(to));
             div.field {
@@ -195,7 +195,8 @@ async fn password_page(
             div.field {
                 label for="password" { "Password" }
                 input #password type="password" name="password" required
-                    autocomplete="current-password" autofocus[!name.is_empty()];
+                    autocomplete="current-password" autofocus[!name.is_empty()]
+                    aria-describedby=[problem.map(|_| "error")];
             }
             button.primary { "Log in" }
         }
