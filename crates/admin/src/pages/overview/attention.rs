@@ -159,6 +159,10 @@ fn button(user: &PageUser, item: &AttentionItem, store: Option<&StoreInfo>) -> M
         Kind::StoreErrors if is_embedded && user.may(&store::CHECK) => {
             user.form("/nodes/check").button("Check again")
         }
+        // The DNS is asked again only for the page of the records.
+        Kind::NotChecked if !first.is_empty() && user.may(&dns::LIST_OF_DOMAIN) => {
+            link(path(&["domains", first, "records"]), "Check again")
+        }
         Kind::NotChecked => link(user.here.clone(), "Check again"),
         kind => button_link(details(user, kind), "Show"),
     }
