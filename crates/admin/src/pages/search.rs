@@ -112,10 +112,13 @@ async fn show(user: PageUser, list: ListQuery) -> Outcome {
     });
     let stopped = stopped.unwrap_or_default();
     if total == 0 {
-        let nothing = format!(
-            "Nothing contains \"{text}\". Searched: accounts, aliases and domains that you \
-             administer."
-        );
+        let nothing = match found.stopped_in {
+            Some(_) => format!("Nothing with \"{text}\" was found until then."),
+            None => format!(
+                "Nothing contains \"{text}\". Searched: accounts, aliases and domains that you \
+                 administer."
+            ),
+        };
         return page.show(html! { (field) (stopped) (empty(nothing, mail)) });
     }
     page.state(format!("Found {} with \"{text}\".", count(total, "name")))
