@@ -11,6 +11,7 @@ use crate::pages::frame::{Outcome, Page, PageUser, Submission, Tab, go_to, path}
 use crate::pages::parts::{
     Column, Field, PAGE_SIZE, Table, caution, count, readable_name, section, size,
 };
+use crate::problem::Problem;
 
 pub(super) async fn form(user: PageUser) -> Outcome {
     user.needs(&store::BACK_UP)?;
@@ -27,11 +28,20 @@ pub(super) async fn back_up(sent: Submission) -> Outcome {
     let request = Json(BackupRequest {
         folder: folder.into(),
     });
-    let Json(report) = sent.change(&store::BACK_UP, [], &request).await?;
+    let made = sent.change(&store::BACK_UP, [], &request).await;
+    let Json(report) = made.map_err(at_folder)?;
     if report.is_well {
         return go_to("/nodes", format!("The backup is in {folder}."));
     }
     super::server::errors("The backup has errors", &report)
+}
+
+/// The API answers with 503 if it cannot use the folder.
+fn at_folder(problem: Problem) -> Problem {
+    match problem.status {
+        503 => problem.about("folder"),
+        _ => problem,
+    }
 }
 
 fn mailbox_path(address: &str) -> String {
@@ -65,7 +75,8 @@ pub(super) async fn restore(Path(address): Path<String>, sent: Submission) -> Ou
         from_removed_account: false,
         dry_run: sent.form.is_set("check"),
     });
-    let List(all) = sent.change(&restores::RESTORE, [], &request).await?;
+    let restored = sent.change(&restores::RESTORE, [], &request).await;
+    let List(all) = restored.map_err(at_folder)?;
     let with = |outcome| {
         all.iter()
             .filter(move |one: &&BackupMessageInfo| one.outcome == outcome)
