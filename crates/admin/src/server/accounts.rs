@@ -194,10 +194,13 @@ async fn rename(api: Api, call: Call<Address, Json<Renaming>>) -> ApiResult<Json
     let to: Address = field("to", &call.input.to)?;
     if let DomainAccess::Domains(_) = call.by.rights.domain_access {
         let account = api.administration.account_summary(&call.at).await?;
-        let checked = api
-            .administration
-            .check_new_quota(to.domain(), account.quota);
-        checked.await?;
+        // Within its domain it keeps a higher quota that it was given.
+        if to.domain() != account.address.domain() {
+            let checked = api
+                .administration
+                .check_new_quota(to.domain(), account.quota);
+            checked.await?;
+        }
     }
     api.administration.rename_account(&call.at, &to).await?;
     let renamed = api.administration.account_summary(&to).await?;
