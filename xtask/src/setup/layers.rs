@@ -15,8 +15,8 @@ use super::Extent;
 use crate::command::{command, root, say};
 
 /// The programs with which the tests send, fetch and compare: the name of the layers, and their
-/// packages. Thunderbird has 88 MB to download and 306 MB on the disk; the others are small.
-const LAYERS: [(&str, &[&str]); 16] = [
+/// packages. Thunderbird has 88 MB to download and 306 MB on the disk; only Firefox is as large.
+const LAYERS: [(&str, &[&str]); 17] = [
     // With the program that installs a base for images.
     ("buildah", &["buildah", "debootstrap", "wget"]),
     // With an authority that it can ask without a network.
@@ -40,6 +40,7 @@ const LAYERS: [(&str, &[&str]); 16] = [
     ("exim4-daemon-light", &["exim4-daemon-light"]),
     // With the module that reads the journal.
     ("fail2ban", &["fail2ban", "python3-systemd", "systemd"]),
+    ("firefox-esr", &["firefox-esr"]),
     ("knot", &["knot"]),
     // lintian excludes nothing, but has 125 packages.
     ("lintian", &["lintian"]),

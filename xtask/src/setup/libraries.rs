@@ -1,4 +1,5 @@
-//! POP3 libraries for the tests that are no packages of Debian.
+//! Libraries for the tests that are no packages of Debian: POP3 clients, and axe-core, which checks
+//! that web pages are accessible.
 //!
 //! Each is fetched by the package manager of its language, in the version that stands here, into a
 //! folder under `target/libraries`. Where a program has to be compiled with it, that is done there,
@@ -22,7 +23,12 @@ struct Library {
     install: &'static str,
 }
 
-const LIBRARIES: [Library; 3] = [
+const LIBRARIES: [Library; 4] = [
+    Library {
+        name: "axe-core",
+        program: None,
+        install: "npm install --silent axe-core@4.14.1",
+    },
     Library {
         name: "node-pop3",
         program: None,
