@@ -9,6 +9,8 @@ use crate::Port;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a setting")]
 pub struct Configuration {
+    /// The name of the server.
+    pub hostname: &'static str,
     /// Whether there is a certificate.
     pub certificate: bool,
     /// Whether POP3 accepts passwords in clear.
@@ -25,6 +27,8 @@ pub struct Configuration {
     pub outbound: bool,
     /// The other lines of `[outbound]`. By default, other servers have to be on the loopback.
     pub outbound_settings: &'static str,
+    /// More lines of `[login]`.
+    pub login_settings: &'static str,
 }
 
 impl Default for Configuration {
@@ -36,6 +40,7 @@ impl Default for Configuration {
 impl Configuration {
     /// The options of most tests.
     pub const DEFAULT: Self = Self {
+        hostname: "here.example",
         certificate: true,
         clear_text_login: true,
         max_errors: 20,
@@ -44,6 +49,7 @@ impl Configuration {
         exempt: true,
         outbound: false,
         outbound_settings: "allowed_networks = [\"127.0.0.0/8\"]",
+        login_settings: "",
     };
 
     /// Writes the file and the certificate; returns the path of the file.
@@ -103,22 +109,24 @@ impl Configuration {
         // as in development mode. Transcripts have short passwords. A mistake in a test must not
         // reach a real server.
         format!(
-            "hostname = \"here.example\"\ndefault_domain = \"here.example\"\n\
+            "hostname = \"{}\"\ndefault_domain = \"here.example\"\n\
              data_dir = \"{}\"\n{}\
              [smtp]\nmax_errors = {}\n[pop3]\nclear_text_login = {}\n\
              [limits]\nexempt = [{}]\n\
              [login]\nmemory = \"8 KiB\"\niterations = 1\nfailure_delay = \"0s\"\n\
-             min_password_length = 6\nscram_iterations = 4096\nscram_plus = {}\n\
+             min_password_length = 6\nscram_iterations = 4096\nscram_plus = {}\n{}\n\
              [outbound]\nmode = \"{}\"\n{}\n\
              [store.embedded]\nsegment_size = \"16 MiB\"\nlow_water = \"64 MiB\"\n\
              [admin]\naudit_days = {}\nmetrics_listen = \"127.0.0.1:{}\"\n\
              listen_in_clear = [\"127.0.0.1:{}\"]\nlisten = [{}]\n",
+            self.hostname,
             folder.join("data").display(),
             listeners.concat(),
             self.max_errors,
             self.clear_text_login,
             if self.exempt { "\"127.0.0.0/8\"" } else { "" },
             self.scram_plus,
+            self.login_settings,
             if self.outbound { "on" } else { "off" },
             self.outbound_settings,
             self.audit_days,

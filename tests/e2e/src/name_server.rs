@@ -79,6 +79,17 @@ impl NameServer {
         server
     }
 
+    /// Its port on the loopback.
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Removes all records of a name.
+    pub fn remove(&self, name: &str) {
+        let mut records = self.records.lock().unwrap_or_else(PoisonError::into_inner);
+        records.retain(|(owner, _)| *owner != name);
+    }
+
     /// Publishes another record.
     pub fn add(&self, name: &'static str, record: Record) {
         let mut records = self.records.lock().unwrap_or_else(PoisonError::into_inner);

@@ -375,6 +375,17 @@ impl Server {
         self.wait_until_ready();
     }
 
+    /// Stops it in an orderly way and starts it again, for a server that will not become ready.
+    ///
+    /// # Panics
+    ///
+    /// If the server fails, or does not end within a minute.
+    pub fn restart_without_waiting(&mut self) {
+        self.terminate();
+        self.wait_until_ended();
+        self.process = launch(&self.binary, &self.arguments, self.folder(), self.ahead);
+    }
+
     /// Stops it in an orderly way, and starts another binary with its configuration.
     ///
     /// # Panics

@@ -159,6 +159,11 @@ pub fn cluster() -> Option<CassandraCluster> {
     is_on_cassandra.then(cassandra)
 }
 
+/// Whether tests may kill and pause the nodes of their cluster: `CASSMAIL_CASSANDRA_FAULTS`.
+pub fn may_disturb_cluster() -> bool {
+    variable("CASSMAIL_CASSANDRA_FAULTS").is_some()
+}
+
 /// The cluster for tests that cannot run without one.
 ///
 /// # Panics

@@ -89,7 +89,12 @@ pub(super) fn on_six_nodes(runner: &mut TestRunner, programs: &Programs) -> Resu
     cassandra.test_and(runner, &TWO_BY_THREE, &steps, cut_apart)?;
     let store = programs.test(STORE, CLUSTER)?;
     let model = programs.test(SIMULATION, CLUSTER)?;
-    let steps = [(model, &["--ignored"][..]), (store, &["--ignored"])];
+    let clients = programs.test(END_TO_END, "clients")?;
+    let steps = [
+        (model, &["--ignored"][..]),
+        (store, &["--ignored"]),
+        (clients, &["browser::attention::outages::"]),
+    ];
     cassandra.test(runner, &DISTURBED, &steps)
 }
 

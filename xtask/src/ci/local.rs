@@ -23,7 +23,7 @@ pub(super) struct LocalTests {
 
 #[derive(Debug)]
 enum Step {
-    /// Tests of the product that `cargo test` ignores, since they need root or other programs.
+    /// Tests that `cargo test` ignores, since they need root or other programs, or take long.
     Ignored(TestProgram),
     All(TestProgram),
     /// The transcripts, with the store that keeps nothing.
@@ -39,6 +39,13 @@ impl LocalTests {
         tests.sort_by(|a, b| (&a.folder, &a.target).cmp(&(&b.folder, &b.target)));
         let steps = tests.into_iter().filter_map(|test| step(test, extent));
         let in_memory = programs.test(BINARY, "e2e").ok().cloned();
+        // The long tests in a browser.
+        let clients = programs.test(END_TO_END, "clients").ok().cloned();
+        let steps = steps.chain(
+            clients
+                .filter(|_| extent == Extent::Full)
+                .map(Step::Ignored),
+        );
         let steps = steps.chain(in_memory.map(Step::TranscriptsInMemory));
         Self {
             waiting: Mutex::new(steps.chain([Step::Fuzzing]).collect()),

@@ -4,7 +4,8 @@
 //! 2. The checks of the sources.
 //! 3. The simulation, next to the tests on one real node of Cassandra.
 //! 4. The tests with real clients or as root, those of the tools, and short fuzzing.
-//! 5. With `--full`: other mail servers, the package and the demo, the released version, six nodes.
+//! 5. With `--full`: other mail servers, the long tests in browsers, the package and the demo, the
+//!    released version, six nodes.
 //!
 //! From step 3 on, builds and tests stop when the [`Budget`] is spent. The rest counts as skipped.
 
@@ -53,7 +54,7 @@ pub(crate) fn run(extent: Extent) -> Result<()> {
     if extent == Extent::Ordinary {
         say(
             "not run without --full: six nodes, other mail servers, the package, the demo, mixed \
-             versions",
+             versions, the long tests in browsers",
         );
     }
     conclude(&runners, done)

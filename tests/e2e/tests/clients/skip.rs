@@ -54,6 +54,16 @@ pub(crate) fn on_a_cluster() -> bool {
     has_cluster
 }
 
+/// Whether a test that pauses a whole data center of Cassandra can go on.
+pub(crate) fn may_pause_a_center() -> bool {
+    let has_two = settings::cluster().is_some_and(|cluster| !cluster.other_points.is_empty());
+    let may_pause = has_two && settings::may_disturb_cluster();
+    if !may_pause {
+        skip("the store under test has no second data center that may be paused");
+    }
+    may_pause
+}
+
 /// Starts a server in each of two data centers, on one keyspace, with more tables in their files.
 /// The second one has to end first.
 pub(crate) fn in_two_centers(
@@ -70,7 +80,7 @@ pub(crate) fn in_two_centers(
 }
 
 /// Prints the reason, and the number of skipped tests.
-fn skip(why: &str) {
+pub(crate) fn skip(why: &str) {
     static SKIPPED: AtomicU32 = AtomicU32::new(0);
     let count = 1 + SKIPPED.fetch_add(1, Ordering::Relaxed);
     let thread = std::thread::current();
