@@ -290,7 +290,10 @@ async fn every_form_needs_a_session_and_its_token_and_its_address_can_be_loaded(
     let newest_record = api.shown("/v1/audit?limit=1").await;
     for form in forms.values() {
         let form = completed(form);
-        assert_eq!(stranger.send(&form).await.path, "/login", "{}", form.action);
+        let login = stranger.send(&form).await;
+        assert!(login.path.starts_with("/login"), "{}", form.action);
+        let is_told = login.text().contains("not saved");
+        assert_eq!(is_told, form.action != "/logout", "{}", form.action);
         browser
             .send(&form.forged("form_token", ""))
             .await
