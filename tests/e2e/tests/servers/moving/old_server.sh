@@ -40,3 +40,9 @@ for number in 1 2 3; do
 done
 chown -R mail:mail /var/vmail
 dovecot > /dev/null 2>&1
+# It returns before the daemon has written this file, by which doveadm finds it.
+for attempt in $(seq 600); do
+    [ -s /run/dovecot/master.pid ] && break
+    sleep 0.1
+done
+[ -s /run/dovecot/master.pid ] || { cat /run/dovecot.log >&2; false; }
