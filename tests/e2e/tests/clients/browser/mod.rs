@@ -14,6 +14,7 @@ mod site;
 
 mod attention;
 mod cluster;
+mod daily_jobs;
 mod every_page;
 mod firefox;
 mod forms;
