@@ -15,8 +15,8 @@ use crate::api::account_changes::{
 use crate::api::search::{self, AccountQuery};
 use crate::pages::frame::{Outcome, Page, PageUser, Submission, Tab, go_to, query};
 use crate::pages::parts::{
-    ALL, Column, ListQuery, PAGE_SIZE, Selection, Table, Tick, button_link, caution, count, empty,
-    number, readable_name, sentence, size,
+    ALL, Column, ListQuery, PAGE_SIZE, Selection, Table, Tick, button_link, caution, count,
+    domain_of, empty, number, readable_name, sentence, size,
 };
 use crate::pages::rules::{quota_fields, quota_sent};
 use crate::problem::Problem;
@@ -103,10 +103,7 @@ impl Selected {
 
     /// Their domain, if they have only one.
     fn domain(&self) -> Option<&str> {
-        let mut domains = self
-            .addresses
-            .iter()
-            .filter_map(|one| one.rsplit('@').next());
+        let mut domains = self.addresses.iter().map(|one| domain_of(one));
         domains
             .next()
             .filter(|first| domains.all(|other| other == *first))

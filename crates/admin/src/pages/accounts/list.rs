@@ -21,7 +21,7 @@ use crate::pages::parts::{
 use crate::problem::Problem;
 
 /// No further call is begun after this time, or after this many.
-const PATIENCE: Duration = Duration::from_millis(800);
+const SEARCH_TIMEOUT: Duration = Duration::from_millis(800);
 const MAX_CALLS: usize = 100;
 
 /// The values of the filter `show`.
@@ -178,7 +178,9 @@ async fn search(user: &PageUser, wanted: &mut Query<AccountQuery>) -> Result<Acc
         wanted.limit = PAGE_SIZE
             .checked_sub(accounts.len())
             .filter(|room| *room > 0);
-        if wanted.after.is_none() || wanted.limit.is_none() || clock.now().since(begun) >= PATIENCE
+        if wanted.after.is_none()
+            || wanted.limit.is_none()
+            || clock.now().since(begun) >= SEARCH_TIMEOUT
         {
             break;
         }

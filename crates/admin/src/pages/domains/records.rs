@@ -13,7 +13,7 @@ use crate::pages::frame::{Outcome, PageUser};
 use crate::pages::parts::{Rows, button_link, count, problem_box, section, sentence};
 
 /// How long the page of a domain waits for the DNS. The page of its records waits for all answers.
-const PATIENCE: Duration = Duration::from_millis(500);
+const DNS_TIMEOUT: Duration = Duration::from_millis(500);
 
 fn is_wrong(record: &RecordInfo) -> bool {
     matches!(record.state, RecordState::Missing | RecordState::Different)
@@ -38,7 +38,7 @@ pub(super) async fn summary(user: &PageUser, name: &str) -> Markup {
     let answer = tokio::select! {
         biased;
         answer = user.get(&dns::LIST_OF_DOMAIN, [name], &()) => Some(answer),
-        () = user.state.clock.sleep(PATIENCE) => None,
+        () = user.state.clock.sleep(DNS_TIMEOUT) => None,
     };
     let text = match answer {
         Some(Ok(List(records))) if records.iter().any(is_wrong) => {

@@ -4,6 +4,7 @@ use cassmail_store::{DomainAccess, Extra};
 
 use super::PageUser;
 use crate::api::{Definition, Endpoint};
+use crate::pages::parts::domain_of;
 use crate::problem::Problem;
 
 impl PageUser {
@@ -29,10 +30,7 @@ impl PageUser {
         call: &Endpoint<At, In, Out>,
         name: &str,
     ) -> bool {
-        let domain = name
-            .rsplit('@')
-            .next()
-            .and_then(|domain| domain.parse().ok());
+        let domain = domain_of(name).parse().ok();
         let access = &self.caller.principal.rights.domain_access;
         self.may(call) && domain.is_some_and(|domain| access.has(&domain))
     }

@@ -51,7 +51,7 @@ pub(in crate::pages) fn button_link(path: Option<String>, label: &str) -> Markup
     html! { @if let Some(path) = path { a.button href=(path) { (label) } } }
 }
 
-/// The same for what the page is for.
+/// The filled button of a page, which leads to its main action; nothing without a path.
 pub(in crate::pages) fn main_link(path: Option<String>, label: &str) -> Markup {
     html! { @if let Some(path) = path { a.button.primary href=(path) { (label) } } }
 }

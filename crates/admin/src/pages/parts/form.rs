@@ -105,7 +105,7 @@ impl Form<'_> {
         self.with_buttons("primary", label, back)
     }
 
-    /// The same for what cannot be undone.
+    /// Ends with a red button for what cannot be undone, and the way back.
     pub(in crate::pages) fn submit_removal(self, label: &str, back: &str) -> Markup {
         self.with_buttons("danger", label, back)
     }

@@ -104,7 +104,7 @@ impl ListQuery {
         }
     }
 
-    /// The same for a list that may go on if its page is full.
+    /// Links to the first page, and to the next one if this page is full.
     pub(in crate::pages) fn paging_of<T>(&self, entries: &[T], name: fn(&T) -> &str) -> Markup {
         self.paging(
             entries

@@ -73,7 +73,7 @@ pub(in crate::pages) fn day(seconds: u64) -> Markup {
     html! { time datetime=(stamp.strftime("%F")) { (stamp.strftime("%-d %b %Y")) } }
 }
 
-/// The same without the year.
+/// The day and the month of a time, which is given in seconds since 1970.
 pub(in crate::pages) fn short_day(seconds: u64) -> Markup {
     html! { (stamp(seconds).strftime("%-d %b")) }
 }

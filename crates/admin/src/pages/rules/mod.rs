@@ -15,7 +15,7 @@ pub(super) use sending::add_sending_limits;
 
 use super::PageState;
 use super::frame::{Page, PageUser, Tab};
-use super::parts::{account_path, domain_of, domain_path, readable_name};
+use super::parts::{Limit, Unit, account_path, domain_of, domain_path, readable_name};
 use crate::api::quota::QuotaInfo;
 use crate::api::retention::{Mode, RetentionInfo};
 use crate::api::{accounts, domains};
@@ -92,6 +92,18 @@ impl<'a> Owner<'a> {
             "As the domain"
         } else {
             "As the server"
+        }
+    }
+
+    /// The field for a limit that can be inherited, lifted or set.
+    fn limit(self, name: &'a str, label: &'a str, unit: Unit, own: Option<u64>) -> Limit<'a> {
+        Limit {
+            name,
+            label,
+            unit,
+            own,
+            inherited: Some(self.inherited().to_owned()),
+            may_be_unlimited: true,
         }
     }
 

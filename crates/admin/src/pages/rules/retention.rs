@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use super::Owner;
 use crate::api::retention::{self, Mode, RequestedRetention, RetentionInfo};
 use crate::pages::frame::{Outcome, PageUser, Submission, go_to};
-use crate::pages::parts::{Limit, Rows, Unit, caution, limit_sent, quiet};
+use crate::pages::parts::{Rows, Unit, caution, limit_sent, quiet};
 
 /// The name, the label and the unit of each limit, with its value.
 fn limits(rule: Option<&RetentionInfo>) -> [(&'static str, &'static str, Unit, Option<u64>); 3] {
@@ -94,15 +94,7 @@ pub(super) async fn form(user: PageUser, Path(name): Path<String>) -> Outcome {
         form = form.text(caution(note));
     }
     for (name, label, unit, own) in limits(rules.retention.as_ref()) {
-        let inherited = Some(owner.inherited().to_owned());
-        form = form.limit(&Limit {
-            name,
-            label,
-            unit,
-            own,
-            inherited,
-            may_be_unlimited: true,
-        });
+        form = form.limit(&owner.limit(name, label, unit, own));
     }
     owner
         .page("Automatic deletion")

@@ -8,7 +8,7 @@ use crate::api::sending_limits::{
     self, RequestedSendingLimits, SendingLimitsInfo, SendingLimitsReportInfo,
 };
 use crate::pages::frame::{Outcome, PageUser, Submission, go_to};
-use crate::pages::parts::{Limit, Rows, Unit, count, limit_sent};
+use crate::pages::parts::{Rows, Unit, count, limit_sent};
 use crate::problem::Problem;
 
 /// The name, the label, the noun and the period of each limit.
@@ -102,15 +102,7 @@ pub(super) async fn form(user: PageUser, Path(name): Path<String>) -> Outcome {
     let mut form = user.own_form().tag(&owner.read(&user).await?.tag);
     let shown = read(&user, owner).await?;
     for ((name, label, noun, _), own) in LIMITS.into_iter().zip(values(&shown.own)) {
-        let (unit, inherited) = (Unit::Of(noun), Some(owner.inherited().to_owned()));
-        form = form.limit(&Limit {
-            name,
-            label,
-            unit,
-            own,
-            inherited,
-            may_be_unlimited: true,
-        });
+        form = form.limit(&owner.limit(name, label, Unit::Of(noun), own));
     }
     owner
         .page("Sending limits")
