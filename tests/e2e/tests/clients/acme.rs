@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cassmail_e2e::{
     Configuration, Deadline, NameServer, Pebble, Port, Record, Server, faketime, free_port,
+    settings,
 };
 
 use crate::skip::{keeps, present, present_if};
@@ -148,7 +149,7 @@ fn a_name_that_points_elsewhere_is_not_ordered_and_holds_up_no_other() {
 
 /// The certificates of pebble last five years.
 #[test]
-fn a_clock_that_is_set_forward_gets_one_more_certificate_and_is_named() {
+fn a_clock_that_is_set_forward_gets_at_most_one_more_certificate() {
     if !keeps() || !present_if("libfaketime", faketime().is_some()) {
         return;
     }
@@ -159,6 +160,13 @@ fn a_clock_that_is_set_forward_gets_one_more_certificate_and_is_named() {
     scene
         .server
         .start_again_after(Duration::from_hours(4 * 365 * 24));
-    scene.new_certificate(HOSTNAME, Some(&first));
-    scene.wait_for_line(HOSTNAME, "check the clock of this machine");
+    // With the settings of the manual, Cassandra refuses writes from such a clock. The lab turns
+    // that guardrail off for a single node.
+    if settings::cluster().is_some_and(|cluster| !cluster.other_points.is_empty()) {
+        scene.wait_for_line(HOSTNAME, "not ordered: failed to save the order");
+        assert_eq!(scene.trusted(scene.https, HOSTNAME), Some(first));
+    } else {
+        scene.new_certificate(HOSTNAME, Some(&first));
+        scene.wait_for_line(HOSTNAME, "check the clock of this machine");
+    }
 }
