@@ -60,6 +60,15 @@ const OFFSET_STRIDE: u16 = 2_600;
 /// With this many test processes, all ports are below 32768, where the ports of clients begin.
 const MAX_PROCESSES: u16 = 11;
 
+/// The offset of the first server of the first test process.
+const FIRST_OFFSET: u16 = 500;
+
+/// The first port above those of all offsets.
+const FIRST_SINGLE_PORT: u16 = 31_200;
+
+/// The number of single ports that are reserved for one test process.
+const SINGLE_PORTS_PER_PROCESS: u16 = 140;
+
 /// An offset for each [`Port`] whose ports are free.
 ///
 /// # Panics
@@ -69,21 +78,28 @@ pub fn free_offset() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     loop {
         let count = NEXT.fetch_add(1, Ordering::Relaxed);
-        let offset = first_offset() + count % OFFSETS_PER_PROCESS;
+        let offset = FIRST_OFFSET + process_number() * OFFSET_STRIDE + count % OFFSETS_PER_PROCESS;
         if PORTS.iter().all(|port| free(*port as u16 + offset)) {
             return offset;
         }
     }
 }
 
-/// A free port for a server of another project, which has to listen on it at once.
+/// A free port for a listener that is no [`Port`], or for a server of another project.
+///
+/// The system does not choose it: until the server listens, it could give the same port to another
+/// test or to a client.
 ///
 /// # Panics
 ///
 /// If no port is free.
 pub fn free_port() -> u16 {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port is free");
-    listener.local_addr().expect("it has an address").port()
+    static NEXT: AtomicU16 = AtomicU16::new(0);
+    let first = FIRST_SINGLE_PORT + process_number() * SINGLE_PORTS_PER_PROCESS;
+    (0..SINGLE_PORTS_PER_PROCESS)
+        .map(|_| first + NEXT.fetch_add(1, Ordering::Relaxed) % SINGLE_PORTS_PER_PROCESS)
+        .find(|port| free(*port))
+        .expect("a port is free")
 }
 
 /// An address of the loopback for a server whose port is fixed, such as 25 for mail from other
@@ -108,15 +124,15 @@ pub fn free_address(port: u16) -> Option<Ipv4Addr> {
     }
 }
 
-/// The first offset of this process, which holds a lock on its offsets until it ends.
-fn first_offset() -> u16 {
+/// The number of this process, which holds a lock on its ports until it ends.
+fn process_number() -> u16 {
     static OWN: OnceLock<(u16, File)> = OnceLock::new();
     let (number, _) = OWN.get_or_init(|| {
         let mut numbers = 0..MAX_PROCESSES;
         let own = numbers.find_map(|number| Some((number, lock(number)?)));
         own.expect("few processes of tests run at the same time")
     });
-    500 + number * OFFSET_STRIDE
+    *number
 }
 
 fn lock(number: u16) -> Option<File> {
@@ -128,4 +144,22 @@ fn lock(number: u16) -> Option<File> {
 
 fn free(port: u16) -> bool {
     TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn single_ports_differ_and_are_neither_of_an_offset_nor_of_clients() {
+        let ports: BTreeSet<u16> = (0..50).map(|_| free_port()).collect();
+        assert_eq!(ports.len(), 50);
+        let last_offset = FIRST_OFFSET + (MAX_PROCESSES - 1) * OFFSET_STRIDE + OFFSETS_PER_PROCESS;
+        let highest = PORTS.map(|port| port as u16).into_iter().max().unwrap();
+        let between = highest + last_offset..32_768;
+        assert!(ports.iter().all(|port| between.contains(port)), "{ports:?}");
+        assert!(between.contains(&(FIRST_SINGLE_PORT + MAX_PROCESSES * SINGLE_PORTS_PER_PROCESS)));
+    }
 }
