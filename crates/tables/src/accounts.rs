@@ -1,6 +1,6 @@
 //! Reads the accounts in a table or a passwd file.
 
-use crate::headings::{self, ACTIVE, ADDRESS, Headings, PASSWORD, QUOTA};
+use crate::headings::{self, ACTIVE, ADDRESS, Headings, NAME, PASSWORD, QUOTA};
 use crate::line::{Line, NoEntry};
 use crate::passwd::{self, PasswdFields};
 use crate::table::{Row, Table};
@@ -16,6 +16,8 @@ pub struct AccountTable<'a> {
     columns: Columns,
     /// Without headings: the line of a title.
     title: Option<usize>,
+    /// Without headings: the first line with data.
+    first_line: Option<usize>,
     /// Without headings: whether all of several rows have more than two columns.
     is_wide: bool,
 }
@@ -42,6 +44,13 @@ pub enum ColumnError {
     /// Two columns have a heading for addresses.
     #[error("both columns {0:?} and {1:?} look like addresses; remove one of them")]
     TwoAddresses(String, String),
+    /// This line has headings, but they do not say what the columns are. The line is not repeated,
+    /// since it may have a password after all.
+    #[error(
+        "line {0} looks like headings, but they do not identify the columns; write the headings \
+         address and password above these columns, in a new line if line {0} is an account"
+    )]
+    UnknownHeadings(usize),
 }
 
 /// An account as a row describes it.
@@ -59,6 +68,8 @@ pub struct AccountRow {
     pub is_active: Result<bool, NoEntry>,
     /// The other fields, in a passwd file.
     pub passwd: Option<PasswdFields>,
+    /// Whether the row may be one of headings in unknown words.
+    pub may_be_headings: bool,
 }
 
 /// What the values after the password can mean in a table without headings.
@@ -75,7 +86,8 @@ impl<'a> AccountTable<'a> {
     pub fn of(text: &'a Text) -> Result<Self, ColumnError> {
         let table = Table::of(text);
         let headings = Headings::find(&table, &[ADDRESS, PASSWORD]);
-        let Some(headings) = headings.or_else(|| Headings::find(&table, &[ADDRESS])) else {
+        let headings = headings.or_else(|| Headings::find(&table, &[ADDRESS]));
+        let Some(headings) = headings.or_else(|| Headings::find_by_position(&table)) else {
             return Ok(Self::without_headings(text));
         };
         let addresses: Vec<_> = headings.columns(ADDRESS).collect();
@@ -89,11 +101,17 @@ impl<'a> AccountTable<'a> {
             quota: headings.columns(QUOTA).next(),
             active: headings.columns(ACTIVE).next(),
         };
+        // Without a known heading, the address has to be the first column and the only unknown one.
+        let known = [columns.password, columns.quota, columns.active];
+        if addresses.is_empty() && headings.others(&table, &known) != [headings.name(0)] {
+            return Err(ColumnError::UnknownHeadings(headings.line()));
+        }
         let found = Self {
             table,
             headings: Some(headings),
             columns,
             title: None,
+            first_line: None,
             is_wide: false,
         };
         if found.columns.password.is_none() && !found.ignored_columns().is_empty() {
@@ -111,6 +129,7 @@ impl<'a> AccountTable<'a> {
         let title = title.map(|(first, _)| first.line);
         let data = || rows().filter(|row| Some(row.line) != title);
         let has_passwords = data().any(|row| row.cells.len() > 1);
+        let is_whole = |row: &Row<'_>| !has_passwords || row.cells.len() > 1;
         Self {
             table,
             headings: None,
@@ -119,6 +138,7 @@ impl<'a> AccountTable<'a> {
                 ..Columns::default()
             },
             title,
+            first_line: data().find(is_whole).map(|row| row.line),
             is_wide: headings::common_width(data().map(|row| with_whole_hash(row, 1))) > 2,
         }
     }
@@ -143,7 +163,10 @@ impl<'a> AccountTable<'a> {
 
     /// All lines with data.
     pub fn lines(&self) -> impl Iterator<Item = Line<AccountRow>> {
-        let is_headings = |row: &Row<'_>| self.headings.as_ref().is_some_and(|at| at.is_at(row));
+        // Headings that were found by their position are reported, since they may be an account.
+        let known = self.headings.as_ref();
+        let known = known.filter(|headings| headings.columns(ADDRESS).next().is_some());
+        let is_headings = move |row: &Row<'_>| known.is_some_and(|at| at.is_at(row));
         let rows = self.table.rows().filter(headings::may_be_data);
         rows.filter(move |row| !is_headings(row)).map(|row| Line {
             number: row.line,
@@ -173,6 +196,17 @@ impl<'a> AccountTable<'a> {
         if name.is_empty() || has_space || columns.password >= Some(row.cells.len()) {
             return Err(NoEntry::rejected(WRONG_FORM));
         }
+        let is_name = !self.table.is_passwd() && !row.has_address();
+        let has_heading = is_name && headings::is_one_of(password, PASSWORD);
+        if has_heading
+            && [ADDRESS, NAME]
+                .iter()
+                .any(|words| headings::is_one_of(name, words))
+        {
+            return Err(NoEntry::left_out(
+                "headings; if it is an account, write its whole address",
+            ));
+        }
         let whole_password = match &extra_columns {
             Some(ExtraColumns::InPassword(rest)) => rest,
             _ => password,
@@ -184,6 +218,7 @@ impl<'a> AccountTable<'a> {
             quota: cell(columns.quota).to_owned(),
             is_active: headings::is_active(cell(columns.active)),
             passwd: self.table.is_passwd().then(|| PasswdFields::of(&row)),
+            may_be_headings: has_heading || is_name && self.first_line == Some(row.line),
             extra_columns,
         })
     }

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::alias_file::{self, FileEntry};
-use crate::headings::{self, ACTIVE, ADDRESS, ALIAS, Headings, TARGETS, Words};
+use crate::headings::{self, ACTIVE, ADDRESS, ALIAS, Headings, NAME, TARGETS, Words};
 use crate::line::{Line, NoEntry, with_domain};
 use crate::table::{Row, Table};
 use crate::text::Text;
@@ -150,7 +150,7 @@ fn of_file(text: &str, domain: Option<&str>) -> AliasTable {
     let domains: HashSet<String> = domains.map(str::to_lowercase).collect();
     let unknown_headings = unknown_headings(&entries);
     let alias = |entry: &FileEntry<'_>| {
-        if unknown_headings == Some(entry.line) {
+        if unknown_headings == Some(entry.line) || has_words_of_headings(entry) {
             return Err(NoEntry::Rejected(format!(
                 "unknown headings; {NEEDS_HEADINGS}"
             )));
@@ -176,6 +176,14 @@ fn unknown_headings(entries: &[FileEntry<'_>]) -> Option<usize> {
     let has_address = first.name.contains('@') || first.targets.contains('@');
     let is_only = others.iter().all(|other| other.name.contains('@'));
     (is_table && !has_address && is_only).then_some(first.line)
+}
+
+/// Whether a line reads like `name,target` or `From To`, wherever it stands.
+fn has_words_of_headings(entry: &FileEntry<'_>) -> bool {
+    let is_in = |lists: &[Words], word| lists.iter().any(|list| headings::is_one_of(word, list));
+    let target = words(&entry.targets).next().unwrap_or_default();
+    is_in(&[ADDRESS, ALIAS, NAME, &["from"]], entry.name)
+        && is_in(&[TARGETS, &["forward", "to"]], target)
 }
 
 /// Leaves out a line such as `example.org anything`, with which virtual(5) declares a domain. It

@@ -30,6 +30,8 @@ pub(crate) const ADDRESS: Words = &[
     "username",
     "userprincipalname",
 ];
+/// Headings that stand above addresses in some tables, and above other values in others.
+pub(crate) const NAME: Words = &["account", "accountname", "konto", "name"];
 pub(crate) const PASSWORD: Words = &[
     "kennwort",
     "pass",
@@ -69,9 +71,47 @@ impl<'a> Headings<'a> {
     /// Finds the row that has one of the words of each list.
     pub(crate) fn find(table: &Table<'a>, wanted: &[Words]) -> Option<Self> {
         let row = top(table).find(|row| wanted.iter().all(|words| has(row, words)))?;
+        Some(Self::at(table, row))
+    }
+
+    /// Finds headings that have no known word for the address: the first row with several values,
+    /// if it has a heading for passwords, or the last row above a table of whole addresses.
+    pub(crate) fn find_by_position(table: &Table<'a>) -> Option<Self> {
+        let rows = || table.rows().filter(|row| !row.is_comment());
+        let mut addresses = rows().skip_while(|row| !row.has_address()).peekable();
+        let first_address = addresses.peek().map(|row| row.line);
+        let above = top(table).take_while(|row| first_address.is_none_or(|line| row.line < line));
+        let above: Vec<_> = above.filter(|row| row.has_values_from(1)).collect();
+        let (first, last) = (above.first()?, above.last()?);
+        if has(first, PASSWORD) {
+            return Some(Self::at(table, first.clone()));
+        }
+        let is_name = |row: Row<'_>| {
+            let is_total = row
+                .cell(1)
+                .parse()
+                .is_ok_and(|count: usize| count < row.line);
+            let may_be_account = !row.cell(0).is_empty() && row.has_values_from(1) && !is_total;
+            may_be_account && !row.cell(0).contains('@') && !have_same_words(&row, last)
+        };
+        // A title may have a number or a date in its second cell.
+        let first_words = above
+            .iter()
+            .find(|row| row.cell(1).contains(char::is_alphabetic));
+        let is_alone = first_words == Some(last) || above.len() == 1 || has(last, PASSWORD);
+        let is_headings = is_alone && first_address.is_some() && !addresses.any(is_name);
+        is_headings.then(|| Self::at(table, last.clone()))
+    }
+
+    fn at(table: &Table<'a>, row: Row<'a>) -> Self {
         let below = table.rows().filter(|other| other.line > row.line);
         let width = common_width(below).max(row.cells.len());
-        Some(Self { row, width })
+        Self { row, width }
+    }
+
+    /// The number of their line.
+    pub(crate) fn line(&self) -> usize {
+        self.row.line
     }
 
     /// Whether the table has the headings of accounts or of aliases.
@@ -119,7 +159,13 @@ impl<'a> Headings<'a> {
         if row.line < self.row.line {
             return Err(NoEntry::left_out("above the headings"));
         }
-        if row.cells == self.row.cells {
+        if self.is_at(row) {
+            return Err(NoEntry::left_out(
+                "taken for headings; if it is an account, write the headings address and password \
+                 above it",
+            ));
+        }
+        if have_same_words(row, &self.row) {
             return Err(NoEntry::left_out("the headings again"));
         }
         Ok(())
@@ -144,7 +190,7 @@ fn top<'a>(table: &Table<'a>) -> impl Iterator<Item = Row<'a>> {
     } else {
         MAX_HEADING_ROW
     });
-    rows.filter(|row| !row.text.contains('@'))
+    rows.filter(|row| !row.has_address())
 }
 
 /// The number of cells that all rows have; 0 unless there are several rows.
@@ -155,18 +201,27 @@ pub(crate) fn common_width<'a>(rows: impl Iterator<Item = Row<'a>>) -> usize {
     first.min(others).unwrap_or_default()
 }
 
+fn have_same_words(one: &Row<'_>, other: &Row<'_>) -> bool {
+    let mut pairs = one.cells.iter().zip(&other.cells);
+    one.cells.len() == other.cells.len()
+        && pairs.all(|(one, other)| one.eq_ignore_ascii_case(other))
+}
+
 fn has(row: &Row<'_>, words: Words) -> bool {
     columns(row, words).next().is_some()
 }
 
-/// The columns that have one of these headings. Case, hyphens and spaces do not matter.
+/// The columns that have one of these headings.
 fn columns(row: &Row<'_>, words: Words) -> impl Iterator<Item = usize> {
     let cells = row.cells.iter().enumerate();
-    cells.filter_map(move |(column, cell)| {
-        let letters = cell.chars().filter(|c| c.is_alphanumeric());
-        let word: String = letters.flat_map(char::to_lowercase).collect();
-        words.contains(&word.as_str()).then_some(column)
-    })
+    cells.filter_map(move |(column, cell)| is_one_of(cell, words).then_some(column))
+}
+
+/// Whether a value is one of these headings. Case, hyphens and spaces do not matter.
+pub(crate) fn is_one_of(value: &str, words: Words) -> bool {
+    let letters = value.chars().filter(|c| c.is_alphanumeric());
+    let word: String = letters.flat_map(char::to_lowercase).collect();
+    words.contains(&word.as_str())
 }
 
 /// Reads a value of the column `active`.
@@ -185,7 +240,7 @@ pub(crate) fn is_active(value: &str) -> Result<bool, NoEntry> {
 /// Whether a row is more than a comment for people. A comment with an address may be data whose
 /// first value begins with `#`.
 pub(crate) fn may_be_data(row: &Row<'_>) -> bool {
-    !row.is_comment() || row.cells.len() > 1 && row.text.contains('@')
+    !row.is_comment() || row.cells.len() > 1 && row.has_address()
 }
 
 /// Leaves out a comment.

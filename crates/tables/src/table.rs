@@ -164,6 +164,11 @@ impl Row<'_> {
         self.text.starts_with('#')
     }
 
+    /// Whether a value may be an address. Such a row is never one of headings.
+    pub(crate) fn has_address(&self) -> bool {
+        self.text.contains('@')
+    }
+
     /// The value in a column; empty if the row is shorter.
     pub(crate) fn cell(&self, column: usize) -> &str {
         self.cells.get(column).map_or("", |cell| cell)

@@ -46,6 +46,8 @@ pub(super) struct ImportedAccount {
     quota_messages: Option<u64>,
     /// Remarks about this account for the administrator.
     pub(super) notes: Vec<&'static str>,
+    /// Whether its line may be one of headings, so that the report has to name the account.
+    pub(super) may_be_headings: bool,
 }
 
 /// The password of an account to create.
@@ -159,6 +161,7 @@ impl<'a> RowRules<'a> {
             quota_messages: None,
             password: found.into(),
             notes,
+            may_be_headings: row.may_be_headings,
         };
         if let Some(fields) = &row.passwd {
             account.apply(fields, self.today);

@@ -182,6 +182,14 @@ fn record(report: &mut ImportReport, account: &ImportedAccount) {
     for note in &account.notes {
         report.note(account.line, *note);
     }
+    if account.may_be_headings {
+        let text = format!(
+            "taken for the account {}; if this line has headings, remove that account, and write \
+             the headings address and password",
+            account.address
+        );
+        report.note(account.line, text);
+    }
     report.disabled += u64::from(account.is_disabled);
     match &account.password {
         ImportedPassword::Hash { scheme, .. } => {

@@ -51,7 +51,8 @@ async fn lines_about_other_customers_are_rejected_one_by_one() {
     api.domain("there.example").await;
     api.account("tom@there.example").await;
     let token = api.token(json!({ "domains": ["here.example"] })).await;
-    let accounts = "new,a long sesame\ntom@there.example,a long sesame\nx@there.example,sesame 2\n";
+    let accounts = "new@here.example,a long sesame\ntom@there.example,a long sesame\n\
+                    x@there.example,sesame 2\n";
     let aliases = "a@here.example bob@here.example\nb@here.example tom@there.example\n\
                    c@there.example bob@here.example\n";
     for (path, text) in [(ACCOUNTS, accounts), (ALIASES, aliases)] {

@@ -22,6 +22,7 @@ on_each_way!(
     a_check_gives_the_verdicts_of_the_import
     blocked_users_get_mail_but_no_logins
     a_table_of_aliases_creates_no_accounts
+    headings_become_no_account_unnoticed
 );
 
 /// A hash from another system.
@@ -329,6 +330,31 @@ pub(crate) fn checked_import(server: &ServerFolder, command: &str, table: &str) 
     let import = server.run_with(&words, table);
     assert_eq!(verdicts(&check), verdicts(&import));
     import
+}
+
+fn headings_become_no_account_unnoticed(target: CommandTarget) {
+    let server = target.furnished();
+    let import = |table| checked_import(&server, "account", table);
+    let known = import("name,password\nann,three blue trams\n");
+    assert_eq!(known.done(), "");
+    assert!(
+        known
+            .stderr
+            .starts_with("-:1: left out: taken for headings"),
+        "{known:?}"
+    );
+    let unknown = import("Courriel;Nom\neva@here.example;Eva Example\n");
+    assert!(
+        unknown
+            .error(1)
+            .contains("write the headings address and password"),
+        "{unknown:?}"
+    );
+    let listed = server.run(&["account", "list"]);
+    assert_eq!(listed.done(), "ann@here.example\nbob@here.example\n");
+    let doubtful = import("nom,mot de passe\nben,seven red boats\n");
+    let named = "-:1: taken for the account nom@here.example;";
+    assert!(doubtful.stderr.starts_with(named), "{doubtful:?}");
 }
 
 /// Their targets would become passwords.

@@ -49,6 +49,70 @@ fn ambiguous_columns_are_refused() {
 }
 
 #[test]
+fn a_heading_for_passwords_makes_headings_of_any_word_before_it() {
+    for word in ["name", "Account", "\"Nom d'utilisateur\"", ""] {
+        for separator in [",", ";", "\t", "|"] {
+            for (top, name) in [("#", "ann"), ("Staff", "ann"), ("Staff,2026", "ann@x")] {
+                let content = format!("{top}\n{word},Password\n{name},blue tram\n");
+                let found = lines(&content.replace(',', separator));
+                let account = format!("3 {name} [blue tram]");
+                let expected = ["2 left out: taken for headings...", &account];
+                assert_lines(&found[found.len() - 2..], &expected);
+            }
+        }
+    }
+}
+
+#[test]
+fn headings_in_a_later_line_become_no_account() {
+    for content in [
+        "nom,password\nann,one\nNom,Password\n",
+        "user,password\nann,one\nKonto,Passwort\n",
+        "Staff,2026\n\nname,password\nann,one\n",
+    ] {
+        let found = lines(content);
+        assert!(
+            found.iter().any(|line| line.starts_with("3 left out")),
+            "{found:?}"
+        );
+    }
+}
+
+#[test]
+fn headings_that_do_not_identify_the_columns_are_refused() {
+    for content in [
+        "Courriel;Nom\neva@x;Eva\nfay@x;Fay\n",
+        "Courriel;Nom\neva@x;Eva\n;Gus\nCourriel;Nom\nfay@x;Fay\nTotal;2\n",
+        "name,password,recovery\nann,blue tram,ann@y\n",
+        "pw,Summer2026\nann,Winter2026\n",
+    ] {
+        let error = AccountTable::of(&text(content)).unwrap_err();
+        assert_eq!(error, ColumnError::UnknownHeadings(1), "{content}");
+    }
+    let below_title = AccountTable::of(&text("Liste;2026\nCourriel;Nom\neva@x;Eva\n")).unwrap_err();
+    assert_eq!(below_title, ColumnError::UnknownHeadings(2));
+}
+
+#[test]
+fn accounts_that_may_be_headings_are_marked() {
+    for (content, expected) in [
+        ("Nom,Mot de passe\nann,blue tram\n", &[true, false][..]),
+        ("Staff\n2026\nNom,Mot\nann,blue tram\n", &[true, false]),
+        ("Nom\nann\n", &[true, false]),
+        ("a,one\nb@x,two\nnom,password\n", &[true, false, true]),
+        ("ann@x,password\nben,red boat\n", &[false, false]),
+        ("user,password\nann,one\nnom,secret\n", &[false, true]),
+        ("ann,one\nben,p@ssword\n", &[true, false]),
+    ] {
+        let text = text(content);
+        let table = AccountTable::of(&text).unwrap();
+        let rows = table.lines().filter_map(|line| line.entry.ok());
+        let marks: Vec<_> = rows.map(|row| row.may_be_headings).collect();
+        assert_eq!(marks, expected, "{content}");
+    }
+}
+
+#[test]
 fn a_password_with_the_separator_is_not_cut_below_headings() {
     let found = lines("address,password\nann@x,red,green\nben@x,blue\n");
     let expected = ["2 rejected: more values than headings...", "3 ben@x [blue]"];

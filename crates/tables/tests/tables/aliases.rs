@@ -99,6 +99,14 @@ fn domain_aliases_and_vacations_of_postfixadmin_are_read() {
 }
 
 #[test]
+fn a_heading_for_targets_above_names_becomes_no_alias() {
+    let expected = ["1 rejected: unknown headings...", "2 a@x b@x"];
+    for top in ["name,target,comment", "From\tTo", "Alias,Forward to"] {
+        assert_lines(&lines(&format!("{top}\na,b\n"), Some("x")), &expected);
+    }
+}
+
+#[test]
 fn unknown_headings_and_columns_become_neither_aliases_nor_targets() {
     let expected = [
         "1 rejected: unknown headings...",

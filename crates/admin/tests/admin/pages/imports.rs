@@ -65,7 +65,7 @@ async fn a_customer_imports_nothing_into_the_domain_of_another_one() {
     let mut erika = api.browser_of("erika").await;
     let file = [(
         "file",
-        "own,a long sesame\nnew@here.example,a long sesame\n",
+        "new@here.example,a long sesame\nown,a long sesame\n",
     )];
     let checked = erika.submit("/import/accounts", "Check", &file).await;
     erika.press(&checked, "Import 1", &[]).await.expect(200);
