@@ -1,46 +1,26 @@
-//! The binary: the command line, the start-up, and the wiring in which each setting of the
-//! configuration becomes an option of a crate. It makes no decisions about mail.
+//! The binary: the command line. `cassmail-server` has the start-up and the wiring.
 //!
-//! Read first: `server/serve.rs` from top to bottom, to see how the parts are connected.
-//!
-//! A module imports only from its own row and from the rows below it:
-//!
-//! | Modules | Job |
-//! |---|---|
-//! | `main` | Parses the command line and runs the command |
-//! | `commands/`, `server/` | The commands; `cassmail serve` |
-//! | `cli/`, `wiring/` | Arguments and their help; settings become options |
-//! | `settings`, `paths`, `data_folder`, `store_owner` | Load settings; prepare the data folder |
-//! | `print`, `exit` | Output and exit codes |
+//! Read first: `run`, which has a line for each command. `cli/` has the arguments with their help,
+//! and `commands/` the commands.
 
 mod cli;
 mod commands;
-mod data_folder;
-mod exit;
-mod paths;
-mod print;
-mod server;
-mod settings;
-mod store_owner;
-mod wiring;
 
 use std::process::ExitCode;
 
 use cassmail_admin::Client;
 use cassmail_sendmail::Mode;
-use tokio::runtime::{Builder, Runtime};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
+use cassmail_server::runtime::{lower_priority, runtime};
+use cassmail_server::settings::{self, Target};
 
 use crate::cli::{Cli, Command};
 use crate::commands::{administrators, connect, directory, owner_process};
-use crate::exit::{Failure, Outcome};
-use crate::server::serve;
-use crate::server::signals::Signals;
-use crate::settings::Target;
 
-/// Returns memory to the system when connections end. The allocator of the C library keeps the
-/// memory of thousands of connections, since something small always lives above it: see ADR 22.
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+/// Added to the nice value of `mailbox import`, which can take hours: it gets a tenth of the time
+/// of a session that needs the same processor.
+const IMPORT_NICENESS: i32 = 10;
 
 fn main() -> ExitCode {
     let words: Vec<_> = std::env::args_os().collect();
@@ -75,18 +55,7 @@ fn run(cli: Cli) -> Outcome {
     let target = &target;
     match cli.command {
         Command::Setup(args) => commands::setup::run(target, &args),
-        Command::Serve(how) => {
-            // Before anything else, so that no signal is missed.
-            let signals = Signals::listen()?;
-            let (runtime, admin_runtime) = (runtime()?, admin_runtime()?);
-            let served = serve::serve(target, how, signals, admin_runtime.handle());
-            let served = runtime.block_on(served);
-            // Blocking tasks, such as opening a store, could continue for hours after a signal. Do
-            // not wait for them: they end with the process.
-            admin_runtime.shutdown_background();
-            runtime.shutdown_background();
-            served
-        }
+        Command::Serve(how) => cassmail_server::serve(target, how),
         Command::Config(command) => commands::config::run(target, command, || {
             call(
                 target,
@@ -179,43 +148,5 @@ fn run(cli: Cli) -> Outcome {
 fn call<A>(target: &Target, command: impl AsyncFnOnce(&Client, A) -> Outcome, args: A) -> Outcome {
     connect::with_client(&runtime()?, target, async |client| {
         command(client, args).await
-    })
-}
-
-/// The runtime for sessions, with a worker thread for every second processor: the store, the log
-/// and password hashes have their own threads. Measured on two processors: one worker instead of
-/// two takes a quarter less processor time for a POP3 poll, and a tenth less for a message, since
-/// sessions do not move between threads.
-fn runtime() -> Outcome<Runtime> {
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    build_runtime(Builder::new_multi_thread().worker_threads(processors.div_ceil(2)))
-}
-
-/// The runtime for the admin API and imported mail. Its one thread has a lower priority than
-/// sessions, so that neither a long list nor an import delays users.
-fn admin_runtime() -> Outcome<Runtime> {
-    let mut builder = Builder::new_multi_thread();
-    builder.worker_threads(1).thread_name("admin");
-    build_runtime(builder.on_thread_start(|| lower_priority(ADMIN_NICENESS)))
-}
-
-/// Added to the nice value of the thread that answers administrators: it gets a third of the time
-/// of a session that needs the same processor.
-const ADMIN_NICENESS: i32 = 5;
-
-/// Added to the nice value of `mailbox import`, which can take hours: it gets a tenth of the time
-/// of a session that needs the same processor.
-const IMPORT_NICENESS: i32 = 10;
-
-/// Lowers the priority of this thread, and of those that it starts.
-fn lower_priority(by: i32) {
-    // If the system refuses, the thread keeps its priority, which does no harm.
-    let _ = rustix::process::nice(by);
-}
-
-fn build_runtime(builder: &mut Builder) -> Outcome<Runtime> {
-    let runtime = builder.enable_all().build();
-    runtime.map_err(|error| {
-        Failure::software(anyhow::Error::new(error).context("failed to start the runtime"))
     })
 }

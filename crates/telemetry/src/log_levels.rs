@@ -10,7 +10,7 @@ pub type Level = Targets;
 type Moves = &'static [(&'static str, &'static str)];
 
 /// Log targets of earlier versions and their next names, for each version, the oldest first.
-pub const OLD_TARGETS: [Moves; 2] = [
+pub const OLD_TARGETS: [Moves; 3] = [
     &[
         (
             "cassmail_office::retention::janitor",
@@ -50,6 +50,10 @@ pub const OLD_TARGETS: [Moves; 2] = [
             "cassmail::store_maintenance",
             "cassmail::wiring::store_maintenance",
         ),
+    ],
+    &[
+        ("cassmail::server", "cassmail_server::server"),
+        ("cassmail::wiring", "cassmail_server::wiring"),
     ],
 ];
 
@@ -143,12 +147,12 @@ mod tests {
                 "cassmail_outbound::enqueue::signing::domain_keys",
             ),
             ("cassmail_service::events", "cassmail_service::events"),
-            ("cassmail::serve", "cassmail::server::serve"),
-            ("cassmail::serve", "cassmail::server::domain_advice"),
-            ("cassmail::reload", "cassmail::server::reload"),
+            ("cassmail::serve", "cassmail_server::server::serve"),
+            ("cassmail::serve", "cassmail_server::server::domain_advice"),
+            ("cassmail::reload", "cassmail_server::server::reload"),
             (
                 "cassmail::store_maintenance",
-                "cassmail::wiring::store_maintenance",
+                "cassmail_server::wiring::store_maintenance",
             ),
         ];
         let parents = ["cassmail", "cassmail_service", "cassmail_service::outbound"];
@@ -182,9 +186,13 @@ mod tests {
             level("cassmail_service=debug,cassmail_outbound=warn", events),
             LevelFilter::WARN
         );
-        assert_eq!(
-            level("warn,cassmail::server=debug", "cassmail::server::reload"),
-            LevelFilter::DEBUG
-        );
+        for text in [
+            "warn,cassmail::server=debug",
+            "warn,cassmail::server::reload=debug",
+            "warn,cassmail_server=debug",
+        ] {
+            let reload = "cassmail_server::server::reload";
+            assert_eq!(level(text, reload), LevelFilter::DEBUG, "{text}");
+        }
     }
 }

@@ -24,10 +24,10 @@ mod store_name;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 
+use cassmail_server::ServeArgs;
+use cassmail_server::exit::HELP;
+use cassmail_server::settings::Target;
 use clap::{Args, Parser, Subcommand, ValueEnum};
-
-use crate::exit::HELP;
-use crate::settings::Target;
 
 pub(crate) use administration::{
     AdminCommand, AuditArgs, RightsArgs, SecondFactorCommand, TokenCommand,
@@ -238,26 +238,6 @@ pub(crate) struct SetupArgs {
     /// Do not start the service, and accept that other programs use its ports
     #[arg(long)]
     pub(crate) no_start: bool,
-}
-
-/// How to run the server.
-#[derive(Debug, Args)]
-pub(crate) struct ServeArgs {
-    /// Development mode: loopback only, high ports, five accounts, a self-signed certificate
-    #[arg(long)]
-    pub(crate) dev: bool,
-    /// Also allow POP3 logins without TLS (with --dev)
-    #[arg(long, requires = "dev")]
-    pub(crate) dev_plaintext: bool,
-    /// Add N to every port (with --dev)
-    #[arg(long, value_name = "N", default_value_t = 0, requires = "dev")]
-    pub(crate) port_offset: u16,
-    /// Store to use instead of the configured one: embedded, cassandra or memory
-    #[arg(long, value_name = "KIND")]
-    pub(crate) store: Option<String>,
-    /// Log level, such as "info" or "warn,cassmail_net=debug"
-    #[arg(long, value_name = "LEVEL")]
-    pub(crate) log: Option<String>,
 }
 
 /// How to scrub.

@@ -10,11 +10,11 @@ use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::ListRange;
 use cassmail_admin::api::accounts::LIST_PASSWORDS;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use serde_json::Value;
 
 use super::api::{call, domain_names, read_pages, text};
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// Exports the accounts of one domain or of all. Accounts that a passwd file cannot have are named.
 pub(super) async fn export(client: &Client, file: &Path, domain: Option<String>) -> Outcome {

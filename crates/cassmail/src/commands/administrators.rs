@@ -9,6 +9,8 @@ use cassmail_admin::api::administrators::{
 use cassmail_admin::api::audit::{self, AuditQuery};
 use cassmail_admin::api::second_factor;
 use cassmail_admin::api::tokens::{self, NewToken};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use cassmail_store::{Extra, Role, Scope};
 use serde_json::Value;
 
@@ -16,8 +18,6 @@ use super::api::{self, call, text};
 use super::message::seconds;
 use super::password::PasswordSource;
 use crate::cli::{AdminCommand, AuditArgs, RightsArgs, SecondFactorCommand, TokenCommand};
-use crate::exit::Outcome;
-use crate::print;
 
 /// Fails before a store is opened if the command could not ask for its password.
 pub(crate) fn check(command: &AdminCommand) -> Outcome {

@@ -5,10 +5,9 @@
 use axum::extract::Query;
 use cassmail_admin::api::{DomainPage, Endpoint, Input, ListRange, PathVariables, domains};
 use cassmail_admin::{Client, ClientError};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use serde_json::Value;
-
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// Makes a call; null if the answer is empty.
 pub(super) async fn call<At: PathVariables, In: Input, Out>(

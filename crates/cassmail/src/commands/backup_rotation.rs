@@ -9,14 +9,14 @@ use std::{fs, io};
 use anyhow::Context as _;
 use cassmail_config::StoreKind;
 use cassmail_net::ProcessClock;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::paths::is_store;
+use cassmail_server::settings::{self, Target};
+use cassmail_server::{data_folder, print, store_owner};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
 use super::sizes::size;
-use crate::exit::{Failure, Outcome};
-use crate::paths::is_store;
-use crate::settings::{self, Target};
-use crate::{data_folder, print, store_owner};
 
 /// The format of a backup's name: its time in UTC, so that names sort by age.
 const NAME_FORMAT: &str = "%Y-%m-%dT%H%M%SZ";

@@ -2,6 +2,10 @@
 //! and defer new mail.
 
 use cassmail_config::StoreKind;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
+use cassmail_server::settings::{self, Target};
+use cassmail_server::wiring::cluster;
 use cassmail_store::Store as _;
 use cassmail_store_cassandra::{
     Cassandra, ClusterCheck, CommitLog, Effect, FIRST_HEARTBEAT_TIMEOUT, Finding, FinishError,
@@ -10,10 +14,6 @@ use cassmail_store_cassandra::{
 use serde_json::{Value, json};
 
 use crate::cli::Switch;
-use crate::exit::{Failure, Outcome};
-use crate::print;
-use crate::settings::{self, Target};
-use crate::wiring::cluster;
 
 /// The format of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,14 +1,14 @@
 //! `config`: prints the defaults, checks the configuration, and shows what is in effect.
 
 use cassmail_config::{DEFAULT, ShownSettings, show};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
+use cassmail_server::settings::{self, Source, Target};
+use cassmail_server::store_owner::StoreOwner;
 
 use super::config_files::{check_files, is_installed};
 use super::owner_process::{Job, OwnerProcess};
 use crate::cli::ConfigCommand;
-use crate::exit::Outcome;
-use crate::print;
-use crate::settings::{self, Source, Target};
-use crate::store_owner::StoreOwner;
 
 /// Runs a `config` command; `reload` asks the running server to reload.
 pub(crate) fn run(

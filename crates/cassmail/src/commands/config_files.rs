@@ -5,13 +5,12 @@ use std::path::Path;
 
 use cassmail_config::{Loaded, StoreKind};
 use cassmail_net::ProcessClock;
-
-use crate::exit::{Failure, Outcome};
-use crate::paths::INSTALLED_CONFIGURATION;
-use crate::settings::{self, Target};
-use crate::store_owner;
-use crate::wiring::outbound::{self, Passwords};
-use crate::wiring::{self, cluster, salt};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::paths::INSTALLED_CONFIGURATION;
+use cassmail_server::settings::{self, Target};
+use cassmail_server::store_owner;
+use cassmail_server::wiring::outbound::{self, Passwords};
+use cassmail_server::wiring::{self, cluster, salt};
 
 /// Checks the files in the owner process, and that its user can read the configuration file itself:
 /// `loaded` comes from the text that root has read.

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, IsTerminal as _};
 
-use crate::print;
+use cassmail_server::print;
 
 /// Whether a person is at the terminal. Programs are not asked.
 pub(super) fn can_ask() -> bool {

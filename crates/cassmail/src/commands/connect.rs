@@ -8,6 +8,10 @@ use std::time::Duration;
 
 use cassmail_admin::{Client, Succession, Successor};
 use cassmail_config::Settings;
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
+use cassmail_server::settings::{self, Source, Target};
+use cassmail_server::store_owner::StoreOwner;
 use parking_lot::Mutex;
 use tokio::net::UnixStream;
 use tokio::runtime::Runtime;
@@ -16,10 +20,6 @@ use tokio::time::sleep;
 
 use super::local_store::{LocalStore, MissingFolder};
 use super::owner_process::{self, OwnerProcess, is_in_use};
-use crate::exit::Outcome;
-use crate::print;
-use crate::settings::{self, Source, Target};
-use crate::store_owner::StoreOwner;
 
 /// Calls `work` with a client of the selected server or store. The store has to exist: a new one in
 /// place of the right one would look healthy, and be empty.

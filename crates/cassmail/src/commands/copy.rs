@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::settings::{self, Target};
+use cassmail_server::wiring::cluster::MissingSchema;
+use cassmail_server::{data_folder, print, store_owner, wiring};
 use cassmail_store::Timeout;
 use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tokio::runtime::Runtime;
 
 use crate::cli::{CopyArgs, StoreName};
-use crate::exit::{Failure, Outcome};
-use crate::settings::{self, Target};
-use crate::wiring::cluster::MissingSchema;
-use crate::{data_folder, print, store_owner, wiring};
 
 /// Maximum number of messages that are copied at the same time: enough for group commits, and for a
 /// cluster.

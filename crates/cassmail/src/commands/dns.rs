@@ -3,12 +3,12 @@
 
 use cassmail_admin::Client;
 use cassmail_admin::api::{dns, domains};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use serde_json::Value;
 
 use super::api::{self, call, text};
 use crate::cli::OutboundCommand;
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// Maximum number of domains whose records `outbound check` includes: each needs several look-ups.
 /// With more domains, it checks only the server.

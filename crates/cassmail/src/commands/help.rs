@@ -4,11 +4,11 @@ use std::io::Write as _;
 use std::path::Path;
 
 use anyhow::Context as _;
+use cassmail_server::exit::{Failure, Outcome};
 use clap::{Command, CommandFactory as _};
 use clap_complete::Shell as Kind;
 
 use crate::cli::{Cli, Shell};
-use crate::exit::{Failure, Outcome};
 
 /// Prints the completion script of a shell.
 pub(crate) fn completions(shell: Shell) {

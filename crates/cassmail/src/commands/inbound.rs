@@ -4,12 +4,12 @@ use axum::Json;
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::inbound::{self as calls, EntryAccess, EntryRequest, MarkedRequest};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use serde_json::Value;
 
 use super::api::{self, call, text};
 use crate::cli::{EntryArgs, InboundCommand};
-use crate::exit::Outcome;
-use crate::print;
 
 /// What `--for` names.
 #[derive(Clone, Copy)]

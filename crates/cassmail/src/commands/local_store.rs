@@ -7,16 +7,15 @@ use axum::Router;
 use cassmail_admin::{AdminServices, Monitoring, administration};
 use cassmail_config::{Settings, StoreKind};
 use cassmail_net::ProcessClock;
+use cassmail_server::data_folder::{check_owner, prepare};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::settings;
+use cassmail_server::wiring::cluster::MissingSchema;
+use cassmail_server::wiring::outbound::{self, Passwords};
+use cassmail_server::wiring::{self, OpenStore};
 use cassmail_service::Services;
 use cassmail_telemetry::Metrics;
 use serde::{Deserialize, Serialize};
-
-use crate::data_folder::{check_owner, prepare};
-use crate::exit::{Failure, Outcome};
-use crate::settings;
-use crate::wiring::cluster::MissingSchema;
-use crate::wiring::outbound::{self, Passwords};
-use crate::wiring::{self, OpenStore};
 
 /// What to do about a missing data folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

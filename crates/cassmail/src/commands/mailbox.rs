@@ -27,14 +27,14 @@ use cassmail_admin::Client;
 use cassmail_admin::api::imports::{self, ImportEnd};
 use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageOrder, MessageRemoval};
 use cassmail_config::Settings;
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use serde_json::json;
 
 use self::listing::{show_as_line, time};
 use super::api::{call, items, refused, text};
 use super::quota::bars;
 use crate::cli::MailboxCommand;
-use crate::exit::Outcome;
-use crate::print;
 
 /// Number of messages in one request of a listing.
 const PAGE_SIZE: usize = 10_000;

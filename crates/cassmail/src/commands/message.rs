@@ -8,13 +8,13 @@ use cassmail_admin::api::messages::{self, TraceQuery};
 use cassmail_mail::EntryId;
 use cassmail_mail::MessageId;
 use cassmail_net::ProcessClock;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use jiff::{Span, Timestamp};
 use serde_json::Value;
 
 use super::api::{call, text};
 use crate::cli::TraceArgs;
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// What to search for.
 enum TraceSubject {

@@ -18,6 +18,10 @@ use std::process::{Child, Stdio};
 
 use anyhow::Context as _;
 use cassmail_config::Settings;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
+use cassmail_server::settings::{Source, Target};
+use cassmail_server::store_owner::StoreOwner;
 use cassmail_store_embedded::OpenError;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
@@ -27,10 +31,6 @@ use tokio::sync::watch;
 use super::config_files;
 use super::local_store::{LocalStore, MissingFolder};
 use crate::cli::OWNER_PROCESS_COMMAND;
-use crate::exit::{Failure, Outcome};
-use crate::print;
-use crate::settings::{Source, Target};
-use crate::store_owner::StoreOwner;
 
 /// The job of an owner process.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]

@@ -6,11 +6,10 @@ use std::io::{BufRead as _, IsTerminal as _};
 use cassmail_admin::Client;
 use cassmail_admin::api::administrators::SHOW_SELF;
 use cassmail_mail::Secret;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use cassmail_service::{ADVISED_PASSWORD_LENGTH, is_short_password};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
-
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// Where a password comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

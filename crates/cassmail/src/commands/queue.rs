@@ -6,6 +6,8 @@ use cassmail_admin::Client;
 use cassmail_admin::api::queue::{
     self, ActionWord, ProviderChange, QueueChangeRequest, QueueQuery,
 };
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use serde_json::Value;
 
 use super::api::{call, text};
@@ -13,8 +15,6 @@ use super::confirm::{can_ask, is_confirmed};
 use super::message::minutes;
 use super::sizes::size;
 use crate::cli::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// Number of queue entries in one request.
 const PAGE_SIZE: usize = 1000;

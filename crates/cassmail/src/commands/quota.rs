@@ -6,13 +6,13 @@ use cassmail_admin::api::RequestedBound;
 use cassmail_admin::api::quota::{
     RequestedQuota, SET_OF_ACCOUNT, SET_OF_DOMAIN, SHOW_OF_ACCOUNT, SHOW_OF_DOMAIN,
 };
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use serde_json::Value;
 
 use super::api::call;
 use super::sizes::{parse_size, size};
 use crate::cli::{AccountQuotaCommand, DomainQuotaCommand, QuotaArgs};
-use crate::exit::Outcome;
-use crate::print;
 
 /// Runs a `domain quota` command.
 pub(crate) async fn of_domain(client: &Client, command: DomainQuotaCommand) -> Outcome {

@@ -3,11 +3,11 @@
 use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::relays::{self, RelayRequest};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 
 use super::api::{self, call, text};
 use crate::cli::{RelayClientArgs, RelayCommand};
-use crate::exit::Outcome;
-use crate::print;
 
 /// Runs a `relay` command.
 pub(crate) async fn run(client: &Client, command: RelayCommand) -> Outcome {

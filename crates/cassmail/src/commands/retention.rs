@@ -4,14 +4,14 @@ use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::retention::{CONFIRM_CLOCK, LIST_DUE, RequestedRetention, SHOW_CLOCK};
 use cassmail_admin::api::{Endpoint, PathVariable, RequestedBound};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use serde_json::Value;
 
 use super::api::{call, each, text};
 use super::server::moment;
 use super::sizes::parse_size;
 use crate::cli::RetentionArgs;
-use crate::exit::Outcome;
-use crate::print;
 
 /// The request that changes a rule.
 fn change(retention: &RetentionArgs) -> Outcome<Json<RequestedRetention>> {

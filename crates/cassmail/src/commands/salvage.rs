@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use cassmail_store_embedded::{Diagnosis, SalvageReport, diagnose, restore_format, salvage};
-
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// The data that salvage cannot recover, since the message files do not contain it.
 const LOST_DATA: &str = "accounts and domains without mail, all passwords, aliases, administrators \

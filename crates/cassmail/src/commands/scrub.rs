@@ -7,6 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use cassmail_config::{Settings, StoreKind};
 use cassmail_mail::Clock as _;
 use cassmail_net::ProcessClock;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
+use cassmail_server::settings::{self, Target};
+use cassmail_server::wiring;
+use cassmail_server::wiring::cluster::{self, MissingSchema};
 use cassmail_service::{RecountMode, RecountReport};
 use cassmail_store_cassandra::scrub::{
     Begin, Bodies, Count, Effect, Finding, Heal, Meaning, Options, Progress, Scrub, ScrubEnd,
@@ -16,11 +21,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Map, Value, json};
 use tokio::runtime::Runtime;
 
-use crate::exit::{Failure, Outcome};
-use crate::settings::{self, Target};
-use crate::wiring;
-use crate::wiring::cluster::{self, MissingSchema};
-use crate::{cli, print};
+use crate::cli;
 
 /// Runs the `scrub` command.
 pub(crate) fn run(runtime: &Runtime, target: &Target, how: &cli::ScrubArgs) -> Outcome {

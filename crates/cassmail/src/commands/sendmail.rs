@@ -9,12 +9,12 @@ use cassmail_net::ProcessClock;
 use cassmail_sendmail::{
     DropFolder, Invocation, Mode, SendmailError, serve_smtp, submit, user_name,
 };
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::settings::{self, Target};
+use cassmail_server::{paths, print};
 use clap::Parser as _;
 
 use crate::cli::Cli;
-use crate::exit::{Failure, Outcome};
-use crate::settings::{self, Target};
-use crate::{paths, print};
 
 /// The mode and the arguments, if the command line is one of `sendmail`. Clap must not parse them,
 /// since it would take `-h` and `--` for its own.

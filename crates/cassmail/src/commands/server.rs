@@ -6,12 +6,12 @@ use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::nodes::{self, DrainRequest, RenewRequest};
 use cassmail_admin::api::{accounts, limits, store};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use serde_json::{Value, json};
 
 use super::api::{self, call, text};
 use crate::cli::{BanCommand, CertificateCommand, NodeCommand, SessionCommand};
-use crate::exit::Outcome;
-use crate::print;
 
 /// Runs a `node` command.
 pub(crate) async fn node(client: &Client, command: NodeCommand) -> Outcome {

@@ -1,8 +1,7 @@
 //! Sizes as people type and read them.
 
 use cassmail_admin::api::Size;
-
-use crate::exit::{Failure, Outcome};
+use cassmail_server::exit::{Failure, Outcome};
 
 /// Converts a size with a unit to a number of bytes. Other words, such as `none`, are left for the
 /// server to check.

@@ -4,14 +4,14 @@ use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::traffic::{Period, TrafficQuery};
 use cassmail_admin::api::{self, cluster::SHOW as SHOW_CLUSTER};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use serde_json::{Value, json};
 
 use super::api::{call, items, print_json, text};
 use super::server::moment;
 use super::sizes::size;
 use crate::cli::{StatusArgs, TrafficArgs, TrafficPeriod};
-use crate::exit::Outcome;
-use crate::print;
 
 /// Runs `status`.
 pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {

@@ -8,6 +8,10 @@ use cassmail_admin::api::store::{self, BackupRequest};
 use cassmail_admin::api::{Endpoint, Input};
 use cassmail_admin::{Client, MaintenanceReport};
 use cassmail_config::StoreKind;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::settings::{self, Target};
+use cassmail_server::wiring::cluster;
+use cassmail_server::{data_folder, print, store_owner};
 use cassmail_store_cassandra::init;
 use cassmail_store_embedded::OpenError;
 use tokio::runtime::Runtime;
@@ -16,10 +20,6 @@ use super::api::call;
 use super::cluster::{Consent, ReportFormat};
 use super::{cluster as cluster_commands, connect};
 use crate::cli::StoreCommand;
-use crate::exit::{Failure, Outcome};
-use crate::settings::{self, Target};
-use crate::wiring::cluster;
-use crate::{data_folder, print, store_owner};
 
 /// Runs a `store` command.
 pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> Outcome {

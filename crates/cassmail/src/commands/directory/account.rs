@@ -11,6 +11,8 @@ use cassmail_admin::api::retention::SET_OF_ACCOUNT;
 use cassmail_admin::api::senders::{self, SendersChange};
 use cassmail_admin::api::{app_passwords, mailboxes, sending_limits as limits_api};
 use cassmail_mail::Secret;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use cassmail_store::AccountState;
 use serde_json::Value;
 
@@ -23,8 +25,6 @@ use crate::commands::import::secret::{PasswordValue, typed};
 use crate::commands::inbound;
 use crate::commands::password::PasswordSource;
 use crate::commands::{account_export, import, quota, retention};
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// Prints an account after a change. Errors are ignored, since the change has been made.
 async fn print_changed_account(client: &Client, address: &str) {

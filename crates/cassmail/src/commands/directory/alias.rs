@@ -5,14 +5,14 @@ use cassmail_admin::Client;
 use cassmail_admin::api::aliases::{self, AliasTargets, NewAlias};
 use cassmail_admin::api::domains::{self, CatchAll};
 use cassmail_mail::{Address, Domain};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use serde_json::{Value, json};
 
 use super::{UNDELIVERABLE_FIELDS, is_among, target_with_remark, warnings};
 use crate::cli::{self, AliasCommand};
 use crate::commands::api::{self, all_domains, call, each, text};
 use crate::commands::import;
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// The form in which all spellings of an address are equal.
 fn comparable(address: &str) -> String {

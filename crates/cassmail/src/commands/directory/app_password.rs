@@ -3,13 +3,13 @@
 use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::app_passwords::{self, NewAppPassword};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use cassmail_store::LoginService;
 use serde_json::Value;
 
 use crate::cli::{self, AppPasswordCommand};
 use crate::commands::api::{self, call, text};
-use crate::exit::Outcome;
-use crate::print;
 
 /// Runs an `account app-password` command.
 pub(super) async fn app_password(client: &Client, command: AppPasswordCommand) -> Outcome {

@@ -5,13 +5,13 @@ use cassmail_admin::Client;
 use cassmail_admin::api::account_changes::{
     APPLY, AccountAction, AccountChanges, MAX_ADDRESSES, by_domain,
 };
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 
 use crate::cli::BulkCommand;
 use crate::commands::api::{self, call, text};
 use crate::commands::confirm::{can_ask, is_confirmed};
 use crate::commands::quota;
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 fn accounts(number: usize) -> String {
     print::count(number as u64, "account", "accounts")

@@ -4,12 +4,12 @@ use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::RequestedBound;
 use cassmail_admin::api::caps::{RequestedCaps, SET, SHOW};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 
 use crate::cli::CapsArgs;
 use crate::commands::api::call;
 use crate::commands::sizes::size;
-use crate::exit::Outcome;
-use crate::print;
 
 /// Changes the caps that are named, and prints all of them with what is in use.
 pub(super) async fn run(client: &Client, args: CapsArgs) -> Outcome {

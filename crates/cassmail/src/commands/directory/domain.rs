@@ -6,16 +6,17 @@ use cassmail_admin::api::domains::{self, NewDomain, Postmaster};
 use cassmail_admin::api::retention::SET_OF_DOMAIN;
 use cassmail_admin::api::sending_limits as limits_api;
 use cassmail_admin::{Client, ClientError};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use cassmail_service::NamePattern;
 use cassmail_store::{AccountState, SelfService};
 use serde_json::Value;
 
 use super::{mta_sts, sending_limits, target_with_remark, warnings};
+use crate::cli;
 use crate::commands::api::{self, all_domains, call, refused, text};
 use crate::commands::confirm::{can_ask, is_confirmed};
 use crate::commands::{dns, inbound, quota, retention};
-use crate::exit::{Failure, Outcome};
-use crate::{cli, print};
 
 /// Runs a `domain` command.
 pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outcome {

@@ -3,13 +3,13 @@
 use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::accounts::{self, ForwardChange};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use serde_json::Value;
 
 use super::warnings;
 use crate::cli::ForwardArgs;
 use crate::commands::api::{call, text};
-use crate::exit::Outcome;
-use crate::print;
 
 /// Applies the given options, and prints the forward.
 pub(super) async fn run(client: &Client, args: ForwardArgs) -> Outcome {

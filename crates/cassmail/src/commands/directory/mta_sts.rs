@@ -4,13 +4,13 @@ use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::domains;
 use cassmail_admin::api::mta_sts::{NewMtaSts, SET};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use cassmail_store::OwnStsMode;
 use serde_json::Value;
 
 use super::app_password::day;
 use crate::commands::api::{call, text};
-use crate::exit::Outcome;
-use crate::print;
 
 pub(super) async fn set(client: &Client, name: &str, mode: OwnStsMode) -> Outcome {
     call(client, &SET, [name], &Json(NewMtaSts { mode })).await?;

@@ -5,6 +5,8 @@ use cassmail_admin::Client;
 use cassmail_admin::api::search::{
     ACCOUNTS, ALIASES, AccountQuery, AccountSort, AliasQuery, SEARCH, SearchQuery,
 };
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use cassmail_store::AccountState;
 use serde_json::Value;
 
@@ -13,8 +15,6 @@ use super::alias::alias_line;
 use super::show::last_login;
 use crate::cli::{AccountFilterArgs, AccountOrder, SearchArgs};
 use crate::commands::api::{self, call, text};
-use crate::exit::Outcome;
-use crate::print;
 
 /// The largest page of the API.
 const PAGE_SIZE: Option<usize> = Some(1000);

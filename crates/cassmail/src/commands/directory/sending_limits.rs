@@ -4,12 +4,12 @@ use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::sending_limits::RequestedSendingLimits;
 use cassmail_admin::api::{Endpoint, PathVariable, RequestedBound};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use serde_json::Value;
 
 use crate::cli::SendingLimitsArgs;
 use crate::commands::api::call;
-use crate::exit::Outcome;
-use crate::print;
 
 /// The fields of the limits. With hyphens they are the names of the options.
 const FIELDS: [&str; 3] = [

@@ -6,6 +6,8 @@ use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::domains;
 use cassmail_admin::api::overviews::{FiguresQuery, OF_ACCOUNT, OF_DOMAIN};
+use cassmail_server::exit::Outcome;
+use cassmail_server::print;
 use serde_json::Value;
 
 use super::app_password::day;
@@ -13,8 +15,6 @@ use super::domain::self_service_note;
 use super::{forward, mta_sts, sending_limits};
 use crate::commands::api::{self, call, text};
 use crate::commands::{quota, retention};
-use crate::exit::Outcome;
-use crate::print;
 
 fn line(name: &str, value: impl Display) {
     print::data(format!("{name:<12}{value}"));

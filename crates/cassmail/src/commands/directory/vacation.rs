@@ -5,11 +5,11 @@ use std::io::{IsTerminal as _, Read as _, stdin};
 use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::vacation::{self, VacationRequest};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 
 use crate::cli::VacationArgs;
 use crate::commands::api::call;
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// At most this much is read; the server has a lower limit, and names it.
 const MAX_INPUT_SIZE: u64 = 32 * 1024;

@@ -6,8 +6,7 @@
 use cassmail_admin::Client;
 use cassmail_admin::api::addresses::{self, DeliveryInfo, ReferenceInfo};
 use cassmail_admin::api::{Endpoint, List, PathVariable};
-
-use crate::print;
+use cassmail_server::print;
 
 /// Maximum number of warnings after one change: an account may be a target of hundreds of aliases.
 const MAX_WARNINGS: usize = 10;

@@ -13,12 +13,12 @@ use cassmail_admin::api::file_imports::{ImportKind, ImportReport};
 use cassmail_admin::import::{Import, ImportError};
 use cassmail_mail::UnixTime;
 use cassmail_net::ProcessClock;
+use cassmail_server::exit::Outcome;
 use cassmail_store::DomainAccess;
 
 use self::table_file::{read, refused_file};
 use super::api::refused;
 use super::password::warn_of_short;
-use crate::exit::Outcome;
 pub(crate) use cassmail_admin::import::{ImportOptions, secret};
 pub(crate) use passwords::PasswordTable;
 

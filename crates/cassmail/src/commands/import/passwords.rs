@@ -6,12 +6,12 @@ use std::path::Path;
 
 use cassmail_admin::import::COMMA_NOTE;
 use cassmail_mail::Secret;
+use cassmail_server::exit::Outcome;
 use cassmail_service::usual_spelling;
 use cassmail_tables::{AccountRow, AccountTable, ExtraColumns, Line, NoEntry, Text};
 
 use super::report::Remarks;
 use super::secret::{self, PasswordValue};
-use crate::exit::Outcome;
 
 /// Passwords by address, or by name if a row has no domain; in lower case.
 pub(crate) struct PasswordTable(HashMap<String, Secret>);

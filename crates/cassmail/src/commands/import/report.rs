@@ -5,9 +5,8 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use cassmail_admin::api::file_imports::ImportReport;
-
-use crate::exit::{Failure, Outcome};
-use crate::print;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 
 /// Minimum number of lines with the same remark for which it is printed only once.
 const MIN_GROUP_SIZE: usize = 5;

@@ -6,10 +6,9 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 use cassmail_admin::api::Size;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use cassmail_tables::Text;
-
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// Maximum size of a table, which is read into memory: that of several million accounts.
 const MAX_FILE_SIZE: Size = Size(1 << 30);

@@ -10,6 +10,8 @@ use cassmail_admin::api::mailboxes::{MessageInfo, SHOW_RAW};
 use cassmail_config::Settings;
 use cassmail_formats::Digester;
 use cassmail_mail::{Uidl, UnixTime};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use cassmail_service::{ImportSink, ServerDigests, ServerImport, Verification, may_be_counter};
 
 use super::from_server::all_digests;
@@ -18,8 +20,6 @@ use super::old_server::OldServer;
 use super::selection::{MovingAccount, moving_accounts};
 use crate::cli::CompareArgs;
 use crate::commands::api::refused;
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// Collects the unique IDs of a mailbox on the old server, and the digests of the messages whose
 /// unique IDs may be counters.

@@ -12,6 +12,8 @@ use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::exports::{EXPORT, ExportEvent, ExportPart, ExportReader, ExportRequest};
 use cassmail_formats::UidlFormat;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print::{self, messages};
 
 use super::export_check::ExportCheck;
 use super::export_files::{MailboxWriter, MaildirExport, MboxExport};
@@ -22,8 +24,6 @@ use super::mbox::{self, Deleted};
 use super::selection::{addresses, check_path, filled_path};
 use crate::cli::ExportArgs;
 use crate::commands::api::refused;
-use crate::exit::{Failure, Outcome};
-use crate::print::{self, messages};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Format {

@@ -8,6 +8,8 @@ use anyhow::anyhow;
 use cassmail_config::Settings;
 use cassmail_formats::UidlFormat;
 use cassmail_pop3::client::ServerUrl;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use cassmail_service::unique_ids;
 
 use super::files::FileMailbox;
@@ -17,8 +19,6 @@ use super::mbox::{self, Deleted};
 use super::old_server::OldServer;
 use super::selection::{MovingAccount, check_path, filled_path};
 use crate::cli::ImportArgs;
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// Where the files of mailboxes are, and how to read them.
 pub(super) struct FileSource<'a> {

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cassmail_mail::Uidl;
+use cassmail_server::print::messages;
 
 use super::message_file::MessageFile;
 use super::run::SourceList;
-use crate::print::messages;
 
 /// The list of a mailbox, and where its messages are.
 pub(super) struct FileMailbox {

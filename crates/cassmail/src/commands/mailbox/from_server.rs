@@ -6,13 +6,13 @@ use axum::body::Body;
 use bytes::Bytes;
 use cassmail_mail::{Uidl, UnixTime};
 use cassmail_pop3::client::{Answer, ListedMessage, Note, Question, Session};
+use cassmail_server::exit::{Failure, Outcome};
 use cassmail_service::{ImportSink, ServerDigests, Verification};
 use cassmail_wire::{CloseReason, Handler};
 use futures_util::stream;
 use tokio::sync::mpsc;
 
 use super::run::{Destination, ImportSummary, MailboxImport, SourceList, SourceMessage};
-use crate::exit::{Failure, Outcome};
 
 /// Number of pieces of a message that are buffered between the two servers. When the channel is
 /// full, the old server has to wait.

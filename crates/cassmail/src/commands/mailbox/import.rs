@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use anyhow::anyhow;
 use cassmail_admin::Client;
 use cassmail_config::Settings;
+use cassmail_server::exit::{Failure, Outcome};
 use cassmail_service::{ServerDigests, ServerImport};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, Semaphore};
@@ -19,7 +20,6 @@ use super::run::{Destination, MailboxImport};
 use super::selection::{MovingAccount, moving_accounts};
 use super::upload::UploadConnections;
 use crate::cli::{ImportArgs, Vanished};
-use crate::exit::{Failure, Outcome};
 
 /// Number of mailboxes that are imported at the same time without `--parallel`. Many providers
 /// limit connections. Files are read one after the other in any case, while the server stores what

@@ -1,12 +1,12 @@
 //! Prints the results of `mailbox import`, and what an administrator has to decide.
 
 use anyhow::anyhow;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print::{self, messages};
 
 use super::run::{ImportSummary, Totals};
 use crate::cli::ImportArgs;
 use crate::commands::sizes::size;
-use crate::exit::{Failure, Outcome};
-use crate::print::{self, messages};
 
 /// The result for one account: what was imported, and what an administrator should know.
 pub(super) type Imported = Outcome<(ImportSummary, Vec<String>)>;

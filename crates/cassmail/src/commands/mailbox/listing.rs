@@ -3,12 +3,12 @@
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageInfo};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use serde_json::Value;
 
 use crate::commands::api::{call, read_pages, text};
 use crate::commands::sizes::size;
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// All messages, in the order in which mail programs get them.
 pub(super) async fn messages(client: &Client, address: &str) -> Outcome<Vec<MessageInfo>> {

@@ -9,11 +9,11 @@ use anyhow::{Context as _, anyhow};
 use cassmail_formats::maildir::{self, IdSource};
 use cassmail_formats::{CourierList, Digester, MessageDigest, UidList, UidlFormat, UniqueIds};
 use cassmail_mail::Uidl;
+use cassmail_server::print::messages;
 use cassmail_service::may_be_counter;
 
 use super::files::{FileMailbox, MessageFiles, changed_ids, source_name};
 use super::run::{SourceList, SourceMessage};
-use crate::print::messages;
 
 /// The subfolders with messages: those that were read are in `cur`, the others in `new`.
 const MESSAGE_FOLDERS: [&str; 2] = ["cur", "new"];
@@ -193,7 +193,7 @@ fn other_folders(folder: &Path) -> Option<String> {
     let mut names: Vec<_> = folders.map(|entry| entry.file_name()).collect();
     names.sort();
     let first = names.first()?.to_string_lossy().into_owned();
-    let number = crate::print::count(names.len() as u64, "folder", "folders");
+    let number = cassmail_server::print::count(names.len() as u64, "folder", "folders");
     Some(format!(
         "{number} besides the inbox not imported, such as {first}: POP3 shows none; to import one: \
          --folder"

@@ -10,11 +10,11 @@ use std::sync::Arc;
 use anyhow::{Context as _, anyhow};
 use cassmail_formats::UidlFormat;
 use cassmail_formats::mbox::{self, Mark, MboxIndex};
+use cassmail_server::print::{self, messages};
 use flate2::bufread::MultiGzDecoder;
 
 use super::files::{FileMailbox, MboxPart, MessageFiles, changed_ids, source_name};
 use super::run::{SourceList, SourceMessage};
-use crate::print::{self, messages};
 
 /// Whether messages that are marked as deleted are imported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

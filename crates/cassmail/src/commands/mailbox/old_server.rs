@@ -13,16 +13,16 @@ use cassmail_net::{
 use cassmail_pop3::client::{
     Failure as SessionFailure, FailureKind, Login, Options, ServerUrl, Session, TlsUse,
 };
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
+use cassmail_server::wiring::outbound;
+use cassmail_server::wiring::pop3_client::run_session;
 use cassmail_wire::Handler;
 
 use super::selection::{MovingAccount, filled};
 use crate::cli::{Fingerprint, OldServerArgs};
 use crate::commands::import::PasswordTable;
 use crate::commands::password::PasswordSource;
-use crate::exit::{Failure, Outcome};
-use crate::print;
-use crate::wiring::outbound;
-use crate::wiring::pop3_client::run_session;
 
 /// Maximum time to wait for each reply of the old server.
 const REPLY_TIMEOUT: Duration = Duration::from_mins(5);

@@ -5,12 +5,12 @@ use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::List;
 use cassmail_admin::api::restores::{RESTORE, RestoreOutcomeInfo, RestoreRequestInfo};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print::{self, messages};
 
 use super::listing::show_as_line;
 use crate::cli::RestoreArgs;
 use crate::commands::api::refused;
-use crate::exit::{Failure, Outcome};
-use crate::print::{self, messages};
 
 /// Runs `mailbox restore`. The server reads the backup, since both belong to the same user.
 pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {

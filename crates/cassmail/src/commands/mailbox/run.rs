@@ -8,12 +8,12 @@ use cassmail_admin::api::imports::{
 };
 use cassmail_formats::MessageDigest;
 use cassmail_mail::{Uidl, UnixTime};
+use cassmail_server::exit::{Failure, Outcome};
 use cassmail_service::ImportOrder;
 
 use super::upload::{MailboxUploads, UploadConnections};
 use crate::cli::{ReusedIds, Vanished};
 use crate::commands::api::refused;
-use crate::exit::{Failure, Outcome};
 
 /// The messages of a source, in its order; see [`OldMailboxInfo`].
 pub(super) struct SourceList {

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::{DomainPage, accounts};
+use cassmail_server::exit::{Failure, Outcome};
 use serde_json::Value;
 
 use crate::cli::MailboxSelection;
 use crate::commands::api::{call, read_pages, text};
-use crate::exit::{Failure, Outcome};
 
 /// An account whose mail comes from elsewhere.
 pub(super) struct MovingAccount {

@@ -6,12 +6,12 @@ use axum::body::Body;
 use cassmail_admin::api::imports::{ADD, ImportedMessageInfo};
 use cassmail_admin::{Client, ClientError, Uploads};
 use cassmail_mail::{Uidl, UnixTime};
+use cassmail_server::exit::{Failure, Outcome};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{JoinError, JoinSet};
 
 use crate::commands::api::refused;
-use crate::exit::{Failure, Outcome};
 
 /// Maximum number of messages that are sent at the same time, of all mailboxes together: enough for
 /// the store to make several durable at once. With more, deliveries would have to wait for them.

@@ -6,11 +6,11 @@ use std::time::Duration;
 use cassmail_admin::CertificateInfo;
 use cassmail_mail::Domain;
 use cassmail_net::PortUse;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 
 use super::{certificate, machine, read_answer};
 use crate::cli::SetupArgs;
-use crate::exit::{Failure, Outcome};
-use crate::print;
 
 /// The ports of the public web port, without TLS and with it.
 pub(super) const PORTS: [u16; 2] = [80, 443];

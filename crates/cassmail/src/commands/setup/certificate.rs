@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use cassmail_mail::Domain;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::wiring::certificates::self_signed;
 
 use super::service_user::ServiceUser;
-use crate::exit::{Failure, Outcome};
-use crate::wiring::certificates::self_signed;
 
 /// Where certbot has the newest certificate of each name.
 pub(super) const CERTBOT_FOLDER: &str = "/etc/letsencrypt/live";

@@ -23,6 +23,10 @@ use anyhow::Context as _;
 use cassmail_config::Listener;
 use cassmail_mail::Address;
 use cassmail_net::PortUse;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::paths::INSTALLED_CONFIGURATION;
+use cassmail_server::print;
+use cassmail_server::settings::{self, Target};
 
 use self::acme::Authority;
 use self::certificate::CertificateOrigin;
@@ -31,10 +35,6 @@ use self::questions::{AnswerSource, NewServer, Question, Subject};
 use self::service_user::{ServiceUser, run_with_line};
 use super::password::PasswordSource;
 use crate::cli::SetupArgs;
-use crate::exit::{Failure, Outcome};
-use crate::paths::INSTALLED_CONFIGURATION;
-use crate::print;
-use crate::settings::{self, Target};
 
 /// Runs `setup`.
 pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {

@@ -4,8 +4,7 @@
 use std::net::IpAddr;
 
 use cassmail_mail::{Address, Domain};
-
-use crate::exit::Outcome;
+use cassmail_server::exit::Outcome;
 
 /// What every new server needs to know.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -200,7 +199,7 @@ fn account_in(text: &str, domain: &Domain) -> Result<Address, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::exit::Failure;
+    use cassmail_server::exit::Failure;
 
     /// What is typed at each question, in order; keeps what was asked and refused.
     struct Script<'a> {

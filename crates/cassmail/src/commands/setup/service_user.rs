@@ -13,11 +13,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 
 use anyhow::Context as _;
-
-use crate::exit::{Failure, Outcome};
+use cassmail_server::exit::{Failure, Outcome};
 
 /// The name of the user, as the package creates it and the unit names it.
-pub(super) const NAME: &str = crate::store_owner::SERVICE_USER;
+pub(super) const NAME: &str = cassmail_server::store_owner::SERVICE_USER;
 
 /// The IDs of the user and of its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use crate::store_owner::{self, StoreOwner};
 
 /// Creates a missing folder, for this user alone. Refuses a folder that belongs to another user or
 /// that this user cannot write in.
-pub(crate) fn prepare(folder: &Path) -> Outcome {
+pub fn prepare(folder: &Path) -> Outcome {
     check_owner(folder)?;
     let mut builder = std::fs::DirBuilder::new();
     if let Err(error) = builder.recursive(true).mode(0o700).create(folder) {
@@ -52,7 +52,7 @@ fn folder_failure(what: &str, folder: &Path, error: io::Error) -> Failure {
 
 /// Refuses to open the store of another user: files that this user creates in it could not be used
 /// by the service. A missing folder is accepted, since this user will own it.
-pub(crate) fn check_owner(folder: &Path) -> Outcome {
+pub fn check_owner(folder: &Path) -> Outcome {
     let Ok(found) = std::fs::metadata(folder) else {
         return Ok(());
     };

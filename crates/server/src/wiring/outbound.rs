@@ -24,13 +24,15 @@ use crate::exit::{Failure, Outcome};
 /// Whether the passwords for other servers are read. Commands that only look at the queue do not
 /// need them, and their user may not be allowed to read them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Passwords {
+pub enum Passwords {
+    /// For a server, which logs in to smarthosts.
     Read,
+    /// For commands, which send nothing.
     LeaveOut,
 }
 
 /// The TLS client for connections to other servers, with the configured certificate authorities.
-pub(crate) fn tls(settings: &Settings, clock: &ProcessClock) -> Outcome<TlsClient> {
+pub fn tls(settings: &Settings, clock: &ProcessClock) -> Outcome<TlsClient> {
     let authorities = match &settings.tls.ca_certificates {
         Some(file) => Authorities::File(file.clone()),
         None => Authorities::System,
@@ -39,7 +41,7 @@ pub(crate) fn tls(settings: &Settings, clock: &ProcessClock) -> Outcome<TlsClien
 }
 
 /// Warnings about what this machine lacks for sending mail.
-pub(crate) fn advice(settings: &Settings) -> Vec<String> {
+pub fn advice(settings: &Settings) -> Vec<String> {
     let mut advice = Vec::new();
     if settings.outbound.mode == OutboundMode::Off {
         return advice;
@@ -60,7 +62,7 @@ pub(crate) fn advice(settings: &Settings) -> Vec<String> {
 
 /// The options for sending mail, with the DNS resolver. `web` is the HTTPS client for MTA-STS
 /// policies and TLS reports; commands that only look at the queue do not need it.
-pub(crate) fn setup(
+pub fn setup(
     settings: &Settings,
     passwords: Passwords,
     web: Option<WebClient>,
@@ -116,10 +118,7 @@ pub(crate) fn recipient_check(setup: &OutboundSetup) -> Option<RecipientCheck> {
 }
 
 /// The options for DKIM signing; none if sending is off.
-pub(crate) fn signing(
-    settings: &Settings,
-    setup: &OutboundSetup,
-) -> Outcome<Option<SigningOptions>> {
+pub fn signing(settings: &Settings, setup: &OutboundSetup) -> Outcome<Option<SigningOptions>> {
     if setup.options.mode == cassmail_outbound::OutboundMode::Off {
         return Ok(None);
     }

@@ -15,11 +15,11 @@ use anyhow::Context as _;
 use crate::exit::{Failure, Outcome};
 
 /// The user of the service, as the package creates it and the unit names it.
-pub(crate) const SERVICE_USER: &str = "cassmail";
+pub const SERVICE_USER: &str = "cassmail";
 
 /// The user to whom a data folder belongs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct StoreOwner {
+pub struct StoreOwner {
     id: u32,
     group: u32,
     /// None if the user is not in `/etc/passwd`, as is usual in containers.
@@ -30,7 +30,7 @@ impl StoreOwner {
     /// The user that root has to become for this data folder. None if this process is not root, or
     /// if the folder belongs to root. A missing folder is for the user of the service if that user
     /// owns the nearest folder above it.
-    pub(crate) fn to_become(folder: &Path) -> Option<Self> {
+    pub fn to_become(folder: &Path) -> Option<Self> {
         if !rustix::process::geteuid().is_root() {
             return None;
         }
@@ -46,12 +46,12 @@ impl StoreOwner {
     }
 
     /// The user of the service, if there is one and this process is root.
-    pub(crate) fn service_user() -> Option<Self> {
+    pub fn service_user() -> Option<Self> {
         find_user(Self::is_service_user).filter(|_| rustix::process::geteuid().is_root())
     }
 
     /// The owner of a file.
-    pub(crate) fn of(file: &Metadata) -> Self {
+    pub fn of(file: &Metadata) -> Self {
         find_user(|user| user.id == file.uid()).unwrap_or_else(|| Self {
             id: file.uid(),
             group: file.gid(),
@@ -64,13 +64,13 @@ impl StoreOwner {
     }
 
     /// The name of the user, or the user ID in the form that sudo accepts.
-    pub(crate) fn name(&self) -> String {
+    pub fn name(&self) -> String {
         self.name.clone().unwrap_or_else(|| as_number(self.id))
     }
 
     /// A command that runs cassmail as this user, with all groups that systemd would give it, such
     /// as `ssl-cert`. The standard library cannot set groups, so setpriv of util-linux does.
-    pub(crate) fn command(&self) -> Outcome<Command> {
+    pub fn command(&self) -> Outcome<Command> {
         let program = std::env::current_exe().context("failed to find this program");
         let mut command = Command::new("setpriv");
         command.arg(format!("--reuid={}", self.id));
@@ -84,7 +84,7 @@ impl StoreOwner {
     }
 
     /// The failure if [`StoreOwner::command`] could not be started.
-    pub(crate) fn not_started(&self, error: &io::Error) -> Failure {
+    pub fn not_started(&self, error: &io::Error) -> Failure {
         let name = self.name();
         Failure::no_permission(format!(
             "failed to start setpriv to become user {name}: {error}; install util-linux, or run \
@@ -95,7 +95,7 @@ impl StoreOwner {
 
 /// Starts the whole command again as the owner of the data folder, if root has to become that user.
 /// Only for commands that work on the files of a store, not through the admin API.
-pub(crate) fn become_owner(folder: &Path) -> Outcome {
+pub fn become_owner(folder: &Path) -> Outcome {
     let Some(owner) = StoreOwner::to_become(folder) else {
         return Ok(());
     };
@@ -104,7 +104,7 @@ pub(crate) fn become_owner(folder: &Path) -> Outcome {
 }
 
 /// The name of the user of this process, or the user ID in the form that sudo accepts.
-pub(crate) fn own_name() -> String {
+pub fn own_name() -> String {
     let id = rustix::process::geteuid().as_raw();
     find_user(|user| user.id == id).map_or_else(|| as_number(id), |user| user.name())
 }

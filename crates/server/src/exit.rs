@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use cassmail_sendmail::SendmailError;
 
 /// The end of `--help`.
-pub(crate) const HELP: &str = "\
+pub const HELP: &str = "\
 Exit codes:
    0  success
    1  refused or only partly done; the message says why
@@ -17,7 +17,7 @@ Exit codes:
 
 /// The error of a command, with its exit code.
 #[derive(Debug)]
-pub(crate) struct Failure {
+pub struct Failure {
     code: u8,
     error: anyhow::Error,
 }
@@ -36,7 +36,7 @@ const NO_PERMISSION: u8 = 77;
 const CONFIGURATION: u8 = 78;
 
 /// The result of a command.
-pub(crate) type Outcome<T = ()> = Result<T, Failure>;
+pub type Outcome<T = ()> = Result<T, Failure>;
 
 impl From<SendmailError> for Failure {
     fn from(error: SendmailError) -> Self {
@@ -49,7 +49,7 @@ impl From<SendmailError> for Failure {
 
 impl Failure {
     /// Refused or failed: 1.
-    pub(crate) fn failed(error: impl Into<anyhow::Error>) -> Self {
+    pub fn failed(error: impl Into<anyhow::Error>) -> Self {
         Self {
             code: FAILED,
             error: error.into(),
@@ -57,7 +57,7 @@ impl Failure {
     }
 
     /// The command line is wrong in a way that clap cannot see: 2.
-    pub(crate) fn usage(text: impl Into<String>) -> Self {
+    pub fn usage(text: impl Into<String>) -> Self {
         Self {
             code: USAGE,
             error: anyhow::Error::msg(text.into()),
@@ -65,7 +65,7 @@ impl Failure {
     }
 
     /// The store or the server cannot be reached or opened: 69.
-    pub(crate) fn unavailable(error: impl Into<anyhow::Error>) -> Self {
+    pub fn unavailable(error: impl Into<anyhow::Error>) -> Self {
         Self {
             code: UNAVAILABLE,
             error: error.into(),
@@ -73,7 +73,7 @@ impl Failure {
     }
 
     /// An internal error: 70.
-    pub(crate) fn software(error: impl Into<anyhow::Error>) -> Self {
+    pub fn software(error: impl Into<anyhow::Error>) -> Self {
         Self {
             code: SOFTWARE,
             error: error.into(),
@@ -81,7 +81,7 @@ impl Failure {
     }
 
     /// Not allowed: 77.
-    pub(crate) fn no_permission(text: impl Into<String>) -> Self {
+    pub fn no_permission(text: impl Into<String>) -> Self {
         Self {
             code: NO_PERMISSION,
             error: anyhow::Error::msg(text.into()),
@@ -89,7 +89,7 @@ impl Failure {
     }
 
     /// The configuration is wrong: 78.
-    pub(crate) fn configuration(error: impl Into<anyhow::Error>) -> Self {
+    pub fn configuration(error: impl Into<anyhow::Error>) -> Self {
         Self {
             code: CONFIGURATION,
             error: error.into(),
@@ -97,7 +97,7 @@ impl Failure {
     }
 
     /// A failure of another process of this program, with its exit code.
-    pub(crate) fn with_code(code: u8, error: impl Into<anyhow::Error>) -> Self {
+    pub fn with_code(code: u8, error: impl Into<anyhow::Error>) -> Self {
         Self {
             code,
             error: error.into(),
@@ -105,7 +105,8 @@ impl Failure {
     }
 
     /// Prefixes the error with its subject, which ends with a colon.
-    pub(crate) fn about(self, what: &str) -> Self {
+    #[must_use]
+    pub fn about(self, what: &str) -> Self {
         Self {
             code: self.code,
             error: anyhow::anyhow!("{what} {:#}", self.error),
@@ -113,7 +114,7 @@ impl Failure {
     }
 
     /// The underlying error, if it has this type.
-    pub(crate) fn cause<E>(&self) -> Option<&E>
+    pub fn cause<E>(&self) -> Option<&E>
     where
         E: std::error::Error + Send + Sync + 'static,
     {
@@ -122,22 +123,22 @@ impl Failure {
 
     /// The text for the terminal, with all causes. Each problem of a configuration has its own
     /// line.
-    pub(crate) fn line(&self) -> String {
+    pub fn line(&self) -> String {
         format!("error: {:#}", self.error).replace('\n', "\nerror: ")
     }
 
     /// The error with all causes on a single line, for a log or for another message.
-    pub(crate) fn reason(&self) -> String {
+    pub fn reason(&self) -> String {
         format!("{:#}", self.error).replace('\n', "; ")
     }
 
     /// The exit code as a number.
-    pub(crate) fn number(&self) -> u8 {
+    pub fn number(&self) -> u8 {
         self.code
     }
 
     /// The exit code for `main`.
-    pub(crate) fn code(&self) -> ExitCode {
+    pub fn code(&self) -> ExitCode {
         ExitCode::from(self.code)
     }
 }

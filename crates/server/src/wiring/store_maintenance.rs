@@ -24,7 +24,7 @@ use crate::data_folder::is_refusal;
 use crate::print::count;
 
 /// Backs up, checks and describes the open store, for the admin API.
-pub(crate) struct StoreMaintenance {
+pub struct StoreMaintenance {
     pub(crate) store: StoreByKind,
     /// The name of this server.
     pub(crate) hostname: String,

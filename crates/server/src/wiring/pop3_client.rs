@@ -9,7 +9,7 @@ use cassmail_wire::{
 };
 
 /// Runs a session on the first address that answers. Returns the handler in any case.
-pub(crate) async fn run_session<H>(
+pub async fn run_session<H>(
     connector: &Connector,
     server: &ServerUrl,
     addresses: &[IpAddr],

@@ -14,25 +14,26 @@ use crate::{paths, print};
 
 /// Selects the configuration or the store.
 #[derive(Debug, Clone, Args)]
-pub(crate) struct Target {
+pub struct Target {
     /// Configuration file of the server [default: /etc/cassmail/cassmail.toml if it exists, but not
     /// for serve]
     #[arg(long, global = true, value_name = "FILE")]
-    pub(crate) config: Option<PathBuf>,
+    pub config: Option<PathBuf>,
     /// Data folder of the server [default: data_dir of the configuration]
     #[arg(long, global = true, value_name = "DIR")]
-    pub(crate) data: Option<PathBuf>,
+    pub data: Option<PathBuf>,
 }
 
 impl Target {
     /// The settings that these options replace.
-    pub(crate) fn overrides(&self) -> Vec<Override> {
+    pub fn overrides(&self) -> Vec<Override> {
         self.data.iter().map(|_| Override::Data).collect()
     }
 
     /// Selects the configuration of the installed service, if it exists and neither option was
     /// given.
-    pub(crate) fn or_installed(mut self) -> Self {
+    #[must_use]
+    pub fn or_installed(mut self) -> Self {
         let installed = Path::new(paths::INSTALLED_CONFIGURATION);
         if self.config.is_none() && self.data.is_none() && installed.exists() {
             self.config = Some(installed.to_owned());
@@ -42,7 +43,7 @@ impl Target {
 
     /// Refuses `--config` together with `--data`. Clap sees the conflict only if both are on the
     /// same side of the subcommand.
-    pub(crate) fn check(&self) -> Outcome {
+    pub fn check(&self) -> Outcome {
         if self.config.is_some() && self.data.is_some() {
             let text = "--config and --data cannot be used together; set data_dir in the file";
             return Err(Failure::usage(text));
@@ -61,21 +62,22 @@ pub(crate) fn load_to_serve(target: &Target) -> Outcome<Loaded> {
 }
 
 /// Loads what `--config` names, else the defaults; `--data` replaces the data folder.
-pub(crate) fn load(target: &Target) -> Outcome<Loaded> {
+pub fn load(target: &Target) -> Outcome<Loaded> {
     Source::read(target)?.load()
 }
 
 /// The options of the command line with the text of the configuration, which is read only once.
 #[derive(Clone)]
-pub(crate) struct Source {
-    pub(crate) target: Target,
+pub struct Source {
+    /// `--config` and `--data`.
+    pub target: Target,
     /// The content of the configuration file; none without `--config`.
-    pub(crate) text: Option<String>,
+    pub text: Option<String>,
 }
 
 impl Source {
     /// Reads the file that `--config` names.
-    pub(crate) fn read(target: &Target) -> Outcome<Self> {
+    pub fn read(target: &Target) -> Outcome<Self> {
         Ok(Self {
             target: target.clone(),
             text: target.config.as_deref().map(read).transpose()?,
@@ -83,7 +85,7 @@ impl Source {
     }
 
     /// The settings in effect.
-    pub(crate) fn load(&self) -> Outcome<Loaded> {
+    pub fn load(&self) -> Outcome<Loaded> {
         let mut loaded = self.as_written()?;
         if let Some(file) = &self.target.config {
             for warning in paths::make_absolute(&mut loaded, file)? {
@@ -107,7 +109,7 @@ impl Source {
 
 /// Warns that the command uses the installed configuration, if the current folder has another
 /// store: the first version of cassmail used that store.
-pub(crate) fn mention_store_here(target: &Target) {
+pub fn mention_store_here(target: &Target) {
     let unnamed = Target {
         config: None,
         data: None,
@@ -136,7 +138,7 @@ pub(crate) fn mention_store_here(target: &Target) {
 
 /// Loads one setting from a file that may have other mistakes. A file that cannot be read counts as
 /// empty.
-pub(crate) fn load_only(key: &str, file: &Path) -> Outcome<Settings> {
+pub fn load_only(key: &str, file: &Path) -> Outcome<Settings> {
     let text = std::fs::read(file).unwrap_or_default();
     let (name, text) = (file.to_string_lossy(), String::from_utf8_lossy(&text));
     let loaded = cassmail_config::load_only(key, (&name, &text), environment());
@@ -152,7 +154,7 @@ fn as_written(target: &Target) -> Outcome<Loaded> {
 
 /// A setting that an option of the command line replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Override {
+pub enum Override {
     /// `data_dir`, by `--data`.
     Data,
     /// `log.level`, by `--log`.
@@ -160,7 +162,7 @@ pub(crate) enum Override {
 }
 
 /// Checks settings against each other; returns advice.
-pub(crate) fn check(loaded: &Loaded, overrides: &[Override]) -> Outcome<Vec<String>> {
+pub fn check(loaded: &Loaded, overrides: &[Override]) -> Outcome<Vec<String>> {
     cassmail_config::check(loaded).map_err(|mut problems| {
         problems
             .0
@@ -197,7 +199,7 @@ fn name_option(problem: &mut Problem, overrides: &[Override]) {
 }
 
 /// The configured log levels.
-pub(crate) fn level(settings: &Settings) -> Outcome<Level> {
+pub fn level(settings: &Settings) -> Outcome<Level> {
     let level = logs::parse_level(&settings.log.level).context("log.level");
     level.map_err(Failure::configuration)
 }
@@ -215,7 +217,7 @@ fn environment() -> impl Iterator<Item = (String, String)> {
 }
 
 /// The path of the admin socket.
-pub(crate) fn socket(settings: &Settings) -> PathBuf {
+pub fn socket(settings: &Settings) -> PathBuf {
     let identity = &settings.identity;
     identity
         .run_dir
@@ -225,7 +227,8 @@ pub(crate) fn socket(settings: &Settings) -> PathBuf {
 }
 
 /// The configured name of this server, else the system's.
-pub(crate) fn hostname(settings: &Settings) -> Domain {
+#[expect(clippy::missing_panics_doc, reason = "localhost is a valid name")]
+pub fn hostname(settings: &Settings) -> Domain {
     let configured = settings.identity.hostname.clone();
     configured.or_else(machine_name).unwrap_or_else(|| {
         // A system without a usable name still accepts mail for itself.

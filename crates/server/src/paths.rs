@@ -13,7 +13,7 @@ use crate::exit::{Failure, Outcome};
 
 /// The configuration of the service that the Debian package installs. Commands use it if no other
 /// one is named.
-pub(crate) const INSTALLED_CONFIGURATION: &str = "/etc/cassmail/cassmail.toml";
+pub const INSTALLED_CONFIGURATION: &str = "/etc/cassmail/cassmail.toml";
 
 /// Makes the paths from a configuration file absolute. Returns a warning for each one that exists
 /// only below the working directory.
@@ -86,7 +86,7 @@ pub(crate) fn check_one_store(loaded: &Loaded, file: &Path) -> Outcome {
 
 /// Whether a folder has an embedded store, or a complete backup of one: the file `FORMAT` is
 /// written last.
-pub(crate) fn is_store(folder: &Path) -> bool {
+pub fn is_store(folder: &Path) -> bool {
     folder.join("FORMAT").exists()
 }
 
@@ -186,7 +186,7 @@ mod tests {
         // The tests run in the folder of their package.
         let found = resolve(Path::new("src"), folder.path());
         assert!(
-            found.is_in_working_directory && found.path.ends_with("crates/cassmail/src"),
+            found.is_in_working_directory && found.path.ends_with("crates/server/src"),
             "{found:?}"
         );
         std::fs::create_dir(folder.path().join("src")).unwrap();

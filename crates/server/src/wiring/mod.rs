@@ -6,14 +6,14 @@
 //! `cluster.rs`.
 
 pub(crate) mod acme;
-pub(crate) mod certificates;
+pub mod certificates;
 mod client_settings;
-pub(crate) mod cluster;
+pub mod cluster;
 mod inbound;
-pub(crate) mod outbound;
-pub(crate) mod pop3_client;
-pub(crate) mod salt;
-pub(crate) mod store_maintenance;
+pub mod outbound;
+pub mod pop3_client;
+pub mod salt;
+pub mod store_maintenance;
 
 use std::num::NonZeroU32;
 use std::path::Path;
@@ -47,18 +47,17 @@ use outbound::{recipient_check, signing};
 use store_maintenance::{StoreByKind, StoreMaintenance};
 
 /// The configured store, with its maintenance.
-pub(crate) struct OpenStore {
-    pub(crate) store: Arc<dyn Store>,
-    pub(crate) maintenance: Arc<StoreMaintenance>,
+pub struct OpenStore {
+    /// The operations that all kinds of store have.
+    pub store: Arc<dyn Store>,
+    /// What differs between the kinds, such as checks and backups.
+    pub maintenance: Arc<StoreMaintenance>,
     /// Creates the IDs of the messages that this process stores.
     pub(crate) ids: Arc<IdMinter>,
 }
 
 /// Opens the configured store. This may take long: call it before anything is served.
-pub(crate) async fn open_store(
-    settings: &Settings,
-    missing_schema: MissingSchema,
-) -> Outcome<OpenStore> {
+pub async fn open_store(settings: &Settings, missing_schema: MissingSchema) -> Outcome<OpenStore> {
     let ids = Arc::new(IdMinter::new(NodeId::from_random(random()?)));
     let (store, by_kind): (Arc<dyn Store>, _) = match settings.store.kind {
         StoreKind::Memory => (Arc::new(MemoryStore::default()), StoreByKind::Memory),
@@ -90,15 +89,16 @@ pub(crate) async fn open_store(
 }
 
 /// A store that is open only for `cassmail copy`.
-pub(crate) struct CopyStore {
-    pub(crate) store: Arc<dyn Store>,
+pub struct CopyStore {
+    /// The operations that all kinds of store have.
+    pub store: Arc<dyn Store>,
     /// The lock of a store on Cassandra. An embedded store locks itself.
     lease: Option<tokio::sync::Mutex<CopyLease>>,
 }
 
 impl CopyStore {
     /// Renews the lock, and returns when another process has taken it.
-    pub(crate) async fn keep_lock(&self) -> Failure {
+    pub async fn keep_lock(&self) -> Failure {
         /// Time between two renewals of the lease.
         const RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
         let Some(lease) = &self.lease else {
@@ -115,7 +115,7 @@ impl CopyStore {
     }
 
     /// Releases the lock and closes the store.
-    pub(crate) async fn close(self) -> Outcome {
+    pub async fn close(self) -> Outcome {
         let released = match self.lease {
             Some(lease) => lease.into_inner().release().await,
             None => Ok(()),
@@ -126,7 +126,7 @@ impl CopyStore {
 }
 
 /// Opens a store for a copy.
-pub(crate) async fn open_for_copy(
+pub async fn open_for_copy(
     settings: &Settings,
     missing_schema: MissingSchema,
 ) -> Outcome<CopyStore> {
@@ -162,7 +162,7 @@ fn embedded_options(settings: &Settings) -> EmbeddedOptions {
 }
 
 /// Creates the services over a store; `tokens` verifies OAuth logins.
-pub(crate) fn services(
+pub fn services(
     settings: &Settings,
     opened: &OpenStore,
     clock: &ProcessClock,
@@ -370,7 +370,7 @@ fn quota_options(settings: &Settings) -> Outcome<QuotaOptions> {
 }
 
 /// The default quota, for accounts that have none of their own or of their domain.
-pub(crate) fn default_quota(settings: &Settings) -> QuotaLimits {
+pub fn default_quota(settings: &Settings) -> QuotaLimits {
     QuotaLimits {
         messages: settings.quota.messages.map(u64::from),
         octets: settings.quota.size.map(|size| size.0),
@@ -378,7 +378,7 @@ pub(crate) fn default_quota(settings: &Settings) -> QuotaLimits {
 }
 
 /// The options of `cassmail-net` for all listeners.
-pub(crate) fn server_options(settings: &Settings, clock: &ProcessClock) -> Outcome<ServerOptions> {
+pub fn server_options(settings: &Settings, clock: &ProcessClock) -> Outcome<ServerOptions> {
     let limits = &settings.limits;
     let prefix = |bits: u32| u8::try_from(bits).unwrap_or(u8::MAX);
     let exempt = limits.exempt.iter().map(|network| network.parse());
@@ -410,7 +410,7 @@ pub(crate) fn server_options(settings: &Settings, clock: &ProcessClock) -> Outco
 }
 
 /// The networks whose connections to a listener begin with a PROXY header.
-pub(crate) fn proxies(listener: &Listener) -> Outcome<Vec<Network>> {
+pub fn proxies(listener: &Listener) -> Outcome<Vec<Network>> {
     let networks = listener.proxy_protocol_from.iter().map(|text| text.parse());
     let networks = networks.collect::<Result<_, _>>();
     let networks = networks.context("listener.proxy_protocol_from");
@@ -426,7 +426,7 @@ pub(crate) fn socket(listener: &Listener) -> Option<UnixSocket> {
 }
 
 /// Loads the keys that verify OAuth tokens, if these are configured; an error names the setting.
-pub(crate) fn tokens(loaded: &Loaded) -> Outcome<Option<Arc<OAuthTokens>>> {
+pub fn tokens(loaded: &Loaded) -> Outcome<Option<Arc<OAuthTokens>>> {
     let key = "login.oauth.jwks_file";
     token_verifier(&loaded.settings)
         .map_err(|failure| failure.about(&format!("{}: {key}:", loaded.place(key))))

@@ -6,6 +6,7 @@
 mod acceptors;
 mod admin_ports;
 mod app_context;
+pub(crate) mod args;
 mod dev;
 mod domain_advice;
 mod http;
@@ -16,4 +17,4 @@ mod process_control;
 mod public_ports;
 mod reload;
 pub(crate) mod serve;
-pub(crate) mod signals;
+mod signals;

@@ -13,7 +13,7 @@ use crate::exit::{Failure, Outcome};
 
 /// Turns the settings of `[store.cassandra]` into the options of the store; `ids` creates the
 /// message IDs of this process.
-pub(crate) fn options(settings: &Settings, ids: Option<&Arc<IdMinter>>) -> Outcome<Options> {
+pub fn options(settings: &Settings, ids: Option<&Arc<IdMinter>>) -> Outcome<Options> {
     let cassandra = &settings.cassandra;
     Ok(Options {
         login: login(settings)?,
@@ -66,7 +66,7 @@ fn encryption(settings: &Settings) -> Outcome<Option<Encryption>> {
 }
 
 /// The configured number of replicas in each data center.
-pub(crate) fn replication(settings: &Settings) -> Outcome<Replication> {
+pub fn replication(settings: &Settings) -> Outcome<Replication> {
     let replicas = &settings.cassandra.replication.0;
     if replicas.is_empty() {
         return Err(Failure::configuration(anyhow::anyhow!(
@@ -81,7 +81,7 @@ pub(crate) fn replication(settings: &Settings) -> Outcome<Replication> {
 
 /// What to do if the keyspace does not exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum MissingSchema {
+pub enum MissingSchema {
     /// Fail: only `store init` creates it. A mistyped name would begin a new, empty store.
     Refuse,
     /// Create the keyspace, in development mode.
@@ -108,7 +108,7 @@ pub(crate) async fn open(
 
 /// The failure for a store that cannot be opened. Its exit code tells errors of the configuration
 /// from errors of the cluster.
-pub(crate) fn open_failure(error: OpenError) -> Failure {
+pub fn open_failure(error: OpenError) -> Failure {
     match error {
         OpenError::CommitLog { .. }
         | OpenError::HiddenCommitLog { .. }

@@ -20,7 +20,7 @@ pub(crate) fn secret(settings: &Settings) -> Outcome<SaltSecret> {
 }
 
 /// The secret in `login.salt_secret_file`; none if that is not set.
-pub(crate) fn configured(settings: &Settings) -> Outcome<Option<SaltSecret>> {
+pub fn configured(settings: &Settings) -> Outcome<Option<SaltSecret>> {
     let Some(file) = &settings.login.salt_secret_file else {
         return Ok(None);
     };

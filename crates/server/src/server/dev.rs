@@ -10,7 +10,7 @@ use cassmail_service::{
     AdminAccounts, AdminAccountsError, Administration, AdministrationError, NewPassword, Principal,
 };
 
-use crate::cli::ServeArgs;
+use super::args::ServeArgs;
 use crate::exit::{Failure, Outcome};
 use crate::print;
 

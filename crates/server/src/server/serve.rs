@@ -15,6 +15,7 @@ use tokio::runtime::Handle;
 
 use super::admin_ports::AdminPorts;
 use super::app_context::AppContext;
+use super::args::ServeArgs;
 use super::dev::{self, Folder, Ports};
 use super::listeners::{client_settings, listen};
 use super::pickup::{self, PickupThread};
@@ -22,9 +23,9 @@ use super::process_control::{ProcessControl, ReloadRequests};
 use super::reload::{Reloadable, Reloader, watch_certificates};
 use super::signals::{SignalAction, Signals};
 use super::{domain_advice, old_servers};
-use crate::cli::ServeArgs;
 use crate::data_folder;
 use crate::exit::{Failure, Outcome};
+use crate::runtime::{admin_runtime, runtime};
 use crate::settings::{self, Override, Target};
 use crate::wiring::cluster::MissingSchema;
 use crate::wiring::outbound::{self, Passwords};
@@ -38,8 +39,25 @@ const STORE_FAILURE_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// the process (TimeoutStopSec).
 const STORE_CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Runs the server until a signal or an error ends it. The admin API runs on `admin_runtime`.
-pub(crate) async fn serve(
+/// Runs the server until a signal or an error ends it.
+///
+/// This is no `async fn`, which would be compiled in the crate that awaits it, with the
+/// optimization of that crate.
+pub fn serve(target: &Target, how: ServeArgs) -> Outcome {
+    // Before anything else, so that no signal is missed.
+    let signals = Signals::listen()?;
+    let (runtime, admin_runtime) = (runtime()?, admin_runtime()?);
+    let served = runtime.block_on(open_and_serve(target, how, signals, admin_runtime.handle()));
+    // Blocking tasks, such as opening a store, could continue for hours after a signal. Do not wait
+    // for them: they end with the process.
+    admin_runtime.shutdown_background();
+    runtime.shutdown_background();
+    served
+}
+
+/// Loads the settings, opens the store, serves it and closes it. The admin API runs on
+/// `admin_runtime`.
+async fn open_and_serve(
     target: &Target,
     how: ServeArgs,
     mut signals: Signals,

@@ -11,7 +11,7 @@ use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 use crate::exit::{Failure, Outcome};
 
 /// Loads the configured certificates, if there are any; an error names the setting.
-pub(crate) fn load(loaded: &Loaded) -> Outcome<Option<Certificates>> {
+pub fn load(loaded: &Loaded) -> Outcome<Option<Certificates>> {
     check_readable(loaded)?;
     let files = files(&loaded.settings);
     let read = files.map(|(first, others)| Certificates::from_files(&first, &others));
@@ -36,7 +36,7 @@ pub(crate) fn load_to_serve(loaded: &Loaded) -> Outcome<Option<Certificates>> {
 }
 
 /// A new certificate that nobody trusts, and its key, in PEM form.
-pub(crate) fn self_signed(hostname: &Domain) -> Result<[Vec<u8>; 2], rcgen::Error> {
+pub fn self_signed(hostname: &Domain) -> Result<[Vec<u8>; 2], rcgen::Error> {
     let name = hostname.as_str();
     let mut parameters = CertificateParams::new(vec![name.to_owned()])?;
     // Mail programs show the common name when they ask whether to trust the certificate.
