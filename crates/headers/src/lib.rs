@@ -3,7 +3,8 @@
 //!
 //! [`HeaderScan`] finds the fields of a message while it passes, and [`HeaderEditor`] changes
 //! them. [`Fields`] splits a header that is in memory. [`addresses()`] and [`mailboxes`] read the
-//! addresses of a field, and [`date()`] writes a date.
+//! addresses of a field, and [`date()`] writes a date. For people, [`decoded()`] decodes a field,
+//! and [`PlainText`] the text of a message.
 //!
 //! [`Surrogate`] is a filter over the pieces of a message, which may be split anywhere. It follows
 //! RFC 6858: non-ASCII addresses become invalid ones whose name shows the original, a Subject
@@ -16,8 +17,8 @@
 //! client, so **the same message must give the same octets forever**. A change here needs a new
 //! variant beside the existing ones, see [`Names`]; `tests/golden.rs` fails if that was forgotten.
 //!
-//! Not in this crate, on purpose: more than one field in memory; the decision which messages need a
-//! surrogate, which is up to `service`; I/O, clocks, stores, protocols.
+//! Not in this crate, on purpose: more than one field in memory while mail passes; the decision
+//! which messages need a surrogate, which is up to `service`; I/O, clocks, stores, protocols.
 //!
 //! Read first: [`Surrogate`], then `field.rs`.
 
@@ -44,6 +45,7 @@ mod fields;
 mod filter;
 mod marks;
 mod parameters;
+mod plain_text;
 mod scan;
 mod sizer;
 
@@ -55,5 +57,6 @@ pub use editor::HeaderEditor;
 pub use fields::{Field, Fields};
 pub use filter::{Names, Surrogate};
 pub use marks::{SPAM_FLAG, SPAM_TAG, UNVERIFIED_TAG};
+pub use plain_text::PlainText;
 pub use scan::{HeaderScan, SeenFields, is_for_senders};
 pub use sizer::SurrogateSizer;

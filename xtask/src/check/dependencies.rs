@@ -124,6 +124,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
         "cassmail-admin",
         &[
             "mail",
+            "headers",
             "store",
             "outbound",
             "service",

@@ -1,4 +1,4 @@
-//! The pages for a mailbox: its messages, the header of one, its source, and removal.
+//! The pages for a mailbox: its messages, the text and header of one, its source, and removal.
 
 use axum::extract::{Path, Query};
 use axum::http::{HeaderValue, header};
@@ -7,12 +7,12 @@ use axum::routing::get;
 use axum::{Json, Router};
 use maud::html;
 
-use super::PageState;
 use super::frame::{Failure, Outcome, Page, PageUser, Submission, Tab, go_to, path, query};
 use super::parts::{
     Column, ListQuery, PAGE_SIZE, Selection, Table, account_path, button_link, caution, count,
-    empty, readable_name, shortened, size,
+    empty, readable_name, section, shortened, size,
 };
+use super::{PageState, message_text};
 use crate::api::mailboxes::{self, MailboxPage, MessageOrder, MessageRemoval};
 use crate::api::{List, accounts, messages, restores, store};
 
@@ -118,16 +118,18 @@ async fn one(user: PageUser, Path((address, id)): Path<(String, String)>) -> Out
     let remove = query(&(at(&address) + "/remove"), &[("id", &id)]);
     // Most mail is older than the trace.
     let trace = user.get(&messages::SHOW, [&id], &()).await.ok();
-    page_of(&address, "Header of a message")
+    let text = message_text::show(&user, &address, &id).await;
+    let header = html! {
+        @if shown.is_cut { (caution("Only the beginning of the header is shown.")) }
+        pre.text { (shown.header) }
+    };
+    page_of(&address, "Message")
         .aside(html! {
             (button_link(trace.map(|_| path(&["messages", &id])), "Trace"))
             a.button href=(path(&["mailboxes", &address, &id, "raw"])) download { "Download" }
             (button_link(user.offer(&mailboxes::REMOVE_MANY, remove), "Remove"))
         })
-        .show(html! {
-            @if shown.is_cut { (caution("Only the beginning of the header is shown.")) }
-            pre.text { (shown.header) }
-        })
+        .show(html! { (section("Text", text)) (section("Header", Ok(header))) })
 }
 
 /// The message as the API returns it, and never as a page: it may contain foreign HTML.

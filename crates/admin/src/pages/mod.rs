@@ -18,6 +18,7 @@ mod frame;
 mod imports;
 mod login;
 mod mailboxes;
+mod message_text;
 mod messages;
 mod overview;
 mod parts;

@@ -13,6 +13,7 @@ mod lines;
 mod lmtp;
 mod mailbox_files;
 mod password_hashes;
+mod plain_text;
 mod pop3;
 mod pop3_client;
 mod pop3_world;
@@ -49,7 +50,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 32] = [
+pub const TARGETS: [Target; 33] = [
     smtp_command::TARGET,
     smtp::SESSION,
     smtp::LOGIN,
@@ -63,6 +64,7 @@ pub const TARGETS: [Target; 32] = [
     tls_report_records::TARGET,
     password_hashes::TARGET,
     tables::TARGET,
+    plain_text::TARGET,
     proxy_header::TARGET,
     dots::TARGET,
     lines::TARGET,

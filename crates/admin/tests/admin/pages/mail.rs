@@ -21,7 +21,8 @@ async fn a_message_is_shown_as_text_downloaded_and_removed() {
     let list = browser.open(MAILBOX).await;
     let header = browser.follow(&list, "\"><script>").await;
     header.shows("Subject: \"><script>alert(1)</script>");
-    header.lacks("private");
+    header.shows("<b>private</b>");
+    assert!(!header.answer.text.contains("<b>private"), "{header}");
     let raw = browser.follow(&header, "Download").await.answer;
     assert_eq!((&*raw.text, &*raw.kind), (mail, "application/octet-stream"));
     assert_eq!(
@@ -32,15 +33,41 @@ async fn a_message_is_shown_as_text_downloaded_and_removed() {
     let log = api.shown("/v1/audit?who=alice").await;
     assert_eq!(
         log.as_array().unwrap().len(),
-        3,
+        4,
         "each look is recorded: {log}"
     );
+    assert!(
+        log[0]["resource"].as_str().unwrap().ends_with("/raw"),
+        "{log}"
+    );
+    assert_eq!(log[1]["resource"], log[0]["resource"], "as a download");
     let question = browser.follow(&header, "Remove").await;
     browser
         .press(&question, "Remove 1", &[CONFIRMED])
         .await
         .done();
     browser.load(&format!("{MAILBOX}/{id}")).await.expect(404);
+}
+
+#[tokio::test]
+async fn the_page_of_a_message_says_what_it_does_not_show() {
+    let api = with_accounts().await;
+    let mut browser = api.alice().await;
+    let long = format!("\r\n{}private\r\n", "a line\r\n".repeat(40_000));
+    for (second, mail, notice) in [
+        (
+            1,
+            "Content-Type: text/html\r\n\r\nprivate\r\n",
+            "No plain text.",
+        ),
+        (2, &long, "Only text in the first 256 KiB"),
+        (3, " Subject: a\r\n\r\nprivate\r\n", "cannot be decoded"),
+    ] {
+        let id = deliver(&api, second, mail).await;
+        let page = browser.open(&format!("{MAILBOX}/{id}")).await;
+        page.shows(notice);
+        page.lacks("private");
+    }
 }
 
 #[tokio::test]
@@ -81,6 +108,9 @@ async fn without_the_extra_permission_no_mailbox_is_offered_or_shown() {
         .await
         .lacks("/mailboxes/");
     erika.load(MAILBOX).await.expect(403);
+    let id = deliver(&api, 1, "\r\nprivate\r\n").await;
+    let refused = erika.load(&format!("{MAILBOX}/{id}")).await.expect(403);
+    refused.lacks("private");
 }
 
 #[tokio::test]
