@@ -51,8 +51,8 @@ pub use listen::{
     Admission, ByteStream, Handshake, HttpListener, NoTls, Tls, Transport, serve_http,
 };
 pub use monitoring::{Monitoring, monitoring_routes};
-pub use pages::Pages;
 pub use pages::users::UserPageOptions;
+pub use pages::{FirstSteps, Pages};
 pub use problem::{Kind as ProblemKind, Problem};
 pub use public::{
     APPLE_PROFILE_TYPE, Challenges, ClientPort, ClientSettings, PortSecurity, PublicPort,

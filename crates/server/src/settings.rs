@@ -45,7 +45,8 @@ impl Target {
     /// same side of the subcommand.
     pub fn check(&self) -> Outcome {
         if self.config.is_some() && self.data.is_some() {
-            let text = "--config and --data cannot be used together; set data_dir in the file";
+            let text = "--config and --data cannot be used together; set data_dir in the file \
+                        (serve --dev ignores data_dir, and keeps mail only with --data)";
             return Err(Failure::usage(text));
         }
         Ok(())

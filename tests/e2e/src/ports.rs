@@ -23,6 +23,8 @@ pub enum Port {
     Admin = 2080,
     /// The web pages of development mode.
     Pages = 2480,
+    /// The users' page of development mode, with TLS.
+    UserPage = 2743,
     /// MX that converts bare line ends; only with a configuration.
     Printers = 3525,
     /// LMTP; only with a configuration.
@@ -35,7 +37,8 @@ pub enum Port {
     ApiInClear = 3480,
 }
 
-const PORTS: [Port; 12] = [
+const PORTS: [Port; 13] = [
+    Port::UserPage,
     Port::Pages,
     Port::Printers,
     Port::Lmtp,

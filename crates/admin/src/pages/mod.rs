@@ -42,6 +42,7 @@ use cassmail_mail::Clock;
 use cassmail_service::Source;
 
 pub(crate) use frame::ApiClient;
+pub use overview::FirstSteps;
 
 use crate::access::{LoginAuthenticator, add_security_headers};
 use frame::{assets, dispatch, not_found};
@@ -54,6 +55,8 @@ pub struct Pages {
     pub logins: Arc<LoginAuthenticator>,
     /// The name of this server.
     pub hostname: String,
+    /// What the overview proposes in development mode; none on other servers.
+    pub first_steps: Option<FirstSteps>,
 }
 
 /// The shared state of the pages.
@@ -61,6 +64,7 @@ pub struct Pages {
 pub(crate) struct PageState {
     logins: Arc<LoginAuthenticator>,
     hostname: Arc<str>,
+    first_steps: Option<Arc<FirstSteps>>,
     sessions: Arc<Sessions>,
     /// Whether an administrator was seen, so that the login page need not look again.
     has_administrators: Arc<AtomicBool>,
@@ -80,6 +84,7 @@ impl PageState {
         Self {
             logins: pages.logins,
             hostname: pages.hostname.into(),
+            first_steps: pages.first_steps.map(Arc::new),
             sessions: Arc::new(sessions),
             has_administrators: Arc::default(),
             api_client,

@@ -396,6 +396,7 @@ impl TestApi {
         let pages = Pages {
             hostname: "mx.here.example".to_owned(),
             logins: Arc::clone(&logins),
+            first_steps: None,
         };
         let access = RemoteAccess {
             authenticators: vec![logins],

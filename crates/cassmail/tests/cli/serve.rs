@@ -280,7 +280,7 @@ fn free_offset() -> u16 {
     let start = 29_100 + u16::try_from(std::process::id() % 300).unwrap();
     let is_free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
     let all_free = |offset: &u16| {
-        let ports = [2525, 2587, 2465, 2110, 2995, 2080, 2480];
+        let ports = [2525, 2587, 2465, 2110, 2995, 2080, 2480, 2743];
         ports.into_iter().all(|port| is_free(port + offset))
     };
     (start..29_700).find(all_free).expect("some ports are free")
@@ -314,6 +314,9 @@ fn development_mode_serves_all_protocols_on_the_loopback() {
     let pages = format!("http://127.0.0.1:{}/", 2480 + offset);
     let printed = format!("web pages    {pages}   (name admin, password cassmail-dev)");
     assert!(log.contains(&printed), "{log}");
+    let user_page = format!("users' page  https://127.0.0.1:{}/ ", 2743 + offset);
+    assert!(log.contains(&user_page), "{log}");
+    assert_eq!(log.contains("not for measuring"), cfg!(debug_assertions));
     let administrators = run(&["admin", "list", "--data", data]);
     assert!(administrators.done().starts_with("admin\t"));
     let log_in = |password: &str| {

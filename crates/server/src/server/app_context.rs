@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cassmail_acme::Acme;
-use cassmail_admin::{AdminServices, ClientSettings, PublicPort};
+use cassmail_admin::{AdminServices, ClientSettings, FirstSteps, PublicPort};
 use cassmail_config::Settings;
 use cassmail_net::{Certificates, ProcessClock};
 use cassmail_service::Services;
@@ -25,6 +25,8 @@ pub(crate) struct AppContext<'a> {
     pub(crate) acme: Option<&'a Arc<Acme>>,
     pub(crate) clock: &'a ProcessClock,
     pub(crate) process_control: &'a Arc<ProcessControl>,
+    /// None outside of development mode.
+    pub(crate) first_steps: Option<&'a FirstSteps>,
 }
 
 impl AppContext<'_> {

@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use cassmail_admin::FirstSteps;
 use cassmail_config::{Listener, OutboundMode, Role, Settings, StoreKind};
 use cassmail_mail::{Address, Network, Secret};
 use cassmail_net::Certificates;
@@ -70,6 +71,10 @@ impl Ports {
 
     pub(crate) fn pages(self) -> SocketAddr {
         self.loopback(2480)
+    }
+
+    fn user_page(self) -> SocketAddr {
+        self.loopback(2743)
     }
 
     fn loopback(self, port: u16) -> SocketAddr {
@@ -160,6 +165,7 @@ pub(crate) fn override_settings(
     settings.admin.listen = Vec::new();
     settings.admin.listen_in_clear = vec![ports.pages()];
     settings.admin.tls_in_front = false;
+    settings.web.listen = Vec::new();
     settings.tls.certificate = None;
     settings.acme.accept_terms = false;
     settings.tls.key = None;
@@ -176,6 +182,12 @@ pub(crate) fn override_settings(
     settings.login.scram_iterations = 4096;
     settings.embedded.segment_size = cassmail_config::ByteSize(16 << 20);
     settings.embedded.low_water = cassmail_config::ByteSize(64 << 20);
+}
+
+/// Opens the users' page. Call it after the check of the settings, which knows nothing of
+/// [`certificates`], and would ask for a file.
+pub(crate) fn open_user_page(settings: &mut Settings, ports: Ports) {
+    settings.web.listen = vec![ports.user_page()];
 }
 
 /// A self-signed certificate for the loopback interface.
@@ -227,6 +239,19 @@ fn address(name: &str) -> Outcome<Address> {
         .map_err(Failure::software)
 }
 
+/// What the overview and the introduction propose to try.
+pub(crate) fn first_steps(ports: Ports) -> FirstSteps {
+    let (mx, recipient) = (ports.mx(), format!("bob@{DOMAIN}"));
+    FirstSteps {
+        send_command: format!(
+            "printf 'Subject: hello\\r\\n\\r\\nIt works.\\r\\n' | curl smtp://{mx} \
+             --mail-from alice@{DOMAIN} --mail-rcpt {recipient} --upload-file -"
+        ),
+        recipient,
+        user_page: format!("https://{}/", ports.user_page()),
+    }
+}
+
 /// Prints the ports and accounts, with commands that can be pasted.
 pub(crate) fn print_introduction(ports: Ports, folder: &Folder, settings: &Settings) {
     let [mx, submission, submissions, pop3, pop3s, admin, pages] = [
@@ -253,6 +278,11 @@ pub(crate) fn print_introduction(ports: Ports, folder: &Folder, settings: &Setti
             )
         }
     };
+    let FirstSteps {
+        send_command,
+        recipient,
+        user_page,
+    } = first_steps(ports);
     print::data(format!(
         "cassmail is ready for development, on loopback addresses only. Mail is {kept}.\n\
          \n\
@@ -263,12 +293,12 @@ pub(crate) fn print_introduction(ports: Ports, folder: &Folder, settings: &Setti
          POP3         {pop3}   (STLS)\n\
          POP3S        {pop3s}   (TLS)\n\
          web pages    http://{pages}/   (name {ADMINISTRATOR}, password {PASSWORD})\n\
+         users' page  {user_page}   (as {recipient}; accept the self-signed certificate)\n\
          monitoring   http://{admin}/metrics /healthz /readyz\n\
          \n\
          Send a first mail to bob:\n\
          \n  \
-         printf 'Subject: hello\\r\\n\\r\\nIt works.\\r\\n' | curl smtp://{mx} \
-         --mail-from alice@{DOMAIN} --mail-rcpt bob@{DOMAIN} --upload-file -\n\
+         {send_command}\n\
          \n\
          Fetch it as bob:\n\
          \n  \

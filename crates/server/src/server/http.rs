@@ -77,6 +77,7 @@ fn router(context: &AppContext<'_>, monitoring: &Monitoring) -> Outcome<Router> 
     let pages = Pages {
         logins: Arc::clone(&logins),
         hostname: crate::settings::hostname(context.settings).to_string(),
+        first_steps: context.first_steps.cloned(),
     };
     let access = RemoteAccess {
         authenticators: vec![logins],

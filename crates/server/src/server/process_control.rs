@@ -15,6 +15,8 @@ pub(crate) type ReloadRequests = mpsc::Receiver<oneshot::Sender<Result<ReloadRes
 
 /// The handle with which the admin API controls this process.
 pub(crate) struct ProcessControl {
+    /// Whether a self-signed certificate needs no attention, as in development mode.
+    pub(crate) expects_self_signed: bool,
     certificates: Option<Certificates>,
     acme: Option<Arc<Acme>>,
     /// Knows the authorities that other servers are taken to trust.
@@ -34,6 +36,7 @@ impl ProcessControl {
     ) -> (Self, ReloadRequests) {
         let (reloads, asked) = mpsc::channel(1);
         let control = Self {
+            expects_self_signed: false,
             certificates,
             acme,
             tls_client,
@@ -79,6 +82,7 @@ impl ServerControl for ProcessControl {
     fn self_signed(&self) -> Vec<String> {
         self.certificates
             .iter()
+            .filter(|_| !self.expects_self_signed)
             .flat_map(Certificates::self_signed)
             .collect()
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_admin::ReloadResult;
+use cassmail_admin::{FirstSteps, ReloadResult};
 use cassmail_config::{Loaded, LogFormat, Settings, StoreKind};
 use cassmail_net::{
     Certificates, Inherited, ProcessClock, Server, ServerOptions, Shutdown, ShutdownStage,
@@ -86,6 +86,9 @@ async fn open_and_serve(
         overrides.push(Override::Log);
     }
     let advice = settings::check(&loaded, &overrides)?;
+    if let Mode::Development { ports, .. } = &mode {
+        dev::open_user_page(&mut loaded.settings, *ports);
+    }
     let certificates = mode.certificates(&loaded)?;
     let tokens = wiring::tokens(&loaded)?;
     let settings = &loaded.settings;
@@ -180,6 +183,13 @@ impl Mode {
         }
     }
 
+    fn first_steps(&self) -> Option<FirstSteps> {
+        match self {
+            Self::Production => None,
+            Self::Development { ports, .. } => Some(dev::first_steps(*ports)),
+        }
+    }
+
     fn missing_schema(&self) -> MissingSchema {
         match self {
             Self::Production => MissingSchema::Refuse,
@@ -205,6 +215,10 @@ fn start_logs(settings: &Settings, metrics: &Metrics) -> Outcome<logs::LogGuard>
 }
 
 fn log_advice(settings: &Settings, advice: &[String], mode: &Mode) {
+    if cfg!(debug_assertions) {
+        let text = "this is a debug build, not for measuring or production; build with --release";
+        tracing::info!(event = event::SERVICE_ADVICE, "{text}");
+    }
     let files = cassmail_net::raise_open_files();
     let wanted = u64::from(settings.limits.connections) + 200;
     if files < wanted {
@@ -294,13 +308,15 @@ async fn serve_store(
         server.connect(&connector, outbound);
     }
     opened.maintenance.join_queue_service(settings, outbound);
-    let (process_control, mut reloads) = ProcessControl::new(
+    let (mut process_control, mut reloads) = ProcessControl::new(
         reloadable.certificates.clone(),
         acme.clone(),
         tls_client,
         &clock,
     );
+    process_control.expects_self_signed = matches!(mode, Mode::Development { .. });
     let process_control = Arc::new(process_control);
+    let first_steps = mode.first_steps();
     let context = AppContext {
         settings,
         services: &services,
@@ -311,6 +327,7 @@ async fn serve_store(
         clock: &clock,
         process_control: &process_control,
         acme: acme.as_ref(),
+        first_steps: first_steps.as_ref(),
     };
     let admin_ports = AdminPorts::open(&context)?;
     let watching = reloadable.certificates.clone().map(|certificates| {

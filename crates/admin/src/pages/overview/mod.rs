@@ -1,6 +1,7 @@
 //! The first page: whether mail flows, what needs a person, and the traffic.
 
 mod attention;
+mod first_steps;
 mod traffic;
 
 use axum::routing::get;
@@ -13,6 +14,8 @@ use super::parts::{ListQuery, domain_path, duration, empty, figures, number, sec
 use super::system::data_centers;
 use crate::api::status::{self, StatusInfo, Urgency};
 use crate::api::{cluster, domains};
+
+pub use first_steps::FirstSteps;
 
 pub(super) fn routes() -> Router<PageState> {
     Router::new().route("/", get(show))
@@ -60,6 +63,7 @@ async fn show(user: PageUser, list: ListQuery) -> Outcome {
         .show(html! {
             @if has_no_domain { (super::domains::no_domain(&user)) }
             (attention::list(&user).await)
+            @if let Some(steps) = &user.state.first_steps { (steps.show(&user)) }
             @if let Some(cluster) = cluster {
                 (section("Cluster", Ok(data_centers(&user, &cluster))))
             }

@@ -3,6 +3,7 @@
 
 mod accounts;
 mod administration;
+mod first_steps;
 mod logs;
 mod proxy;
 mod public_port;
