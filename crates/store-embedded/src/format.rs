@@ -38,11 +38,11 @@ impl Format {
         }
     }
 
-    /// The versions that open it, for people. Versions before the first release have no number.
+    /// The versions that open it, for people.
     pub(crate) fn opened_by(self) -> &'static str {
         match self {
             Self::Mailboxes => "every version",
-            Self::Queue => "versions from commit 04233f1 on",
+            Self::Queue => "versions from 0.2.0 on",
         }
     }
 

@@ -64,26 +64,26 @@ fn only_the_administrator_switches_the_backup_timer_on() {
     assert!(!is_on());
 }
 
-/// Another version is the same program with another number.
+/// The earlier version is the same program with the number that the first three releases had.
 #[test]
 fn an_upgrade_and_the_way_back_keep_accounts_and_restart_the_service() {
     let Some(machine) = DebianMachine::new() else {
         return;
     };
-    machine.install();
+    let package = package().display();
+    machine.typed(&format!(
+        "dpkg-deb --raw-extract {package} /run/old
+        sed -i 's/^Version: .*/Version: 0.1.0/' /run/old/DEBIAN/control
+        dpkg-deb -Zgzip -z1 --build /run/old /run/old.deb
+        dpkg --install /run/old.deb 2>&1"
+    ));
     machine.run(SETUP).assert_success();
     let first = process(&machine);
-    let package = package().display();
-    let said = machine.typed(&format!(
-        "dpkg-deb --raw-extract {package} /run/next
-        sed -i 's/^Version: .*/Version: 99.0/' /run/next/DEBIAN/control
-        dpkg-deb -Zgzip -z1 --build /run/next /run/next.deb
-        dpkg --install /run/next.deb 2>&1"
-    ));
-    assert!(said.contains("(99.0)"), "{said}");
+    let said = machine.typed(&format!("apt-get install --yes {package} 2>&1"));
+    assert!(said.contains("1 upgraded, 0 newly installed"), "{said}");
     let second = process(&machine);
-    let said = machine.install();
-    assert!(said.contains("downgrading cassmail from 99.0"), "{said}");
+    let said = machine.typed("dpkg --install /run/old.deb 2>&1");
+    assert!(said.contains("downgrading cassmail from "), "{said}");
     let third = process(&machine);
     assert!(first != second && second != third, "{first}{second}{third}");
     assert_eq!(
