@@ -13,7 +13,7 @@ fn defaults_of(version: &str) -> Loaded {
 fn assert_are_the_defaults(mut released: Loaded) {
     let today = load(None, []).unwrap();
     // An exception, which refuses less: the short queue turned honest logins away after a start.
-    assert!(released.settings.login.queue < today.settings.login.queue);
+    assert!(released.settings.login.queue <= today.settings.login.queue);
     released.settings.login.queue = today.settings.login.queue;
     let changed = changes(&released, &today);
     assert!(released.settings == today.settings, "among: {changed:?}");
@@ -31,4 +31,9 @@ fn the_defaults_of_0730511_are_unchanged() {
     assert_eq!(released.settings.login.min_password_length, Some(8));
     released.settings.login.min_password_length = None;
     assert_are_the_defaults(released);
+}
+
+#[test]
+fn the_defaults_of_71f88f0_are_unchanged() {
+    assert_are_the_defaults(defaults_of("71f88f0"));
 }

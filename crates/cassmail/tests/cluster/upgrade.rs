@@ -35,9 +35,18 @@ fn the_cassandra_store_of_c6aedb4_opens_completely() {
 
 #[test]
 fn the_cassandra_store_of_0730511_opens_completely_before_and_after_the_end_of_the_upgrade() {
+    check_before_and_after_finish("0730511", &["--dead", KILLED_NODE]);
+}
+
+#[test]
+fn the_cassandra_store_of_71f88f0_opens_completely_before_and_after_the_end_of_the_upgrade() {
+    check_before_and_after_finish("71f88f0", &[]);
+}
+
+fn check_before_and_after_finish(version: &str, finish_options: &[&str]) {
     let _alone = KEYSPACE.lock();
     let cluster = settings::cassandra();
-    let released = folder("0730511").join("cassandra");
+    let released = folder(version).join("cassandra");
     let expected = read(&released.join("expected.json"));
     let password = settings::cassandra_password();
     let mut server = Server::over(&SENDING, &sending_settings(&expected), |place| {
@@ -49,7 +58,10 @@ fn the_cassandra_store_of_0730511_opens_completely_before_and_after_the_end_of_t
     });
     compare(&server, &expected);
     compare_sending_and_imports(&server, &expected);
-    server.administer(&["store", "migrate", "--finish", "--dead", KILLED_NODE], "");
+    server.administer(
+        &[&["store", "migrate", "--finish"], finish_options].concat(),
+        "",
+    );
     server.restart_as(settings::binary());
     compare(&server, &expected);
     compare_sending_and_imports(&server, &expected);

@@ -24,6 +24,11 @@ fn the_interfaces_of_0730511_still_work() {
     check_interfaces("0730511");
 }
 
+#[test]
+fn the_interfaces_of_71f88f0_still_work() {
+    check_interfaces("71f88f0");
+}
+
 fn check_interfaces(version: &str) {
     let released = read(&folder(version).join("surface.json"));
     let missing = [

@@ -21,6 +21,11 @@ fn a_released_script_works_on_the_store_of_0730511() {
     run_script("0730511");
 }
 
+#[test]
+fn a_released_script_works_on_the_store_of_71f88f0() {
+    run_script("71f88f0");
+}
+
 fn run_script(version: &str) {
     let place = tempfile::tempdir().expect("a temporary folder");
     unpack(&folder(version).join("embedded/data.tar.gz"), place.path());

@@ -20,7 +20,16 @@ fn the_embedded_store_of_c6aedb4_opens_completely() {
 
 #[test]
 fn the_embedded_store_of_0730511_opens_completely() {
-    let released = folder("0730511").join("embedded");
+    check_store_with_queue("0730511");
+}
+
+#[test]
+fn the_embedded_store_of_71f88f0_opens_completely() {
+    check_store_with_queue("71f88f0");
+}
+
+fn check_store_with_queue(version: &str) {
+    let released = folder(version).join("embedded");
     let expected = read(&released.join("expected.json"));
     let secrets = tempfile::tempdir().expect("a temporary folder");
     let settings = sending_settings(&expected) + &write_secret(&expected, secrets.path());
