@@ -55,13 +55,6 @@ pub fn queue_length() -> usize {
     })
 }
 
-/// Whether a missing client is a failure: `CASSMAIL_ALL_CLIENTS=1`, and CI (`CI=true`) unless
-/// `CASSMAIL_ALL_CLIENTS=0`. In CI, the messages of passed tests are not read.
-pub fn all_clients_wanted() -> bool {
-    let wanted = variable("CASSMAIL_ALL_CLIENTS").map(|value| value == "1");
-    wanted.unwrap_or_else(|| variable("CI").is_some_and(|value| value == "true"))
-}
-
 /// Whether the comparison with other servers prints each difference: `CASSMAIL_DIFFERENCES=1`.
 pub fn differences_wanted() -> bool {
     variable("CASSMAIL_DIFFERENCES").is_some_and(|value| value == "1")

@@ -199,6 +199,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
     ),
     ("cassmail-seeded-random", &[], RUNTIMES),
     ("cassmail-sending-cases", &[], RUNTIMES),
+    ("cassmail-skip", &[], RUNTIMES),
     ("cassmail-bench", &[], &["fjall", "scylla", "axum"]),
     ("cassmail-e2e", &[], &["fjall", "scylla", "axum"]),
     (

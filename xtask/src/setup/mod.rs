@@ -49,6 +49,13 @@ const CLIENTS: [(&str, &str); 29] = [
     ("ls /usr/lib/*/faketime/libfaketime.so.1", "libfaketime"),
 ];
 
+/// What only the tests of `--full` need, in the form of [`CLIENTS`].
+const SYSTEM_TOOLS: [(&str, &str); 3] = [
+    ("command -v ip", "iproute2"),
+    ("command -v mandb", "man-db"),
+    ("command -v systemd-analyze", "systemd"),
+];
+
 /// Which tests are going to run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Extent {
@@ -64,7 +71,7 @@ pub enum Extent {
 /// In CI (`CI=true`), as root, a client could not be installed: there, a skipped test would be
 /// taken for one that passed.
 pub fn run(extent: Extent) -> Result<()> {
-    let wanted = missing();
+    let wanted = missing(extent);
     let layers = layers::missing(extent);
     let python = python::missing();
     let libraries = libraries::missing();
@@ -105,14 +112,11 @@ pub fn run(extent: Extent) -> Result<()> {
 /// Prints which tests are skipped because a client is missing; returns the number of packages.
 /// Printed again at the end of the tests, where users look.
 pub fn remind(extent: Extent) -> usize {
-    let missing = missing();
+    let missing = missing(extent);
     if !missing.is_empty() {
         say(&format!(
-            "left out: the tests with {} ({} of {} packages), which are not installed; \
-             as root: apt-get install {}",
+            "left out: the tests with {}, which are not installed; as root: apt-get install {}",
             missing.join(", "),
-            missing.len(),
-            CLIENTS.len(),
             missing.join(" ")
         ));
     }
@@ -135,8 +139,10 @@ pub fn remind(extent: Extent) -> usize {
 }
 
 /// The packages that are not installed.
-fn missing() -> Vec<&'static str> {
-    let missing = CLIENTS.into_iter().filter(|(probe, _)| !is_there(probe));
+fn missing(extent: Extent) -> Vec<&'static str> {
+    let tools = SYSTEM_TOOLS.into_iter().filter(|_| extent == Extent::Full);
+    let needed = CLIENTS.into_iter().chain(tools);
+    let missing = needed.filter(|(probe, _)| !is_there(probe));
     missing.map(|(_, package)| package).collect()
 }
 
@@ -165,11 +171,12 @@ fn is_root() -> bool {
     output(command("id", &["-u"])).is_ok_and(|id| id.trim() == "0")
 }
 
+/// Whether `CI=true` is set, with which tests may not be skipped.
 #[expect(
     clippy::disallowed_methods,
     reason = "the variable that CI services set, not a setting of cassmail"
 )]
-fn is_ci() -> bool {
+pub fn is_ci() -> bool {
     std::env::var("CI").is_ok_and(|value| value == "true")
 }
 

@@ -6,6 +6,7 @@ use std::os::unix::fs::chown;
 use std::os::unix::net::UnixListener;
 use std::process::{Command, Stdio};
 
+use cassmail_skip::skip;
 use rustix::fs::{FlockOperation, flock};
 
 use crate::directory::ALONE;
@@ -58,9 +59,7 @@ fn a_command_waits_while_another_process_holds_the_store() {
 #[ignore = "needs root: cargo xtask ci runs it"]
 fn root_waits_for_a_service_of_another_user_that_is_starting() {
     if !is_root() {
-        let skipped = b"skipped: only root can change the owner of a folder\n";
-        std::io::stderr().write_all(skipped).unwrap();
-        return;
+        return skip("only root can change the owner of a folder");
     }
     let server = ALONE.furnished();
     let folder = server.path("data");

@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_dkim::VerifyError;
 use cassmail_mail::Random;
+use cassmail_skip::skip;
 use rsa::pkcs1::EncodeRsaPublicKey as _;
 use rsa::pkcs8::{DecodePrivateKey as _, EncodePrivateKey as _, EncodePublicKey as _};
 use rsa::{PrivateKey, PublicKey};
@@ -15,7 +16,6 @@ use rsa::{PrivateKey, PublicKey};
 use crate::changes::{CHANGES, Draft, NAMES};
 use crate::keys::{Key, both, pem, short_rsa};
 use crate::programs::python_with_dkimpy;
-use crate::skip::skip;
 use crate::verifier::{NOW, Verdict, verify};
 
 const MESSAGES: usize = 1000;

@@ -8,6 +8,5 @@ mod keys;
 mod messages;
 mod programs;
 mod properties;
-mod skip;
 mod verifier;
 mod verifying;

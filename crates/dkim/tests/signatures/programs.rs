@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use cassmail_mail::Random;
+use cassmail_skip::skip;
 use tempfile::TempDir;
 
 use crate::changes::Draft;
 use crate::keys::{Key, both, pem};
 use crate::messages::{random, written};
-use crate::skip::skip;
 use crate::verifier::verify;
 
 /// Messages whose header dkimpy refuses to read, since a line of it is no field.

@@ -2,18 +2,17 @@
 //! `MAIL_TEST_SUITES` names.
 
 use std::collections::BTreeMap;
-use std::io::Write as _;
 use std::path::Path;
 
 use cassmail_dns::{DnsFailure, LookupError, RecordData, RecordKind};
 use cassmail_sender_auth::{DkimResult, SpfQuery};
+use cassmail_skip::{NO_PUBLIC_SUITES, skip};
 use yaml_rust2::{Yaml, YamlLoader};
 
 use crate::dns::{Answer, Dns, done, ip};
 use crate::messages::check_with;
 
-/// The text of a file. Without the suites, a line says that the test is skipped; it is printed
-/// directly, since the test runner shows no output of passed tests.
+/// The text of a file; none if the test is skipped.
 #[expect(
     clippy::disallowed_methods,
     reason = "tests have no configuration but this"
@@ -23,12 +22,7 @@ fn read(file: &str) -> Option<String> {
         .ok()
         .filter(|name| !name.is_empty())
     else {
-        let thread = std::thread::current();
-        let (test, why) = (
-            thread.name().unwrap_or("a test"),
-            "MAIL_TEST_SUITES is not set",
-        );
-        drop(writeln!(std::io::stderr(), "skipped: {test}: {why}"));
+        skip(NO_PUBLIC_SUITES);
         return None;
     };
     let path = Path::new(&folder).join(file);
@@ -136,6 +130,7 @@ fn spf_result(dns: &Dns, case: &Yaml) -> &'static str {
 
 /// RFC 7208.
 #[test]
+#[ignore = "needs the public suites: cargo xtask ci runs it"]
 fn all_cases_of_the_spf_suite_have_their_results() {
     let Some(suite) = read("spf/rfc7208-tests.yml") else {
         return;
@@ -182,6 +177,7 @@ fn assert_signatures_pass(dns: &Dns, message: &str, count: usize) {
 
 /// RFC 8463 appendix A.
 #[test]
+#[ignore = "needs the public suites: cargo xtask ci runs it"]
 fn the_example_with_both_algorithms_passes() {
     if let Some(file) = read("dkim/rfc8463.txt") {
         let (dns, message) = records_and_message(&file);
@@ -191,6 +187,7 @@ fn the_example_with_both_algorithms_passes() {
 
 /// RFC 6376 3.6.1.
 #[test]
+#[ignore = "needs the public suites: cargo xtask ci runs it"]
 fn the_example_with_a_bare_rsa_key_passes() {
     if let Some(file) = read("dkim/rfc6376-pkcs1-key.txt") {
         let (dns, message) = records_and_message(&file);
@@ -200,6 +197,7 @@ fn the_example_with_a_bare_rsa_key_passes() {
 
 /// RFC 6376 3.4.1, 3.4.3.
 #[test]
+#[ignore = "needs the public suites: cargo xtask ci runs it"]
 fn the_example_in_the_simple_form_passes() {
     if let Some(keys) = read("dkim/rfc8463.txt") {
         let message = read("dkim/simple-simple.eml").unwrap();

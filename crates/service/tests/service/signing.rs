@@ -3,8 +3,6 @@
 // The verifier that follows the RFC step by step.
 #[path = "../../../dkim/tests/signatures/explained.rs"]
 mod explained;
-#[path = "../../../dkim/tests/signatures/skip.rs"]
-mod skip;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,6 +18,7 @@ use cassmail_dns::Resolver;
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
 use cassmail_outbound::{LineFolder, RecipientCheck, SigningOptions};
 use cassmail_service::ServiceOptions;
+use cassmail_skip::skip;
 use cassmail_store::{ErrorKind, MemoryStore, Reason, StoreSecret, StoredKey, signing_keys};
 use tempfile::TempDir;
 
@@ -27,7 +26,6 @@ use crate::node::TestNode;
 use crate::remote::{BOB, queued, sent_octets};
 use crate::test_dns::TestDns;
 use explained::is_valid;
-use skip::skip;
 
 const DAY: Duration = Duration::from_hours(24);
 

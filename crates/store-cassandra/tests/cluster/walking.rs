@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_skip::skip;
 use cassmail_store_cassandra::scrub::{Begin, Count, Heal, Options, Scrub, ScrubEnd};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use scylla::statement::batch::{Batch, BatchType};
@@ -116,8 +117,7 @@ const MAX_PAGE_SIZE: usize = 5000;
 #[tokio::test]
 async fn no_read_of_a_healing_scrub_is_refused_by_the_guardrail_on_pages() {
     if replication().await.0.iter().any(|(_, count)| *count > 1) {
-        // The driver finds the other nodes, and they have no proxy.
-        return;
+        return skip("the driver would find the other nodes, which have no proxy");
     }
     let server = TestServer::fresh().await;
     let both = [server.account("alice").await, server.account("bob").await];

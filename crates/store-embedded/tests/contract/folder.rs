@@ -6,12 +6,13 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 
+use cassmail_skip::skip;
 use cassmail_store::Store as _;
 use cassmail_store_embedded::Embedded;
 
 use crate::child::ChildProcess;
+use crate::options;
 use crate::test_store::{TestStore, contents, why_not};
-use crate::{options, skip};
 
 /// A closed store with some mail.
 async fn closed_store(folder: &Path) {

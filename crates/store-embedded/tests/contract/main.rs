@@ -20,7 +20,6 @@ mod test_store;
 mod zeros;
 
 use std::fs;
-use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,11 +51,6 @@ fn options(folder: &Path) -> Options {
         },
         ..Options::small(folder)
     }
-}
-
-/// Says that a test cannot run here. It writes directly, since the output of macros is captured.
-fn skip(why: &str) {
-    drop(writeln!(std::io::stderr(), "skipped: {why}"));
 }
 
 impl Subject for FolderStore {

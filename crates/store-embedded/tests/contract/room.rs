@@ -5,13 +5,14 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use cassmail_skip::skip;
 use cassmail_store::{Accounts as _, ErrorKind, Health, Reason, Store as _};
 use cassmail_store_embedded::Options;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use tempfile::TempDir;
 
+use crate::options;
 use crate::test_store::{TestStore, address, segments, until};
-use crate::{options, skip};
 
 const MIB: u64 = 1024 * 1024;
 

@@ -8,6 +8,7 @@ use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
 use cassmail_e2e::{Deadline, Process, installed, run, settings};
+use cassmail_skip::skip;
 use rustix::process::{Pid, Signal, geteuid, kill_process, kill_process_group};
 use tempfile::TempDir;
 
@@ -26,17 +27,8 @@ pub(crate) fn has_programs() -> bool {
     let Some(missing) = ["java", "mvn", "curl"].iter().find(|name| !installed(name)) else {
         return true;
     };
-    let why = format!("{missing} is not installed");
-    assert!(!settings::all_clients_wanted(), "{why}: cargo xtask setup");
-    skip(&why);
+    skip(&format!("{missing} is not installed"));
     false
-}
-
-/// Prints the reason directly, since the test runner shows no output of passed tests.
-fn skip(why: &str) {
-    let thread = std::thread::current();
-    let test = thread.name().unwrap_or("a test");
-    drop(writeln!(io::stderr(), "skipped: {test}: {why}"));
 }
 
 /// The arguments of `lab` for a demo with the program under test. Each test has its own net.

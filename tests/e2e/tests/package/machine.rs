@@ -10,9 +10,8 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use cassmail_e2e::{Enclosure, Machine, installed, layers, run, settings};
+use cassmail_skip::skip;
 use tempfile::TempDir;
-
-use crate::skip;
 
 /// The time limit for building the package.
 const BUILD_TIMEOUT: Duration = Duration::from_mins(3);
@@ -51,10 +50,6 @@ impl DebianMachine {
     pub(crate) fn with_program(package: &str) -> Option<Self> {
         let layers = layers(package);
         if layers.is_none() {
-            assert!(
-                !settings::all_clients_wanted(),
-                "no {package}: cargo xtask setup"
-            );
             skip(&format!("{package} is not installed"));
             return None;
         }
@@ -67,10 +62,6 @@ impl DebianMachine {
             return None;
         }
         if !installed("sudo") {
-            assert!(
-                !settings::all_clients_wanted(),
-                "no sudo: cargo xtask setup"
-            );
             skip("sudo is not installed");
             return None;
         }

@@ -14,12 +14,3 @@ mod released;
 mod sendmail;
 mod setup;
 mod user;
-
-use std::io::Write as _;
-
-/// Says past the capture of the test runner that a test cannot run here.
-fn skip(why: &str) {
-    let thread = std::thread::current();
-    let test = thread.name().unwrap_or("a test");
-    drop(writeln!(std::io::stderr(), "skipped: {test}: {why}"));
-}

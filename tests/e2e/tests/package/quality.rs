@@ -1,9 +1,9 @@
 //! What Debian's own tools say about the package.
 
 use cassmail_e2e::installed;
+use cassmail_skip::skip;
 
 use crate::machine::{DebianMachine, package, sendmail_package};
-use crate::skip;
 
 #[test]
 fn lintian_has_no_complaints() {

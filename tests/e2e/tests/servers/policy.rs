@@ -7,11 +7,10 @@ use std::sync::Arc;
 use std::thread;
 
 use cassmail_e2e::{Configuration, Record, Server, free_address, serve_names, write_certificate};
+use cassmail_skip::skip;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
-
-use crate::skip::say;
 
 /// The port of all web servers with policies.
 const HTTPS_PORT: u16 = 443;
@@ -22,7 +21,7 @@ const POLICY: &str = "version: STSv1\nmode: enforce\nmx: mx.far.example\nmax_age
 #[test]
 fn the_policy_of_a_domain_is_fetched_from_its_web_server() {
     let Some(address) = free_address(HTTPS_PORT) else {
-        return say("skipped: a web server at port 443, which needs root");
+        return skip("a web server at port 443, which needs root");
     };
     let listener = TcpListener::bind((address, HTTPS_PORT)).expect("the port is free");
     let folder = tempfile::tempdir().expect("a temporary folder");

@@ -1,11 +1,11 @@
 //! Folders with wrong permissions or owners.
 
 use cassmail_e2e::installed;
+use cassmail_skip::skip;
 
 use crate::backup::{CASSMAIL, CONFIGURATION, furnish};
 use crate::file::{SHIPPED, Unit};
 use crate::machine::TestMachine;
-use crate::skip;
 
 #[test]
 fn a_read_only_data_folder_is_refused_without_data_loss() {

@@ -8,11 +8,11 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use cassmail_e2e::{Deadline, Process, ProgramResult, run, settings};
+use cassmail_skip::skip;
 use tempfile::TempDir;
 
 use crate::file::Unit;
 use crate::restrictions::{PRIVATE, script};
-use crate::skip;
 
 /// The time limit of each command, and of the start of a service.
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);

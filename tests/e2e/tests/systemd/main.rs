@@ -10,12 +10,3 @@ mod file;
 mod machine;
 mod restrictions;
 mod start;
-
-use std::io::Write;
-
-/// Prints a line directly, since the test runner shows no output of passed tests.
-fn skip(why: &str) {
-    let thread = std::thread::current();
-    let test = thread.name().unwrap_or("a test");
-    drop(writeln!(std::io::stderr(), "skipped: {test}: {why}"));
-}

@@ -11,11 +11,10 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use cassmail_e2e::{Deadline, Process, ProgramResult, run, settings};
+use cassmail_skip::skip;
 use rustix::fs::{CWD, FileType, Mode, OFlags, mknodat};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
-
-use crate::skip;
 
 /// The time limit of a command, and of each wait for the service.
 const STEP_TIMEOUT: Duration = Duration::from_mins(2);

@@ -5,13 +5,13 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{run, settings, write_certificate};
+use cassmail_e2e::{run, write_certificate};
+use cassmail_skip::skip;
 use serde_json::Value;
 
 use super::HOSTNAME;
 use super::image::{Container, Image, Mount, words};
 use crate::machine::DebianMachine;
-use crate::skip;
 
 const FOLDER: &str = "../../deploy/kubernetes";
 
@@ -28,9 +28,7 @@ print(json.dumps([each for name in sys.argv[1:] for each in yaml.safe_load_all(o
 pub(super) fn can_be_read() -> bool {
     let is_installed = Path::new(PACKAGES).join("kubernetes_validate").is_dir();
     if !is_installed {
-        let why = "kubernetes-validate is not installed: cargo xtask setup";
-        assert!(!settings::all_clients_wanted(), "{why}");
-        skip(why);
+        skip("kubernetes-validate is not installed");
     }
     is_installed
 }

@@ -10,9 +10,9 @@ use std::fs;
 use std::time::Duration;
 
 use cassmail_e2e::{installed, run, settings, write_certificate};
+use cassmail_skip::skip;
 
 use crate::machine::DebianMachine;
-use crate::skip;
 use image::{Container, Image, Mount};
 use manifests::Manifests;
 
@@ -117,10 +117,6 @@ fn the_pod_with_the_embedded_store_passes_its_probes_and_keeps_mail() {
 #[test]
 fn on_cassandra_the_job_creates_the_tables_and_a_pod_passes_its_probes_and_keeps_mail() {
     if !installed("java") || !installed("mvn") {
-        assert!(
-            !settings::all_clients_wanted(),
-            "no Java: cargo xtask setup"
-        );
         return skip("Java or Maven is not installed");
     }
     let Some(machine) = machine_for_pods() else {

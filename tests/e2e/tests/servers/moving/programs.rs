@@ -6,13 +6,12 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cassmail_e2e::{
-    Configuration, Conversation, Enclosure, GETMAIL, Port, Server, installed, settings,
-};
+use cassmail_e2e::{Configuration, Conversation, Enclosure, GETMAIL, Port, Server, installed};
+use cassmail_skip::skip;
 
 use super::{FINALLY_BY_POP3, messages_in_files};
 use crate::compared::dovecot::Dovecot;
-use crate::skip::{self, say};
+use crate::skip;
 use crate::thunderbird::{PopAccount, Thunderbird, TlsMode};
 
 /// The name of the server in all programs.
@@ -85,8 +84,7 @@ impl MailProgram {
             if installed(name) {
                 all.push(program);
             } else {
-                assert!(!settings::all_clients_wanted(), "{name} is not installed");
-                say(&format!("skipped: {name} is not installed"));
+                skip(&format!("{name} is not installed"));
             }
         }
         all

@@ -10,10 +10,10 @@ use cassmail_e2e::{
     Configuration, Conversation, Deadline, EnclosedProgram, Enclosure, Maildrop, Port, Record,
     Server, faketime, letter, serve_names, settings, stuffed,
 };
+use cassmail_skip::skip;
 use tempfile::TempDir;
 
 use super::{CHAIN, MAIL, NAME, NextServer, PASSWORD, Place, USER};
-use crate::skip::say;
 
 const SENDER: &str = "bob@here.example";
 
@@ -223,12 +223,8 @@ impl Scene {
 /// Whether the slow part of a test can run: it waits for hours of server time.
 fn can_wait() -> bool {
     let can_wait = settings::store_keeps() && faketime().is_some();
-    assert!(
-        can_wait || !settings::all_clients_wanted(),
-        "libfaketime is not installed, and all clients are wanted: cargo xtask setup"
-    );
     if !can_wait {
-        say("skipped: what is sent again later, without libfaketime or in memory");
+        skip("what is sent again later, without libfaketime or in memory");
     }
     can_wait
 }

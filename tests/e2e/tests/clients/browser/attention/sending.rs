@@ -4,12 +4,13 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::time::Duration;
 
 use cassmail_e2e::{Record, faketime};
+use cassmail_skip::skip;
 
 use super::clinic;
 use crate::browser::content::ANN;
 use crate::browser::next_server::{NextServer, SMTP_PORT};
 use crate::browser::site::{ADMINISTRATOR, Site};
-use crate::skip::{present_if, skip};
+use crate::skip::present_if;
 
 /// Sends a message, and waits until the other server has deferred it.
 fn queue_a_message(site: &Site) {
