@@ -23,10 +23,13 @@ jobs:
     container:
       image: rust:1.95-bookworm
       options: --privileged --init
+      # Tests put the upper folders of overlays there, which cannot be on the container's own one.
+      volumes:
+        - /tmp
     steps:
       - uses: actions/checkout@v4
         with:
-          # --full builds the last released version from the history.
+          # --full builds released versions from the history.
           fetch-depth: 0
       # The checkout belongs to another user than the one of the container.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -25,10 +25,11 @@ const START_TIMEOUT: Duration = Duration::from_mins(1);
 /// but the first process of an enclosure has to.
 ///
 /// Linux refuses a layer that is inside another one. So if the sources are in `/var` or `/usr`, the
-/// layer for that folder is copied.
+/// layer for that folder is copied. So is `/etc/hosts`, which Docker mounts over an empty file.
 const ENTER: &str = r#"
 layers=$1 own=$2
 shift 2
+[ -e "$own/etc/hosts" ] || install -D -m 644 /etc/hosts "$own/etc/hosts"
 for folder in usr etc var; do
     mkdir -p "$own/$folder" "$own/work/$folder"
     layer=$layers/$folder

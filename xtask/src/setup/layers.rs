@@ -57,9 +57,16 @@ const LAYERS: [(&str, &[&str]); 17] = [
 
 /// Installs the packages after `$2` in layers in `$1`, then runs the commands in `$2`. No service
 /// is started, and the index of manuals is not written.
+///
+/// Docker mounts `resolv.conf` and `hosts` over empty files, and systemd links the first into
+/// `/run`. An overlay shows neither, so the layer gets their content.
 const INSTALL: &str = r#"
 own=$1 afterwards=$2
 shift 2
+mkdir -p "$own/etc"
+for file in /etc/resolv.conf /etc/hosts; do
+    [ ! -e $file ] || cp --dereference $file "$own$file"
+done
 for folder in usr etc var; do
     mkdir -p "$own/$folder" "$own/work/$folder"
     mount -t overlay overlay -o "lowerdir=/$folder" \
