@@ -20,7 +20,7 @@ cargo xtask COMMAND
   ci                 all that CI runs: cargo test, the checks, the simulation, one node of
                      Cassandra, real mail clients
   ci --full          also six nodes with faults, other mail servers, the package, the demo,
-                     mixed versions
+                     mixed versions; continues an interrupted run on the same commit
   check              format, lints, dependency rules, rules on sources, receipts and documents
   check --quick      the same without the lints: nothing is compiled
   bless              rewrite the S: lines of the transcripts; read the diff

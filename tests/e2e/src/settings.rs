@@ -23,7 +23,7 @@ pub fn binary() -> PathBuf {
     path
 }
 
-/// The binary of the last released version: `CASSMAIL_RELEASED_BINARY`.
+/// The binary of a released version: `CASSMAIL_RELEASED_BINARY`.
 ///
 /// # Panics
 ///

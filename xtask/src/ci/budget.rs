@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Context as _, Result};
 use xtask::setup::Extent;
 
-/// Minutes after the start of CI in which builds and tests may run; then what runs is stopped, and
-/// the rest is skipped. Machines differ in speed, and CI has an end everywhere.
+/// Minutes after the start of CI in which tests outside of the core may run; then they are skipped.
+/// Machines differ in speed, and CI has an end everywhere.
 const MINUTES_VARIABLE: &str = "CI_MINUTES";
 
 /// When CI started, in seconds since 1970. `.ci/run` says it: building this program counts, too.
@@ -15,7 +15,7 @@ const STARTED_VARIABLE: &str = "CI_STARTED";
 /// For the ordinary run. `--full` has no limit by default.
 const DEFAULT_BUDGET: Duration = Duration::from_hours(1);
 
-/// A moment after which no test runs.
+/// A moment after which only the core runs.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Budget {
     started: SystemTime,
@@ -55,12 +55,7 @@ impl Budget {
     }
 
     pub(super) fn is_over(self) -> bool {
-        self.is_over_by(Duration::ZERO)
-    }
-
-    /// Whether it was exceeded by this much.
-    pub(super) fn is_over_by(self, more: Duration) -> bool {
-        self.used() >= self.length.saturating_add(more)
+        self.used() >= self.length
     }
 }
 
@@ -100,6 +95,6 @@ mod tests {
 
     #[test]
     fn without_a_budget_there_is_no_limit() {
-        assert!(!Budget::of(Duration::MAX).is_over_by(Duration::from_mins(10)));
+        assert!(!Budget::of(Duration::MAX).is_over());
     }
 }

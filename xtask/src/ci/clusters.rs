@@ -2,12 +2,14 @@
 
 use std::process::Command;
 
-use anyhow::{Result, ensure};
-use xtask::command::{SKIPPED, binary, root, run as run_command, say};
+use anyhow::Result;
+use xtask::command::{binary, root, run as run_command};
 
-use super::programs::{Programs, TestProgram};
+use super::programs::Programs;
 use super::runner::TestRunner;
-use super::{BINARY, END_TO_END, SIMULATION};
+use super::step::Step;
+use super::watchdog::HANG_TIMEOUT;
+use super::{BINARY, END_TO_END, SIMULATION, released};
 
 /// A net of its own: other clusters on this machine are not touched.
 const NET: &str = "247";
@@ -43,126 +45,69 @@ const NO_JMX: &[&str] = &[
 /// For tests that turn the clock by a month.
 const ANY_TIMESTAMP: &[&str] = &["--yaml", "maximum_timestamp_fail_threshold:"];
 
-/// The store, the simulation's model of Cassandra and the program, on one node. Without Java and
-/// Maven these tests are skipped.
-pub(super) fn on_one_node(runner: &mut TestRunner, programs: &Programs) -> Result<()> {
-    let store = programs.test(STORE, CLUSTER)?;
-    let program = programs.test(BINARY, CLUSTER)?;
-    let transcripts = programs.test(BINARY, "e2e")?;
-    let steps = [
-        (store, &[][..]),
-        (programs.test(SIMULATION, CLUSTER)?, &[]),
-        (program, &["--skip", "secured::"]),
-        (transcripts, &["transcripts::"]),
-    ];
-    let cassandra = Cassandra::install(runner)?;
-    cassandra.test(runner, &ONE, &steps)?;
-    cassandra.test(runner, &SECURED, &[(program, &["secured::"])])
+/// Fetches Cassandra, and prepares it for quick starts.
+///
+/// # Errors
+/// Also when only Java or Maven is missing: the core needs a node.
+pub(super) fn install(runner: &TestRunner<'_>) -> Result<()> {
+    let ended = runner.prepare(lab(&["install"])?, HANG_TIMEOUT)?;
+    ended.check("Cassandra could not be installed")
 }
 
-/// A rolling upgrade from the last released version, on one node.
-pub(super) fn with_released_version(runner: &mut TestRunner, programs: &Programs) -> Result<()> {
-    let mixed = programs.test(BINARY, "mixed")?;
-    let cassandra = Cassandra::install(runner)?;
-    let released = cassandra
-        .is_installed
-        .then(|| super::released::binary(runner));
-    let Some(released) = released.transpose()?.flatten() else {
-        return runner.skip(mixed, &[]);
-    };
-    cassandra.test_and(runner, &ONE, &[], |runner| {
-        runner.test(mixed, &[], |tests| {
-            ONE.describe_to(tests);
-            tests.env("CASSMAIL_RELEASED_BINARY", released);
-        })
-    })
+/// The store, the simulation's model of Cassandra and the program, on one node.
+pub(super) fn on_one_node(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
+    let store = programs.test(STORE, CLUSTER)?;
+    let program = programs.test(BINARY, CLUSTER)?;
+    let steps = [
+        Step::tests(store, &["contract::"])?.in_core(),
+        Step::tests(store, &["--skip", "contract::"])?,
+        Step::tests(programs.test(SIMULATION, CLUSTER)?, &[])?,
+        Step::tests(program, &["--skip", "secured::"])?,
+        Step::tests(programs.test(BINARY, "e2e")?, &["transcripts::"])?,
+    ];
+    ONE.test(runner, steps)?;
+    SECURED.test(runner, [Step::tests(program, &["secured::"])?])
+}
+
+/// Rolling upgrades from released versions, on one node.
+pub(super) fn with_released_versions(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
+    for commit in released::with_older_schema()? {
+        let mixed = Step::tests(programs.test(BINARY, "mixed")?, &[])?.with(commit, |tests| {
+            tests.env("CASSMAIL_RELEASED_BINARY", released::binary(commit));
+        });
+        if runner.would_run(&mixed) {
+            released::build(runner, commit)?;
+        }
+        ONE.test(runner, [mixed])?;
+    }
+    Ok(())
 }
 
 /// The service with its clients on two data centers of three nodes; then the tests that kill, pause
 /// and cut off nodes.
-pub(super) fn on_six_nodes(runner: &mut TestRunner, programs: &Programs) -> Result<()> {
-    let steps = [
-        (programs.test(BINARY, "e2e")?, &["transcripts::"][..]),
-        (programs.test(END_TO_END, "clients")?, &[]),
-    ];
-    let cassandra = Cassandra::install(runner)?;
-    cassandra.test_and(runner, &TWO_BY_THREE, &steps, cut_apart)?;
-    let store = programs.test(STORE, CLUSTER)?;
-    let model = programs.test(SIMULATION, CLUSTER)?;
+pub(super) fn on_six_nodes(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
     let clients = programs.test(END_TO_END, "clients")?;
     let steps = [
-        (model, &["--ignored"][..]),
-        (store, &["--ignored"]),
-        (clients, &["browser::attention::outages::"]),
+        Step::tests(programs.test(BINARY, "e2e")?, &["transcripts::"])?,
+        Step::tests(clients, &[])?,
+        cut_apart()?,
     ];
-    cassandra.test(runner, &DISTURBED, &steps)
+    TWO_BY_THREE.test(runner, steps)?;
+    let steps = [
+        Step::tests(programs.test(SIMULATION, CLUSTER)?, &["--ignored"])?,
+        Step::tests(programs.test(STORE, CLUSTER)?, &["--ignored"])?,
+        Step::tests(clients, &["browser::attention::outages::"])?,
+    ];
+    DISTURBED.test(runner, steps)
 }
 
 /// Cuts the data centers apart under load. `cargo lab bench faults` has more faults, which take
 /// some minutes each.
-fn cut_apart(runner: &mut TestRunner) -> Result<()> {
+fn cut_apart() -> Result<Step> {
     let mut faults = binary("lab")?;
     faults.args(["bench", "faults", "cut", "--quick", "--built"]);
     faults.args(["--running", NET]);
-    runner.task(faults)
-}
-
-/// A test program, and the filters that select its tests.
-type Step<'p> = (&'p TestProgram, &'p [&'p str]);
-
-/// The installation of Cassandra.
-struct Cassandra {
-    /// False if something is missing for it, or the time was over.
-    is_installed: bool,
-}
-
-impl Cassandra {
-    /// Fetches Cassandra, and prepares it for quick starts.
-    fn install(runner: &mut TestRunner) -> Result<Self> {
-        let Some(ended) = runner.prepare(lab(&["install"])?)? else {
-            return Ok(Self {
-                is_installed: false,
-            });
-        };
-        if ended.has_failed() {
-            say(&ended.output.join("\n"));
-            let code = ended.status.and_then(|status| status.code());
-            ensure!(
-                code == Some(SKIPPED.into()),
-                "Cassandra could not be installed"
-            );
-        }
-        Ok(Self {
-            is_installed: !ended.has_failed(),
-        })
-    }
-
-    fn test(&self, runner: &mut TestRunner, cluster: &Cluster, steps: &[Step<'_>]) -> Result<()> {
-        self.test_and(runner, cluster, steps, |_| Ok(()))
-    }
-
-    /// Runs the steps and then `last` on a new cluster, which is removed whatever their result.
-    /// Without an installation or without time, the steps count as skipped.
-    fn test_and(
-        &self,
-        runner: &mut TestRunner,
-        cluster: &Cluster,
-        steps: &[Step<'_>],
-        last: impl FnOnce(&mut TestRunner) -> Result<()>,
-    ) -> Result<()> {
-        let mut steps = steps.iter();
-        if !self.is_installed || runner.is_over() {
-            return steps.try_for_each(|(program, filters)| runner.skip(program, filters));
-        }
-        wipe()?;
-        cluster.start()?;
-        let tested = steps.try_for_each(|(program, filters)| {
-            runner.test(program, filters, |tests| cluster.describe_to(tests))
-        });
-        let tested = tested.and_then(|()| last(runner));
-        wipe()?;
-        tested
-    }
+    Ok(Step::task(faults))
 }
 
 /// A command of `cargo lab cassandra`, in the program that was built with the tests.
@@ -179,6 +124,7 @@ fn wipe() -> Result<()> {
 /// A kind of cluster.
 #[derive(Debug)]
 struct Cluster {
+    name: &'static str,
     /// Six nodes in two data centers, instead of one node.
     has_two_centers: bool,
     /// For `cargo lab cassandra start`.
@@ -188,6 +134,7 @@ struct Cluster {
 }
 
 const ONE: Cluster = Cluster {
+    name: "one node",
     has_two_centers: false,
     options: &[SYSTEM_TABLES_IN_MEMORY],
     may_be_disturbed: false,
@@ -195,23 +142,47 @@ const ONE: Cluster = Cluster {
 
 /// With certificates.
 const SECURED: Cluster = Cluster {
+    name: "one node with TLS",
     options: &[&["--tls"]],
     ..ONE
 };
 
 const TWO_BY_THREE: Cluster = Cluster {
+    name: "six nodes",
     has_two_centers: true,
     options: &[SYSTEM_TABLES_IN_MEMORY, NO_JMX],
     may_be_disturbed: false,
 };
 
 const DISTURBED: Cluster = Cluster {
+    name: "six nodes with faults",
     has_two_centers: true,
     options: &[ANY_TIMESTAMP],
     may_be_disturbed: true,
 };
 
 impl Cluster {
+    /// Runs the steps on a new cluster, which is removed whatever their result.
+    fn test<const N: usize>(&self, runner: &TestRunner<'_>, steps: [Step; N]) -> Result<()> {
+        // A task names its cluster itself, and its servers would take the variables for settings.
+        let steps = steps.map(|step| {
+            if step.has_harness {
+                step.with(self.name, |tests| self.describe_to(tests))
+            } else {
+                step
+            }
+        });
+        if steps.iter().any(|step| runner.would_run(step)) {
+            wipe()?;
+            self.start()?;
+        }
+        let tested = steps
+            .into_iter()
+            .try_for_each(|step| runner.run(step).map(drop));
+        wipe()?;
+        tested
+    }
+
     fn start(&self) -> Result<()> {
         let layout = if self.has_two_centers { "2x3" } else { "1x1" };
         let id = std::process::id().to_string();

@@ -9,67 +9,62 @@ use xtask::setup::Extent;
 
 use super::programs::{Programs, TestProgram};
 use super::runner::TestRunner;
-use super::{BINARY, END_TO_END};
+use super::step::{Filters, Step};
+use super::{BINARY, END_TO_END, SIMULATION};
 
 /// The test programs of `tests/e2e` with the demo, the package and its image, other mail servers,
 /// Thunderbird and systemd.
 const ONLY_IN_FULL: [&str; 4] = ["demo", "package", "servers", "systemd"];
 
-/// The tests that have not begun. Several runners may take from them.
-#[derive(Debug, Default)]
+/// The test that runs hundreds of seeds. The other tests of its program are in the core.
+const MANY_SEEDS: &str = "the_kept_and_the_fixed_seeds";
+
+/// Tests that `cargo test` ignores, since they need root or other programs, or take long.
+const IGNORED: Filters = &["--ignored"];
+
+/// The tests that have not begun. Several lanes may take from them.
+#[derive(Debug)]
 pub(super) struct LocalTests {
     waiting: Mutex<VecDeque<Step>>,
 }
 
-#[derive(Debug)]
-enum Step {
-    /// Tests that `cargo test` ignores, since they need root or other programs, or take long.
-    Ignored(TestProgram),
-    All(TestProgram),
-    /// The transcripts, with the store that keeps nothing.
-    TranscriptsInMemory(TestProgram),
-    Fuzzing,
-}
-
 impl LocalTests {
-    /// The tests of the product come first, since a slow machine may have time for few.
-    pub(super) fn new(programs: &Programs, extent: Extent) -> Self {
-        let mut tests = programs.tests().to_vec();
-        tests.retain(|test| !test.needs_cluster && !test.is_simulation());
-        tests.sort_by(|a, b| (&a.folder, &a.target).cmp(&(&b.folder, &b.target)));
-        let steps = tests.into_iter().filter_map(|test| step(test, extent));
-        let in_memory = programs.test(BINARY, "e2e").ok().cloned();
-        // The long tests in a browser.
-        let clients = programs.test(END_TO_END, "clients").ok().cloned();
-        let steps = steps.chain(
-            clients
-                .filter(|_| extent == Extent::Full)
-                .map(Step::Ignored),
-        );
-        let steps = steps.chain(in_memory.map(Step::TranscriptsInMemory));
-        Self {
-            waiting: Mutex::new(steps.chain([Step::Fuzzing]).collect()),
+    /// The simulation and the product come first, since a slow machine may have time for few.
+    ///
+    /// # Errors
+    /// When a program is missing, or cannot list its tests.
+    pub(super) fn new(programs: &Programs, extent: Extent) -> Result<Self> {
+        let seeds = programs.test(SIMULATION, "seeds")?;
+        let mut steps = vec![Step::tests(seeds, &["--skip", MANY_SEEDS])?.in_core()];
+        let mut tests: Vec<_> = programs.tests().iter().collect();
+        tests.sort_by_key(|&test| (test.folder != SIMULATION, &test.folder, &test.target));
+        for test in tests {
+            if let Some(filters) = remaining_tests(test, extent) {
+                steps.push(Step::tests(test, filters)?);
+            }
         }
+        if extent == Extent::Full {
+            // The long tests in a browser.
+            steps.push(Step::tests(programs.test(END_TO_END, "clients")?, IGNORED)?);
+        }
+        let transcripts = Step::tests(programs.test(BINARY, "e2e")?, &["transcripts::"])?;
+        steps.push(transcripts.with("in memory", |tests| {
+            tests.env("CASSMAIL_STORE", "memory");
+        }));
+        steps.push(fuzzing()?);
+        steps.retain(|step| step.test_count > 0);
+        Ok(Self {
+            waiting: Mutex::new(steps.into()),
+        })
     }
 
     /// Runs one program after the other, until none waits.
     ///
     /// # Errors
     /// When one cannot be run; failed tests are counted.
-    pub(super) fn run_remaining(&self, runner: &mut TestRunner) -> Result<()> {
-        const IGNORED: &[&str] = &["--ignored"];
+    pub(super) fn run_remaining(&self, runner: &TestRunner<'_>) -> Result<()> {
         while let Some(step) = self.next() {
-            match step {
-                Step::Ignored(program) if program.names(IGNORED)?.is_empty() => {}
-                Step::Ignored(program) => runner.test(&program, IGNORED, |_| ())?,
-                Step::All(program) => runner.test(&program, &[], |_| ())?,
-                Step::TranscriptsInMemory(program) => {
-                    runner.test(&program, &["transcripts::"], |tests| {
-                        tests.env("CASSMAIL_STORE", "memory");
-                    })?;
-                }
-                Step::Fuzzing => fuzz(runner)?,
-            }
+            runner.run(step)?;
         }
         Ok(())
     }
@@ -80,19 +75,21 @@ impl LocalTests {
     }
 }
 
-/// What remains to be run of a test program after `cargo test`.
-fn step(test: TestProgram, extent: Extent) -> Option<Step> {
-    if test.folder.starts_with("crates/") {
+/// Selects what remains to be run of a test program after the core; none if nothing does.
+fn remaining_tests(test: &TestProgram, extent: Extent) -> Option<Filters> {
+    match (&*test.folder, &*test.target) {
+        _ if test.needs_cluster => None,
+        (SIMULATION, "seeds") => Some(&[MANY_SEEDS]),
+        (END_TO_END, target) if ONLY_IN_FULL.contains(&target) && extent != Extent::Full => None,
         // The ignored tests of a library are the child processes of its other tests.
-        return test.is_integration_test.then_some(Step::Ignored(test));
+        (folder, _) if folder.starts_with("crates/") => test.is_integration_test.then_some(IGNORED),
+        _ => Some(&[]),
     }
-    let is_long = test.folder == END_TO_END && ONLY_IN_FULL.contains(&test.target.as_str());
-    (extent == Extent::Full || !is_long).then_some(Step::All(test))
 }
 
-fn fuzz(runner: &mut TestRunner) -> Result<()> {
+fn fuzzing() -> Result<Step> {
     let mut fuzzing = binary("cassmail-fuzz")?;
     fuzzing.args(["--seconds", "5", "--at-once", "2"]);
     fuzzing.current_dir(root());
-    runner.task(fuzzing)
+    Ok(Step::task(fuzzing))
 }

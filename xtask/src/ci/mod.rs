@@ -1,26 +1,32 @@
-//! What CI runs, in this order:
+//! What CI runs. The core always runs to its end:
 //!
-//! 1. `cargo test`, to its end: the product.
-//! 2. The checks of the sources.
-//! 3. The simulation, next to the tests on one real node of Cassandra.
-//! 4. The tests with real clients or as root, those of the tools, and short fuzzing.
-//! 5. With `--full`: other mail servers, the long tests in browsers, the package and the demo, the
-//!    released version, six nodes.
+//! 1. The checks of the sources, and `cargo test`.
+//! 2. The lints on all code, by building it.
+//! 3. A few seeds of the simulation, next to the store contract on one real node of Cassandra.
 //!
-//! From step 3 on, builds and tests stop when the [`Budget`] is spent. The rest counts as skipped.
+//! The rest ends when the [`Budget`] is spent, and then counts as skipped:
+//!
+//! 4. The whole simulation, next to the other tests on one node.
+//! 5. The tests with real clients or as root, those of the tools, and short fuzzing.
+//! 6. With `--full`: other mail servers, the long tests in browsers, the package and the demo,
+//!    released versions, six nodes. The [`Journal`] lets such a run continue after an interruption.
+//!
+//! In each step, a test that hangs is a failure: see `watchdog.rs`.
 
 mod budget;
 mod clusters;
 mod contract;
+mod journal;
 mod local;
 mod process;
 mod product;
 mod programs;
 mod released;
 mod runner;
+mod step;
 mod tally;
+mod watchdog;
 
-use std::sync::OnceLock;
 use std::thread;
 
 use anyhow::{Context as _, Result, bail};
@@ -29,10 +35,10 @@ use xtask::setup::{self, Extent};
 
 use crate::check;
 use budget::Budget;
+use journal::Journal;
 use local::LocalTests;
 use programs::Programs;
 use runner::TestRunner;
-use tally::Tally;
 
 /// The folder with the tests that need other programs.
 const END_TO_END: &str = "tests/e2e";
@@ -48,8 +54,12 @@ const SIMULATION: &str = "tools/simulation";
 /// When a check or a test failed. A skipped test is no failure.
 pub(crate) fn run(extent: Extent) -> Result<()> {
     let budget = Budget::from_environment(extent)?;
-    let mut runners = [TestRunner::new(budget), TestRunner::new(budget)];
-    let done = run_steps(&mut runners, extent);
+    let journal = match extent {
+        Extent::Ordinary => None,
+        Extent::Full => Journal::of_this_commit()?,
+    };
+    let runner = TestRunner::new(budget, journal.as_ref());
+    let done = run_steps(&runner, extent);
     setup::remind(extent);
     if extent == Extent::Ordinary {
         say(
@@ -57,58 +67,44 @@ pub(crate) fn run(extent: Extent) -> Result<()> {
              versions, the long tests in browsers",
         );
     }
-    conclude(&runners, done)
+    conclude(&runner, done)?;
+    let complete = journal.filter(|_| !budget.is_over());
+    complete.map_or(Ok(()), Journal::remove)
 }
 
-fn run_steps([here, there]: &mut [TestRunner; 2], extent: Extent) -> Result<()> {
+fn run_steps(runner: &TestRunner<'_>, extent: Extent) -> Result<()> {
+    check::sources()?;
     thread::scope(|scope| {
         // Packages are fetched while the processors compile.
         let installed = scope.spawn(|| setup::run(extent));
-        product::test(here)?;
+        product::test(runner)?;
         installed.join().expect("an installation does not panic")
     })?;
-    check::sources()?;
-    let Some(first) = Programs::build_first(here)? else {
-        return Ok(());
-    };
+    let programs = Programs::build(runner)?;
+    contract::check(&programs)?;
+    clusters::install(runner)?;
+    let local = LocalTests::new(&programs, extent)?;
     // Two lanes, since most tests wait more than they compute.
-    let local = OnceLock::<LocalTests>::new();
-    let all = thread::scope(|scope| {
+    thread::scope(|scope| {
         let on_cassandra = scope.spawn(|| {
-            clusters::on_one_node(there, &first)?;
-            local.wait().run_remaining(there)
+            clusters::on_one_node(runner, &programs)?;
+            local.run_remaining(runner)
         });
-        let all = simulate(here, &first).and_then(|()| Programs::build_all(here));
-        let tests = match &all {
-            Ok(Some(programs)) => LocalTests::new(programs, extent),
-            _ => LocalTests::default(),
-        };
-        local.get_or_init(|| tests).run_remaining(here)?;
-        on_cassandra.join().expect("a lane does not panic")?;
-        all
+        local.run_remaining(runner)?;
+        on_cassandra.join().expect("a lane does not panic")
     })?;
-    let Some(all) = all else { return Ok(()) };
-    contract::check(&all)?;
     if extent == Extent::Full {
-        clusters::with_released_version(here, &all)?;
-        clusters::on_six_nodes(here, &all)?;
+        clusters::with_released_versions(runner, &programs)?;
+        clusters::on_six_nodes(runner, &programs)?;
     }
     Ok(())
 }
 
-fn simulate(runner: &mut TestRunner, programs: &Programs) -> Result<()> {
-    let mut simulations = programs.tests().iter().filter(|test| test.is_simulation());
-    simulations.try_for_each(|program| runner.test(program, &[], |_| ()))
-}
-
 /// Names what failed once more, since a long output may be cut to its end.
-fn conclude(runners: &[TestRunner], done: Result<()>) -> Result<()> {
-    let mut tally = Tally::default();
-    for runner in runners {
-        tally += runner.tally();
-        for failure in runner.failures() {
-            say(&format!("failed: {}", failure.trim_end()));
-        }
+fn conclude(runner: &TestRunner<'_>, done: Result<()>) -> Result<()> {
+    let tally = runner.tally();
+    for failure in runner.failures() {
+        say(&format!("failed: {}", failure.trim_end()));
     }
     if tally.skipped > 0 {
         say("left out: the tests that were skipped above");

@@ -5,12 +5,12 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
 use xtask::command::{cargo, output, root, say};
 
-use super::SIMULATION;
 use super::runner::TestRunner;
 use crate::check::ALL_TARGETS;
 
@@ -45,34 +45,17 @@ pub(super) struct TestProgram {
 }
 
 impl Programs {
-    /// Builds only what the simulation and the tests on one node need. None if the time is over.
+    /// Builds everything, and so lints it.
     ///
     /// # Errors
     /// Something does not compile, or a lint has a finding.
-    pub(super) fn build_first(runner: &mut TestRunner) -> Result<Option<Self>> {
-        let simulations = integration_tests_of(SIMULATION)?;
-        let mut targets = vec!["--bin", "lab", "--test", "cluster", "--test", "e2e"];
-        targets.extend(simulations.iter().flat_map(|name| ["--test", name]));
-        Self::build(runner, &[&targets])
-    }
-
-    /// Builds everything. None if the time is over.
-    ///
-    /// # Errors
-    /// Something does not compile, or a lint has a finding.
-    pub(super) fn build_all(runner: &mut TestRunner) -> Result<Option<Self>> {
-        Self::build(runner, &ALL_TARGETS)
-    }
-
-    fn build(runner: &mut TestRunner, selections: &[&[&str]]) -> Result<Option<Self>> {
+    pub(super) fn build(runner: &TestRunner<'_>) -> Result<Self> {
         let mut programs = Self::default();
-        for targets in selections {
+        for targets in ALL_TARGETS {
             let mut command = linting_cargo(&["build", "--workspace"]);
-            command.args(*targets);
+            command.args(targets);
             command.args(["--locked", "--quiet", "--message-format=json"]);
-            let Some(built) = runner.prepare(command)? else {
-                return Ok(None);
-            };
+            let built = runner.prepare(command, Duration::MAX)?;
             // Cargo repeats the findings for what was compiled earlier, by `cargo test`.
             let findings = programs.read_messages(&built.output);
             for finding in &findings {
@@ -85,7 +68,7 @@ impl Programs {
                 bail!("{} findings of the compiler and of clippy", findings.len());
             }
         }
-        Ok(Some(programs))
+        Ok(programs)
     }
 
     /// Adds the test programs that the messages of cargo name. Returns its warnings and errors.
@@ -121,11 +104,6 @@ impl Programs {
 }
 
 impl TestProgram {
-    /// Whether it runs seeds of the simulation, or tests its model of Cassandra without a node.
-    pub(super) fn is_simulation(&self) -> bool {
-        self.folder == SIMULATION && self.is_integration_test && !self.needs_cluster
-    }
-
     /// The command that runs its tests.
     pub(super) fn command(&self) -> Command {
         let mut command = Command::new(&self.executable);
@@ -150,21 +128,7 @@ impl TestProgram {
     }
 }
 
-/// The names of the test programs in the folder `tests` of a package.
-fn integration_tests_of(folder: &str) -> Result<Vec<String>> {
-    let metadata = output(cargo(&["metadata", "--format-version", "1", "--no-deps"]))?;
-    let metadata: Value = serde_json::from_str(&metadata).context("cargo metadata is not JSON")?;
-    let packages = metadata["packages"].as_array().into_iter().flatten();
-    let packages = packages.filter(|package| folder_of(package) == Some(folder));
-    let targets = packages.filter_map(|package| package["targets"].as_array());
-    let tests = targets
-        .flatten()
-        .filter(|target| is_integration_test(target));
-    let names = tests.filter_map(|target| target["name"].as_str());
-    Ok(names.map(str::to_owned).collect())
-}
-
-/// The folder of a package or an artifact, relative to the root.
+/// The folder of the package of an artifact, relative to the root.
 fn folder_of(described: &Value) -> Option<&str> {
     let manifest = Path::new(described["manifest_path"].as_str()?);
     manifest.parent()?.strip_prefix(root()).ok()?.to_str()

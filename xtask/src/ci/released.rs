@@ -1,29 +1,43 @@
-//! Builds the binary of the last released version from the history, for tests next to today's.
+//! Builds the binaries of released versions from the history, for tests next to today's.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use xtask::command::{cargo, command, root, run as run_command, say};
+use xtask::command::{cargo, command, root, run as run_command};
 
 use super::runner::TestRunner;
 
-/// The commit of the last released version.
-const COMMIT: &str = "07305111";
+/// The commit and the schema of each released version that has a queue, which the test needs.
+const RELEASES: [(&str, usize); 2] = [("07305111", 11), ("71f88f07", 16)];
 
-/// The path of that binary, which is built only once. None if the time is over first.
+/// The commits from which a rolling upgrade migrates the schema.
+pub(super) fn with_older_schema() -> Result<Vec<&'static str>> {
+    let files = fs::read_dir(root().join("crates/store-cassandra/src/schema"))?.flatten();
+    let migrations = files.filter(|file| file.path().extension().is_some_and(|it| it == "cql"));
+    let current = migrations.count();
+    let older = RELEASES.into_iter().filter(|(_, schema)| *schema < current);
+    Ok(older.map(|(commit, _)| commit).collect())
+}
+
+/// Where the binary of a commit is after [`build`].
+pub(super) fn binary(commit: &str) -> PathBuf {
+    root().join("target/released").join(commit).join("cassmail")
+}
+
+/// Builds the binary of a commit, unless it is there.
 ///
 /// # Errors
 /// The commit is missing in the clone, or the build fails.
-pub(super) fn binary(runner: &mut TestRunner) -> Result<Option<PathBuf>> {
-    let folder = root().join("target/released").join(COMMIT);
-    let binary = folder.join("cassmail");
+pub(super) fn build(runner: &TestRunner<'_>, commit: &str) -> Result<()> {
+    let binary = binary(commit);
     if binary.is_file() {
-        return Ok(Some(binary));
+        return Ok(());
     }
-    let sources = folder.join("sources");
-    unpack(COMMIT, &sources)?;
+    let sources = binary.with_file_name("sources");
+    unpack(commit, &sources)?;
     // A folder of its own: in ours, the build would replace today's binary.
     let mut build = cargo(&[
         "build",
@@ -34,20 +48,12 @@ pub(super) fn binary(runner: &mut TestRunner) -> Result<Option<PathBuf>> {
         "target",
     ]);
     build.current_dir(&sources);
-    let Some(built) = runner.prepare(build)? else {
-        return Ok(None);
-    };
-    if built.has_failed() {
-        say(&built.output.join("\n"));
-    }
-    ensure!(
-        !built.has_failed(),
-        "the released version {COMMIT} does not compile"
-    );
+    let built = runner.prepare(build, Duration::MAX)?;
+    built.check(&format!("the released version {commit} does not compile"))?;
     let moved = fs::rename(sources.join("target/debug/cassmail"), &binary);
     moved.with_context(|| format!("failed to create {}", binary.display()))?;
     fs::remove_dir_all(&sources)?;
-    Ok(Some(binary))
+    Ok(())
 }
 
 /// Writes the files of a commit into a folder.
@@ -70,6 +76,11 @@ fn unpack(commit: &str, folder: &Path) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_upgrade_from_schema_11_is_tested() {
+        assert_eq!(with_older_schema().unwrap()[0], "07305111");
+    }
 
     #[test]
     fn a_missing_commit_is_reported_with_the_command_that_fetches_it() {

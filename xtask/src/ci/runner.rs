@@ -1,149 +1,143 @@
-//! Running tests one after the other, until the time is over.
+//! Runs steps, reports how each ended, and sums up the results.
 
 use std::process::Command;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::Result;
 use xtask::command::{say, show};
 
 use super::budget::Budget;
+use super::journal::Journal;
 use super::process::{self, ProgramResult};
-use super::programs::TestProgram;
+use super::step::Step;
 use super::tally::{Tally, failed_test, is_passed_test, is_skip_notice};
+use super::watchdog::{HANG_TIMEOUT, Stop, Watchdog, finished_test};
 
-/// How long a program with a failed test may continue after the budget is spent: only at its end
-/// does it say what went wrong.
-const GRACE_PERIOD: Duration = Duration::from_mins(10);
-
-/// Runs one program at a time and says how each ended; several lanes may run side by side.
+/// Runs the steps of CI. Several lanes may use it side by side.
 #[derive(Debug)]
-pub(super) struct TestRunner {
+pub(super) struct TestRunner<'a> {
     budget: Budget,
+    hang_timeout: Duration,
+    journal: Option<&'a Journal>,
+    results: Mutex<Results>,
+}
+
+#[derive(Debug, Default)]
+struct Results {
     tally: Tally,
     /// One line for each program that failed, with the names of its failed tests.
     failures: Vec<String>,
 }
 
-impl TestRunner {
-    pub(super) fn new(budget: Budget) -> Self {
+impl<'a> TestRunner<'a> {
+    pub(super) fn new(budget: Budget, journal: Option<&'a Journal>) -> Self {
         Self {
             budget,
-            tally: Tally::default(),
-            failures: Vec::new(),
+            hang_timeout: HANG_TIMEOUT,
+            journal,
+            results: Mutex::default(),
         }
     }
 
     pub(super) fn tally(&self) -> Tally {
-        self.tally
+        self.results().tally
     }
 
-    pub(super) fn failures(&self) -> &[String] {
-        &self.failures
+    pub(super) fn failures(&self) -> Vec<String> {
+        self.results().failures.clone()
     }
 
-    pub(super) fn is_over(&self) -> bool {
-        self.budget.is_over()
+    /// Whether [`Self::run`] would start the step now, so that what it needs has to be prepared.
+    pub(super) fn would_run(&self, step: &Step) -> bool {
+        self.earlier_result(step).is_none() && (step.is_core || !self.budget.is_over())
     }
 
-    /// Runs the tests of a program that the `filters` of the test harness select, in the
-    /// environment that `configure` sets.
+    /// Runs a step, unless it has passed earlier or has to be skipped. Returns its result.
     ///
     /// # Errors
-    /// When it cannot be run; failed tests are counted.
-    pub(super) fn test(
-        &mut self,
-        program: &TestProgram,
-        filters: &[&str],
-        configure: impl FnOnce(&mut Command),
-    ) -> Result<()> {
-        if self.is_over() {
-            return self.skip(program, filters);
+    /// When it cannot be started; failed tests are counted.
+    pub(super) fn run(&self, step: Step) -> Result<Tally> {
+        if !self.would_run(&step) {
+            let (name, tally) = match self.earlier_result(&step) {
+                Some(tally) => (step.name + ", in an earlier run", tally),
+                None => (step.name, Tally::skipped(step.test_count)),
+            };
+            self.report(&name, tally, Duration::ZERO, &[]);
+            return Ok(tally);
         }
-        let mut command = program.command();
-        command.args(filters);
-        configure(&mut command);
-        let (ended, seconds) = self.run(command)?;
-        let mut tally = Tally::of(&ended.output);
-        // A program that dies says of no test that it failed.
-        tally.failed += usize::from(ended.has_failed() && tally.failed == 0);
-        self.report(&name_of(program, filters), tally, seconds, &ended.output);
-        Ok(())
+        let (ended, hang) = self.watch(step.command, step.is_core)?;
+        let mut tally = if step.has_harness {
+            Tally::of(&ended.output)
+        } else {
+            Tally::one(ended.has_succeeded())
+        };
+        // A program that dies or hangs says of no test that it failed.
+        if (ended.has_failed() || hang.is_some()) && tally.failed == 0 {
+            tally.failed = 1;
+            tally.skipped = tally.skipped.saturating_sub(1);
+        }
+        let title = hang.map_or_else(
+            || step.name.clone(),
+            |hang| format!("{}: {hang}", step.name),
+        );
+        self.report(&title, tally, ended.duration, &ended.output);
+        if let Some(journal) = self.journal.filter(|_| ended.has_succeeded()) {
+            journal.record(&step.name, tally)?;
+        }
+        Ok(tally)
     }
 
-    /// Counts the tests of a program that the `filters` select as skipped.
+    /// Runs a build or an installation, and stops it after `timeout`.
     ///
     /// # Errors
-    /// When the program cannot list them.
-    pub(super) fn skip(&mut self, program: &TestProgram, filters: &[&str]) -> Result<()> {
-        let skipped = Tally::skipped(program.names(filters)?.len());
-        self.report(&name_of(program, filters), skipped, 0.0, &[]);
-        Ok(())
-    }
-
-    /// Runs something that is one test as a whole.
-    ///
-    /// # Errors
-    /// When it cannot be run.
-    pub(super) fn task(&mut self, command: Command) -> Result<()> {
+    /// When it cannot be started.
+    pub(super) fn prepare(&self, command: Command, timeout: Duration) -> Result<ProgramResult> {
         let name = show(&command);
-        if let Some((ended, seconds)) = self.run_or_skip(command)? {
-            self.report(
-                &name,
-                Tally::one(!ended.has_failed()),
-                seconds,
-                &ended.output,
-            );
-        }
-        Ok(())
+        let ended = process::run(command, |_, elapsed| elapsed >= timeout)?;
+        say(&self.heading(&name, ended.duration));
+        Ok(ended)
     }
 
-    /// Runs a build or an installation that tests need. None if the time is over first; that counts
-    /// as one skipped test, since the tests that are missing cannot be listed.
-    ///
-    /// # Errors
-    /// When it cannot be run.
-    pub(super) fn prepare(&mut self, command: Command) -> Result<Option<ProgramResult>> {
-        let name = show(&command);
-        let ended = self.run_or_skip(command)?;
-        if let Some((_, seconds)) = &ended {
-            say(&self.heading(&name, *seconds));
-        }
-        Ok(ended.map(|(ended, _)| ended))
+    fn earlier_result(&self, step: &Step) -> Option<Tally> {
+        self.journal?.get(&step.name)
     }
 
-    fn run_or_skip(&mut self, command: Command) -> Result<Option<(ProgramResult, f32)>> {
-        let name = show(&command);
-        let ended = (!self.is_over()).then(|| self.run(command)).transpose()?;
-        let seconds = ended.as_ref().map_or(0.0, |(_, seconds)| *seconds);
-        let finished = ended.filter(|(ended, _)| ended.status.is_some());
-        if finished.is_none() {
-            self.report(&name, Tally::skipped(1), seconds, &[]);
-        }
-        Ok(finished)
-    }
-
-    /// Runs a program to its end, or to that of the time. Also returns its seconds.
-    fn run(&self, command: Command) -> Result<(ProgramResult, f32)> {
-        let (budget, before) = (self.budget, self.budget.used());
-        let ended = process::run(command, |output| {
-            budget.is_over() && (budget.is_over_by(GRACE_PERIOD) || Tally::of(output).failed == 0)
+    /// Runs a program under a watchdog. If it hangs, also returns a text that names the tests.
+    fn watch(&self, command: Command, is_core: bool) -> Result<(ProgramResult, Option<String>)> {
+        let (mut watchdog, mut stop) = (Watchdog::new(self.hang_timeout), None);
+        let ended = process::run(command, |output, elapsed| {
+            stop = watchdog.check(output, elapsed, !is_core && self.budget.is_over());
+            stop.is_some()
         })?;
-        Ok((ended, budget.used().saturating_sub(before).as_secs_f32()))
+        let Some(Stop::Hang(mut tests)) = stop else {
+            return Ok((ended, None));
+        };
+        let unfinished = ended.output.last().filter(|line| line.ends_with(" ... "));
+        tests.extend(
+            unfinished
+                .and_then(|line| finished_test(line))
+                .map(str::to_owned),
+        );
+        let minutes = self.hang_timeout.as_secs() / 60;
+        tests.insert(0, format!("no result for {minutes} minutes"));
+        Ok((ended, Some(tests.join(": "))))
     }
 
-    fn heading(&self, name: &str, seconds: f32) -> String {
+    fn heading(&self, name: &str, duration: Duration) -> String {
         let minutes = self.budget.used().as_secs() / 60;
-        format!("[{minutes:2} min] {seconds:4.0} s  {name}")
+        format!("[{minutes:2} min] {:4} s  {name}", duration.as_secs())
     }
 
     /// One line for what went well; where something failed, all but the tests that passed.
-    pub(super) fn report(&mut self, name: &str, tally: Tally, seconds: f32, output: &[String]) {
-        self.tally += tally;
+    fn report(&self, name: &str, tally: Tally, duration: Duration, output: &[String]) {
+        let mut results = self.results();
+        results.tally += tally;
         if tally.failed > 0 {
             let tests: Vec<_> = output.iter().filter_map(|line| failed_test(line)).collect();
-            self.failures.push(format!("{name} {}", tests.join(" ")));
+            results.failures.push(format!("{name} {}", tests.join(" ")));
         }
-        let mut text = format!("{}: {}", self.heading(name, seconds), tally.line());
+        let mut text = format!("{}: {}", self.heading(name, duration), tally.line());
         let is_wanted =
             |line: &&String| (tally.failed > 0 && !is_passed_test(line)) || is_skip_notice(line);
         for line in output.iter().filter(is_wanted) {
@@ -153,12 +147,10 @@ impl TestRunner {
         // In one piece: another lane speaks, too.
         say(&text);
     }
-}
 
-fn name_of(program: &TestProgram, filters: &[&str]) -> String {
-    [&[&*program.folder, &*program.target], filters]
-        .concat()
-        .join(" ")
+    fn results(&self) -> MutexGuard<'_, Results> {
+        self.results.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 #[cfg(test)]
@@ -167,19 +159,60 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn no_build_starts_after_the_time_and_that_counts_as_skipped() {
-        let mut runner = TestRunner::new(Budget::of(Duration::ZERO));
-        let built = runner.prepare(command("no-such-program", &[])).unwrap();
-        assert!(built.is_none());
-        assert_eq!(runner.tally(), Tally::skipped(1));
+    fn task(name: &str, script: &str) -> Step {
+        Step {
+            name: name.to_owned(),
+            ..Step::task(command("sh", &["-c", script]))
+        }
     }
 
     #[test]
-    fn a_build_is_stopped_at_the_end_of_the_time() {
-        let mut runner = TestRunner::new(Budget::of(Duration::from_millis(200)));
-        let built = runner.prepare(command("sleep", &["600"])).unwrap();
-        assert!(built.is_none());
-        assert_eq!(runner.tally(), Tally::skipped(1));
+    fn only_the_core_runs_after_the_budget() {
+        let runner = TestRunner::new(Budget::of(Duration::ZERO), None);
+        runner.run(task("rest", "false")).unwrap();
+        runner.run(task("core", "true").in_core()).unwrap();
+        assert_eq!(runner.tally().line(), "1 passed, 0 failed, 1 skipped");
+    }
+
+    #[test]
+    fn a_test_program_that_hangs_has_failed() {
+        let runner = TestRunner {
+            hang_timeout: Duration::ZERO,
+            ..TestRunner::new(Budget::of(Duration::MAX), None)
+        };
+        let step = Step {
+            has_harness: true,
+            ..task("endless", "sleep 600")
+        };
+        assert_eq!(runner.run(step).unwrap(), Tally::one(false));
+        assert_eq!(runner.failures(), ["endless: no result for 0 minutes "]);
+    }
+
+    #[test]
+    fn a_second_run_repeats_only_what_has_failed_or_was_skipped() {
+        let open = || {
+            let locate = || {
+                let name = format!("cassmail-ci-journal-{}", std::process::id());
+                Ok(Some(std::env::temp_dir().join(name)))
+            };
+            Journal::open(locate).unwrap()
+        };
+        let run = |budget, scripts: [&str; 3]| {
+            let journal = open();
+            let runner = TestRunner::new(Budget::of(budget), journal.as_ref());
+            runner.run(task("a", scripts[0]).in_core()).unwrap();
+            runner.run(task("b", scripts[1]).in_core()).unwrap();
+            runner.run(task("c", scripts[2])).unwrap();
+            runner.tally().line()
+        };
+        let first = run(Duration::ZERO, ["true", "false", "true"]);
+        assert_eq!(first, "1 passed, 1 failed, 1 skipped");
+        let second = run(Duration::MAX, ["false", "true", "true"]);
+        assert_eq!(second, "3 passed, 0 failed, 0 skipped");
+        open().unwrap().remove().unwrap();
+        assert_eq!(
+            run(Duration::MAX, ["false"; 3]),
+            "0 passed, 3 failed, 0 skipped"
+        );
     }
 }

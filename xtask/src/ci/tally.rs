@@ -2,8 +2,10 @@
 
 use std::ops::AddAssign;
 
+use serde::{Deserialize, Serialize};
+
 /// How many tests ended how.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Tally {
     pub(super) passed: usize,
     pub(super) failed: usize,
@@ -12,10 +14,19 @@ pub(super) struct Tally {
 }
 
 impl Tally {
+    /// Counts the tests of one program, or of all that `cargo test` has run.
+    pub(super) fn of(output: &[String]) -> Self {
+        let mut sum = Self::default();
+        for program in output.split_inclusive(|line| summary(line).is_some()) {
+            sum += Self::of_program(program);
+        }
+        sum
+    }
+
     /// Of a program that was run to its end, or was stopped before: what it had not done by then
     /// is skipped. So is a test that passed after saying that something is missing. Ignored tests
     /// are not counted, since another step runs them.
-    pub(super) fn of(output: &[String]) -> Self {
+    fn of_program(output: &[String]) -> Self {
         let lines = || output.iter().map(String::as_str);
         let announced: usize = lines().filter_map(announcement).sum();
         // What a test prints may come between its name and its result, so the summary is safer.
@@ -91,12 +102,6 @@ fn summary(line: &str) -> Option<(usize, usize)> {
     }
 }
 
-/// The number in `test result: ok. 3 passed; ...; finished in 1.50s`.
-pub(super) fn seconds(line: &str) -> Option<f32> {
-    let time = line.strip_prefix("test result: ")?.rsplit(' ').next()?;
-    time.strip_suffix('s')?.parse().ok()
-}
-
 /// Whether a test says in this line that it cannot run here.
 pub(super) fn is_skip_notice(line: &str) -> bool {
     line.starts_with("skipped: ") || line.contains(" ... skipped: ")
@@ -139,6 +144,13 @@ mod tests {
                         test result: FAILED. 1 passed; 1 failed; 0 ignored; 0 measured\n",
         );
         assert_eq!(tally.line(), "1 passed, 1 failed, 0 skipped");
+    }
+
+    #[test]
+    fn the_programs_of_cargo_test_are_added_up() {
+        let program = "running 2 tests\ntest result: ok. 2 passed; 0 failed; 0 ignored\n";
+        let tally = of(&(program.repeat(2) + "running 3 tests\ntest a ... ok\n"));
+        assert_eq!(tally.line(), "5 passed, 0 failed, 2 skipped");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! A rolling upgrade from the last released version, on one keyspace of a real Cassandra.
+//! A rolling upgrade from a release with an older schema, on one keyspace of a real Cassandra.
 //!
 //! Fails unless `CASSMAIL_CASSANDRA` names a node, and `CASSMAIL_RELEASED_BINARY` the released
 //! program. It is one history with default times, which takes some minutes.
@@ -60,7 +60,7 @@ fn mail_continues_through_a_rolling_upgrade() {
     finished.assert_success();
     let refused = cluster.run(&released, &["domain", "list"]);
     assert!(!refused.status.success());
-    assert!(refused.stderr.contains("at most 11"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("at most "), "{}", refused.stderr);
 
     first.restart_as(current);
     owner.check(&first);

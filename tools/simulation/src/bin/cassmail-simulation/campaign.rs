@@ -21,6 +21,10 @@ const REGRESSION_SEEDS: &str = include_str!("../../../seeds.txt");
 const FIXED_SEEDS: Range<u64> = 0..200;
 const REPEATED_SEEDS: Range<u64> = 0..10;
 
+/// Number of seeds after which a check reports progress. It waits for all of them first, so that
+/// the others cannot hide one that hangs.
+const CHECK_BATCH_SIZE: usize = 20;
+
 /// When a campaign ends before its last seed.
 #[derive(Default)]
 pub(crate) struct Campaign {
@@ -34,7 +38,15 @@ pub(crate) struct Results(BTreeMap<u64, Summary>);
 /// What CI runs. Returns whether all seeds pass, repeat exactly, and reach each rare event.
 pub(crate) fn check() -> Result<bool> {
     let seeds: BTreeSet<_> = regression_seeds()?.into_iter().chain(FIXED_SEEDS).collect();
-    let results = Campaign::default().run(seeds.into_iter())?;
+    let (campaign, mut results) = (Campaign::default(), Results(BTreeMap::new()));
+    let began_at = real_time();
+    for batch in Vec::from_iter(seeds).chunks(CHECK_BATCH_SIZE) {
+        results.0.extend(campaign.run_all(batch.iter().copied())?.0);
+        if results.has_passed() {
+            say(&format!("{} seeds have passed", results.0.len()));
+        }
+    }
+    campaign.report(&results, began_at)?;
     let mut has_passed = results.has_passed();
     for (event, _) in results
         .rare_events()
@@ -44,7 +56,7 @@ pub(crate) fn check() -> Result<bool> {
         say(&format!("no seed has reached the rare event {event}"));
         has_passed = false;
     }
-    for (seed, again) in Campaign::default().run_all(REPEATED_SEEDS)?.0 {
+    for (seed, again) in campaign.run_all(REPEATED_SEEDS)?.0 {
         if results.0[&seed].hash != again.hash {
             say(&format!(
                 "seed {seed} has taken another course in its second run"
@@ -82,6 +94,11 @@ impl Campaign {
     pub(crate) fn run(&self, seeds: impl Iterator<Item = u64> + Send) -> Result<Results> {
         let began_at = real_time();
         let results = self.run_all(seeds)?;
+        self.report(&results, began_at)?;
+        Ok(results)
+    }
+
+    fn report(&self, results: &Results, began_at: Instant) -> Result<()> {
         let (count, failed) = (results.0.len(), results.failures().count());
         say(&format!(
             "seeds: {count} in {:.0?}, failed: {failed}",
@@ -100,7 +117,7 @@ impl Campaign {
                 reduce_and_show(seed, failure.clone())?;
             }
         }
-        Ok(results)
+        Ok(())
     }
 
     fn run_all(&self, seeds: impl Iterator<Item = u64> + Send) -> Result<Results> {
