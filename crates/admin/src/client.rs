@@ -9,6 +9,7 @@ use std::pin::Pin;
 use axum::Router;
 use axum::body::Body;
 use axum::http::{Method, Request, Response, StatusCode, header, request};
+use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
@@ -73,13 +74,17 @@ impl Client {
     ///
     /// # Errors
     /// See [`ClientError`].
-    pub async fn call<At: PathVariables, In: Input, Out>(
+    pub fn call<At: PathVariables, In: Input, Out>(
         &self,
         endpoint: &Endpoint<At, In, Out>,
         at: At::Texts<'_>,
         input: &In,
-    ) -> Result<Value, ClientError> {
-        let answer = self.send(endpoint.request(at, input)).await?;
+    ) -> impl Future<Output = Result<Value, ClientError>> {
+        self.send_for_json(endpoint.request(at, input))
+    }
+
+    async fn send_for_json(&self, request: ClientRequest) -> Result<Value, ClientError> {
+        let answer = self.send(request).await?;
         if answer.is_empty() {
             return Ok(Value::Null);
         }
@@ -142,23 +147,26 @@ impl Client {
         Box::pin(next.target()).await
     }
 
-    async fn send(&self, request: ClientRequest) -> Result<Vec<u8>, ClientError> {
-        let ClientRequest { method, uri, body } = request;
-        let request = json_request(method, uri);
-        let (status, body) = match self.target().await? {
-            CallTarget::Socket(stream) => {
-                let request = request.body(Full::from(body)).map_err(invalid_answer)?;
-                over_socket(stream, request, collect).await?
+    /// The future is boxed, so that the HTTP client is compiled here, and not with each caller.
+    fn send(&self, request: ClientRequest) -> BoxFuture<'_, Result<Vec<u8>, ClientError>> {
+        Box::pin(async move {
+            let ClientRequest { method, uri, body } = request;
+            let request = json_request(method, uri);
+            let (status, body) = match self.target().await? {
+                CallTarget::Socket(stream) => {
+                    let request = request.body(Full::from(body)).map_err(invalid_answer)?;
+                    over_socket(stream, request, collect).await?
+                }
+                CallTarget::InProcess(router) => {
+                    let request = request.body(Body::from(body)).map_err(invalid_answer)?;
+                    collect(in_process(router, request).await).await?
+                }
+            };
+            if status.is_success() {
+                return Ok(body);
             }
-            CallTarget::InProcess(router) => {
-                let request = request.body(Body::from(body)).map_err(invalid_answer)?;
-                collect(in_process(router, request).await).await?
-            }
-        };
-        if status.is_success() {
-            return Ok(body);
-        }
-        Err(refusal(status, &body))
+            Err(refusal(status, &body))
+        })
     }
 }
 

@@ -11,7 +11,8 @@ use axum::response::{IntoResponse as _, Response};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use utoipa::openapi::path::ParameterIn;
+use utoipa::openapi::path::{Parameter, ParameterIn};
+use utoipa::openapi::{RefOr, Schema};
 use utoipa::{IntoParams, ToSchema};
 
 use super::unreadable::unreadable;
@@ -76,15 +77,26 @@ pub struct RawMessage(pub Body);
 #[derive(Debug, Default)]
 pub struct Schemas(pub(crate) BTreeMap<String, Value>);
 
+type NamedSchemas = Vec<(String, RefOr<Schema>)>;
+
 impl Schemas {
     /// Adds a type with all that it contains, and returns a reference to it.
     pub(crate) fn refer_to<T: ToSchema>(&mut self) -> Value {
-        let mut found = vec![(T::name().into_owned(), T::schema())];
-        T::schemas(&mut found);
+        self.add(&T::name(), T::schema, T::schemas)
+    }
+
+    fn add(
+        &mut self,
+        name: &str,
+        own: fn() -> RefOr<Schema>,
+        inner: fn(&mut NamedSchemas),
+    ) -> Value {
+        let mut found = vec![(name.to_owned(), own())];
+        inner(&mut found);
         let found = found.into_iter();
         self.0
             .extend(found.map(|(name, schema)| (name, json!(schema))));
-        json!({ "$ref": format!("#/components/schemas/{}", T::name()) })
+        json!({ "$ref": format!("#/components/schemas/{name}") })
     }
 }
 
@@ -108,15 +120,21 @@ where
     }
 
     fn parameters() -> Vec<Value> {
-        let parameters = T::into_params(|| Some(ParameterIn::Query));
-        parameters.into_iter().map(|one| json!(one)).collect()
+        described(&T::into_params(|| Some(ParameterIn::Query)))
     }
+}
+
+fn described(parameters: &[Parameter]) -> Vec<Value> {
+    parameters.iter().map(|one| json!(one)).collect()
 }
 
 /// The fields of a value as a query.
 pub(super) fn query(value: &impl Serialize) -> String {
+    query_of(&serde_json::to_value(value).unwrap_or_default())
+}
+
+fn query_of(fields: &Value) -> String {
     let mut query = form_urlencoded::Serializer::new(String::new());
-    let fields = serde_json::to_value(value).unwrap_or_default();
     for (name, value) in fields.as_object().into_iter().flatten() {
         match value {
             Value::Null => {}
@@ -160,11 +178,11 @@ where
     }
 
     fn body(&self) -> Vec<u8> {
-        json!(self.0).to_string().into_bytes()
+        serde_json::to_vec(&self.0).unwrap_or_default()
     }
 
     fn schema(schemas: &mut Schemas) -> Option<(&'static str, Value)> {
-        Some(("application/json", list_of::<T>(schemas)))
+        Some(("application/json", list_of(&schemas.refer_to::<T>())))
     }
 }
 
@@ -217,7 +235,7 @@ where
     }
 
     fn schema(schemas: &mut Schemas) -> Option<(&'static str, Value)> {
-        Some(("application/json", list_of::<T>(schemas)))
+        Some(("application/json", list_of(&schemas.refer_to::<T>())))
     }
 }
 
@@ -284,8 +302,8 @@ impl Output for RawMessage {
     }
 }
 
-fn list_of<T: ToSchema>(schemas: &mut Schemas) -> Value {
-    json!({ "type": "array", "items": schemas.refer_to::<T>() })
+fn list_of(item: &Value) -> Value {
+    json!({ "type": "array", "items": item })
 }
 
 #[cfg(test)]

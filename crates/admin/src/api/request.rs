@@ -3,7 +3,7 @@
 use axum::http::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{Endpoint, Input, PathVariables};
+use super::{Definition, Endpoint, Input, PathVariables};
 
 /// A request for a call, ready to be sent.
 #[derive(Debug, Clone)]
@@ -16,20 +16,30 @@ pub struct ClientRequest {
 impl<At: PathVariables, In: Input, Out> Endpoint<At, In, Out> {
     /// A request for this call, with texts for the variables of its path.
     pub(crate) fn request(&self, at: At::Texts<'_>, input: &In) -> ClientRequest {
-        let mut texts = at.into_iter();
-        let parts = self.definition.path.split('/').skip(1);
+        self.definition
+            .request(&mut at.into_iter(), &input.query(), input.body())
+    }
+}
+
+impl Definition {
+    fn request(
+        &self,
+        texts: &mut dyn Iterator<Item = &str>,
+        query: &str,
+        body: Vec<u8>,
+    ) -> ClientRequest {
+        let parts = self.path.split('/').skip(1);
         let mut uri = parts.fold(String::new(), |uri, part| match part.strip_prefix('{') {
             Some(_) => uri + "/" + &escaped(texts.next().unwrap_or_default()),
             None => uri + "/" + part,
         });
-        let query = input.query();
         if !query.is_empty() {
-            uri = uri + "?" + &query;
+            uri = uri + "?" + query;
         }
         ClientRequest {
-            method: self.definition.method.method(),
+            method: self.method.method(),
             uri,
-            body: input.body(),
+            body,
         }
     }
 }

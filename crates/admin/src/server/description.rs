@@ -54,6 +54,22 @@ pub(super) fn operation<In: Input, Out: Output>(
     definition: &Definition,
     schemas: &mut Schemas,
 ) -> Value {
+    describe(
+        definition,
+        In::parameters(),
+        In::schema(schemas),
+        Out::schema(schemas),
+    )
+}
+
+/// Describes a call from its query, and from the media type and schema of each body. It is not
+/// generic, so that it is compiled once and not for each call.
+fn describe(
+    definition: &Definition,
+    query: Vec<Value>,
+    input: Option<(&str, Value)>,
+    output: Option<(&str, Value)>,
+) -> Value {
     let status = definition.status;
     let mut operation = json!({
         "operationId": id_of(definition),
@@ -83,15 +99,15 @@ pub(super) fn operation<In: Input, Out: Output>(
                             request fails with 412.",
         }));
     }
-    parameters.extend(In::parameters());
+    parameters.extend(query);
     if !parameters.is_empty() {
         operation["parameters"] = json!(parameters);
     }
-    if let Some((kind, schema)) = In::schema(schemas) {
+    if let Some((kind, schema)) = input {
         let content = json!({ kind: { "schema": schema } });
         operation["requestBody"] = json!({ "content": content, "required": true });
     }
-    if let Some((kind, schema)) = Out::schema(schemas) {
+    if let Some((kind, schema)) = output {
         let content = json!({ kind: { "schema": schema } });
         operation["responses"][status.as_str()]["content"] = content;
     }

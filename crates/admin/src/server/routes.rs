@@ -30,12 +30,48 @@ pub(super) struct Call<At, In> {
     pub(super) client: Option<IpAddr>,
 }
 
+impl<At: PathVariables, In: Input> Call<At, In> {
+    /// The domains of a request, and the call or why it cannot be read. The outer error refuses a
+    /// request about a domain that its login does not administer.
+    fn read(
+        request: &ApiRequest,
+        definition: &Definition,
+        domains_in: fn(&In) -> Vec<Domain>,
+    ) -> Result<(Vec<Domain>, Result<Self, Problem>), Problem> {
+        let input = In::read(&request.parts, &request.body);
+        let mut domains: Vec<Domain> = At::domain(&request.at).into_iter().collect();
+        if let Ok(input) = &input {
+            domains.extend(domains_in(input));
+        }
+        // If the domain is in an input that cannot be read, all that is done is to say so.
+        if input.is_ok() || !domains.is_empty() {
+            definition.check_domains(&request.by, &domains)?;
+        }
+        let call = match (At::read(&request.at), input) {
+            (Ok(at), Ok(input)) => Ok(Self {
+                by: request.by.clone(),
+                at,
+                input,
+                client: request.client(),
+            }),
+            (Err(problem), _) | (_, Err(problem)) => Err(problem),
+        };
+        Ok((domains, call))
+    }
+}
+
 /// A request with a login that has the scope for it.
 pub(crate) struct ApiRequest {
     pub(crate) by: Principal,
     pub(crate) at: PathValues,
     pub(crate) parts: Parts,
     pub(crate) body: Bytes,
+}
+
+impl ApiRequest {
+    fn client(&self) -> Option<IpAddr> {
+        self.parts.extensions.get::<Origin>()?.0.parse().ok()
+    }
 }
 
 /// A request that was read, and that its login may make.
@@ -115,35 +151,10 @@ where
 
     fn permit(&self, api: &Api, request: &ApiRequest) -> Result<PermittedCall, Problem> {
         let definition = self.definition();
-        let at = At::read(&request.at);
-        let input = In::read(&request.parts, &request.body);
-        let mut domains: Vec<Domain> = At::domain(&request.at).into_iter().collect();
-        if let Ok(input) = &input {
-            domains.extend((self.endpoint.domains_in)(input));
-        }
-        // If the domain is in an input that cannot be read, all that is done is to say so.
-        if input.is_ok() || !domains.is_empty() {
-            definition.check_domains(&request.by, &domains)?;
-        }
-        let by = request.by.clone();
-        let origin = request.parts.extensions.get::<Origin>();
-        let client = origin.and_then(|origin| origin.0.parse().ok());
+        let (domains, call) = Call::read(request, definition, self.endpoint.domains_in)?;
         let (mut api, handler, status) = (api.clone(), self.handler.clone(), definition.status);
-        api.administration.act_for(&by.identity);
-        let work = async move {
-            let (at, input) = (at?, input?);
-            let done = handler(
-                api,
-                Call {
-                    by,
-                    at,
-                    input,
-                    client,
-                },
-            )
-            .await?;
-            Ok(done.respond(status))
-        };
+        api.administration.act_for(&request.by.identity);
+        let work = async move { Ok(handler(api, call?).await?.respond(status)) };
         Ok(PermittedCall {
             domains,
             work: Box::pin(work),

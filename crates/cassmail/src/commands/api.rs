@@ -7,16 +7,17 @@ use cassmail_admin::api::{DomainPage, Endpoint, Input, ListRange, PathVariables,
 use cassmail_admin::{Client, ClientError};
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
+use futures_util::TryFutureExt as _;
 use serde_json::Value;
 
 /// Makes a call; null if the answer is empty.
-pub(super) async fn call<At: PathVariables, In: Input, Out>(
+pub(super) fn call<At: PathVariables, In: Input, Out>(
     client: &Client,
     endpoint: &Endpoint<At, In, Out>,
     at: At::Texts<'_>,
     input: &In,
-) -> Outcome<Value> {
-    client.call(endpoint, at, input).await.map_err(refused)
+) -> impl Future<Output = Outcome<Value>> {
+    client.call(endpoint, at, input).map_err(refused)
 }
 
 pub(super) fn refused(error: ClientError) -> Failure {

@@ -12,6 +12,7 @@ use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 use cassmail_server::settings::{self, Source, Target};
 use cassmail_server::store_owner::StoreOwner;
+use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
 use tokio::net::UnixStream;
 use tokio::runtime::Runtime;
@@ -37,6 +38,8 @@ pub(crate) fn with_client_and_settings(
     target: &Target,
     work: impl AsyncFnOnce(&Client, &Settings) -> Outcome,
 ) -> Outcome {
+    let work: Work<'_> =
+        Box::new(|client, settings| Box::pin(async move { work(&client, &settings).await }));
     with_client_of(MissingFolder::Refuse, runtime, target, work)
 }
 
@@ -46,16 +49,18 @@ pub(crate) fn with_client_of_new(
     target: &Target,
     work: impl AsyncFnOnce(&Client) -> Outcome,
 ) -> Outcome {
-    with_client_of(MissingFolder::Create, runtime, target, async |client, _| {
-        work(client).await
-    })
+    let work: Work<'_> = Box::new(|client, _| Box::pin(async move { work(&client).await }));
+    with_client_of(MissingFolder::Create, runtime, target, work)
 }
+
+/// A command without its type, so that the code that connects is compiled only once.
+type Work<'a> = Box<dyn FnOnce(Client, Settings) -> LocalBoxFuture<'a, Outcome> + 'a>;
 
 fn with_client_of(
     missing_folder: MissingFolder,
     runtime: &Runtime,
     target: &Target,
-    work: impl AsyncFnOnce(&Client, &Settings) -> Outcome,
+    work: Work<'_>,
 ) -> Outcome {
     let source = Source::read(target)?;
     let connection = Arc::new(StoreConnection {
@@ -72,7 +77,7 @@ fn with_client_of(
             }
             client => client,
         };
-        let done = work(&client, &connection.settings).await;
+        let done = work(client, connection.settings.clone()).await;
         let closed = connection.close().await;
         done?;
         closed

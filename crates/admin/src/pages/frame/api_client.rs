@@ -6,6 +6,7 @@ use axum::http::{Request, StatusCode, header};
 use axum::response::Response;
 use bytes::Bytes;
 use cassmail_service::Principal;
+use futures_util::future::BoxFuture;
 use http_body_util::BodyExt as _;
 use tower_service::Service as _;
 
@@ -46,12 +47,27 @@ impl ApiClient {
         request: ClientRequest,
         tag: Option<&str>,
     ) -> Result<Tagged<Out>, Problem> {
-        let response = self.send(caller, request, tag).await?;
-        let tag = response.headers().get(header::ETAG);
-        let tag = tag.and_then(|tag| tag.to_str().ok()).unwrap_or_default();
-        let tag = tag.to_owned();
-        let shown = Out::read(&read(response).await?).map_err(invalid_answer)?;
+        let Tagged { shown, tag } = self.fetch(caller, request, tag).await?;
+        let shown = Out::read(&shown).map_err(invalid_answer)?;
         Ok(Tagged { shown, tag })
+    }
+
+    /// The part of [`Self::call`] that is compiled only once. Its future is boxed, since the
+    /// compiler would examine it again for each page that awaits it.
+    fn fetch<'a>(
+        &'a self,
+        caller: &'a ApiCaller,
+        request: ClientRequest,
+        tag: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Tagged<Bytes>, Problem>> {
+        Box::pin(async move {
+            let response = self.send(caller, request, tag).await?;
+            let tag = response.headers().get(header::ETAG);
+            let tag = tag.and_then(|tag| tag.to_str().ok()).unwrap_or_default();
+            let tag = tag.to_owned();
+            let shown = read(response).await?;
+            Ok(Tagged { shown, tag })
+        })
     }
 
     /// Makes a call and returns the answer without reading it.
