@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use serde_json::Value;
-use xtask::command::{root, say};
+use xtask::command::{command, output, root, say};
 
 /// The document with the results of a command: proofs are apart from measurements of speed.
 fn document_of(name: &str) -> &'static str {
@@ -82,11 +82,22 @@ pub(crate) fn write_section(name: &str, text: &str) -> Result<()> {
 pub(crate) fn write_section_of(document: &str, name: &str, text: &str) -> Result<()> {
     let path = root().join(document);
     let found = fs::read_to_string(&path).with_context(|| format!("cannot read {document}"))?;
-    let written = replaced(&found, name, text)
+    let text = format!("{}\n\n{}", text.trim_end(), provenance()?);
+    let written = replaced(&found, name, &text)
         .with_context(|| format!("{document} has no place for the figures of {name}"))?;
     fs::write(&path, written).with_context(|| format!("cannot write {document}"))?;
     say(&format!("wrote {document}"));
     Ok(())
+}
+
+/// The sentence that says which program the figures describe.
+fn provenance() -> Result<String> {
+    let date = output(command("date", &["--utc", "+%F"]))?;
+    let commit = output(command("git", &["rev-parse", "--short=8", "HEAD"]))?;
+    let (date, commit, version) = (date.trim(), commit.trim(), env!("CARGO_PKG_VERSION"));
+    Ok(format!(
+        "Recorded on {date} at commit {commit}, for version {version}."
+    ))
 }
 
 /// The document with `text` between the marks of `name`; none without the marks.
