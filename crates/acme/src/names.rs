@@ -78,5 +78,5 @@ pub(crate) fn obstacle(
 
 /// The domain that was bought, by which Let's Encrypt counts certificates.
 pub(crate) fn registered_domain(name: &Domain) -> &str {
-    psl::domain_str(name.as_str()).unwrap_or(name.as_str())
+    cassmail_dns::registered_domain(name.as_str())
 }

@@ -39,6 +39,7 @@ mod mail_hosts;
 mod name_servers;
 mod record;
 mod record_cache;
+mod registered_domain;
 mod resolver;
 mod shuffle;
 mod table;
@@ -51,6 +52,7 @@ pub use dns_resolver::{DnsLimits, DnsResolver};
 pub use name_servers::unsupported_name_servers;
 pub use record::{RecordData, RecordKind, is_within, reverse_labels, reverse_name};
 pub use record_cache::RecordCache;
+pub use registered_domain::registered_domain;
 pub use resolver::{
     DnsLookup, HostCertificates, MailHost, ProofCheck, RecordSet, RecordSource, Resolver,
 };

@@ -102,7 +102,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "cassmail-acme",
-        &["mail", "store", "telemetry"],
+        &["mail", "dns", "store", "telemetry"],
         ENGINES_AND_SOCKETS,
     ),
     (

@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use xtask::command::{cargo, output};
 
-/// Dependencies that have other features in that crate, or in `cargo test`, than in the workspace.
-/// They would be compiled twice.
+/// Dependencies that have other features in that crate, in `cargo test` or in `cargo run` than in
+/// the workspace. They would be compiled twice.
 pub(super) fn faults() -> Result<Vec<String>> {
     let whole = dependencies(&["--workspace"])?;
     let mut parts = dependencies(&["--package", "cassmail-features"])?;
     parts.extend(dependencies(&[])?);
+    parts.extend(dependencies(&["--edges", "no-dev"])?);
     Ok(parts.difference(&whole).map(|line| fault(line)).collect())
 }
 

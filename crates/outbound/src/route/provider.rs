@@ -36,7 +36,7 @@ pub(crate) fn first_provider(name: &str) -> &str {
 
 /// The organizational domain of a name: the part that its owner has registered (RFC 7489 3.2).
 pub(crate) fn organization(name: &str) -> &str {
-    psl::domain_str(name).unwrap_or(name)
+    cassmail_dns::registered_domain(name)
 }
 
 #[cfg(test)]
