@@ -9,6 +9,7 @@ mod links;
 mod metadata;
 mod pinned;
 mod pitfalls;
+mod profiles;
 mod receipts;
 mod sources;
 
@@ -42,6 +43,7 @@ pub(crate) fn sources() -> Result<()> {
     faults.extend(layers::faults(&metadata)?);
     faults.extend(dependencies::faults(&metadata));
     faults.extend(features::faults()?);
+    faults.extend(profiles::faults()?);
     faults.extend(links::faults()?);
     faults.extend(pitfalls::faults()?);
     faults.extend(behaviour::faults()?);
