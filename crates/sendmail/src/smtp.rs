@@ -22,8 +22,8 @@ const OK: &str = "250 2.0.0 OK";
 /// Serves one session. An error is one of the input or output: others are replies.
 pub fn serve_smtp(
     folder: &DropFolder,
-    mut input: impl BufRead,
-    mut output: impl Write,
+    mut input: &mut dyn BufRead,
+    output: &mut dyn Write,
     now: &dyn Fn() -> UnixTime,
 ) -> Result<(), SendmailError> {
     let mut say = |reply: &str| write!(output, "{reply}\r\n").and_then(|()| output.flush());

@@ -22,7 +22,7 @@ const RESENT_FIELDS: [&str; 3] = ["Resent-To", "Resent-Cc", "Resent-Bcc"];
 pub fn submit(
     folder: &DropFolder,
     call: Invocation,
-    input: impl BufRead,
+    input: &mut dyn BufRead,
     now: &dyn Fn() -> UnixTime,
 ) -> Result<(), SendmailError> {
     let mut lines = Lines::new(input, call.input_end);

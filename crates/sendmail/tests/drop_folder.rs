@@ -28,10 +28,10 @@ impl Spool {
         Self { root, folder }
     }
 
-    fn send(&self, options: &str, input: impl io::BufRead) -> Result<(), SendmailError> {
+    fn send(&self, options: &str, mut input: impl io::BufRead) -> Result<(), SendmailError> {
         let words: Vec<_> = options.split(' ').map(OsString::from).collect();
         let call = Invocation::parse(Mode::Submit, &words)?;
-        submit(&self.folder, call, input, &|| NOW)
+        submit(&self.folder, call, &mut input, &|| NOW)
     }
 
     /// The spool after one message for root, and that message.
@@ -155,7 +155,7 @@ fn smtp_on_standard_input_drops_each_complete_message() {
                  RCPT TO:<a b>\r\nRCPT TO:<root>\r\nDATA\r\nBcc: root\r\n\r\n..dot\r\n.\r\n\
                  mail from: <>\r\nRCPT TO:<root>\r\nDATA\r\ncut off";
     let mut output = Vec::new();
-    serve_smtp(&spool.folder, input.as_bytes(), &mut output, &|| NOW).unwrap_err();
+    serve_smtp(&spool.folder, &mut input.as_bytes(), &mut output, &|| NOW).unwrap_err();
     let output = String::from_utf8(output).unwrap();
     let codes: Vec<_> = output.lines().map(|line| &line[..3]).collect();
     assert_eq!(

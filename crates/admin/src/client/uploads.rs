@@ -4,8 +4,10 @@
 use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, header};
+use futures_util::future::BoxFuture;
 use hyper::client::conn::http1::SendRequest;
 use hyper_util::rt::TokioIo;
+use tokio::net::UnixStream;
 
 use super::{CallTarget, Client, ClientError, collect, in_process, invalid_answer, refusal};
 use crate::api::{Endpoint, Input, PathVariables, Upload};
@@ -28,12 +30,19 @@ impl Client {
             CallTarget::Socket(stream) => stream,
             CallTarget::InProcess(router) => return Ok(Uploads(Target::InProcess(router))),
         };
+        Ok(Uploads(Target::Socket(start_http(stream).await?)))
+    }
+}
+
+/// The future is boxed, so that HTTP is compiled here, and not in the unoptimized command line.
+fn start_http(stream: UnixStream) -> BoxFuture<'static, Result<SendRequest<Body>, ClientError>> {
+    Box::pin(async move {
         let connected = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (sender, connection) = connected.map_err(invalid_answer)?;
         // The connection ends with the sender, which gets its errors.
         tokio::spawn(connection);
-        Ok(Uploads(Target::Socket(sender)))
-    }
+        Ok(sender)
+    })
 }
 
 impl Uploads {

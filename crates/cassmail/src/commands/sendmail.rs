@@ -48,11 +48,11 @@ pub(crate) fn run(
     let clock = ProcessClock::system();
     let now = || UnixTime::from_micros(clock.wall_micros());
     match call.mode {
-        Mode::Submit => submit(&drop_folder(&target)?, call, io::stdin().lock(), &now)?,
+        Mode::Submit => submit(&drop_folder(&target)?, call, &mut io::stdin().lock(), &now)?,
         Mode::Smtp => serve_smtp(
             &drop_folder(&target)?,
-            io::stdin().lock(),
-            io::stdout(),
+            &mut io::stdin().lock(),
+            &mut io::stdout(),
             &now,
         )?,
         Mode::List => {

@@ -89,7 +89,16 @@ pub struct MboxMessage {
 ///
 /// # Errors
 /// The file cannot be read, or it does not begin like one of this format.
-pub fn index(file: impl Read + Seek, format: Option<&UidlFormat>) -> io::Result<MboxIndex> {
+pub fn index(mut file: impl Read + Seek, format: Option<&UidlFormat>) -> io::Result<MboxIndex> {
+    index_of(&mut file, format)
+}
+
+/// A file without its type, so that the reader is compiled here, and not in the unoptimized caller.
+trait MboxFile: Read + Seek {}
+
+impl<T: Read + Seek> MboxFile for T {}
+
+fn index_of(file: &mut dyn MboxFile, format: Option<&UidlFormat>) -> io::Result<MboxIndex> {
     let mut reader = MboxReader::open(file)?;
     let (mut index, mut unique_ids) = (MboxIndex::default(), UniqueIds::default());
     let mut found = Vec::new();

@@ -54,7 +54,7 @@ impl Spool {
     pub(crate) async fn send(&mut self, node: &TestNode, options: &str, message: &str) {
         let words: Vec<_> = options.split(' ').map(OsString::from).collect();
         let call = Invocation::parse(Mode::Submit, &words).unwrap();
-        submit(&self.folder(), call, message.as_bytes(), &|| {
+        submit(&self.folder(), call, &mut message.as_bytes(), &|| {
             node.clock.wall()
         })
         .unwrap();

@@ -47,6 +47,7 @@ use std::time::Duration;
 
 use cassmail_mail::Moment;
 use cassmail_store::{ErrorKind, Reason, StoreError, StoreResult};
+use futures_util::future::BoxFuture;
 
 use crate::cassandra::Core;
 use crate::cluster::connection::Connection;
@@ -197,17 +198,21 @@ impl Scrub {
 
     /// Runs a scrub, and reports its progress regularly; `progress` may stop it, and the next one
     /// goes on there.
-    pub async fn run(
-        &self,
+    ///
+    /// The future is boxed, so that it is compiled here, and not in the unoptimized command line.
+    pub fn run<'a>(
+        &'a self,
         options: Options,
-        progress: &mut (dyn FnMut(Progress) -> ControlFlow<()> + Send),
-    ) -> Result<ScrubReport, ScrubError> {
-        let mut run = Run::begin(&self.core, options).await?;
-        let done = run.walk_all(progress).await;
-        let released = run.release().await;
-        done?;
-        released?;
-        Ok(run.report)
+        progress: &'a mut (dyn FnMut(Progress) -> ControlFlow<()> + Send),
+    ) -> BoxFuture<'a, Result<ScrubReport, ScrubError>> {
+        Box::pin(async move {
+            let mut run = Run::begin(&self.core, options).await?;
+            let done = run.walk_all(progress).await;
+            let released = run.release().await;
+            done?;
+            released?;
+            Ok(run.report)
+        })
     }
 
     /// Waits for what is under way, and ends the connection.

@@ -28,6 +28,7 @@ mod progress;
 mod transfer;
 
 use std::fmt;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, Domain, Uidl, UnixTime};
@@ -175,7 +176,18 @@ struct Copier<'c> {
 }
 
 /// Copies all data of `source` into `target`, and verifies it there.
-pub async fn copy(
+///
+/// The future is boxed, so that it is compiled here, and not in the unoptimized command line.
+pub fn copy<'a>(
+    source: &'a Arc<dyn Store>,
+    target: &'a Arc<dyn Store>,
+    options: CopyOptions,
+    progress: &'a Progress,
+) -> Pin<Box<dyn Future<Output = Result<CopyReport, CopyError>> + Send + 'a>> {
+    Box::pin(copy_all(source, target, options, progress))
+}
+
+async fn copy_all(
     source: &Arc<dyn Store>,
     target: &Arc<dyn Store>,
     options: CopyOptions,
