@@ -18,6 +18,8 @@ pub struct AccountTable<'a> {
     title: Option<usize>,
     /// Without headings: the first line with data.
     first_line: Option<usize>,
+    /// Whether most rows have a whole address, so that a row without one may be no account.
+    has_addresses: bool,
     /// Without headings: whether all of several rows have more than two columns.
     is_wide: bool,
 }
@@ -68,7 +70,7 @@ pub struct AccountRow {
     pub is_active: Result<bool, NoEntry>,
     /// The other fields, in a passwd file.
     pub passwd: Option<PasswdFields>,
-    /// Whether the row may be one of headings in unknown words.
+    /// Whether the row may be one of headings in unknown words, or a total.
     pub may_be_headings: bool,
 }
 
@@ -95,8 +97,9 @@ impl<'a> AccountTable<'a> {
             let [one, other] = [one, other].map(|column| headings.name(column));
             return Err(ColumnError::TwoAddresses(one, other));
         }
+        let address = addresses.first().copied().unwrap_or_default();
         let columns = Columns {
-            address: addresses.first().copied().unwrap_or_default(),
+            address,
             password: headings.columns(PASSWORD).next(),
             quota: headings.columns(QUOTA).next(),
             active: headings.columns(ACTIVE).next(),
@@ -112,6 +115,7 @@ impl<'a> AccountTable<'a> {
             columns,
             title: None,
             first_line: None,
+            has_addresses: has_mostly_addresses(&table, address),
             is_wide: false,
         };
         if found.columns.password.is_none() && !found.ignored_columns().is_empty() {
@@ -129,7 +133,8 @@ impl<'a> AccountTable<'a> {
         let title = title.map(|(first, _)| first.line);
         let data = || rows().filter(|row| Some(row.line) != title);
         let has_passwords = data().any(|row| row.cells.len() > 1);
-        let is_whole = |row: &Row<'_>| !has_passwords || row.cells.len() > 1;
+        let is_whole =
+            |row: &Row<'_>| (!has_passwords || row.cells.len() > 1) && !row.cell(0).contains(' ');
         Self {
             table,
             headings: None,
@@ -139,6 +144,7 @@ impl<'a> AccountTable<'a> {
             },
             title,
             first_line: data().find(is_whole).map(|row| row.line),
+            has_addresses: has_mostly_addresses(&table, 0),
             is_wide: headings::common_width(data().map(|row| with_whole_hash(row, 1))) > 2,
         }
     }
@@ -207,6 +213,7 @@ impl<'a> AccountTable<'a> {
                 "headings; if it is an account, write its whole address",
             ));
         }
+        let stands_out = self.has_addresses || self.first_line == Some(row.line);
         let whole_password = match &extra_columns {
             Some(ExtraColumns::InPassword(rest)) => rest,
             _ => password,
@@ -218,7 +225,7 @@ impl<'a> AccountTable<'a> {
             quota: cell(columns.quota).to_owned(),
             is_active: headings::is_active(cell(columns.active)),
             passwd: self.table.is_passwd().then(|| PasswdFields::of(&row)),
-            may_be_headings: has_heading || is_name && self.first_line == Some(row.line),
+            may_be_headings: has_heading || is_name && stands_out,
             extra_columns,
         })
     }
@@ -250,6 +257,19 @@ impl<'a> AccountTable<'a> {
             _ => ExtraColumns::Unknown,
         })
     }
+}
+
+/// Whether at least half of the rows after the first have a whole address in this column.
+fn has_mostly_addresses(table: &Table<'_>, column: usize) -> bool {
+    let rows = table.rows().filter(|row| !row.is_comment()).skip(1);
+    let votes = rows.map(|row| {
+        if row.cell(column).contains('@') {
+            1
+        } else {
+            -1
+        }
+    });
+    votes.sum::<i64>() >= 0
 }
 
 /// Whether the first row of a table without headings is a title: a single value that is no address,

@@ -75,14 +75,16 @@ impl<'a> Headings<'a> {
     }
 
     /// Finds headings that have no known word for the address: the first row with several values,
-    /// if it has a heading for passwords, or the last row above a table of whole addresses.
+    /// if it has a heading for passwords, or if it alone has no address.
     pub(crate) fn find_by_position(table: &Table<'a>) -> Option<Self> {
         let rows = || table.rows().filter(|row| !row.is_comment());
         let mut addresses = rows().skip_while(|row| !row.has_address()).peekable();
         let first_address = addresses.peek().map(|row| row.line);
         let above = top(table).take_while(|row| first_address.is_none_or(|line| row.line < line));
-        let above: Vec<_> = above.filter(|row| row.has_values_from(1)).collect();
-        let (first, last) = (above.first()?, above.last()?);
+        let above: Vec<_> = above
+            .filter(|row| row.has_values_from(1) && !has_date(row))
+            .collect();
+        let first = above.first()?;
         if has(first, PASSWORD) {
             return Some(Self::at(table, first.clone()));
         }
@@ -92,15 +94,10 @@ impl<'a> Headings<'a> {
                 .parse()
                 .is_ok_and(|count: usize| count < row.line);
             let may_be_account = !row.cell(0).is_empty() && row.has_values_from(1) && !is_total;
-            may_be_account && !row.cell(0).contains('@') && !have_same_words(&row, last)
+            may_be_account && !row.cell(0).contains('@') && !have_same_words(&row, first)
         };
-        // A title may have a number or a date in its second cell.
-        let first_words = above
-            .iter()
-            .find(|row| row.cell(1).contains(char::is_alphabetic));
-        let is_alone = first_words == Some(last) || above.len() == 1 || has(last, PASSWORD);
-        let is_headings = is_alone && first_address.is_some() && !addresses.any(is_name);
-        is_headings.then(|| Self::at(table, last.clone()))
+        let is_headings = above.len() == 1 && first_address.is_some() && !addresses.any(is_name);
+        is_headings.then(|| Self::at(table, first.clone()))
     }
 
     fn at(table: &Table<'a>, row: Row<'a>) -> Self {
@@ -199,6 +196,13 @@ pub(crate) fn common_width<'a>(rows: impl Iterator<Item = Row<'a>>) -> usize {
     let mut widths = widths.map(|row| row.cells.len());
     let (first, others) = (widths.next(), widths.min());
     first.min(others).unwrap_or_default()
+}
+
+/// Whether the second value is a year or a date, as in a title.
+fn has_date(row: &Row<'_>) -> bool {
+    let mut parts = row.cell(1).split(['-', '.', '/', ' ']);
+    let has_year = parts.any(|part| part.len() == 4 && part.starts_with("20"));
+    has_year && !row.cell(1).contains(char::is_alphabetic)
 }
 
 fn have_same_words(one: &Row<'_>, other: &Row<'_>) -> bool {

@@ -184,8 +184,8 @@ fn record(report: &mut ImportReport, account: &ImportedAccount) {
     }
     if account.may_be_headings {
         let text = format!(
-            "taken for the account {}; if this line has headings, remove that account, and write \
-             the headings address and password",
+            "taken for the account {}; if this line has headings or a total, remove it and that \
+             account, and check the passwords of the others",
             account.address
         );
         report.note(account.line, text);

@@ -68,7 +68,7 @@ fn headings_in_a_later_line_become_no_account() {
     for content in [
         "nom,password\nann,one\nNom,Password\n",
         "user,password\nann,one\nKonto,Passwort\n",
-        "Staff,2026\n\nname,password\nann,one\n",
+        "Staff,May\n\nname,password\nann,one\n",
     ] {
         let found = lines(content);
         assert!(
@@ -98,6 +98,13 @@ fn accounts_that_may_be_headings_are_marked() {
     for (content, expected) in [
         ("Nom,Mot de passe\nann,blue tram\n", &[true, false][..]),
         ("Staff\n2026\nNom,Mot\nann,blue tram\n", &[true, false]),
+        ("name;password\na@x;one\nTotal;1\n", &[false, true]),
+        ("Export;May\nCourriel;Nom\na@x;Ann\n", &[true, true, false]),
+        ("All staff;May\nNom;Mot\nann;one\n", &[true, false]),
+        (
+            "a;12345678\nb;two\nc;secret\nd@x;four\n",
+            &[true, false, true, false],
+        ),
         ("Nom\nann\n", &[true, false]),
         ("a,one\nb@x,two\nnom,password\n", &[true, false, true]),
         ("ann@x,password\nben,red boat\n", &[false, false]),
