@@ -23,6 +23,9 @@ pub(super) const TARGET: Target = Target {
 fn seeds() -> Vec<Vec<u8>> {
     let seeds = [
         "Subject: hello\r\n\r\nIt works.\r\n",
+        "Content-Type: text/plain; charset=iso-2022-jp\r\n\r\n\x1b$B$\"\x1b(B\r\n",
+        "Content-Type: multipart/alternative; boundary=a\r\n\r\n--a\r\n\
+         Content-Type: text/html\r\n\r\n<b>one</b>\r\n--a\r\n\r\none\r\n--a--\r\n",
         "Content-Type: multipart/mixed; boundary=\"b\"\r\n\r\n--b\r\n\
          Content-Transfer-Encoding: quoted-printable\r\n\r\nk=C3=BChl\r\n--b\r\n\
          Content-Disposition: inline; filename*=utf-8''a\r\n\
