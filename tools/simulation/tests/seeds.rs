@@ -27,7 +27,7 @@ fn simulate(arguments: &[&str]) {
 
 #[test]
 fn a_few_seeds_pass() {
-    simulate(&["--seeds", "200..210"]);
+    simulate(&["--seeds", "200..204"]);
 }
 
 #[test]

@@ -35,7 +35,7 @@ pub(super) struct Programs {
 pub(super) struct TestProgram {
     /// The folder of its package, relative to the root. The program runs there.
     pub(super) folder: String,
-    /// The name of the library, the binary or the test file.
+    /// The name of the binary or the test file, or `lib`. It is unique in its package.
     pub(super) target: String,
     /// Whether it is built from a file in `tests`, not from a library or a binary.
     pub(super) is_integration_test: bool,
@@ -145,9 +145,16 @@ fn test_program(message: &Value) -> Option<TestProgram> {
         return None;
     }
     let target = &message["target"];
+    // A library can have the same name as a binary.
+    let is_library = target["kind"][0] == "lib";
+    let name = if is_library {
+        "lib"
+    } else {
+        target["name"].as_str()?
+    };
     Some(TestProgram {
         folder: folder_of(message)?.to_owned(),
-        target: target["name"].as_str()?.to_owned(),
+        target: name.to_owned(),
         is_integration_test: is_integration_test(target),
         needs_cluster: target["test"] == false,
         executable: executable.into(),
