@@ -71,7 +71,10 @@ impl Terminal {
         let mut demo = in_network(&network, folder.path());
         let output = File::create(folder.path().join("output")).expect("a temporary folder");
         demo.stderr(output.try_clone().expect("files can be shared"));
-        demo.stdout(output).stdin(typed).arg(settings::lab());
+        demo.stdout(output).stdin(typed);
+        // Tests that a script runs in the background ignore Ctrl-C, which the demo would inherit.
+        demo.args(["env", "--default-signal=INT"]);
+        demo.arg(settings::lab());
         Some(Self {
             demo: Process::start(&mut demo, &demo_arguments(net)),
             network,
