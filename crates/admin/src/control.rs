@@ -63,6 +63,8 @@ pub struct Topology {
     pub has_unknown_commit_logs: bool,
     /// The IDs of the nodes whose queues this process has taken over.
     pub taken_over: Vec<String>,
+    /// The addresses of the Cassandra nodes whose full disks defer new mail.
+    pub full_nodes: Vec<String>,
 }
 
 /// Maintenance that depends on the kind of store.

@@ -500,7 +500,8 @@ pub(crate) mod node_queries {
     pub(crate) const PROPERTIES: &str =
         "SELECT name, value FROM system_views.system_properties WHERE name IN";
     /// The state of the disks of all nodes against the thresholds, as the asked node has heard.
-    pub(crate) const DISKS: &str = "SELECT address, disk_usage FROM system_views.gossip_info";
+    pub(crate) const DISKS: &str =
+        "SELECT address, host_id, heartbeat, disk_usage FROM system_views.gossip_info";
     /// What each table takes on the disks of the asked node, rounded up.
     pub(crate) const DISK_USAGE: &str =
         "SELECT keyspace_name, mebibytes FROM system_views.disk_usage";

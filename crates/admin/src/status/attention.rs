@@ -118,10 +118,14 @@ pub(crate) fn of_mail_flow(api: &Api) -> Vec<AttentionItem> {
     match api.monitoring.store.health() {
         Health::Healthy => {}
         Health::Full => {
-            items.push(item(
-                Kind::StorageFull,
-                "No mail is accepted: the disk is full.".to_owned(),
-            ));
+            let nodes = api.store_control.topology().unwrap_or_default().full_nodes;
+            let place = match &nodes[..] {
+                [] => String::new(),
+                [node] => format!(" on the Cassandra node {node}"),
+                nodes => format!(" on the Cassandra nodes {}", nodes.join(", ")),
+            };
+            let text = format!("No mail is accepted: the disk is full{place}.");
+            items.push(item(Kind::StorageFull, text));
         }
         Health::Degraded(how) => {
             items.push(item(

@@ -212,6 +212,20 @@ async fn the_meaning_of_250_follows_a_cut() {
     assert!(promise().await.contains("No message gets 250"));
 }
 
+#[tokio::test]
+async fn the_status_names_the_cassandra_node_whose_disk_is_full() {
+    let (api, _) = two_nodes();
+    api.script.set_health(Some(Health::Full));
+    *api.store_control.topology.lock() = Some(Topology {
+        full_nodes: vec!["192.0.2.7".to_owned()],
+        ..Topology::default()
+    });
+    assert_eq!(
+        api.get("/v1/status").await.json()["sentence"],
+        "No mail is accepted: the disk is full on the Cassandra node 192.0.2.7."
+    );
+}
+
 fn data_center(name: &str, is_up: bool) -> DataCenterInfo {
     DataCenterInfo {
         name: Some(name.to_owned()),

@@ -20,6 +20,7 @@ use scylla::statement::{Consistency, Statement};
 
 use crate::Options;
 use crate::cluster::connection::{Connection, Page, Paging, Rows};
+use crate::cluster::full_disks::{DiskWatch, GossipRow, ReplicaNodes};
 use crate::cluster::node_query::{QueryError, query_node, rows_of};
 use crate::cluster::profiles::{Profile, Profiles};
 use crate::cluster::speculation::Speculation;
@@ -46,6 +47,7 @@ pub struct Driver {
     profiles: Profiles,
     speculation: Arc<Speculation>,
     clock: Arc<dyn Clock>,
+    disks: DiskWatch,
 }
 
 impl Driver {
@@ -64,6 +66,7 @@ impl Driver {
             profiles: Profiles::new(options, Arc::clone(&speculation)),
             speculation,
             clock: Arc::clone(&options.clock),
+            disks: DiskWatch::default(),
         }))
     }
 
@@ -90,6 +93,19 @@ impl Driver {
         let own = tables.filter(|(keyspace, _)| *keyspace == self.keyspace);
         let mebibytes: u64 = own.filter_map(|(_, size)| u64::try_from(size).ok()).sum();
         Some((node.address.to_string(), mebibytes.saturating_mul(1 << 20)))
+    }
+
+    fn replica_nodes(&self) -> ReplicaNodes {
+        let (state, centers) = (self.session.get_cluster_state(), self.data_centers());
+        let nodes = state.get_nodes_info().iter();
+        nodes
+            .filter(|node| {
+                node.datacenter
+                    .as_ref()
+                    .is_some_and(|name| centers.contains(name))
+            })
+            .map(|node| (node.host_id.to_string(), node.is_connected()))
+            .collect()
     }
 
     async fn commit_log_mode(&self, node: &Arc<Node>) -> Result<String, QueryError> {
@@ -198,8 +214,8 @@ impl Connection for Driver {
 
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>> {
         Box::pin(async {
-            let nodes = self.query::<Disks>(node_queries::DISKS).await?;
-            if nodes.iter().all(|(_, state)| state.is_none()) {
+            let nodes = self.query::<GossipRow>(node_queries::DISKS).await?;
+            if nodes.iter().all(|(.., state)| state.is_none()) {
                 return Ok(Vec::new());
             }
             let text = format!(
@@ -209,7 +225,9 @@ impl Connection for Driver {
             let settings = self.query::<(String, Option<String>)>(&text).await?;
             let last = settings.into_iter().find_map(|(_, value)| value);
             let has_last = last.is_some_and(|last| last.parse().is_ok_and(|last: i64| last > 0));
-            Ok(full(nodes, has_last))
+            Ok(self
+                .disks
+                .full_nodes(nodes, &self.replica_nodes(), has_last))
         })
     }
 
@@ -222,21 +240,6 @@ impl Connection for Driver {
             addresses.zip(modes).collect()
         })
     }
-}
-
-/// A node, and the state of its disks against the thresholds, if there are any.
-type Disks = (IpAddr, Option<String>);
-
-fn full(nodes: Vec<Disks>, has_last_threshold: bool) -> Vec<IpAddr> {
-    let is_full = |state: &str| match state {
-        "STUFFED" => !has_last_threshold,
-        "FULL" => true,
-        _ => false,
-    };
-    let full = nodes
-        .into_iter()
-        .filter(|(_, state)| state.as_deref().is_some_and(is_full));
-    full.map(|(node, _)| node).collect()
 }
 
 /// Without replicas in its own data center, cassmail could never get a quorum there.
@@ -345,23 +348,4 @@ async fn prepare_one(
 /// Whether the keyspace or a table is missing.
 fn is_invalid(error: &RequestAttemptError) -> bool {
     matches!(error, RequestAttemptError::DbError(DbError::Invalid, _))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::net::Ipv4Addr;
-
-    use super::*;
-
-    #[test]
-    fn mail_stops_at_the_first_threshold_unless_there_is_another_one() {
-        let nodes = ["NOT_AVAILABLE", "SPACIOUS", "STUFFED", "FULL"];
-        let node = |n: u8| IpAddr::from(Ipv4Addr::new(127, 0, 0, n));
-        let nodes = (0..)
-            .zip(nodes)
-            .map(|(n, state)| (node(n), Some(state.to_owned())));
-        let nodes: Vec<_> = nodes.chain([(node(9), None)]).collect();
-        assert_eq!(full(nodes.clone(), false), [node(2), node(3)]);
-        assert_eq!(full(nodes, true), [node(3)]);
-    }
 }

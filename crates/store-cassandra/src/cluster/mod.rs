@@ -10,6 +10,7 @@ pub(crate) mod connection;
 pub(crate) mod dead_nodes;
 pub(crate) mod driver;
 mod expiry;
+mod full_disks;
 pub(crate) mod heartbeats;
 pub(crate) mod in_flight;
 pub(crate) mod membership;

@@ -1,6 +1,7 @@
 //! The data centers and Cassandra nodes as this node sees them, for administrators.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use uuid::Uuid;
 
@@ -31,6 +32,8 @@ pub struct Topology {
     pub is_cut: bool,
     /// The nodes from whose queues this process has most recently taken over mail.
     pub taken_over: Vec<Uuid>,
+    /// The Cassandra nodes whose full disks defer new mail.
+    pub full_nodes: Vec<IpAddr>,
 }
 
 impl Cassandra {
@@ -45,6 +48,7 @@ impl Cassandra {
             is_cut: session.breaker.is_degraded() || data_centers.values().any(is_missed),
             data_centers,
             taken_over: self.core.queue.taken_over(),
+            full_nodes: self.core.deferral.full_nodes(),
         }
     }
 

@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cassmail_store::StoreResult;
+use parking_lot::Mutex;
 
 use crate::Cassandra;
 use crate::cassandra::Core;
@@ -42,13 +43,18 @@ const ACCEPTED: &str = "accepted";
 pub(crate) struct Deferral {
     caller: AtomicBool,
     operator: AtomicBool,
-    disks: AtomicBool,
+    /// The Cassandra nodes whose disks are full.
+    full_nodes: Mutex<Vec<IpAddr>>,
 }
 
 impl Deferral {
     pub(crate) fn is_full(&self) -> bool {
-        let reasons = [&self.caller, &self.operator, &self.disks];
-        reasons.iter().any(|reason| reason.load(Ordering::SeqCst))
+        let reasons = [&self.caller, &self.operator];
+        reasons.iter().any(|reason| reason.load(Ordering::SeqCst)) || !self.full_nodes().is_empty()
+    }
+
+    pub(crate) fn full_nodes(&self) -> Vec<IpAddr> {
+        self.full_nodes.lock().clone()
     }
 
     pub(crate) fn set_by_caller(&self, is_full: bool) {
@@ -72,7 +78,7 @@ impl Deferral {
 
     fn set_by_disks(&self, full: &[IpAddr]) {
         let is_full = !full.is_empty();
-        if self.disks.swap(is_full, Ordering::SeqCst) == is_full {
+        if std::mem::replace(&mut *self.full_nodes.lock(), full.to_vec()) == full {
             return;
         }
         if is_full {

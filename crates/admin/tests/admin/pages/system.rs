@@ -170,8 +170,7 @@ async fn a_cluster_is_shown_with_the_data_center_that_is_away() {
             center("south", "192.0.2.2", false),
         ],
         is_cut: true,
-        has_unknown_commit_logs: false,
-        taken_over: Vec::new(),
+        ..Topology::default()
     });
     let (mut browser, cluster) = (api.alice().await, api.shown("/v1/cluster").await);
     for path in ["/", "/nodes"] {
