@@ -59,6 +59,8 @@ pub struct Topology {
     pub data_centers: Vec<DataCenterInfo>,
     /// Whether writes may be acknowledged without a quorum in every data center.
     pub is_cut: bool,
+    /// Whether the keyspace has `durable_writes = false`.
+    pub bypasses_commit_log: bool,
     /// Whether a Cassandra node does not show if it syncs before it acknowledges.
     pub has_unknown_commit_logs: bool,
     /// The IDs of the nodes whose queues this process has taken over.

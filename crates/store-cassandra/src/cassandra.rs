@@ -137,7 +137,7 @@ impl Cassandra {
             requests: self.requests_sent(),
             acknowledged_by_fewer: self.delivered_without_all(),
             waiting_for_healing: session.breaker.queue_length(),
-            periodic_commit_logs: session.commit_logs.periodic(),
+            periodic_commit_logs: session.unsynced_nodes(),
             unknown_commit_logs: session.commit_logs.hidden(),
             is_fenced: self.core.membership.cannot_beat(),
             stranded: last_pass.stranded,

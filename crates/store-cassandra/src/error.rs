@@ -120,6 +120,11 @@ pub(crate) fn are_roles_unreadable(text: &str) -> bool {
     text.starts_with("Unable to perform authorization")
 }
 
+/// The CQL statement that gives a keyspace a commit log.
+pub(crate) fn enable_durable_writes(keyspace: &str) -> String {
+    format!("ALTER KEYSPACE \"{keyspace}\" WITH durable_writes = true")
+}
+
 /// Why one attempt is not known to have succeeded.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AttemptError {
@@ -257,6 +262,13 @@ pub enum OpenError {
         /// The CQL statement that allows it.
         grant: String,
     },
+    /// Writes to this keyspace bypass the commit log.
+    #[error(
+        "keyspace {0} has durable_writes = false, so a crash of Cassandra loses acknowledged mail; \
+         run: {alter}, or accept the risk with store.cassandra.allow_periodic_commit_log",
+        alter = enable_durable_writes(.0)
+    )]
+    NoDurableWrites(String),
     /// Cassandra does not accept the name of the keyspace.
     #[error(
         "invalid keyspace name {0:?}: expected at most 48 letters, digits and underscores, such as \

@@ -125,7 +125,9 @@ fn promise(api: &Api, health: &Health, topology: Option<&Topology>) -> String {
         (_, None) => "on the disk of this machine".to_owned(),
         (_, Some(topology)) => {
             let counts = api.store_control.cluster();
-            let medium = if counts.is_some_and(|counts| counts.periodic_commit_logs > 0) {
+            let medium = if topology.bypasses_commit_log {
+                "only in the memory (the keyspace has durable_writes = false)"
+            } else if counts.is_some_and(|counts| counts.periodic_commit_logs > 0) {
                 "in the memory, and some seconds later on the disks,"
             } else if topology.has_unknown_commit_logs {
                 "in the memory, and perhaps only some seconds later on the disks,"

@@ -111,6 +111,7 @@ pub(crate) async fn open(
 pub fn open_failure(error: OpenError) -> Failure {
     match error {
         OpenError::CommitLog { .. }
+        | OpenError::NoDurableWrites(_)
         | OpenError::HiddenCommitLog { .. }
         | OpenError::BadKeyspace(_)
         | OpenError::BadCenter(_) => Failure::configuration(error),

@@ -259,6 +259,7 @@ impl StoreControl for StoreMaintenance {
         Some(Topology {
             data_centers: centers.collect(),
             is_cut: seen.is_cut,
+            bypasses_commit_log: seen.bypasses_commit_log,
             has_unknown_commit_logs: store.figures().unknown_commit_logs > 0,
             full_nodes: seen.full_nodes.iter().map(ToString::to_string).collect(),
             taken_over: seen.taken_over.iter().map(ToString::to_string).collect(),

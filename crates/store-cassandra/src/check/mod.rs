@@ -20,9 +20,9 @@ use scylla::statement::{Consistency, Statement};
 
 use self::nodes::NodeAnswer;
 use crate::Options;
-use crate::cluster::driver::connect;
+use crate::cluster::driver::{connect, has_durable_writes};
 use crate::cluster::node_query::{QueryError, grant, rows_of};
-use crate::error::OpenError;
+use crate::error::{OpenError, enable_durable_writes};
 use crate::schema::checked_keyspace;
 
 /// What was found, topic by topic.
@@ -137,9 +137,17 @@ pub async fn check_cluster(options: &Options) -> Result<ClusterCheck, OpenError>
         findings.extend(hidden.clone());
         topic(name, findings)
     };
+    let mut commit_logs = settings::commit_logs(&shown);
+    if !has_durable_writes(&session, &options.keyspace) {
+        commit_logs.push(Finding::failure(
+            &options.keyspace,
+            "durable_writes is false: a crash of Cassandra loses acknowledged mail",
+            enable_durable_writes(&options.keyspace) + ", then nodetool flush on each node",
+        ));
+    }
     let mut topics = vec![
         topic("nodes", nodes::findings(&queried, options)),
-        of_settings("commit log", settings::commit_logs(&shown)),
+        of_settings("commit log", commit_logs),
         topic("clocks", clocks::findings(&answers)),
         of_settings("hints", settings::hints(&shown)),
         of_settings("guardrails", guardrails::findings(&shown)),

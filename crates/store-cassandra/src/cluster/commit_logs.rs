@@ -3,7 +3,8 @@
 //! Cassandra's default (`commitlog_sync: periodic`) acknowledges up to ten seconds earlier. A 250
 //! over such nodes is a bet that not all replicas lose power at once, so a store is not opened over
 //! them unless an administrator allows it; and since settings change at restarts of nodes, the
-//! question is asked again every hour.
+//! question is asked again every hour. A keyspace with `durable_writes = false` has no commit log
+//! at all, and is treated in the same way.
 //!
 //! A node may refuse the question, since cassmail's role needs a separate permission for it. Then
 //! it is unknown what a 250 means. A new store is not opened like that; one that has served before
@@ -18,7 +19,7 @@ use parking_lot::Mutex;
 
 use crate::cluster::node_query::{QueryError, grant};
 use crate::cluster::session::CqlSession;
-use crate::error::{OpenError, SYNCED};
+use crate::error::{OpenError, SYNCED, enable_durable_writes};
 use crate::rows::row;
 use crate::statements::Cql;
 use crate::{CommitLog, Options};
@@ -49,6 +50,7 @@ pub(crate) struct CommitLogs {
     rule: CommitLog,
     /// The CQL statement that allows the question.
     grant: String,
+    keyspace: String,
 }
 
 impl CommitLogs {
@@ -57,15 +59,11 @@ impl CommitLogs {
             nodes: Mutex::default(),
             rule: options.commit_log,
             grant: grant("system_views", options),
+            keyspace: options.keyspace.clone(),
         }
     }
 
-    /// Number of nodes that acknowledge a write before it is on their disk.
-    pub(crate) fn periodic(&self) -> usize {
-        self.all(SyncMode::Periodic).len()
-    }
-
-    /// Number of nodes that refuse to say whether they do.
+    /// Number of nodes that refuse to say when a write is on their disk.
     pub(crate) fn hidden(&self) -> usize {
         self.all(SyncMode::Hidden).len()
     }
@@ -117,11 +115,25 @@ impl CommitLogs {
 }
 
 impl CqlSession {
+    /// Number of nodes that acknowledge a write before it is on their disk.
+    pub(crate) fn unsynced_nodes(&self) -> usize {
+        if self.connection().has_durable_writes() {
+            self.commit_logs.all(SyncMode::Periodic).len()
+        } else {
+            self.commit_logs.nodes.lock().len()
+        }
+    }
+
     /// Asks every node; refuses what the rule does not allow.
     pub(crate) async fn check_commit_logs(self: &Arc<Self>) -> Result<(), OpenError> {
         self.read_commit_logs().await;
         if self.commit_logs.rule == CommitLog::MayBePeriodic {
             return Ok(());
+        }
+        if !self.connection().has_durable_writes() {
+            return Err(OpenError::NoDurableWrites(
+                self.commit_logs.keyspace.clone(),
+            ));
         }
         if let Some(node) = self.commit_logs.all(SyncMode::Periodic).pop() {
             let mode = "periodic".to_owned();
@@ -176,6 +188,14 @@ impl CqlSession {
     }
 
     async fn read_commit_logs(&self) {
+        if !self.connection().has_durable_writes() {
+            tracing::warn!(
+                event = "store.commit-log.periodic",
+                "keyspace has no commit log, so a crash of Cassandra loses acknowledged mail; run: \
+                 {}",
+                enable_durable_writes(&self.commit_logs.keyspace)
+            );
+        }
         let modes = self.connection().commit_log_modes().await;
         let answers: Vec<_> = modes.into_iter().map(sync_of).collect();
         let found = answers.iter().map(|(node, sync, _)| (node.clone(), *sync));

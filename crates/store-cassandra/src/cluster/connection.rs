@@ -56,6 +56,9 @@ pub trait Connection: Send + Sync {
     /// The nodes whose disks are too full for new mail.
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>>;
 
+    /// Whether writes to the keyspace go through the commit log, as far as is known.
+    fn has_durable_writes(&self) -> bool;
+
     /// Asks each node for its setting `commitlog_sync`; the answers by the addresses of the nodes.
     fn commit_log_modes(&self) -> BoxFuture<'_, Vec<(String, Result<String, QueryError>)>>;
 }

@@ -231,6 +231,10 @@ impl Connection for Driver {
         })
     }
 
+    fn has_durable_writes(&self) -> bool {
+        has_durable_writes(&self.session, &self.keyspace)
+    }
+
     fn commit_log_modes(&self) -> BoxFuture<'_, Vec<(String, Result<String, QueryError>)>> {
         Box::pin(async {
             let state = self.session.get_cluster_state();
@@ -240,6 +244,15 @@ impl Connection for Driver {
             addresses.zip(modes).collect()
         })
     }
+}
+
+/// The option `durable_writes` of a keyspace, which the driver reads every minute. True for a
+/// keyspace that does not exist.
+pub(crate) fn has_durable_writes(driver: &Session, keyspace: &str) -> bool {
+    let state = driver.get_cluster_state();
+    state
+        .get_keyspace(keyspace)
+        .is_none_or(|found| found.durable_writes)
 }
 
 /// Without replicas in its own data center, cassmail could never get a quorum there.

@@ -30,6 +30,8 @@ pub struct Topology {
     pub data_centers: BTreeMap<String, DataCenter>,
     /// Whether writes may be acknowledged without a quorum in every data center.
     pub is_cut: bool,
+    /// Whether the keyspace has `durable_writes = false`.
+    pub bypasses_commit_log: bool,
     /// The nodes from whose queues this process has most recently taken over mail.
     pub taken_over: Vec<Uuid>,
     /// The Cassandra nodes whose full disks defer new mail.
@@ -47,6 +49,7 @@ impl Cassandra {
             // once. Then only the partitions to heal show that writes fall back.
             is_cut: session.breaker.is_degraded() || data_centers.values().any(is_missed),
             data_centers,
+            bypasses_commit_log: !session.connection().has_durable_writes(),
             taken_over: self.core.queue.taken_over(),
             full_nodes: self.core.deferral.full_nodes(),
         }

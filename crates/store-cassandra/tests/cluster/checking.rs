@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use cassmail_store_cassandra::{ClusterCheck, Finding, Options, State, check_cluster};
+use cassmail_store_cassandra::{
+    Cassandra, ClusterCheck, CommitLog, Finding, OpenError, Options, State, check_cluster,
+};
 
 use crate::support::{Keyspace, OffsetClock};
 
@@ -67,4 +69,22 @@ async fn a_missing_keyspace_is_named() {
         let broken = findings.filter(|finding| finding.state == State::Failed);
         assert_eq!(broken.count(), 1, "{check:#?}");
     }
+}
+
+#[tokio::test]
+async fn a_keyspace_without_durable_writes_is_treated_like_a_periodic_commit_log() {
+    let keyspace = Keyspace::empty().await;
+    let mut options = keyspace.options(Arc::default());
+    let name = options.keyspace.clone();
+    let alter = |is_durable| format!("ALTER KEYSPACE {name} WITH durable_writes = {is_durable}");
+    keyspace.run(&[&alter(false)]).await;
+    let check = check_of(&keyspace).await;
+    options.commit_log = CommitLog::MustBeSynced;
+    let refused = Cassandra::open(&options).await.err();
+    options.commit_log = CommitLog::MayBePeriodic;
+    let allowed = Cassandra::open(&options).await.map(|store| store.figures());
+    keyspace.run(&[&alter(true)]).await;
+    assert_eq!(worst(topic(&check, "commit log")), State::Failed);
+    assert!(matches!(refused, Some(OpenError::NoDurableWrites(_))));
+    assert_ne!(allowed.expect("opening").periodic_commit_logs, 0);
 }

@@ -211,6 +211,10 @@ impl Connection for Client {
         Box::pin(ready(Ok(full.into_iter().collect())))
     }
 
+    fn has_durable_writes(&self) -> bool {
+        true
+    }
+
     /// The nodes of the model lose nothing that they have acknowledged.
     fn commit_log_modes(&self) -> BoxFuture<'_, Vec<(String, Result<String, QueryError>)>> {
         let nodes = self.cluster.layout().all_nodes();
