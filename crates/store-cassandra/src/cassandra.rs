@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Clock, IdMinter, MessageId, NodeId, UnixTime};
-use cassmail_store::{Health, Queue, Store, StoreError, StoreFuture, StoreResult};
+use cassmail_store::{Feature, Health, Queue, Store, StoreError, StoreFuture, StoreResult};
 use parking_lot::Mutex;
 
 use crate::Options;
@@ -387,26 +387,11 @@ impl Store for Cassandra {
         })
     }
 
-    fn is_upgrade_pending(&self) -> StoreFuture<'_, bool> {
-        Box::pin(async {
+    fn all_nodes_know(&self, feature: Feature) -> StoreFuture<'_, bool> {
+        Box::pin(async move {
             let _guard = self.core.session.enter("look for older nodes")?;
-            if !self.core.is_upgrade_finished() {
-                self.core.refresh_upgrade().await?;
-            }
-            Ok(!self.core.is_schema_11_gone())
+            self.core.all_nodes_know_now(feature).await
         })
-    }
-
-    fn all_know_inbound_rules(&self) -> StoreFuture<'_, bool> {
-        Box::pin(async { Ok(!self.is_upgrade_pending().await? && self.core.is_schema_13_gone()) })
-    }
-
-    fn all_know_caps_and_second_factors(&self) -> StoreFuture<'_, bool> {
-        Box::pin(async { Ok(!self.is_upgrade_pending().await? && self.core.is_schema_14_gone()) })
-    }
-
-    fn all_know_public_port(&self) -> StoreFuture<'_, bool> {
-        Box::pin(async { Ok(!self.is_upgrade_pending().await? && self.core.is_schema_15_gone()) })
     }
 
     fn address_ttl(&self) -> Option<Duration> {

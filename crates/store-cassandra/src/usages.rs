@@ -6,7 +6,7 @@
 
 use cassmail_mail::AccountId;
 use cassmail_store::{
-    MailboxCount, RecordedCount, StoreFuture, StoreResult, Usage, UsageRecords, Usages,
+    Feature, MailboxCount, RecordedCount, StoreFuture, StoreResult, Usage, UsageRecords, Usages,
 };
 
 use crate::Cassandra;
@@ -61,7 +61,7 @@ impl Core {
         account: AccountId,
         count: MailboxCount,
     ) -> StoreResult<CqlChange> {
-        if !self.is_schema_12_gone() {
+        if !self.all_nodes_know(Feature::AccountCopies) {
             let (records, written_at) = self.usage_records(PUT_COUNTED, account).await?;
             let (cell, at) = (records.record(count).encode(), self.later_than(written_at));
             return Ok(vec![(Cql::PutCounted, row![account, cell, at, USAGE_TTL])]);
@@ -89,7 +89,7 @@ impl Usages for Cassandra {
     fn usage(&self, account: AccountId) -> StoreFuture<'_, Option<MailboxCount>> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(READ)?;
-            if self.core.is_schema_12_gone()
+            if self.core.all_nodes_know(Feature::AccountCopies)
                 && let Some(count) = self.core.mailbox_head(READ, account).await?.count
             {
                 return Ok(Some(count));

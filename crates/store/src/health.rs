@@ -7,8 +7,8 @@ use std::time::Duration;
 use cassmail_mail::UnixTime;
 
 use crate::{
-    Accounts, Audit, ItemSets, Maildrops, Queue, RecordRows, Seen, StoreError, StoreFuture, Traces,
-    Usages,
+    Accounts, Audit, Feature, ItemSets, Maildrops, Queue, RecordRows, Seen, StoreError,
+    StoreFuture, Traces, Usages,
 };
 
 /// The health of a store, in words that may be shown to any client; read from memory, without I/O.
@@ -48,36 +48,12 @@ pub trait Store:
         Box::pin(std::future::ready(Ok(None)))
     }
 
-    /// Whether a process of an earlier version may still use the store. Only a store that several
-    /// processes share has such a time, until an administrator finishes the upgrade.
+    /// Whether every process that may use the store knows a feature. In a store that several
+    /// processes share, that begins when an administrator finishes the upgrade.
     ///
     /// *Cancel*: harmless.
-    fn is_upgrade_pending(&self) -> StoreFuture<'_, bool> {
-        Box::pin(std::future::ready(Ok(false)))
-    }
-
-    /// Whether every process that may use the store knows the rules for incoming mail. An older one
-    /// would ignore them, and switch them off when it changes their owner.
-    ///
-    /// *Cancel*: harmless.
-    fn all_know_inbound_rules(&self) -> StoreFuture<'_, bool> {
-        Box::pin(async { Ok(!self.is_upgrade_pending().await?) })
-    }
-
-    /// Whether every process that may use the store enforces the caps of domains and the second
-    /// factors of administrators. An older one would accept the password alone.
-    ///
-    /// *Cancel*: harmless.
-    fn all_know_caps_and_second_factors(&self) -> StoreFuture<'_, bool> {
-        self.all_know_inbound_rules()
-    }
-
-    /// Whether every process that may use the store knows the settings of domains for the public
-    /// port: self-service and MTA-STS. An older one would drop them when it changes the domain.
-    ///
-    /// *Cancel*: harmless.
-    fn all_know_public_port(&self) -> StoreFuture<'_, bool> {
-        self.all_know_caps_and_second_factors()
+    fn all_nodes_know(&self, _feature: Feature) -> StoreFuture<'_, bool> {
+        Box::pin(std::future::ready(Ok(true)))
     }
 
     /// How long a process may trust what it has read of an address or an account, if other

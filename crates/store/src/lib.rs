@@ -36,6 +36,7 @@ mod delivered;
 mod domain_handover;
 pub mod encoding;
 mod error;
+mod features;
 mod forwarding_keys;
 mod health;
 mod import_origins;
@@ -84,6 +85,7 @@ pub use caps::Caps;
 pub use delivered::{DeliveredBody, delivered_size, delivered_surrogate_size};
 pub use domain_handover::{domain_handover, put_domain_handover};
 pub use error::{ErrorKind, Reason, StoreError, StoreFuture, StoreResult};
+pub use features::Feature;
 pub use forwarding_keys::{ForwardingKey, forwarding_keys, put_forwarding_keys};
 pub use health::{Health, Store};
 pub use import_origins::{

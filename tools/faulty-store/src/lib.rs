@@ -20,10 +20,10 @@ use cassmail_mail::{
 };
 use cassmail_store::{
     Accounts, AddressEntry, AddressFilter, Adoption, Audit, AuditRecord, AuditSpan, BodyReader,
-    Credentials, ErrorKind, Health, ItemSet, ItemSets, Items, ListedKind, MailboxCount, Maildrops,
-    MessageWriter, NewAccount, NewAlias, Profile, Queue, ReadScope, Reason, RecordKind, RecordRows,
-    Seen, SeenKey, Store, StoreError, StoreFuture, Timeout, TraceEvent, TraceQuery, Traces, Usage,
-    Usages,
+    Credentials, ErrorKind, Feature, Health, ItemSet, ItemSets, Items, ListedKind, MailboxCount,
+    Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue, ReadScope, Reason, RecordKind,
+    RecordRows, Seen, SeenKey, Store, StoreError, StoreFuture, Timeout, TraceEvent, TraceQuery,
+    Traces, Usage, Usages,
 };
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Semaphore, watch};
@@ -692,32 +692,11 @@ impl Store for FaultyStore {
         self.inner.domains_version()
     }
 
-    fn is_upgrade_pending(&self) -> StoreFuture<'_, bool> {
-        if self.script.state().has_older_process {
-            return Box::pin(std::future::ready(Ok(true)));
-        }
-        self.inner.is_upgrade_pending()
-    }
-
-    fn all_know_inbound_rules(&self) -> StoreFuture<'_, bool> {
+    fn all_nodes_know(&self, feature: Feature) -> StoreFuture<'_, bool> {
         if self.script.state().has_older_process {
             return Box::pin(std::future::ready(Ok(false)));
         }
-        self.inner.all_know_inbound_rules()
-    }
-
-    fn all_know_caps_and_second_factors(&self) -> StoreFuture<'_, bool> {
-        if self.script.state().has_older_process {
-            return Box::pin(std::future::ready(Ok(false)));
-        }
-        self.inner.all_know_caps_and_second_factors()
-    }
-
-    fn all_know_public_port(&self) -> StoreFuture<'_, bool> {
-        if self.script.state().has_older_process {
-            return Box::pin(std::future::ready(Ok(false)));
-        }
-        self.inner.all_know_public_port()
+        self.inner.all_nodes_know(feature)
     }
 
     fn upgrade_restriction(&self) -> StoreFuture<'_, Option<String>> {

@@ -3,6 +3,8 @@
 //! Such a node would drop or reject mail, or let users see a mailbox that is not complete. Removing
 //! these settings is always allowed.
 
+use cassmail_store::Feature;
+
 use super::accounts::{AdminResult, Administration};
 use super::error::AdministrationError;
 
@@ -51,18 +53,26 @@ impl NewerSetting {
         }
     }
 
-    /// Whether the nodes of schema 11 know it. Those of schema 9 know none of these settings.
-    fn is_in_schema_11(self) -> bool {
-        matches!(
-            self,
+    /// The feature that it is a part of; none if only nodes of schema 9 do not know it.
+    fn feature(self) -> Option<Feature> {
+        match self {
             Self::RemoteTarget
-                | Self::DomainAlias
-                | Self::Renaming
-                | Self::Deputy
-                | Self::OldServer
-                | Self::AwaitedImport
-                | Self::ForeignHash
-        )
+            | Self::DomainAlias
+            | Self::Renaming
+            | Self::Deputy
+            | Self::OldServer
+            | Self::AwaitedImport
+            | Self::ForeignHash => None,
+            Self::BcryptSha256Hash
+            | Self::LoginsOff
+            | Self::AccountForward
+            | Self::RestrictedAlias
+            | Self::DisabledDomain
+            | Self::SendingLimits => Some(Feature::ItemRows),
+            Self::InboundRules => Some(Feature::InboundRules),
+            Self::Caps => Some(Feature::CapsAndSecondFactors),
+            Self::SelfService | Self::MtaSts => Some(Feature::PublicPort),
+        }
     }
 }
 
@@ -74,19 +84,10 @@ impl Administration {
 
     /// Checks that every node that may use the store knows a setting.
     pub(super) async fn check_all_nodes_know(&self, setting: NewerSetting) -> AdminResult<()> {
-        let restriction = if setting.is_in_schema_11() {
-            self.shared_store.upgrade_restriction().await?
-        } else {
-            let remedy = "upgrade all nodes, then: cassmail store migrate --finish";
-            let is_pending = match setting {
-                NewerSetting::InboundRules => !self.shared_store.all_know_inbound_rules().await?,
-                NewerSetting::Caps => !self.shared_store.all_know_caps_and_second_factors().await?,
-                NewerSetting::SelfService | NewerSetting::MtaSts => {
-                    !self.shared_store.all_know_public_port().await?
-                }
-                _ => self.shared_store.is_upgrade_pending().await?,
-            };
-            is_pending.then(|| remedy.to_owned())
+        let restriction = match setting.feature() {
+            None => self.shared_store.upgrade_restriction().await?,
+            Some(feature) if self.shared_store.all_nodes_know(feature).await? => None,
+            Some(_) => Some("upgrade all nodes, then: cassmail store migrate --finish".to_owned()),
         };
         match restriction {
             Some(reason) => Err(AdministrationError::OlderNodes(

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock, Secret, hex};
 use cassmail_store::{
-    AdminName, Administrator, LoginNote, Records as _, SecondFactor, Store, StoreSecret, seal,
-    unseal,
+    AdminName, Administrator, Feature, LoginNote, Records as _, SecondFactor, Store, StoreSecret,
+    seal, unseal,
 };
 use subtle::ConstantTimeEq as _;
 use tokio::sync::Mutex;
@@ -123,7 +123,11 @@ impl SecondFactors {
     /// Refuses a set-up that [`Self::confirm`] would refuse with any code.
     pub async fn check_set_up(&self, name: &AdminName) -> FactorResult<Administrator> {
         // An older node would accept the password alone, and drop the factor from the record.
-        if !self.store.all_know_caps_and_second_factors().await? {
+        if !self
+            .store
+            .all_nodes_know(Feature::CapsAndSecondFactors)
+            .await?
+        {
             return Err(AdminAccountsError::OlderNodes);
         }
         self.options.secret?;

@@ -10,7 +10,7 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_store::StoreResult;
+use cassmail_store::{Feature, StoreResult};
 use futures_util::StreamExt;
 use futures_util::future::join;
 use futures_util::stream::FuturesUnordered;
@@ -173,7 +173,9 @@ impl Core {
         let (mut beats, more) = match join(first, second).await {
             (Ok(first), Ok(second)) => (first, second),
             (Ok(first), Err(_)) => (first, third.await?),
-            (Err(_), Ok(second)) if self.is_schema_11_gone() => (second, third.await?),
+            (Err(_), Ok(second)) if self.all_nodes_know(Feature::ItemRows) => {
+                (second, third.await?)
+            }
             (Err(error), _) => return Err(error),
         };
         beats.extend(more);
@@ -252,7 +254,7 @@ impl Core {
             async move { (copy == PARTITION_SUFFIXES[0], written.await) }
         };
         let mut writes: FuturesUnordered<_> = PARTITION_SUFFIXES.into_iter().map(write).collect();
-        let (mut copies, mut needs_first) = (0, !self.is_schema_11_gone());
+        let (mut copies, mut needs_first) = (0, !self.all_nodes_know(Feature::ItemRows));
         let mut outcome = Ok(());
         while let Some((is_first, written)) = writes.next().await {
             copies += usize::from(written.is_ok());

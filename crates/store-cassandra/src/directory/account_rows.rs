@@ -8,7 +8,7 @@
 //! the mark, and an old one gets it at its next look-up or by a scrub. All reads then use the copy.
 
 use cassmail_mail::AccountId;
-use cassmail_store::{Credentials, MailboxCount, Profile, StoreResult};
+use cassmail_store::{Credentials, Feature, MailboxCount, Profile, StoreResult};
 use scylla::value::CqlTimeuuid;
 
 use crate::cassandra::Core;
@@ -155,7 +155,7 @@ impl Core {
     }
 
     pub(super) async fn account_row(&self, verb: Verb, id: AccountId) -> StoreResult<AccountRow> {
-        let copy = if self.is_schema_12_gone() {
+        let copy = if self.all_nodes_know(Feature::AccountCopies) {
             self.mailbox_head(verb, id).await?.copy
         } else {
             None
@@ -207,7 +207,7 @@ impl Core {
                 change.extend(statements.map(|cql| (cql, row![id, value.clone(), at])));
             }
         }
-        if is_whole && self.is_schema_12_gone() {
+        if is_whole && self.all_nodes_know(Feature::AccountCopies) {
             change.extend(mark_as_copied(id));
         }
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
@@ -217,7 +217,7 @@ impl Core {
     /// Compares the copy of an account with the original. Before the upgrade is finished, there is
     /// nothing to copy.
     pub(crate) async fn copy_state(&self, verb: Verb, id: AccountId) -> StoreResult<CopyState> {
-        if !self.is_schema_12_gone() {
+        if !self.all_nodes_know(Feature::AccountCopies) {
             return Ok(CopyState::Current);
         }
         // The original first: a change in between must not look like one that the copy has missed.

@@ -4,7 +4,7 @@
 //! write wins would see no change afterwards. The row is written before a domain, in case the
 //! writer crashes, and after it, for nodes that have read the domains in between.
 
-use cassmail_store::StoreResult;
+use cassmail_store::{Feature, StoreResult};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::cassandra::Core;
@@ -24,7 +24,7 @@ impl Core {
     pub(crate) async fn domains_version(&self) -> StoreResult<Option<u64>> {
         const VERB: Verb = "check the domains for changes";
         let _guard = self.session.enter(VERB)?;
-        if !self.is_schema_12_gone() {
+        if !self.all_nodes_know(Feature::AccountCopies) {
             return Ok(None);
         }
         let mut hash = Xxh3::new();

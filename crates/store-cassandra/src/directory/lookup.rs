@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use cassmail_mail::AccountId;
-use cassmail_store::{AccountLookup, MailboxView, StoreResult};
+use cassmail_store::{AccountLookup, Feature, MailboxView, StoreResult};
 use tokio::sync::Semaphore;
 
 use crate::cassandra::Core;
@@ -33,7 +33,7 @@ impl Core {
         let slot = self.current_buckets.slot(id);
         let (head, directory) = self.mailbox(verb, id).await?;
         // A name without an account has to cost the same as one with an account.
-        if head.lifecycle.is_none() && self.is_schema_12_gone() {
+        if head.lifecycle.is_none() && self.all_nodes_know(Feature::AccountCopies) {
             self.current_buckets.forget(id);
             return Ok(None);
         }
@@ -57,7 +57,7 @@ impl Core {
     }
 
     fn copy_in_background(self: &Arc<Self>, id: AccountId) {
-        if !self.is_schema_12_gone() || self.session.breaker.is_degraded() {
+        if !self.all_nodes_know(Feature::AccountCopies) || self.session.breaker.is_degraded() {
             return;
         }
         if let Ok(permit) = Arc::clone(&self.copy_permits.0).try_acquire_owned() {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use cassmail_store::{ItemSet, Items, StoreResult};
+use cassmail_store::{Feature, ItemSet, Items, StoreResult};
 
 use super::stored_set::StoredSet;
 use super::{TimedItemCells, item_rows, page_size};
@@ -33,7 +33,7 @@ impl Core {
         keys: Vec<&String>,
         verb: Verb,
     ) -> StoreResult<Option<StoredSet>> {
-        if !self.is_schema_11_gone() || keys.len() > MAX_CONCURRENT_LOOKUPS {
+        if !self.all_nodes_know(Feature::ItemRows) || keys.len() > MAX_CONCURRENT_LOOKUPS {
             return Ok(None);
         }
         let cell = self.read_cell(set, Profile::Read, verb).await?;

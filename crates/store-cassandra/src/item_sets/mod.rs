@@ -13,7 +13,7 @@ mod stored_set;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cassmail_store::{ItemSet, ItemSets, Items, ReadScope, StoreFuture, StoreResult};
+use cassmail_store::{Feature, ItemSet, ItemSets, Items, ReadScope, StoreFuture, StoreResult};
 
 use self::stored_set::{ItemRow, PackedCell, StoredSet};
 use crate::Cassandra;
@@ -99,7 +99,12 @@ impl Core {
         let (session, page, key) = (&self.session, page_size(set), row![set.name()]);
         let read = session.read_in_pages(page, profile, verb, Cql::ReadItems, key);
         let rows = item_rows(read.await?);
-        Ok(StoredSet::new(set, rows, cell, self.is_schema_11_gone()))
+        Ok(StoredSet::new(
+            set,
+            rows,
+            cell,
+            self.all_nodes_know(Feature::ItemRows),
+        ))
     }
 
     /// Reads the packed form of a set; none if there is none.
@@ -150,7 +155,7 @@ impl Core {
         self.adopt_older_changes(set, &stored, fallback).await?;
         let at = self.later_than(stored.last_written(changes.keys()));
         self.write_rows(set, &changes, at, fallback).await?;
-        if self.is_schema_11_gone() {
+        if self.all_nodes_know(Feature::ItemRows) {
             return self.empty_cell(set, &stored, fallback).await;
         }
         self.update_mirror(set, fallback).await
@@ -171,7 +176,7 @@ impl Core {
 
     /// The mirror that has to be written, if older programs may run and would read other items.
     fn missing_mirror(&self, set: &ItemSet, stored: &StoredSet) -> StoreResult<Option<Vec<u8>>> {
-        if self.is_schema_11_gone() || !set.has_packed_form() {
+        if self.all_nodes_know(Feature::ItemRows) || !set.has_packed_form() {
             return Ok(None);
         }
         let mirror = set.pack(&stored.items())?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use cassmail_store::StoreResult;
+use cassmail_store::{Feature, StoreResult};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -28,18 +28,6 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 /// domains: its schema, and the version in its heartbeats.
 const QUEUE_SCHEMA: usize = 11;
 pub(crate) const QUEUE_VERSION: i32 = 2;
-
-/// The first schema whose programs write copies of accounts, and a version of the domains.
-const COPIES_SCHEMA: usize = 13;
-
-/// The first schema whose programs know the rules for incoming mail.
-const INBOUND_SCHEMA: usize = 14;
-
-/// The first schema whose programs enforce caps of domains and second factors.
-const CAPS_SCHEMA: usize = 15;
-
-/// The first schema whose programs know self-service and the MTA-STS settings of domains.
-const PUBLIC_PORT_SCHEMA: usize = 16;
 
 /// A node whose last heartbeat is older no longer restricts any settings.
 const MAX_HEARTBEAT_AGE: Duration = Duration::from_secs(90);
@@ -89,31 +77,18 @@ impl Core {
         }
     }
 
-    /// Whether an upgrade from schema 11 is finished, by this version or by that of schema 12.
-    /// Until then, what programs up to schema 11 read has to be written in their form, too.
-    pub(crate) fn is_schema_11_gone(&self) -> bool {
-        self.upgrade.finished.load(Ordering::Relaxed) > QUEUE_SCHEMA
+    /// Whether an upgrade to a version with this feature is finished. Answers from memory, so it
+    /// may say no for some seconds longer.
+    pub(crate) fn all_nodes_know(&self, feature: Feature) -> bool {
+        self.upgrade.finished.load(Ordering::Relaxed) >= feature.schema()
     }
 
-    /// Whether an upgrade from schema 12 is finished. Until then programs may run that write no
-    /// copies of accounts and no version of the domains.
-    pub(crate) fn is_schema_12_gone(&self) -> bool {
-        self.upgrade.finished.load(Ordering::Relaxed) >= COPIES_SCHEMA
-    }
-
-    /// Whether an upgrade to a version with rules for incoming mail is finished.
-    pub(crate) fn is_schema_13_gone(&self) -> bool {
-        self.upgrade.finished.load(Ordering::Relaxed) >= INBOUND_SCHEMA
-    }
-
-    /// Whether an upgrade to a version with caps and second factors is finished.
-    pub(crate) fn is_schema_14_gone(&self) -> bool {
-        self.upgrade.finished.load(Ordering::Relaxed) >= CAPS_SCHEMA
-    }
-
-    /// Whether an upgrade to a version with the public port is finished.
-    pub(crate) fn is_schema_15_gone(&self) -> bool {
-        self.upgrade.finished.load(Ordering::Relaxed) >= PUBLIC_PORT_SCHEMA
+    /// Like [`Self::all_nodes_know`], but reads the versions again before it says no.
+    pub(crate) async fn all_nodes_know_now(&self, feature: Feature) -> StoreResult<bool> {
+        if !self.all_nodes_know(feature) {
+            self.refresh_upgrade().await?;
+        }
+        Ok(self.all_nodes_know(feature))
     }
 
     /// Whether `store migrate --finish` has run, or the keyspace was created by this version. Until
@@ -127,7 +102,8 @@ impl Core {
     /// would misread, when none of them lives.
     pub(crate) async fn keep_out_nodes_without_queue(&self, deadline: Deadline) -> StoreResult<()> {
         let oldest = &self.upgrade.oldest;
-        if self.is_schema_11_gone() || oldest.load(Ordering::Relaxed) >= QUEUE_SCHEMA {
+        if self.all_nodes_know(Feature::ItemRows) || oldest.load(Ordering::Relaxed) >= QUEUE_SCHEMA
+        {
             return Ok(());
         }
         let at = Micros(bigint(octets(QUEUE_SCHEMA)));

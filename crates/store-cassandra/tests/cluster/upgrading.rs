@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock as _, IdMinter, NodeId};
 use cassmail_store::{
-    AccountState, Accounts as _, DomainEntry, ItemSet, ListedKind, Profile, RecordRows as _,
-    Records as _, Store as _,
+    AccountState, Accounts as _, DomainEntry, Feature, ItemSet, ListedKind, Profile,
+    RecordRows as _, Records as _, Store as _,
 };
 use cassmail_store_cassandra::{Cassandra, FIRST_HEARTBEAT_TIMEOUT, FinishError, OlderNode, init};
 use uuid::Uuid;
@@ -41,8 +41,8 @@ impl Upgrade {
         let upgrade = Self::from_schema(schema).await;
         let finished = version_row("finished", schema);
         upgrade.keyspace.run(&[&finished]).await;
-        let is_pending = upgrade.store.is_upgrade_pending().await;
-        assert!(!is_pending.expect("a read"));
+        let is_known = upgrade.store.all_nodes_know(Feature::ItemRows).await;
+        assert!(is_known.expect("a read"));
         upgrade
     }
 
@@ -223,8 +223,13 @@ async fn what_an_earlier_upgrade_has_brought_stays_in_use_during_the_next_one() 
 async fn caps_and_second_factors_wait_until_no_node_of_schema_14_can_run() {
     let upgrade = Upgrade::from_finished(14).await;
     let store = &upgrade.store;
-    let are_known = async || store.all_know_caps_and_second_factors().await;
-    assert!(store.all_know_inbound_rules().await.expect("a read"));
+    let are_known = async || store.all_nodes_know(Feature::CapsAndSecondFactors).await;
+    assert!(
+        store
+            .all_nodes_know(Feature::InboundRules)
+            .await
+            .expect("a read")
+    );
     assert!(!are_known().await.expect("a read"));
     upgrade.beat("5").await;
     let refused = store.finish_upgrade(&[]).await;
@@ -238,13 +243,23 @@ async fn caps_and_second_factors_wait_until_no_node_of_schema_14_can_run() {
 async fn settings_for_the_public_port_wait_until_no_node_of_schema_15_can_run() {
     let upgrade = Upgrade::from_finished(15).await;
     let store = &upgrade.store;
-    let knows_caps = store.all_know_caps_and_second_factors().await;
+    let knows_caps = store.all_nodes_know(Feature::CapsAndSecondFactors).await;
     assert!(knows_caps.expect("a read"));
-    assert!(!store.all_know_public_port().await.expect("a read"));
+    assert!(
+        !store
+            .all_nodes_know(Feature::PublicPort)
+            .await
+            .expect("a read")
+    );
     upgrade.beat("6").await;
     let refused = store.finish_upgrade(&[]).await;
     assert!(matches!(&refused, Err(FinishError::OlderNodes(nodes)) if ids(nodes) == [OLD_NODE]));
     let finished = upgrade.finish(&[OLD_NODE], async {}).await;
     finished.expect("the end of the upgrade");
-    assert!(store.all_know_public_port().await.expect("a read"));
+    assert!(
+        store
+            .all_nodes_know(Feature::PublicPort)
+            .await
+            .expect("a read")
+    );
 }

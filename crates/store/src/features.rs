@@ -1,0 +1,25 @@
+//! The features that have to wait for the end of a rolling upgrade.
+
+/// Something that nodes of an older version would ignore, drop or undo. The value of each is the
+/// first schema on Cassandra whose programs know it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Feature {
+    /// Sets as rows of items, heartbeats in three partitions; logins that are off, forwards of
+    /// accounts, restricted aliases, disabled domains and sending limits.
+    ItemRows = 12,
+    /// A copy of each account next to its mailbox, and a version of the domains.
+    AccountCopies = 13,
+    /// Rules for incoming mail.
+    InboundRules = 14,
+    /// Caps of domains, and second factors of administrators.
+    CapsAndSecondFactors = 15,
+    /// The users' page, and the MTA-STS settings of domains.
+    PublicPort = 16,
+}
+
+impl Feature {
+    /// The first schema whose programs know the feature.
+    pub fn schema(self) -> usize {
+        self as usize
+    }
+}
