@@ -7,11 +7,9 @@
 use std::collections::BTreeMap;
 
 use cassmail_mail::{Domain, UnixTime};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::record::encode;
-use crate::{ItemSet, ItemSets, Items, ReadScope, StoreResult};
+use crate::{ItemSet, ItemSets, StoreResult};
 
 /// The key of the account's item. No host has this name.
 const ACCOUNT: &str = "account key";
@@ -73,8 +71,7 @@ pub async fn find(
     names: &[Domain],
 ) -> StoreResult<BTreeMap<Domain, StoredCertificate>> {
     let keys = names.iter().map(Domain::to_string).collect();
-    let items = store.find_items(ItemSet::Certificates, keys).await?;
-    Ok(by_name(items))
+    Ok(by_name(ItemSet::Certificates.find(store, keys).await?))
 }
 
 /// Adds or replaces the certificate of a name. Durable with the answer, and harmless to repeat, as
@@ -84,21 +81,21 @@ pub async fn put(
     name: &Domain,
     certificate: &StoredCertificate,
 ) -> StoreResult<()> {
-    let change = item(name.as_str(), certificate);
-    ItemSet::Certificates.write(store, change).await
+    ItemSet::Certificates
+        .put(store, name.as_str(), certificate)
+        .await
 }
 
 /// Removes the certificates of these names, and then their orders.
 pub async fn remove(store: &(impl ItemSets + ?Sized), names: &[Domain]) -> StoreResult<()> {
-    let removals = names.iter().map(|name| (name.to_string(), Vec::new()));
-    let removals: Items = removals.collect();
-    ItemSet::Certificates.write(store, removals.clone()).await?;
-    ItemSet::CertificateOrders.write(store, removals).await
+    let keys: Vec<_> = names.iter().map(Domain::to_string).collect();
+    ItemSet::Certificates.remove(store, keys.clone()).await?;
+    ItemSet::CertificateOrders.remove(store, keys).await
 }
 
 /// The account, if there is one.
 pub async fn account(store: &(impl ItemSets + ?Sized)) -> StoreResult<Option<StoredAccount>> {
-    get(store, ItemSet::Certificates, ACCOUNT).await
+    ItemSet::Certificates.get(store, ACCOUNT).await
 }
 
 /// Adds or replaces the account.
@@ -106,16 +103,14 @@ pub async fn put_account(
     store: &(impl ItemSets + ?Sized),
     account: &StoredAccount,
 ) -> StoreResult<()> {
-    let change = item(ACCOUNT, account);
-    ItemSet::Certificates.write(store, change).await
+    ItemSet::Certificates.put(store, ACCOUNT, account).await
 }
 
 /// The last order of each name.
 pub async fn orders(
     store: &(impl ItemSets + ?Sized),
 ) -> StoreResult<BTreeMap<Domain, OrderRecord>> {
-    let items = store.items(ItemSet::CertificateOrders, ReadScope::Local);
-    Ok(by_name(items.await?))
+    Ok(by_name(ItemSet::CertificateOrders.all(store).await?))
 }
 
 /// The last order of a name, if there was one.
@@ -123,7 +118,7 @@ pub async fn order(
     store: &(impl ItemSets + ?Sized),
     name: &Domain,
 ) -> StoreResult<Option<OrderRecord>> {
-    get(store, ItemSet::CertificateOrders, name.as_str()).await
+    ItemSet::CertificateOrders.get(store, name.as_str()).await
 }
 
 /// Adds or replaces the last order of a name.
@@ -132,30 +127,14 @@ pub async fn put_order(
     name: &Domain,
     order: &OrderRecord,
 ) -> StoreResult<()> {
-    let change = item(name.as_str(), order);
-    ItemSet::CertificateOrders.write(store, change).await
+    ItemSet::CertificateOrders
+        .put(store, name.as_str(), order)
+        .await
 }
 
-async fn get<T: DeserializeOwned>(
-    store: &(impl ItemSets + ?Sized),
-    set: ItemSet,
-    key: &str,
-) -> StoreResult<Option<T>> {
-    let items = store.find_items(set, [key.to_owned()].into()).await?;
-    Ok(items.get(key).and_then(|value| decode(value)))
-}
-
-fn item(key: &str, value: &impl Serialize) -> Items {
-    Items::from([(key.to_owned(), encode(value))])
-}
-
-fn by_name<T: DeserializeOwned>(items: Items) -> BTreeMap<Domain, T> {
-    let named = |(key, value): (String, Vec<u8>)| Some((key.parse().ok()?, decode(&value)?));
+fn by_name<T>(items: BTreeMap<String, T>) -> BTreeMap<Domain, T> {
+    let named = |(key, value): (String, T)| Some((key.parse().ok()?, value));
     items.into_iter().filter_map(named).collect()
-}
-
-fn decode<T: DeserializeOwned>(value: &[u8]) -> Option<T> {
-    serde_json::from_slice(value).ok()
 }
 
 /// A time as microseconds since 1970.

@@ -3,27 +3,16 @@
 //!
 //! Each is an item of its owner's set, so changes on several nodes never undo each other.
 
-use cassmail_mail::{AccountId, Domain, UnixTime};
+use cassmail_mail::{AccountId, UnixTime};
 use serde::{Deserialize, Serialize};
 
 use crate::record::encode;
-use crate::{ItemSet, ItemSets, Items, ReadScope, SenderPattern, StoreResult};
+use crate::{ItemSet, ItemSets, Items, ReadScope, SenderPattern, SetOwner, StoreResult};
 
 const ENTRY: &str = "entry/";
 const MARK_STYLE: &str = "marked";
 const VACATION: &str = "vacation";
 const NODE: &str = "node/";
-
-/// Whose rules these are.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum RulesOwner {
-    /// The whole server.
-    Server,
-    /// A domain, in its canonical form.
-    Domain(Domain),
-    /// An account.
-    Account(AccountId),
-}
 
 /// What an entry does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -225,23 +214,34 @@ impl RuleChange {
     }
 }
 
+impl SetOwner {
+    /// The set with its rules for incoming mail.
+    pub fn rules(self) -> ItemSet {
+        match self {
+            Self::Server => ItemSet::ServerRules,
+            Self::Domain(domain) => ItemSet::DomainRules(domain),
+            Self::Account(id) => ItemSet::AccountRules(id),
+        }
+    }
+}
+
 /// The rules of an owner.
 pub async fn inbound_rules(
     store: &(impl ItemSets + ?Sized),
-    owner: RulesOwner,
+    owner: SetOwner,
 ) -> StoreResult<InboundRules> {
-    let items = store.items(ItemSet::InboundRules(owner), ReadScope::Local);
+    let items = store.items(owner.rules(), ReadScope::Local);
     Ok(InboundRules::of(&items.await?))
 }
 
 /// Changes rules. Durable with the answer, and harmless to repeat.
 pub async fn change_inbound_rules(
     store: &(impl ItemSets + ?Sized),
-    owner: RulesOwner,
+    owner: SetOwner,
     changes: Vec<RuleChange>,
 ) -> StoreResult<()> {
     let changes = changes.into_iter().map(RuleChange::into_item).collect();
-    ItemSet::InboundRules(owner).write(store, changes).await
+    owner.rules().write(store, changes).await
 }
 
 #[cfg(test)]

@@ -8,52 +8,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cassmail_mail::{AccountId, Domain};
+use cassmail_mail::AccountId;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
-use crate::{
-    ErrorKind, RecordKind, RulesOwner, StatusSet, StoreError, StoreFuture, StoreResult,
-    forwarding_keys, imports, sending_stops, signing_keys, sts_policies, tls_sessions,
-};
+use crate::record::encode;
+use crate::{ErrorKind, ItemSet, RecordKind, SetOwner, StoreError, StoreFuture, StoreResult};
 
 /// The values of items by their keys. In a change, an empty value removes its item.
 pub type Items = BTreeMap<String, Vec<u8>>;
-
-/// The name of a set.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum ItemSet {
-    /// An item for each held account, paused provider and suppressed address.
-    SendingStops,
-    /// An item for each domain with an MTA-STS policy.
-    StsPolicies,
-    /// An item for each process that counts TLS sessions. Packing adds them up to a single one.
-    TlsSessions,
-    /// An item for each key that signs return addresses of forwarded mail.
-    ForwardingKeys,
-    /// An item for each account that has logged in, in one of several sets.
-    LastLogins(u8),
-    /// An item for each network and local user that sends as an account.
-    Relays,
-    /// An item for each DKIM key of a domain, which is given in its canonical form.
-    SigningKeys(Domain),
-    /// An item for each message that an import has found in a mailbox.
-    ImportedMessages(AccountId),
-    /// An item for each imported message that was removed from a mailbox.
-    RemovedImports(AccountId),
-    /// An item for each imported message of a mailbox and each source that has it.
-    ImportOrigins(AccountId),
-    /// An item for each session and each forward code of an account on the users' page.
-    UserPage(AccountId),
-    /// An item for each rule about incoming mail.
-    InboundRules(RulesOwner),
-    /// An item for each day and process that has received mail from other servers.
-    InboundCounts,
-    /// An item for each name with an ordered certificate, and one for the key that orders them.
-    Certificates,
-    /// An item for each name for which a certificate was ordered, with the result.
-    CertificateOrders,
-    /// Items about the state of the server.
-    Status(StatusSet),
-}
 
 /// Which copies of a set are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,84 +52,23 @@ pub trait ItemSets: Send + Sync {
 }
 
 impl ItemSet {
-    /// The name of the set in a store; no other set has it.
-    pub fn name(&self) -> String {
-        match self {
-            Self::SendingStops => "sending-stops".to_owned(),
-            Self::StsPolicies => "mta-sts-policies".to_owned(),
-            Self::TlsSessions => "tls-sessions".to_owned(),
-            Self::ForwardingKeys => "forwarding-keys".to_owned(),
-            Self::Relays => "relays".to_owned(),
-            Self::LastLogins(shard) => format!("last-logins/{shard}"),
-            Self::SigningKeys(domain) => format!("signing/{domain}"),
-            Self::ImportedMessages(account) => format!("imported/{account}"),
-            Self::RemovedImports(account) => format!("removed-imports/{account}"),
-            Self::ImportOrigins(account) => format!("import-origins/{account}"),
-            Self::UserPage(account) => format!("user-page/{account}"),
-            Self::InboundRules(RulesOwner::Server) => "server-rules".to_owned(),
-            Self::InboundRules(RulesOwner::Domain(domain)) => format!("domain-rules/{domain}"),
-            Self::InboundRules(RulesOwner::Account(account)) => format!("account-rules/{account}"),
-            Self::InboundCounts => "inbound-counts".to_owned(),
-            Self::Certificates => "certificates".to_owned(),
-            Self::CertificateOrders => "certificate-orders".to_owned(),
-            Self::Status(set) => set.name().to_owned(),
-        }
-    }
-
     /// The set with this name, if there is one.
     pub fn named(name: &str) -> Option<Self> {
-        let account = |id: &str| {
-            let number = u128::from_str_radix(&id.replace('-', ""), 16).ok()?;
-            Some(AccountId::from_key(number.to_be_bytes()))
-        };
-        match name.split_once('/') {
-            Some(("signing", domain)) => domain.parse().ok().map(Self::SigningKeys),
-            Some(("last-logins", shard)) => shard.parse().ok().map(Self::LastLogins),
-            Some(("imported", id)) => account(id).map(Self::ImportedMessages),
-            Some(("removed-imports", id)) => account(id).map(Self::RemovedImports),
-            Some(("import-origins", id)) => account(id).map(Self::ImportOrigins),
-            Some(("user-page", id)) => account(id).map(Self::UserPage),
-            Some(("domain-rules", domain)) => domain
-                .parse()
-                .ok()
-                .map(RulesOwner::Domain)
-                .map(Self::InboundRules),
-            Some(("account-rules", id)) => {
-                account(id).map(RulesOwner::Account).map(Self::InboundRules)
-            }
-            _ => [
-                Self::InboundRules(RulesOwner::Server),
-                Self::InboundCounts,
-                Self::SendingStops,
-                Self::StsPolicies,
-                Self::TlsSessions,
-                Self::ForwardingKeys,
-                Self::Relays,
-                Self::Certificates,
-                Self::CertificateOrders,
-            ]
-            .into_iter()
-            .chain(StatusSet::ALL.map(Self::Status))
-            .find(|set| set.name() == name),
-        }
+        let (_, key) = name.split_once('/').unwrap_or_default();
+        let number = u128::from_str_radix(&key.replace('-', ""), 16).ok();
+        let owners = [
+            number.map(|number| SetOwner::Account(AccountId::from_key(number.to_be_bytes()))),
+            key.parse().ok().map(SetOwner::Domain),
+            Some(SetOwner::Server),
+        ];
+        let mut sets = owners.iter().flatten().flat_map(SetOwner::sets);
+        sets.find(|set| set.name() == name)
     }
 
     /// Whether stores keep the set in its packed form, as programs up to schema 11 expect. A set
     /// that they do not know has a row for each item in every store.
     pub fn has_packed_form(&self) -> bool {
-        !matches!(
-            self,
-            Self::Relays
-                | Self::LastLogins(_)
-                | Self::RemovedImports(_)
-                | Self::ImportOrigins(_)
-                | Self::UserPage(_)
-                | Self::InboundRules(_)
-                | Self::InboundCounts
-                | Self::Certificates
-                | Self::CertificateOrders
-                | Self::Status(_)
-        )
+        self.kind().packed.is_some()
     }
 
     /// The kind and the name of the small record that has the packed form.
@@ -179,23 +81,7 @@ impl ItemSet {
         if items.is_empty() {
             return Ok(Vec::new());
         }
-        let packed = match self {
-            Self::SendingStops => sending_stops::pack(items),
-            Self::StsPolicies => sts_policies::pack(items),
-            Self::TlsSessions => tls_sessions::pack(items),
-            Self::ForwardingKeys => forwarding_keys::pack(items),
-            Self::SigningKeys(_) => signing_keys::pack(items),
-            Self::ImportedMessages(_) | Self::RemovedImports(_) => imports::pack(items),
-            Self::Relays
-            | Self::LastLogins(_)
-            | Self::ImportOrigins(_)
-            | Self::UserPage(_)
-            | Self::InboundRules(_)
-            | Self::InboundCounts
-            | Self::Certificates
-            | Self::CertificateOrders
-            | Self::Status(_) => None,
-        };
+        let packed = self.kind().packed.and_then(|form| (form.pack)(items));
         packed.ok_or_else(|| self.corrupt())
     }
 
@@ -204,66 +90,18 @@ impl ItemSet {
         if record.is_empty() {
             return Ok(Items::new());
         }
-        let items = match self {
-            Self::SendingStops => sending_stops::unpack(record),
-            Self::StsPolicies => sts_policies::unpack(record),
-            Self::TlsSessions => tls_sessions::unpack(record),
-            Self::ForwardingKeys => forwarding_keys::unpack(record),
-            Self::SigningKeys(_) => signing_keys::unpack(record),
-            Self::ImportedMessages(_) | Self::RemovedImports(_) => imports::unpack(record),
-            Self::Relays
-            | Self::LastLogins(_)
-            | Self::ImportOrigins(_)
-            | Self::UserPage(_)
-            | Self::InboundRules(_)
-            | Self::InboundCounts
-            | Self::Certificates
-            | Self::CertificateOrders
-            | Self::Status(_) => None,
-        };
+        let items = self.kind().packed.and_then(|form| (form.unpack)(record));
         items.ok_or_else(|| self.corrupt())
     }
 
     /// The name of the operation in errors of reading.
     pub fn read_verb(&self) -> &'static str {
-        match self {
-            Self::SendingStops => "read what is not sent",
-            Self::StsPolicies => "read the MTA-STS policies",
-            Self::TlsSessions => "read the TLS sessions",
-            Self::ForwardingKeys => "read the keys for forwarded mail",
-            Self::Relays => "read the relays",
-            Self::LastLogins(_) => "read the last logins",
-            Self::SigningKeys(_) => "read the signing keys of the domain",
-            Self::ImportedMessages(_) | Self::RemovedImports(_) => "read the imported messages",
-            Self::ImportOrigins(_) => "read the origins of imported messages",
-            Self::UserPage(_) => "read the sessions of the users' page",
-            Self::InboundRules(_) => "read the rules for incoming mail",
-            Self::InboundCounts => "read the counts of incoming mail",
-            Self::Certificates => "read the certificates",
-            Self::CertificateOrders => "read the orders of certificates",
-            Self::Status(_) => "read the status of the server",
-        }
+        self.kind().read_verb
     }
 
     /// The name of the operation in errors of changing.
     pub fn change_verb(&self) -> &'static str {
-        match self {
-            Self::SendingStops => "save what is not sent",
-            Self::StsPolicies => "save the MTA-STS policies",
-            Self::TlsSessions => "save the TLS sessions",
-            Self::ForwardingKeys => "save the keys for forwarded mail",
-            Self::Relays => "save the relay",
-            Self::LastLogins(_) => "save the last logins",
-            Self::SigningKeys(_) => "save the signing keys of the domain",
-            Self::ImportedMessages(_) | Self::RemovedImports(_) => "note the imported messages",
-            Self::ImportOrigins(_) => "note the origins of imported messages",
-            Self::UserPage(_) => "save the sessions of the users' page",
-            Self::InboundRules(_) => "save the rules for incoming mail",
-            Self::InboundCounts => "save the counts of incoming mail",
-            Self::Certificates => "save the certificate",
-            Self::CertificateOrders => "save the order of the certificate",
-            Self::Status(_) => "save the status of the server",
-        }
+        self.kind().change_verb
     }
 
     /// The error for a damaged set. It has no cause, since that could show a part of a key.
@@ -298,6 +136,72 @@ impl ItemSet {
     pub async fn clear(self, store: &(impl ItemSets + ?Sized)) -> StoreResult<()> {
         let items = store.items(self.clone(), ReadScope::Local).await?;
         self.write(store, item_changes(&items, Items::new())).await
+    }
+}
+
+/// Sets whose values are JSON. Damaged items are left out.
+impl ItemSet {
+    /// All items by their keys.
+    pub async fn all<T: DeserializeOwned>(
+        &self,
+        store: &(impl ItemSets + ?Sized),
+    ) -> StoreResult<BTreeMap<String, T>> {
+        Ok(decoded(store.items(self.clone(), ReadScope::Local).await?))
+    }
+
+    /// The items with these keys.
+    pub async fn find<T: DeserializeOwned>(
+        &self,
+        store: &(impl ItemSets + ?Sized),
+        keys: BTreeSet<String>,
+    ) -> StoreResult<BTreeMap<String, T>> {
+        Ok(decoded(store.find_items(self.clone(), keys).await?))
+    }
+
+    /// The item with this key.
+    pub async fn get<T: DeserializeOwned>(
+        &self,
+        store: &(impl ItemSets + ?Sized),
+        key: &str,
+    ) -> StoreResult<Option<T>> {
+        Ok(self.find(store, [key.to_owned()].into()).await?.remove(key))
+    }
+
+    /// Adds or replaces an item. Harmless to repeat.
+    pub async fn put(
+        &self,
+        store: &(impl ItemSets + ?Sized),
+        key: &str,
+        value: &(impl Serialize + Sync),
+    ) -> StoreResult<()> {
+        self.clone()
+            .write(store, [(key.to_owned(), encode(value))].into())
+            .await
+    }
+
+    /// Removes the items with these keys.
+    pub async fn remove(
+        &self,
+        store: &(impl ItemSets + ?Sized),
+        keys: Vec<String>,
+    ) -> StoreResult<()> {
+        let removals = keys.into_iter().map(|key| (key, Vec::new())).collect();
+        self.clone().write(store, removals).await
+    }
+}
+
+fn decoded<T: DeserializeOwned>(items: Items) -> BTreeMap<String, T> {
+    let decode = |(key, value): (_, Vec<u8>)| Some((key, serde_json::from_slice(&value).ok()?));
+    items.into_iter().filter_map(decode).collect()
+}
+
+impl SetOwner {
+    /// Empties the sets of an owner that was removed. A set that fails stays, and the others are
+    /// still emptied.
+    pub async fn clear_sets(&self, store: &(impl ItemSets + ?Sized)) {
+        for set in self.sets() {
+            let _ = set.clear(store).await;
+        }
     }
 }
 
@@ -354,15 +258,15 @@ mod tests {
             (ItemSet::Relays, "relays"),
             (ItemSet::Certificates, "certificates"),
             (ItemSet::CertificateOrders, "certificate-orders"),
-            (ItemSet::InboundRules(RulesOwner::Server), "server-rules"),
+            (ItemSet::ServerRules, "server-rules"),
             (
-                ItemSet::InboundRules(RulesOwner::Domain("a.example".parse().unwrap())),
+                ItemSet::DomainRules("a.example".parse().unwrap()),
                 "domain-rules/a.example",
             ),
             (ItemSet::UserPage(account), &format!("user-page/{account}")),
             (ItemSet::LastLogins(7), "last-logins/7"),
             (ItemSet::InboundCounts, "inbound-counts"),
-            (ItemSet::Status(StatusSet::Nodes), "node-reports"),
+            (ItemSet::NodeReports, "node-reports"),
             (ItemSet::SigningKeys(domain), "signing/x.example"),
             (
                 ItemSet::ImportedMessages(account),

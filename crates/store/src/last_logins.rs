@@ -10,7 +10,7 @@ use cassmail_mail::{AccountId, UnixTime};
 use crate::{ItemSet, ItemSets, Items, StoreResult};
 
 /// The number of sets. It must never change, since it decides where an account is.
-const SHARDS: u8 = 64;
+pub(crate) const SHARDS: u8 = 64;
 
 /// The key, in the first set, of the day since which logins are recorded.
 const SINCE: &str = "since";

@@ -10,7 +10,7 @@
 //! | question | file |
 //! |---|---|
 //! | what waits for other servers? | `queue.rs` |
-//! | where is data that several nodes change? | `item_sets.rs` |
+//! | where is data that several nodes change? | `item_sets.rs`, `set_kinds.rs` |
 //! | where are DKIM keys, and how are they encrypted? | `signing_keys.rs`, `sealing.rs` |
 //! | where are the certificates that were ordered? | `certificates.rs` |
 //! | whose mail is allowed or blocked? | `inbound_rules.rs` |
@@ -63,9 +63,9 @@ mod sender_pattern;
 mod senders;
 mod sending_limits;
 mod sending_stops;
+mod set_kinds;
 mod signing_keys;
 mod small_records;
-mod status_sets;
 mod sts_policies;
 mod sts_setting;
 mod tls_sessions;
@@ -100,10 +100,9 @@ pub use inbound_counts::{
     InboundCounts, expire_inbound_counts, inbound_counts, put_inbound_counts,
 };
 pub use inbound_rules::{
-    Access, InboundRules, MarkStyle, RuleChange, RulesOwner, Vacation, change_inbound_rules,
-    inbound_rules,
+    Access, InboundRules, MarkStyle, RuleChange, Vacation, change_inbound_rules, inbound_rules,
 };
-pub use item_sets::{ItemSet, ItemSets, Items, ReadScope, apply_item_changes, item_changes};
+pub use item_sets::{ItemSets, Items, ReadScope, apply_item_changes, item_changes};
 pub use last_logins::{
     LoginDay, last_login, logins_recorded_since, put_last_logins, put_logins_recorded_since,
 };
@@ -134,11 +133,11 @@ pub use sending_stops::{
     HeldSender, SendingStops, SuppressedRecipient, change_sending_stops, put_sending_stops,
     sending_stops,
 };
+pub use set_kinds::{ItemSet, SetKind, SetOwner};
 pub use signing_keys::{
     StoredKey, put_signing_keys, remove_signing_keys, signing_keys, signing_keys_everywhere,
 };
 pub use small_records::{ListedKind, Record, RecordKind, RecordRows, Records};
-pub use status_sets::StatusSet;
 pub use sts_policies::{StoredStsPolicy, change_sts_policies, put_sts_policies, sts_policies};
 pub use sts_setting::{OwnStsMode, StsSetting};
 pub use tls_sessions::{TlsDay, TlsFailures, TlsSessions, add_tls_sessions, tls_sessions};

@@ -46,7 +46,7 @@ pub struct HeldSender {
 }
 
 /// What errors name.
-const RECORD: &str = "what is not sent";
+const RECORD: &str = "held senders and paused providers";
 
 /// The packed form. The value of an item has the same format, with a single stop.
 #[derive(Default, Serialize, Deserialize)]

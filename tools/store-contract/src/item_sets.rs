@@ -2,8 +2,8 @@
 
 use cassmail_mail::{AccountId, Domain, UnixTime};
 use cassmail_store::{
-    ImportDigest, ImportedMessages, ItemSet, SendingStops, StoredCode, StoredKey, StoredSession,
-    StoredStsPolicy, TlsDay, TlsSessions, add_tls_sessions, change_sending_stops,
+    ImportDigest, ImportedMessages, ItemSet, SendingStops, SetOwner, StoredCode, StoredKey,
+    StoredSession, StoredStsPolicy, TlsDay, TlsSessions, add_tls_sessions, change_sending_stops,
     change_sts_policies, forwarding_keys, imported_messages, put_forwarding_keys,
     put_imported_messages, put_relay, put_removed_imports, put_signing_keys, put_sts_policies,
     put_user_page_items, relays, remove_signing_keys, removed_imports, removed_imports_among,
@@ -230,4 +230,30 @@ pub async fn sets_of_items_survive_a_crash(mut fixture: Fixture) {
         assert_eq!(found.unwrap(), &listed & &many);
     }
     assert_eq!(sts_policies(&*store).await.unwrap(), [policy(2)]);
+}
+
+/// ItemSets: no two sets share an item, whatever their kinds and owners.
+pub async fn clearing_the_sets_of_an_owner_leaves_those_of_others(fixture: Fixture) {
+    let store = &*fixture.store();
+    let domain = SetOwner::Domain(domain("here.example"));
+    let owners = [SetOwner::Account(account()), domain, SetOwner::Server];
+    // Packed sets accept only their own values; the tests above have them.
+    let sets = |owner: &SetOwner| {
+        owner
+            .sets()
+            .into_iter()
+            .filter(|set| !set.has_packed_form())
+    };
+    for set in owners.iter().flat_map(sets) {
+        set.put(store, "name", &set.name()).await.unwrap();
+    }
+    for owner in &owners {
+        for set in sets(owner) {
+            assert_eq!(Some(set.name()), set.get(store, "name").await.unwrap());
+        }
+        owner.clear_sets(store).await;
+        for set in sets(owner) {
+            assert!(set.all::<String>(store).await.unwrap().is_empty());
+        }
+    }
 }

@@ -66,6 +66,7 @@ macro_rules! for_all_tests {
             a_session_of_the_users_page_is_removed_alone,
             a_reported_day_of_tls_sessions_stays_reported,
             sets_of_items_survive_a_crash,
+            clearing_the_sets_of_an_owner_leaves_those_of_others,
         ]);
         $crate::$each!(run, audit: [
             the_audit_log_lists_the_latest_record_first,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use cassmail_mail::{Address, UnixTime};
 use cassmail_service::LiveStatus;
-use cassmail_store::{AdminName, DomainAccess, StatusSet};
+use cassmail_store::{AdminName, DomainAccess, ItemSet};
 
 use super::node_reports::{self, NodeReport};
 use crate::api::limits::ThrottledInfo;
@@ -107,7 +107,7 @@ pub(crate) async fn reported(
     if reports.iter().all(|report| report.throttled.is_empty()) {
         return Ok(Vec::new());
     }
-    let orders: Orders = StatusSet::Unblocks.read(&*api.monitoring.store).await?;
+    let orders: Orders = ItemSet::Unblocks.all(&*api.monitoring.store).await?;
     let mut lines = Vec::new();
     for report in reports.iter().filter(|report| !report.is_silent(api.now())) {
         let is_ordered = |key: &String| {
@@ -139,7 +139,7 @@ pub(crate) async fn unblock(api: &Api, live: &LiveStatus, target: Target) -> Api
         let lines = reported(api, &reports, &DomainAccess::All).await?;
         let was_elsewhere = lines.iter().any(|line| keys_of(line).contains(&key));
         if may_order(api, &target, was_here || was_elsewhere).await? {
-            StatusSet::Unblocks
+            ItemSet::Unblocks
                 .put(&*api.monitoring.store, &key, &now)
                 .await?;
         } else if was_elsewhere {
@@ -173,7 +173,7 @@ async fn may_order(api: &Api, target: &Target, is_known: bool) -> ApiResult<bool
     } else {
         return Ok(false);
     };
-    let orders: Orders = StatusSet::Unblocks.read(&*api.monitoring.store).await?;
+    let orders: Orders = ItemSet::Unblocks.all(&*api.monitoring.store).await?;
     let domain = address.domain().canonical();
     let of_domain = orders.keys().filter(|key| match Target::of_key(key) {
         Some(Target::Account(other)) => other.domain().canonical() == domain,
@@ -206,7 +206,7 @@ pub(super) async fn follow_orders(api: &Api, followed: &mut Orders) -> ApiResult
     let (Some(live), store) = (&api.live_status, &*api.monitoring.store) else {
         return Ok(());
     };
-    let orders: Orders = StatusSet::Unblocks.read(store).await?;
+    let orders: Orders = ItemSet::Unblocks.all(store).await?;
     followed.retain(|key, _| orders.contains_key(key));
     let mut expired = Vec::new();
     for (key, at) in orders {
@@ -219,5 +219,5 @@ pub(super) async fn follow_orders(api: &Api, followed: &mut Orders) -> ApiResult
             followed.insert(key, at);
         }
     }
-    Ok(StatusSet::Unblocks.remove(store, expired).await?)
+    Ok(ItemSet::Unblocks.remove(store, expired).await?)
 }

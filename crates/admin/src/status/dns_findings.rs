@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cassmail_mail::Domain;
 use cassmail_outbound::{DnsRecord, RecordState};
-use cassmail_store::{DomainAccess, StatusSet};
+use cassmail_store::{DomainAccess, ItemSet};
 use serde::{Deserialize, Serialize};
 
 use super::{counted, jobs};
@@ -44,7 +44,7 @@ fn finding(records: &[DnsRecord]) -> Option<Finding> {
 /// Stores what a check of a domain has found, if that is new.
 pub(crate) async fn note(api: &Api, domain: &Domain, records: &[DnsRecord]) -> ApiResult<()> {
     let (set, store, key) = (
-        StatusSet::DnsFindings,
+        ItemSet::DnsFindings,
         &*api.monitoring.store,
         domain.to_string(),
     );
@@ -58,7 +58,7 @@ pub(crate) async fn note(api: &Api, domain: &Domain, records: &[DnsRecord]) -> A
 
 /// The findings by the names of their domains; these may have been removed since.
 async fn all(api: &Api) -> ApiResult<BTreeMap<String, Finding>> {
-    Ok(StatusSet::DnsFindings.read(&*api.monitoring.store).await?)
+    Ok(ItemSet::DnsFindings.all(&*api.monitoring.store).await?)
 }
 
 /// The findings of these domains; those of others are not read.
@@ -71,7 +71,7 @@ pub(super) async fn visible(
     };
     let keys = domains.iter().flat_map(Domain::spellings);
     let keys = keys.map(|name| name.to_string()).collect();
-    Ok(StatusSet::DnsFindings
+    Ok(ItemSet::DnsFindings
         .find(&*api.monitoring.store, keys)
         .await?)
 }
@@ -89,7 +89,7 @@ pub(super) async fn check_if_due(api: &Api) -> ApiResult<()> {
     let (Some(check), store) = (&api.dns_check, &*api.monitoring.store) else {
         return Ok(());
     };
-    let last: Option<JobRun> = StatusSet::Jobs.get(store, jobs::DNS).await?;
+    let last: Option<JobRun> = ItemSet::JobRuns.get(store, jobs::DNS).await?;
     if last.is_some_and(|last| (last.at..next_at(&last)).contains(&api.now())) {
         return Ok(());
     }
@@ -111,7 +111,7 @@ pub(super) async fn check_if_due(api: &Api) -> ApiResult<()> {
         unanswered += u64::from(finding(&records) == Some(Finding::Unknown));
         api.clock.sleep(DOMAIN_PAUSE).await;
     }
-    StatusSet::DnsFindings
+    ItemSet::DnsFindings
         .remove(store, removed.into_keys().collect())
         .await?;
     // One domain with dead name servers must not make all others be checked every hour.

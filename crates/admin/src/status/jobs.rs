@@ -1,7 +1,7 @@
 //! Collects the last and the next run of each background job.
 
 use cassmail_service::PassProgress;
-use cassmail_store::StatusSet;
+use cassmail_store::ItemSet;
 
 use super::{counted, dns_findings, log_failure};
 use crate::api::jobs::{JobInfo, JobOutcome, JobRun};
@@ -24,7 +24,7 @@ pub(super) async fn record(api: &Api, name: &str, outcome: JobOutcome, result: S
         outcome,
         result,
     };
-    let stored = StatusSet::Jobs
+    let stored = ItemSet::JobRuns
         .put(&*api.monitoring.store, name, &run)
         .await;
     log_failure("record the run of a job", stored.map_err(Into::into));
@@ -56,8 +56,8 @@ pub(crate) async fn all(api: &Api) -> ApiResult<Vec<JobInfo>> {
         last_run,
         next_at,
     };
-    let mut stored = StatusSet::Jobs
-        .read::<JobRun>(&*api.monitoring.store)
+    let mut stored = ItemSet::JobRuns
+        .all::<JobRun>(&*api.monitoring.store)
         .await?;
     let pass = api.retention_worker.progress().await?;
     let last = pass.map(|pass| retention_run(&pass, api.now()));

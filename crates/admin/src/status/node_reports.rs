@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use cassmail_store::{DomainAccess, Health, StatusSet};
+use cassmail_store::{DomainAccess, Health, ItemSet};
 use serde::{Deserialize, Serialize};
 
 use super::blocked_logins::{self, Orders};
@@ -104,7 +104,8 @@ pub(crate) async fn of_other_nodes(api: &Api) -> ApiResult<Vec<NodeReport>> {
 
 /// The current reports of other nodes, and the keys of obsolete ones.
 async fn read(api: &Api) -> ApiResult<(Vec<NodeReport>, Vec<String>)> {
-    let mut stored: BTreeMap<_, NodeReport> = StatusSet::Nodes.read(&*api.monitoring.store).await?;
+    let mut stored: BTreeMap<_, NodeReport> =
+        ItemSet::NodeReports.all(&*api.monitoring.store).await?;
     stored.remove(&api.monitoring.status.process);
     let mut all: Vec<_> = stored.values().cloned().collect();
     all.push(NodeReport::of_this_node(api));
@@ -158,12 +159,14 @@ impl Reporter {
                 (report.id, report.data_center) = (this.id, this.data_center);
             }
         }
-        StatusSet::Nodes
+        ItemSet::NodeReports
             .put(store, &api.monitoring.status.process, &report)
             .await?;
         self.written = report;
         if api.now().abs_diff(self.cleaned_at) >= CLEANUP_SECONDS {
-            StatusSet::Nodes.remove(store, read(api).await?.1).await?;
+            ItemSet::NodeReports
+                .remove(store, read(api).await?.1)
+                .await?;
             self.cleaned_at = api.now();
         }
         Ok(())
@@ -172,7 +175,7 @@ impl Reporter {
     /// Removes the report of this node, so that it does not count as silent.
     pub(super) async fn withdraw(api: &Api) -> ApiResult<()> {
         let keys = vec![api.monitoring.status.process.clone()];
-        Ok(StatusSet::Nodes
+        Ok(ItemSet::NodeReports
             .remove(&*api.monitoring.store, keys)
             .await?)
     }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use cassmail_service::LiveStatus;
-use cassmail_store::StatusSet;
+use cassmail_store::ItemSet;
 use cassmail_telemetry::{
     DeliveryResult, InboundAction, InboundRule, Label as _, Outcome, Protocol,
 };
@@ -40,7 +40,7 @@ pub(super) struct OwnTraffic {
 
 /// Where and how the bars of a period are stored.
 struct Layout {
-    set: StatusSet,
+    set: ItemSet,
     bar_seconds: u64,
     bar_count: u64,
 }
@@ -48,10 +48,10 @@ struct Layout {
 impl Layout {
     fn of(period: Period) -> Self {
         let (set, bar_seconds, bar_count) = match period {
-            Period::Hour => (StatusSet::TrafficOfHour, 60, 60),
-            Period::Day => (StatusSet::TrafficOfDay, 15 * 60, 96),
-            Period::Week => (StatusSet::TrafficOfWeek, 2 * 3600, 84),
-            Period::Month => (StatusSet::TrafficOfMonth, 24 * 3600, 31),
+            Period::Hour => (ItemSet::TrafficOfHour, 60, 60),
+            Period::Day => (ItemSet::TrafficOfDay, 15 * 60, 96),
+            Period::Week => (ItemSet::TrafficOfWeek, 2 * 3600, 84),
+            Period::Month => (ItemSet::TrafficOfMonth, 24 * 3600, 31),
         };
         Self {
             set,
@@ -156,7 +156,7 @@ pub(super) async fn save(api: &Api) -> ApiResult<()> {
         // Only a start adds an item, so removing old ones then keeps their number bounded.
         if is_first {
             let first = layout.first_bar(api.now());
-            let mut old = layout.set.read::<Bars>(store).await?;
+            let mut old = layout.set.all::<Bars>(store).await?;
             old.retain(|_, bars| bars.keys().all(|at| *at < first));
             layout.set.remove(store, old.into_keys().collect()).await?;
         }
@@ -168,7 +168,7 @@ pub(super) async fn save(api: &Api) -> ApiResult<()> {
 /// The traffic of all processes: of this one until now, of others until their last write.
 pub(crate) async fn history(api: &Api, period: Period) -> ApiResult<TrafficHistory> {
     let (state, layout) = (&api.monitoring.status, Layout::of(period));
-    let mut processes = layout.set.read::<Bars>(&*api.monitoring.store).await?;
+    let mut processes = layout.set.all::<Bars>(&*api.monitoring.store).await?;
     {
         let mut own = state.traffic.lock();
         own.sample(api);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_service::SecondFactorOptions;
-use cassmail_store::{Health, StatusSet};
+use cassmail_store::{Health, ItemSet};
 use serde_json::{Value, json};
 
 use crate::mailboxes::deliver;
@@ -372,7 +372,7 @@ async fn checks_and_backups_are_remembered_with_their_results() {
     api.post("/v1/store/check", &json!({})).await;
     assert_eq!(item(&api, "store_errors").await, Value::Null);
     let failed = run("failed", "the disk is gone");
-    StatusSet::Jobs
+    ItemSet::JobRuns
         .put(&*api.store, "backup", &failed)
         .await
         .unwrap();

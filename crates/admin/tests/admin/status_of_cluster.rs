@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cassmail_admin::Topology;
 use cassmail_admin::api::cluster::{CassandraNode, DataCenterInfo};
-use cassmail_store::{Health, MemoryStore, StatusSet};
+use cassmail_store::{Health, ItemSet, MemoryStore};
 use cassmail_telemetry::{Outcome, Protocol};
 use serde_json::{Value, json};
 
@@ -120,7 +120,7 @@ async fn unblock(api: &TestApi, address: &str) -> u16 {
 }
 
 async fn open_orders(api: &TestApi) -> usize {
-    let orders = StatusSet::Unblocks.read::<u64>(&*api.store).await;
+    let orders = ItemSet::Unblocks.all::<u64>(&*api.store).await;
     orders.unwrap().len()
 }
 
@@ -139,7 +139,10 @@ async fn needless_orders_to_unblock_are_few_and_leave_room_for_needed_ones() {
     assert_eq!(open_orders(&one).await, 20);
     assert!(!one.log_in_to_mail("bob@here.example", "a guess").await);
     one.worker.exchange().await;
-    let reports = StatusSet::Nodes.read::<Value>(&*one.store).await.unwrap();
+    let reports = ItemSet::NodeReports
+        .all::<Value>(&*one.store)
+        .await
+        .unwrap();
     assert_eq!(reports.values().next().unwrap()["followed"], json!({}));
     assert_eq!(unblock(&other, "bob@here.example").await, 204);
     assert_eq!(open_orders(&one).await, 21);
@@ -157,7 +160,7 @@ async fn a_domain_with_too_many_orders_to_unblock_holds_up_no_other() {
     one.worker.exchange().await;
     for number in 0..200 {
         let key = format!("account/user{number}@here.example");
-        let ordered = StatusSet::Unblocks.put(&*one.store, &key, &0).await;
+        let ordered = ItemSet::Unblocks.put(&*one.store, &key, &0).await;
         ordered.unwrap();
     }
     assert_eq!(unblock(&other, "bob@here.example").await, 429);

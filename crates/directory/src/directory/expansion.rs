@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_mail::{AccountId, Address};
 use cassmail_store::{
-    AccountLookup, AccountState, AddressEntry, Deputy, DomainEntry, NewAlias, Profile, RulesOwner,
+    AccountLookup, AccountState, AddressEntry, Deputy, DomainEntry, NewAlias, Profile, SetOwner,
     StoreFuture, StoreResult,
 };
 
@@ -42,7 +42,7 @@ struct FoundAccount {
     profile: Profile,
     receiver: Receiver,
     /// Its domain, if that has rules for incoming mail.
-    domain_rules: Option<RulesOwner>,
+    domain_rules: Option<SetOwner>,
 }
 
 impl<'a> Expansion<'a> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cassmail_mail::{AccountId, Domain, LruMap, Moment};
 use cassmail_store::{
-    DomainEntry, InboundRules, MarkStyle, Profile, RulesOwner, StoreResult, inbound_rules,
+    DomainEntry, InboundRules, MarkStyle, Profile, SetOwner, StoreResult, inbound_rules,
 };
 
 use super::{Destinations, Directory, Resolution};
@@ -20,7 +20,7 @@ const CAPACITY: usize = 2000;
 
 /// Rules as they were last read. They are kept after their TTL, for when the store fails.
 pub(super) struct RulesCache {
-    rules: LruMap<RulesOwner, Option<CachedRules>>,
+    rules: LruMap<SetOwner, Option<CachedRules>>,
     /// Increases with each change.
     generation: u64,
 }
@@ -49,10 +49,10 @@ impl RulesCache {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RuleOwners {
     /// Each account, then its domain.
-    by_account: BTreeMap<AccountId, Vec<RulesOwner>>,
+    by_account: BTreeMap<AccountId, Vec<SetOwner>>,
     /// The domains of these accounts.
     domains: BTreeMap<AccountId, Domain>,
-    of_address: Option<RulesOwner>,
+    of_address: Option<SetOwner>,
 }
 
 impl RuleOwners {
@@ -64,8 +64,8 @@ impl RuleOwners {
         }
     }
 
-    pub(super) fn add(&mut self, id: AccountId, profile: &Profile, domain: Option<RulesOwner>) {
-        let own = profile.has_inbound_rules.then_some(RulesOwner::Account(id));
+    pub(super) fn add(&mut self, id: AccountId, profile: &Profile, domain: Option<SetOwner>) {
+        let own = profile.has_inbound_rules.then_some(SetOwner::Account(id));
         if own.is_some() || domain.is_some() {
             self.by_account
                 .insert(id, own.into_iter().chain(domain).collect());
@@ -74,14 +74,14 @@ impl RuleOwners {
         }
     }
 
-    fn of(&self, account: Option<AccountId>) -> &[RulesOwner] {
+    fn of(&self, account: Option<AccountId>) -> &[SetOwner] {
         let owners = account.and_then(|id| self.by_account.get(&id));
         owners.map_or(&[], Vec::as_slice)
     }
 }
 
-pub(super) fn owner_of(domain: &DomainEntry) -> Option<RulesOwner> {
-    let owner = || RulesOwner::Domain(domain.name.canonical());
+pub(super) fn owner_of(domain: &DomainEntry) -> Option<SetOwner> {
+    let owner = || SetOwner::Domain(domain.name.canonical());
     domain.has_inbound_rules.then(owner)
 }
 
@@ -106,16 +106,16 @@ impl Destinations {
 
     /// Whether an account on the way may have rules of its own.
     pub fn has_rules(&self, account: AccountId) -> bool {
-        self.rule_owners.of(Some(account)).first() == Some(&RulesOwner::Account(account))
+        self.rule_owners.of(Some(account)).first() == Some(&SetOwner::Account(account))
     }
 
     /// Whose entries apply to the mail for a mailbox, or for other servers, in the order of their
     /// precedence: the mailbox, the owner of the address, their domains, and the server.
-    pub fn rule_owners(&self, mailbox: Option<AccountId>) -> Vec<RulesOwner> {
+    pub fn rule_owners(&self, mailbox: Option<AccountId>) -> Vec<SetOwner> {
         let known = &self.rule_owners;
         let all = known.of(mailbox).iter().chain(known.of(self.sole_owner()));
         let mut owners = Vec::new();
-        for owner in all.chain(&known.of_address).chain([&RulesOwner::Server]) {
+        for owner in all.chain(&known.of_address).chain([&SetOwner::Server]) {
             owners.retain(|earlier| earlier != owner);
             owners.push(owner.clone());
         }
@@ -125,7 +125,7 @@ impl Destinations {
 
 impl Directory {
     /// The rules of an owner. While the store fails, these are the last known ones.
-    pub async fn inbound_rules(&self, owner: &RulesOwner) -> StoreResult<Arc<InboundRules>> {
+    pub async fn inbound_rules(&self, owner: &SetOwner) -> StoreResult<Arc<InboundRules>> {
         let now = self.clock.now();
         let (known, generation) = {
             let mut cache = self.inbound_rules.lock();
@@ -160,7 +160,7 @@ impl Directory {
             .rule_owners
             .of(Some(mailbox))
             .iter()
-            .chain([&RulesOwner::Server])
+            .chain([&SetOwner::Server])
         {
             if let Some(style) = self.inbound_rules(owner).await?.mark_style {
                 return Ok(style);

@@ -7,8 +7,8 @@ use cassmail_directory::{Directory, LookupCache, Receiver};
 use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, MessageId, Secret, UnixTime};
 use cassmail_store::{
     AccountState, AddressEntry, AddressFilter, AppPassword, Bound, Credentials, ErrorKind,
-    Forwarding, ItemSet, LoginService, NewAccount, Profile, Quota, Retention, RulesOwner,
-    SendingLimits, Store, StoreError,
+    Forwarding, LoginService, NewAccount, Profile, Quota, Retention, SendingLimits, SetOwner,
+    Store, StoreError,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -18,7 +18,7 @@ use super::domain_figures::FiguresCache;
 use super::error::AdministrationError;
 use super::older_nodes::NewerSetting;
 use crate::activity::Activity;
-use crate::import::{ImportTarget, forget_imported};
+use crate::import::ImportTarget;
 use crate::inbound::Inbound;
 use crate::login::app_password;
 use crate::login::last_logins::LastLogins;
@@ -304,9 +304,7 @@ impl Administration {
             self.forget_relays(id).await;
             self.last_logins.forget(id).await;
             // No account ever gets this ID again, so what stays is never used.
-            let _ = self.forget_rules(RulesOwner::Account(id)).await;
-            let _ = ItemSet::UserPage(id).clear(&*self.store).await;
-            forget_imported(&*self.store, id).await;
+            SetOwner::Account(id).clear_sets(&*self.store).await;
         }
         if let Some((account, messages)) = mail {
             self.record_removed(&messages, account, &address);

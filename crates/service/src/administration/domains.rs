@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 
 use cassmail_directory::{Receiver, Resolution};
 use cassmail_mail::{Address, Domain};
-use cassmail_outbound::remove_domain_keys;
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{
     AddressEntry, AddressFilter, Administrator, DomainAccess, DomainEntry, Quota, Records as _,
-    RulesOwner, SelfService, Token, Usage,
+    SelfService, SetOwner, Token, Usage,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -156,12 +155,14 @@ impl Administration {
             domains.retain(|domain| domain.canonical() != name.canonical());
         })
         .await?;
-        self.forget_rules(RulesOwner::Domain(name.canonical()))
+        self.forget_rules(SetOwner::Domain(name.canonical()))
             .await?;
         self.note_handover(&name).await?;
         self.changed(self.store.remove_record::<DomainEntry>(&name).await)?;
         self.figures.retain(|domain| *domain != name);
-        remove_domain_keys(&*self.store, &name).await;
+        SetOwner::Domain(name.canonical())
+            .clear_sets(&*self.store)
+            .await;
         Ok(())
     }
 

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use cassmail_mail::{AccountId, Address, Domain, UnixTime};
 use cassmail_store::{
     Access, AddressEntry, AddressFilter, DomainEntry, InboundCounts, InboundRules, ItemSet,
-    MarkStyle, ReadScope, Records as _, RuleChange, RulesOwner, SenderPattern, Vacation,
+    MarkStyle, ReadScope, Records as _, RuleChange, SenderPattern, SetOwner, Vacation,
     change_inbound_rules, inbound_rules,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -387,16 +387,16 @@ impl Administration {
     }
 
     /// With `gets_rules`, its record first says that it has rules.
-    async fn rules_owner(&self, scope: &RulesScope, gets_rules: bool) -> AdminResult<RulesOwner> {
+    async fn rules_owner(&self, scope: &RulesScope, gets_rules: bool) -> AdminResult<SetOwner> {
         match scope {
-            RulesScope::Server => Ok(RulesOwner::Server),
+            RulesScope::Server => Ok(SetOwner::Server),
             RulesScope::Domain(name) => {
                 let mut entry = self.hosted(name).await?;
                 if gets_rules && !entry.has_inbound_rules {
                     entry.has_inbound_rules = true;
                     self.changed(self.store.put_record(&entry).await)?;
                 }
-                Ok(RulesOwner::Domain(entry.name.canonical()))
+                Ok(SetOwner::Domain(entry.name.canonical()))
             }
             RulesScope::Account(address) => {
                 let (id, mut profile, _) = self.account(address).await?;
@@ -405,7 +405,7 @@ impl Administration {
                     profile.has_inbound_rules = true;
                     self.replace_profile(id, before, profile).await?;
                 }
-                Ok(RulesOwner::Account(id))
+                Ok(SetOwner::Account(id))
             }
         }
     }
@@ -423,7 +423,7 @@ impl Administration {
             MarkStyle::Header
         };
         let change = vec![RuleChange::MarkStyle(Some(style))];
-        Ok(self.changed(change_inbound_rules(&*self.store, RulesOwner::Server, change).await)?)
+        Ok(self.changed(change_inbound_rules(&*self.store, SetOwner::Server, change).await)?)
     }
 
     /// Gives a renamed domain the rules of its old name; returns whether it has all of them now.
@@ -433,7 +433,7 @@ impl Administration {
         if !old.has_inbound_rules {
             return Ok(true);
         }
-        let set = |name: &Domain| ItemSet::InboundRules(RulesOwner::Domain(name.canonical()));
+        let set = |name: &Domain| ItemSet::DomainRules(name.canonical());
         let mut missing = self.store.items(set(&old.name), ReadScope::Local).await?;
         let own = self.store.items(set(new), ReadScope::Local).await?;
         missing.retain(|key, value| own.get(key) != Some(value));
@@ -452,8 +452,8 @@ impl Administration {
     }
 
     /// Removes all rules of an owner.
-    pub(super) async fn forget_rules(&self, owner: RulesOwner) -> AdminResult<()> {
-        Ok(ItemSet::InboundRules(owner).clear(&*self.store).await?)
+    pub(super) async fn forget_rules(&self, owner: SetOwner) -> AdminResult<()> {
+        Ok(owner.rules().clear(&*self.store).await?)
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_store::{
     AddressEntry, AddressFilter, Administrator, DomainEntry, ErrorKind, Health, NewAlias,
-    Records as _, Renaming, RulesOwner, SelfService, StoredRenaming, Token, put_user_page_items,
+    Records as _, Renaming, SelfService, SetOwner, StoredRenaming, Token, put_user_page_items,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -176,7 +176,7 @@ impl Administration {
                 if alias_of.is_some() {
                     self.keep_addresses(&old.name, &name).await?;
                     // It may still have those from before it became an alias.
-                    self.forget_rules(RulesOwner::Domain(name.canonical()))
+                    self.forget_rules(SetOwner::Domain(name.canonical()))
                         .await?;
                 } else {
                     self.note_handover(&name).await?;

@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
 use cassmail_store::{
-    Bound, EventKind, ImportDigest, ImportedMessages, ItemSet, Profile, Retention, Store, Usage,
+    Bound, EventKind, ImportDigest, ImportedMessages, Profile, Retention, Usage,
     count_import_withdrawal, forget_imported_messages, import_origins, imported_messages,
     put_import_origins, put_imported_messages, remove_import_origins, removed_imports,
 };
@@ -344,12 +344,4 @@ impl Importer {
         let domain = self.administration.served(profile.address.domain()).await?;
         Ok(domain.retention)
     }
-}
-
-/// Removes the records about the mailbox of an account that was removed. If that fails, they stay
-/// without an effect, since no other account gets its ID.
-pub(crate) async fn forget_imported(store: &dyn Store, removed: AccountId) {
-    let _ = ItemSet::ImportedMessages(removed).clear(store).await;
-    let _ = ItemSet::RemovedImports(removed).clear(store).await;
-    let _ = ItemSet::ImportOrigins(removed).clear(store).await;
 }

@@ -11,7 +11,7 @@ use cassmail_directory::{Destinations, Directory};
 use cassmail_dns::is_within;
 use cassmail_mail::{AccountId, Address, ReversePath};
 use cassmail_sender_auth::AuthResults;
-use cassmail_store::{Access, RulesOwner, SenderPattern, StoreResult};
+use cassmail_store::{Access, SenderPattern, SetOwner, StoreResult};
 
 use super::{Inbound, InboundMode};
 
@@ -26,7 +26,7 @@ pub(super) struct EntrySearch<'a> {
     authors: Vec<Address>,
     /// None before the message has arrived.
     results: Option<&'a AuthResults>,
-    searched: HashMap<RulesOwner, FittingEntries>,
+    searched: HashMap<SetOwner, FittingEntries>,
 }
 
 /// The entries of one owner that fit.
@@ -81,7 +81,7 @@ impl<'a> EntrySearch<'a> {
         Ok(of_user)
     }
 
-    async fn fitting_entries(&mut self, owner: RulesOwner) -> StoreResult<FittingEntries> {
+    async fn fitting_entries(&mut self, owner: SetOwner) -> StoreResult<FittingEntries> {
         if let Some(known) = self.searched.get(&owner) {
             return Ok(known.clone());
         }

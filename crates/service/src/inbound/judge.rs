@@ -13,7 +13,7 @@ use cassmail_sender_auth::{
     AuthResults, BlockList, Client, MailHostCheck, RESULTS_FIELD, authserv_id,
 };
 use cassmail_smtp::server::InboundRefusal;
-use cassmail_store::{RulesOwner, SeenKey, SenderPattern, StoreResult};
+use cassmail_store::{SeenKey, SenderPattern, SetOwner, StoreResult};
 use cassmail_telemetry::InboundRule as Rule;
 use futures_util::future::{OptionFuture, join};
 
@@ -341,7 +341,7 @@ impl Inbound {
     /// Tells which fields of a stranger's header are removed: results in the name of a node (RFC
     /// 8601 5), and `Return-Path` (RFC 5321 4.4).
     pub(crate) async fn forged_fields(&self) -> StoreResult<impl Fn(Field<'_>) -> bool + use<'_>> {
-        let rules = self.directory.inbound_rules(&RulesOwner::Server).await?;
+        let rules = self.directory.inbound_rules(&SetOwner::Server).await?;
         let is_node = move |name: String| name == self.hostname || rules.nodes.contains(&name);
         Ok(move |field: Field<'_>| {
             field.is("Return-Path")

@@ -28,7 +28,7 @@ use std::time::Duration;
 use cassmail_directory::Directory;
 use cassmail_dns::{RecordCache, RecordSource};
 use cassmail_mail::{Clock, Domain, Moment};
-use cassmail_store::{RuleChange, RulesOwner, Store, StoreResult, change_inbound_rules};
+use cassmail_store::{RuleChange, SetOwner, Store, StoreResult, change_inbound_rules};
 use cassmail_telemetry::{InboundPart, Metrics};
 use cassmail_wire::{BufferFiles, Peer};
 
@@ -194,12 +194,12 @@ impl Inbound {
 
     /// Lets the other nodes remove results that are forged in the name of this one.
     async fn announce_name(&self) -> StoreResult<()> {
-        let rules = self.directory.inbound_rules(&RulesOwner::Server).await?;
+        let rules = self.directory.inbound_rules(&SetOwner::Server).await?;
         if rules.nodes.contains(&self.hostname) {
             return Ok(());
         }
         let change = vec![RuleChange::Node(self.hostname.clone())];
-        change_inbound_rules(&*self.store, RulesOwner::Server, change).await
+        change_inbound_rules(&*self.store, SetOwner::Server, change).await
     }
 
     /// Counts the messages in a row for which each look-up has failed.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cassmail_headers::Fields;
 use cassmail_mail::{AccountId, Address, MessageId, Needs, ReversePath};
-use cassmail_store::{RulesOwner, SeenKey, SenderNotice, SenderPattern, StoreResult, Vacation};
+use cassmail_store::{SeenKey, SenderNotice, SenderPattern, SetOwner, StoreResult, Vacation};
 
 use super::connection::SmtpHandler;
 use super::transaction::{AcceptedRecipient, Transaction};
@@ -84,7 +84,7 @@ impl SmtpService {
         };
         let rules = self
             .directory
-            .inbound_rules(&RulesOwner::Account(account))
+            .inbound_rules(&SetOwner::Account(account))
             .await?;
         let now = self.clock.wall();
         let Some(vacation) = rules.vacation.as_ref().filter(|one| one.is_active(now)) else {

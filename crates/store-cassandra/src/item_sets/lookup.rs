@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use cassmail_store::{Feature, ItemSet, Items, StoreResult};
 
 use super::stored_set::StoredSet;
-use super::{TimedItemCells, item_rows, page_size};
+use super::{TimedItemCells, item_rows};
 use crate::cassandra::Core;
 use crate::cluster::profiles::Profile;
 use crate::concurrency::try_run_all;
@@ -72,7 +72,7 @@ impl Core {
         let (session, name, verb) = (&self.session, set.name(), set.read_verb());
         let limit = keys.len().saturating_mul(ROWS_PER_KEY);
         let first = row![&*name, i32::try_from(limit).unwrap_or(i32::MAX)];
-        let (page, cql) = (page_size(set), Cql::ReadFirstItems);
+        let (page, cql) = (set.kind().page_size, Cql::ReadFirstItems);
         let read = session.read_in_pages::<ItemCells>(page, Profile::Read, verb, cql, first);
         let mut rows = read.await?;
         if let Some((last, _)) = rows.get(limit - 1) {

@@ -96,7 +96,7 @@ impl Core {
         verb: Verb,
     ) -> StoreResult<StoredSet> {
         let cell = self.read_cell(set, profile, verb).await?;
-        let (session, page, key) = (&self.session, page_size(set), row![set.name()]);
+        let (session, page, key) = (&self.session, set.kind().page_size, row![set.name()]);
         let read = session.read_in_pages(page, profile, verb, Cql::ReadItems, key);
         let rows = item_rows(read.await?);
         Ok(StoredSet::new(
@@ -133,17 +133,7 @@ impl Core {
 
     async fn put_items(&self, set: &ItemSet, changes: Items) -> StoreResult<()> {
         let fallback = Fallback::Allowed;
-        // Such a set may be large, so the write times of its items are not read. They change only
-        // in later imports, if at all. The others here do change, also on a slow clock.
-        let changes_often = matches!(
-            set,
-            ItemSet::Relays
-                | ItemSet::InboundRules(_)
-                | ItemSet::Certificates
-                | ItemSet::CertificateOrders
-                | ItemSet::UserPage(_)
-        );
-        if !set.has_packed_form() && !changes_often {
+        if !set.kind().is_rewritten {
             let now = self.later_than(None);
             return self.write_rows(set, &changes, now, fallback).await;
         }
@@ -276,16 +266,4 @@ fn item_rows(rows: Vec<TimedItemCells>) -> BTreeMap<String, ItemRow> {
         Some((key, ItemRow { value, written_at }))
     });
     rows.collect()
-}
-
-/// Rows in a page: few if they are large, or if many removed ones may lie between them.
-fn page_size(set: &ItemSet) -> i32 {
-    match set {
-        ItemSet::TlsSessions => 8,
-        ItemSet::ImportedMessages(_)
-        | ItemSet::RemovedImports(_)
-        | ItemSet::ImportOrigins(_)
-        | ItemSet::Status(cassmail_store::StatusSet::DnsFindings) => 5000,
-        _ => 200,
-    }
 }

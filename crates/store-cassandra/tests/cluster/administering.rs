@@ -2,7 +2,7 @@
 
 use cassmail_mail::AccountId;
 use cassmail_store::{
-    Accounts as _, LoginDay, StatusSet, last_login, logins_recorded_since, put_last_logins,
+    Accounts as _, ItemSet, LoginDay, last_login, logins_recorded_since, put_last_logins,
     put_logins_recorded_since,
 };
 
@@ -57,11 +57,11 @@ async fn another_node_reads_last_logins_until_they_are_removed() {
 async fn each_node_replaces_its_own_status_item_and_reads_those_of_all() {
     let server = TestServer::fresh().await;
     let (store, other) = (&server.store, &next_to(&server).await);
-    for set in [StatusSet::TrafficOfMonth, StatusSet::Nodes] {
+    for set in [ItemSet::TrafficOfMonth, ItemSet::NodeReports] {
         for (node, key, value) in [(store, "a", 1), (other, "b", 2), (store, "a", 3)] {
             set.put(node, key, &value).await.expect("an item");
         }
-        let all = set.read::<u32>(other).await.expect("items");
+        let all = set.all::<u32>(other).await.expect("items");
         assert_eq!(all, [("a".to_owned(), 3), ("b".to_owned(), 2)].into());
         let removed = set.remove(other, vec!["a".to_owned()]).await;
         removed.expect("a removal");

@@ -37,7 +37,7 @@ pub use self::progress::{Progress, ProgressSnapshot};
 pub use self::transfer::return_path;
 use crate::{
     AddressEntry, AdminName, Administrator, Adoption, DomainEntry, ErrorKind, ItemSet, LoginNote,
-    ReadScope, Record, Records as _, RulesOwner, Store, StoreError, StoreResult, Timeout, Token,
+    ReadScope, Record, Records as _, SetOwner, Store, StoreError, StoreResult, Timeout, Token,
     TokenId, further_senders, put_further_senders, put_sending_stops, sending_stops,
 };
 
@@ -202,15 +202,9 @@ async fn copy_all(
     };
     copier.copy_administration().await?;
     copier.copy_held_senders().await?;
-    // Bounces to what the source has forwarded arrive at the target.
-    copier.copy_items(ItemSet::ForwardingKeys).await?;
-    // Authorities limit how often a certificate is ordered.
-    copier.copy_items(ItemSet::Certificates).await?;
-    copier.copy_items(ItemSet::CertificateOrders).await?;
-    copier.copy_rules(RulesOwner::Server).await?;
     copier.copy_domains().await?;
     let accounts = copier.copy_records().await?;
-    copier.copy_items(ItemSet::Relays).await?;
+    copier.copy_sets(SetOwner::Server).await?;
     for (address, id) in accounts {
         copier.copy_maildrop(&address, id).await?;
         progress.account_is_done();
@@ -281,16 +275,19 @@ impl Copier<'_> {
         put.map_err(CopyError::Target)
     }
 
-    async fn copy_rules(&self, owner: RulesOwner) -> Result<(), CopyError> {
-        self.copy_items(ItemSet::InboundRules(owner)).await
+    async fn copy_sets(&self, owner: SetOwner) -> Result<(), CopyError> {
+        for set in owner.sets() {
+            if set.kind().is_copied {
+                self.copy_items(set).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn copy_domains(&mut self) -> Result<(), CopyError> {
         for entry in self.listed_records::<DomainEntry>().await? {
             self.copied.domains += 1;
-            let keys = ItemSet::SigningKeys(entry.name.canonical());
-            self.copy_items(keys).await?;
-            self.copy_rules(RulesOwner::Domain(entry.name.canonical()))
+            self.copy_sets(SetOwner::Domain(entry.name.canonical()))
                 .await?;
             self.copy_listed(entry, CopyFault::Domain).await?;
         }
@@ -337,10 +334,7 @@ impl Copier<'_> {
                 let is_there = self.copy_record(&address, &entry).await?;
                 if let (true, AddressEntry::Account { id, .. }) = (is_there, entry) {
                     self.copy_senders(id).await?;
-                    self.copy_rules(RulesOwner::Account(id)).await?;
-                    self.copy_items(ItemSet::ImportedMessages(id)).await?;
-                    self.copy_items(ItemSet::RemovedImports(id)).await?;
-                    self.copy_items(ItemSet::ImportOrigins(id)).await?;
+                    self.copy_sets(SetOwner::Account(id)).await?;
                     self.copied.accounts += 1;
                     self.progress.account_is_known();
                     accounts.push((address, id));

@@ -20,8 +20,8 @@ use cassmail_dkim::{HashedMessage, KeyError, KeyName, SignError, Signer, Signing
 use cassmail_dns::{LookupError, Resolver};
 use cassmail_mail::{Clock, Domain, LruMap, Moment};
 use cassmail_store::{
-    ItemSet, Store, StoreError, StoreResult, StoreSecret, StoredKey, put_signing_keys,
-    remove_signing_keys, signing_keys, signing_keys_everywhere,
+    Store, StoreError, StoreResult, StoreSecret, StoredKey, put_signing_keys, remove_signing_keys,
+    signing_keys, signing_keys_everywhere,
 };
 use cassmail_telemetry::{Metrics, chain, event};
 use futures_util::future::join_all;
@@ -393,13 +393,6 @@ impl MailSigner {
     pub(crate) fn resolver(&self) -> &dyn Resolver {
         &*self.options.resolver
     }
-}
-
-/// Removes the DKIM keys of a domain that was removed: another server may sign for it from now on.
-/// If that fails, the keys stay without an effect, since only domains that are served here are
-/// signed.
-pub async fn remove_domain_keys(store: &dyn Store, domain: &Domain) {
-    let _ = ItemSet::SigningKeys(domain.canonical()).clear(store).await;
 }
 
 fn log_failure(domain: &Domain, error: &SigningError) {
