@@ -153,6 +153,7 @@ impl From<AdministrationError> for Problem {
             | E::NoSuchInboundEntry(..)
             | E::NotSuppressed(_)
             | E::NoSuchSender(..)
+            | E::NoSuchTarget(..)
             | E::NoSuchDeputy(..)
             | E::NoSuchAppPassword(..) => missing(),
             E::DomainExists(_)

@@ -71,7 +71,7 @@ pub use administration::{
 pub use administration::{AccountSurvey, StuckEntry};
 pub use administration::{
     AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RelaySummary,
-    RenamedDomain, SendingLimitsChange, SendingLimitsReport,
+    RenamedDomain, SendingLimitsChange, SendingLimitsReport, TargetsChange,
 };
 pub use administration::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
 pub use administration::{

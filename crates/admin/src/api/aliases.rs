@@ -32,6 +32,13 @@ pub const PUT: Endpoint<Address, Json<AliasTargets>, ()> =
         .changes(&SHOW)
         .delivers_to("targets", "targets");
 
+pub const CHANGE: Endpoint<Address, Json<AliasChange>, ()> =
+    Endpoint::post("/v1/aliases/{address}/changes", Scope::AccountsWrite)
+        .summary("Adds and removes targets of an alias, and leaves the others as they are.")
+        .domain_in_path()
+        .changes(&SHOW)
+        .delivers_to("add", "targets");
+
 pub const REMOVE: Endpoint<Address, (), ()> =
     Endpoint::delete("/v1/aliases/{address}", Scope::AccountsWrite)
         .summary("Removes an alias.")
@@ -72,6 +79,20 @@ pub struct NewAlias {
 #[schema(as = Targets)]
 pub struct AliasTargets {
     pub targets: Vec<String>,
+    /// Who may write to it. Omitted: no change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schemas::alias_senders)]
+    pub senders: Option<AliasSenders>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = AliasChange)]
+pub struct AliasChange {
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub add: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remove: Vec<String>,
     /// Who may write to it. Omitted: no change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schemas::alias_senders)]

@@ -1,5 +1,7 @@
 //! The pages for aliases.
 
+use std::collections::BTreeSet;
+
 use axum::extract::{Path, Query};
 use axum::routing::get;
 use axum::{Json, Router};
@@ -14,8 +16,9 @@ use super::parts::{
     caution, count, domain_of, empty, joined, main_link, readable_name,
 };
 use crate::api::addresses;
-use crate::api::aliases::{self, AliasTargets, NewAlias};
+use crate::api::aliases::{self, NewAlias};
 use crate::api::search::{self, AliasQuery, AliasRow};
+use crate::problem::Problem;
 
 pub(super) fn routes() -> Router<PageState> {
     Router::new()
@@ -195,7 +198,7 @@ async fn one(user: PageUser, Path(address): Path<String>) -> Outcome {
                     (joined(dead.iter().map(target), dead.len())) "."
                 }))
             }
-            @if user.may(&aliases::PUT) {
+            @if user.may(&aliases::CHANGE) {
                 (form.submit("Save", &list_with(&address)))
             } @else {
                 ul.card { @for one in &alias.targets { li { (readable_name(one)) } } }
@@ -204,12 +207,31 @@ async fn one(user: PageUser, Path(address): Path<String>) -> Outcome {
 }
 
 async fn change(Path(address): Path<String>, sent: Submission) -> Outcome {
-    let new = Json(AliasTargets {
-        targets: sent.form.words("targets"),
-        senders: Some(senders_sent(&sent.form)),
+    let Json(alias) = sent.user.get(&aliases::SHOW, [&address], &()).await?;
+    let (targets, senders) = (sent.form.words("targets"), senders_sent(&sent.form));
+    let without = |all: &[String], others: &[String]| {
+        let others: BTreeSet<_> = others.iter().collect();
+        all.iter()
+            .filter(|it| !others.contains(it))
+            .cloned()
+            .collect()
+    };
+    // What the form leaves as it was must not undo a change in another data center.
+    let change = Json(aliases::AliasChange {
+        add: without(&targets, &alias.targets),
+        remove: without(&alias.targets, &targets),
+        senders: Some(senders).filter(|new| *new != alias.senders.unwrap_or_default()),
     });
-    sent.change(&aliases::PUT, [&address], &new).await?;
-    saved(&sent, &address, &new.targets).await
+    let changed = sent.change(&aliases::CHANGE, [&address], &change).await;
+    changed.map_err(|problem| match problem.detail.strip_prefix("add: ") {
+        Some(reason) => Problem {
+            detail: format!("targets: {reason}"),
+            ..problem
+        }
+        .about("targets"),
+        None => problem,
+    })?;
+    saved(&sent, &address, &targets).await
 }
 
 async fn remove_form(user: PageUser, Path(address): Path<String>) -> Outcome {

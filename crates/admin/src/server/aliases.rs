@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::Address;
-use cassmail_service::{AliasChange, AliasSummary, DeadEnd};
+use cassmail_service::{AliasChange, AliasSummary, DeadEnd, TargetsChange};
 use cassmail_store::AliasSenders;
 
 use super::addresses::dead_ends;
 use super::{Api, ApiResult, Call, Routes};
-use crate::api::aliases::{ADD, AliasInfo, AliasTargets, LIST, NewAlias, PUT, REMOVE, SHOW};
+use crate::api::aliases::{
+    self, ADD, AliasInfo, AliasTargets, CHANGE, LIST, NewAlias, PUT, REMOVE, SHOW,
+};
 use crate::api::{DomainPage, List, field, page_size};
 
 pub(super) fn serve(routes: Routes) -> Routes {
@@ -19,6 +21,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(SHOW, show)
         .serve(ADD, add)
         .serve(PUT, put)
+        .serve(CHANGE, change)
         .serve(REMOVE, remove)
 }
 
@@ -69,6 +72,18 @@ async fn put(api: Api, call: Call<Address, Json<AliasTargets>>) -> ApiResult<()>
         senders: call.input.senders,
     };
     Ok(api.administration.put_alias(&call.at, change).await?)
+}
+
+async fn change(api: Api, call: Call<Address, Json<aliases::AliasChange>>) -> ApiResult<()> {
+    let addresses = |name: &str, texts: &[String]| -> ApiResult<Vec<Address>> {
+        texts.iter().map(|text| field(name, text)).collect()
+    };
+    let change = TargetsChange {
+        add: addresses("add", &call.input.add)?,
+        remove: addresses("remove", &call.input.remove)?,
+        senders: call.input.senders,
+    };
+    Ok(api.administration.change_alias(&call.at, change).await?)
 }
 
 async fn remove(api: Api, call: Call<Address, ()>) -> ApiResult<()> {

@@ -82,6 +82,7 @@ const PHRASES: &[(&str, &str)] = &[
     ("PUT self/password", "changed their own password"),
     ("POST aliases", "created the alias {0}"),
     ("PUT aliases/{address}", "set the alias {0}"),
+    ("POST aliases/{address}/changes", "changed the alias {0}"),
     ("DELETE aliases/{address}", "removed the alias {0}"),
     ("POST domains", "added the domain {0}"),
     ("PUT domains/{name}", "changed the postmaster of {0}"),

@@ -33,9 +33,8 @@ pub(crate) use administration::{
     AdminCommand, AuditArgs, RightsArgs, SecondFactorCommand, TokenCommand,
 };
 pub(crate) use directory::{
-    AccountCommand, AccountQuotaCommand, AliasCommand, AliasSenders, AppPasswordCommand, CapsArgs,
-    DomainCommand, DomainQuotaCommand, ForwardArgs, LoginService, QuotaArgs, RetentionArgs,
-    SendingLimitsArgs,
+    AccountCommand, AccountQuotaCommand, AliasCommand, AppPasswordCommand, CapsArgs, DomainCommand,
+    DomainQuotaCommand, ForwardArgs, LoginService, QuotaArgs, RetentionArgs, SendingLimitsArgs,
 };
 pub(crate) use fingerprint::Fingerprint;
 pub(crate) use hints::parse;

@@ -34,6 +34,17 @@ pub struct AliasChange {
     pub senders: Option<AliasSenders>,
 }
 
+/// A change of an alias that leaves its other targets as they are.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TargetsChange {
+    /// Addresses that get its mail from now on.
+    pub add: Vec<Address>,
+    /// Addresses that no longer get it.
+    pub remove: Vec<Address>,
+    /// Who may write to it. `None`: no change.
+    pub senders: Option<AliasSenders>,
+}
+
 /// A change of the forward of an account. `None`: no change.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ForwardingChange {
@@ -140,6 +151,21 @@ impl Administration {
                 Ok(())
             }
         }
+    }
+
+    /// Adds and removes targets of an alias.
+    pub async fn change_alias(&self, address: &Address, change: TargetsChange) -> AdminResult<()> {
+        let mut targets = self.alias(address).await?.targets;
+        for removed in change.remove {
+            let Some(at) = targets.iter().position(|it| self.is_same(it, &removed)) else {
+                return Err(AdministrationError::NoSuchTarget(removed, address.clone()));
+            };
+            targets.remove(at);
+        }
+        targets.extend(change.add);
+        let senders = change.senders;
+        self.put_alias(address, AliasChange { targets, senders })
+            .await
     }
 
     /// Changes where an account forwards its new mail.

@@ -116,6 +116,9 @@ pub enum AdministrationError {
          cassmail alias change {0} --add ADDRESS"
     )]
     AliasExists(Address),
+    /// The alias does not have this target.
+    #[error("{0} is not a target of {1}; nothing was changed")]
+    NoSuchTarget(Address, Address),
     /// An alias without a target.
     #[error("an alias needs at least one target")]
     NoTarget,

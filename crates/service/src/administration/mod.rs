@@ -63,7 +63,7 @@ pub use admin_login::{
 pub use administrators::{AdminAccounts, AdminAccountsError, NewToken, draw_secret};
 pub use alias_import::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
 pub use alias_search::AccountAliases;
-pub use aliases::{AliasChange, AliasSummary, ForwardingChange};
+pub use aliases::{AliasChange, AliasSummary, ForwardingChange, TargetsChange};
 pub use audit_log::{AuditFilter, AuditLog, AuditedChange};
 pub use caps::{CapsChange, CapsReport};
 pub use domain_figures::DomainFigures;

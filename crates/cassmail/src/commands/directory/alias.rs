@@ -2,23 +2,17 @@
 
 use axum::Json;
 use cassmail_admin::Client;
-use cassmail_admin::api::aliases::{self, AliasTargets, NewAlias};
+use cassmail_admin::api::aliases::{self, AliasChange, NewAlias};
 use cassmail_admin::api::domains::{self, CatchAll};
-use cassmail_mail::{Address, Domain};
+use cassmail_mail::Domain;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
 use serde_json::{Value, json};
 
 use super::{UNDELIVERABLE_FIELDS, is_among, target_with_remark, warnings};
-use crate::cli::{self, AliasCommand};
+use crate::cli::AliasCommand;
 use crate::commands::api::{self, all_domains, call, each, text};
 use crate::commands::import;
-
-/// The form in which all spellings of an address are equal.
-fn comparable(address: &str) -> String {
-    let parsed = address.to_lowercase().parse::<Address>();
-    parsed.map_or_else(|_| address.to_owned(), |one| one.canonical().to_string())
-}
 
 /// Runs an `alias` command.
 pub(crate) async fn alias(client: &Client, command: AliasCommand) -> Outcome {
@@ -44,7 +38,19 @@ pub(crate) async fn alias(client: &Client, command: AliasCommand) -> Outcome {
             add,
             remove,
             senders,
-        } => change_alias(client, &address, add, &remove, senders).await?,
+        } => {
+            let senders = senders.map(Into::into);
+            change_alias(
+                client,
+                &address,
+                AliasChange {
+                    add,
+                    remove,
+                    senders,
+                },
+            )
+            .await?;
+        }
         AliasCommand::Import {
             file,
             domain,
@@ -90,44 +96,8 @@ async fn add_alias(client: &Client, new: NewAlias) -> Outcome {
     Ok(())
 }
 
-async fn change_alias(
-    client: &Client,
-    address: &str,
-    add: Vec<String>,
-    remove: &[String],
-    senders: Option<cli::AliasSenders>,
-) -> Outcome {
-    let alias = call(client, &aliases::SHOW, [address], &()).await?;
-    let mut targets: Vec<String> = alias["targets"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(|target| text(target).to_owned())
-        .collect();
-    for gone in remove {
-        let before = targets.len();
-        targets.retain(|target| comparable(target) != comparable(gone));
-        if targets.len() == before {
-            let text = format!("{gone} is not a target of {address}; nothing was changed");
-            return Err(Failure::failed(anyhow::anyhow!(text)));
-        }
-    }
-    for new in add {
-        if !targets
-            .iter()
-            .any(|target| comparable(target) == comparable(&new))
-        {
-            targets.push(new);
-        }
-    }
-    let senders = senders.map(Into::into);
-    call(
-        client,
-        &aliases::PUT,
-        [address],
-        &Json(AliasTargets { targets, senders }),
-    )
-    .await?;
+async fn change_alias(client: &Client, address: &str, change: AliasChange) -> Outcome {
+    call(client, &aliases::CHANGE, [address], &Json(change)).await?;
     if let Ok(alias) = call(client, &aliases::SHOW, [address], &()).await {
         print::remark(alias_line(&alias));
     }
