@@ -47,7 +47,7 @@ impl Meter {
     pub(super) fn count_write(&mut self, statement: Cql, mutation: &Mutation) {
         let rows = mutation.updates.iter();
         let rows = rows.flat_map(|update| update.head.iter().chain(&update.row));
-        let cells = rows.clone().flat_map(|row| row.cells.iter().flatten());
+        let cells = rows.clone().flat_map(|row| row.value_cells());
         let values = cells.filter_map(|cell| cell.value.as_ref());
         let volume = self.count_request(statement, &mutation.key_columns);
         volume.rows += rows.count();

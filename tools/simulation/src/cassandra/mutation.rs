@@ -7,7 +7,7 @@ use super::error::Refusal;
 use super::key::{ClusteringKey, PartitionKey};
 use super::row::{Cell, Deletion, Row, Version};
 use super::schema::Table;
-use super::statement::{Action, Statement, Write, WriteKind};
+use super::statement::{Action, ElementWrite, Statement, Write, WriteKind};
 use super::term::bind_keys;
 use super::time::Moment;
 
@@ -77,7 +77,7 @@ impl Update {
         let clustering = bind_keys(&statement.restrictions.clustering, values)?;
         let mut head = Row::new(table.columns.len());
         let mut row = head.clone();
-        if write.kind == WriteKind::Delete {
+        if write.kind == WriteKind::Delete && write.element.is_none() {
             let deleted = if clustering.is_empty() {
                 &mut head
             } else {
@@ -112,6 +112,19 @@ impl Update {
                 false if names_row => row.cells[*column] = value.map(cell),
                 false => return Err(Refusal::Invalid("clustering columns are missing")),
             }
+        }
+        if let Some(ElementWrite { column, key, value }) = write.element.as_deref() {
+            let element = match value {
+                Some(value) => value.bind(values).map(cell),
+                None => Some(Cell::tombstone(timestamp, now.seconds())),
+            };
+            let key = (*column, key.bind_key(values)?);
+            let of = if table.columns[*column].is_static {
+                &mut head
+            } else {
+                &mut row
+            };
+            of.elements.extend(element.map(|element| (key, element)));
         }
         Ok(Self {
             table,

@@ -3,6 +3,7 @@
 //! Timestamps are the microseconds that the client has bound. All other times are seconds on the
 //! clocks of the Cassandra nodes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -18,6 +19,15 @@ pub(super) struct Cell {
 }
 
 impl Cell {
+    pub(super) fn tombstone(timestamp: i64, since: u64) -> Self {
+        Self {
+            timestamp,
+            deleted_at: Some(since),
+            ttl: 0,
+            value: None,
+        }
+    }
+
     pub(super) fn is_live(&self, now: u64) -> bool {
         self.value.is_some() && self.deleted_at.is_none_or(|at| now < at)
     }
@@ -43,12 +53,7 @@ impl Cell {
             return Some(self.clone());
         };
         let written_at = deleted_at - self.ttl;
-        (written_at >= gc_before).then_some(Self {
-            timestamp: self.timestamp,
-            deleted_at: Some(written_at),
-            ttl: 0,
-            value: None,
-        })
+        (written_at >= gc_before).then(|| Self::tombstone(self.timestamp, written_at))
     }
 }
 
@@ -67,6 +72,8 @@ pub(super) struct Row {
     pub(super) marker: Option<Cell>,
     /// One for each column of the table; always `None` for the columns of the key.
     pub(super) cells: Vec<Option<Cell>>,
+    /// Each element of a map is a cell of its own; here by its column and its key.
+    pub(super) elements: BTreeMap<(usize, Bytes), Cell>,
 }
 
 /// A row that may be absent. Replicas that agree share it, which makes most comparisons cheap.
@@ -78,6 +85,7 @@ impl Row {
             deletion: None,
             marker: None,
             cells: vec![None; columns],
+            elements: BTreeMap::new(),
         }
     }
 
@@ -88,7 +96,21 @@ impl Row {
     }
 
     fn all_cells(&self) -> impl Iterator<Item = &Cell> {
-        self.marker.iter().chain(self.cells.iter().flatten())
+        self.marker.iter().chain(self.value_cells())
+    }
+
+    /// All cells but the marker.
+    pub(super) fn value_cells(&self) -> impl Iterator<Item = &Cell> {
+        self.cells.iter().flatten().chain(self.elements.values())
+    }
+
+    /// The live elements of a map, in the order of their keys.
+    pub(super) fn live_elements(&self, column: usize, now: u64) -> Vec<(&Bytes, &Cell)> {
+        let all = self.elements.iter();
+        all.filter_map(|((of, key), cell)| {
+            (*of == column && cell.is_live(now)).then_some((key, cell))
+        })
+        .collect()
     }
 
     pub(super) fn is_live(&self, now: u64) -> bool {
@@ -101,12 +123,14 @@ impl Row {
 
     /// How many tombstones a read of this row counts (`ReadCommand.withMetricsRecording`).
     pub(super) fn tombstones(&self, now: u64) -> u64 {
-        let cells = self.cells.iter().flatten();
+        let cells = self.value_cells();
         let dead = cells.filter(|cell| !cell.is_live(now)).count() as u64;
         dead.max(u64::from(!self.is_live(now)))
     }
 
     fn drop_covered(&mut self, deletion: Deletion) {
+        self.elements
+            .retain(|_, cell| cell.timestamp > deletion.timestamp);
         for cell in self.cells.iter_mut().chain([&mut self.marker]) {
             cell.take_if(|cell| cell.timestamp <= deletion.timestamp);
         }
@@ -121,7 +145,18 @@ pub(super) fn merge(one: Version, other: Version) -> Version {
     };
     let cells = one.cells.iter().zip(&other.cells);
     let cells = cells.map(|(one, other)| Cell::winner(one.as_ref(), other.as_ref()));
+    let elements = one
+        .elements
+        .keys()
+        .chain(other.elements.keys())
+        .filter_map(|key| {
+            Some((
+                key.clone(),
+                Cell::winner(one.elements.get(key), other.elements.get(key))?,
+            ))
+        });
     let mut merged = Row {
+        elements: elements.collect(),
         deletion: one.deletion.max(other.deletion),
         marker: Cell::winner(one.marker.as_ref(), other.marker.as_ref()),
         cells: cells.collect(),
@@ -157,7 +192,10 @@ pub(super) fn purge(version: Version, now: u64, gc_grace: u64) -> Version {
     let is_kept = |marker: &Cell| marker.deleted_at.is_none_or(|at| at >= gc_before);
     let cells = row.cells.iter();
     let cells = cells.map(|cell| cell.as_ref()?.purged(now, gc_before));
+    let elements = row.elements.iter();
+    let elements = elements.filter_map(|(key, it)| Some((key.clone(), it.purged(now, gc_before)?)));
     let purged = Row {
+        elements: elements.collect(),
         deletion,
         marker: row.marker.clone().filter(is_kept),
         cells: cells.collect(),

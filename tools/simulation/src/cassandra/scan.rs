@@ -167,6 +167,9 @@ impl<'a> Scan<'a> {
             for (column, cell) in selected.cells.iter_mut().enumerate() {
                 cell.take_if(|_| !self.is_selected(column));
             }
+            selected
+                .elements
+                .retain(|(column, _), _| self.is_selected(*column));
             self.repaired += u64::from(versions.repair(view, &selected.into_version()));
         }
         Some(merged)
@@ -205,6 +208,16 @@ impl<'a> Scan<'a> {
         let number = |bytes: &[u8]| Some(Bytes::copy_from_slice(bytes));
         match selector {
             Selector::Token => number(&found.key.token.to_be_bytes()),
+            Selector::Value(column) if table.columns[column].is_map => {
+                self.collection(column, found, |key, cell| {
+                    vec![key.clone(), cell.value.clone().unwrap_or_default()]
+                })
+            }
+            Selector::WriteTime(column) if table.columns[column].is_map => {
+                self.collection(column, found, |_, cell| {
+                    Vec::from_iter(number(&cell.timestamp.to_be_bytes()))
+                })
+            }
             Selector::WriteTime(column) => {
                 number(&self.cell(column, found)?.timestamp.to_be_bytes())
             }
@@ -223,9 +236,36 @@ impl<'a> Scan<'a> {
         }
     }
 
+    /// A list or a map as the protocol encodes it, with these values for each element of a map.
+    fn collection(
+        &self,
+        column: usize,
+        found: &Found,
+        values: impl Fn(&Bytes, &Cell) -> Vec<Bytes>,
+    ) -> Option<Bytes> {
+        let elements = self.row_of(column, found)?.live_elements(column, self.now);
+        let mut encoded = Vec::new();
+        encoded.put_i32(
+            i32::try_from(elements.len())
+                .ok()
+                .filter(|count| *count > 0)?,
+        );
+        for value in elements
+            .into_iter()
+            .flat_map(|(key, cell)| values(key, cell))
+        {
+            encoded.put_i32(i32::try_from(value.len()).ok()?);
+            encoded.extend_from_slice(&value);
+        }
+        Some(encoded.into())
+    }
+
     fn cell<'f>(&self, column: usize, found: &Found<'f>) -> Option<&'f Cell> {
+        self.row_of(column, found)?.live_cell(column, self.now)
+    }
+
+    fn row_of<'f>(&self, column: usize, found: &Found<'f>) -> Option<&'f Row> {
         let is_static = self.query.table.columns[column].is_static;
-        let row = if is_static { found.head } else { found.row };
-        row?.live_cell(column, self.now)
+        if is_static { found.head } else { found.row }
     }
 }

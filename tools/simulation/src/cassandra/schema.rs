@@ -35,7 +35,10 @@ pub(super) struct Table {
 #[derive(Debug)]
 pub(super) struct Column {
     pub(super) name: String,
+    /// Of a map, the type of its values.
     pub(super) kind: NativeType,
+    /// Whether it is a `map<text, blob>`, the only collection of the model.
+    pub(super) is_map: bool,
     pub(super) is_static: bool,
     pub(super) is_descending: bool,
 }
@@ -99,9 +102,16 @@ impl Table {
             }
             return parser.expect(")");
         }
+        let name = parser.word().to_owned();
+        let is_map = parser.accept("map < text , blob >");
         self.columns.push(Column {
-            name: parser.word().to_owned(),
-            kind: parse_type(parser),
+            name,
+            kind: if is_map {
+                NativeType::Blob
+            } else {
+                parse_type(parser)
+            },
+            is_map,
             is_static: parser.accept("STATIC"),
             is_descending: false,
         });

@@ -3,7 +3,9 @@
 use std::sync::{Arc, LazyLock};
 
 use cassmail_store_cassandra::connection::Cql;
-use scylla::frame::response::result::{ColumnSpec, ColumnType, NativeType, TableSpec};
+use scylla::frame::response::result::{
+    CollectionType, ColumnSpec, ColumnType, NativeType, TableSpec,
+};
 use scylla::value::CqlValue;
 
 use super::parser::Parser;
@@ -34,8 +36,17 @@ pub(super) struct Write {
     pub(super) kind: WriteKind,
     /// The new values, each with the index of its column.
     pub(super) cells: Vec<(usize, Term)>,
+    pub(super) element: Option<Box<ElementWrite>>,
     pub(super) timestamp: Option<Term>,
     pub(super) ttl: Option<Term>,
+}
+
+/// A write of one element of a map.
+pub(super) struct ElementWrite {
+    pub(super) column: usize,
+    pub(super) key: Term,
+    /// `None` deletes it.
+    pub(super) value: Option<Term>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -153,20 +164,52 @@ impl StatementParser {
         words.expect(&self.table.name);
         let write = self.using(WriteKind::Update, words);
         words.expect("SET");
-        let cells = words.list(",", |words| {
+        let (mut cells, mut element) = (Vec::new(), None);
+        words.list(",", |words| {
             let column = self.table.parse_column(words);
+            let key = self.table.columns[column]
+                .is_map
+                .then(|| self.element_key(words));
             words.expect("=");
-            (column, self.term_for(column, words))
+            let value = self.term_for(column, words);
+            match key {
+                Some(key) => {
+                    element = Some(Box::new(ElementWrite {
+                        column,
+                        key,
+                        value: Some(value),
+                    }));
+                }
+                None => cells.push((column, value)),
+            }
         });
         self.conditions(words);
-        Write { cells, ..write }
+        Write {
+            cells,
+            element,
+            ..write
+        }
     }
 
     fn delete(&mut self, words: &mut Parser) -> Write {
+        let element = (words.peek() != "FROM").then(|| {
+            Box::new(ElementWrite {
+                column: self.table.parse_column(words),
+                key: self.element_key(words),
+                value: None,
+            })
+        });
         words.expect(&format!("FROM {}", self.table.name));
         let write = self.using(WriteKind::Delete, words);
         self.conditions(words);
-        write
+        Write { element, ..write }
+    }
+
+    fn element_key(&mut self, words: &mut Parser) -> Term {
+        words.expect("[");
+        let key = self.term(NativeType::Text, words);
+        words.expect("]");
+        key
     }
 
     fn select(&mut self, words: &mut Parser) -> Select {
@@ -218,7 +261,21 @@ impl StatementParser {
             }
         };
         let table = TableSpec::borrowed("model", &self.table.name);
-        ColumnSpec::borrowed(name, ColumnType::Native(kind), table)
+        let (text, kind) = (
+            ColumnType::Native(NativeType::Text),
+            ColumnType::Native(kind),
+        );
+        let collection = |typ| ColumnType::Collection { frozen: false, typ };
+        let kind = match selector {
+            Selector::Value(it) if self.table.columns[it].is_map => {
+                collection(CollectionType::Map(text.into(), kind.into()))
+            }
+            Selector::WriteTime(it) if self.table.columns[it].is_map => {
+                collection(CollectionType::List(kind.into()))
+            }
+            _ => kind,
+        };
+        ColumnSpec::borrowed(name, kind, table)
     }
 
     /// Consumes `token(` and the names of the partition key, if they come next.

@@ -154,7 +154,11 @@ impl Partition {
         let rows = rows.map(|row| (&row.clustering[..], row.versions.merged(view, deletion)));
         let values = |row: &Row| {
             let cells = (0..row.cells.len()).map(|column| row.live_cell(column, view.now));
-            cells.map(|cell| cell?.value.clone()).collect()
+            let elements = row.elements.values().filter(|cell| cell.is_live(view.now));
+            cells
+                .chain(elements.map(Some))
+                .map(|cell| cell?.value.clone())
+                .collect()
         };
         let live = rows.chain([(&[][..], head)]).filter_map(|(key, row)| {
             let row = row.filter(|row| row.is_live(view.now))?;
