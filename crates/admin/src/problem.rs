@@ -195,6 +195,7 @@ impl From<AdministrationError> for Problem {
             E::BadHash(_) => invalid(Some("password_hash")),
             E::NoService => invalid(Some("services")),
             E::NotEverywhere(_)
+            | E::RemovalInCut(..)
             | E::MxLookupFailed(..)
             | E::ConcurrentChange(_)
             | E::Password(_)

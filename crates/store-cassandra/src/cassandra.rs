@@ -394,6 +394,22 @@ impl Store for Cassandra {
         })
     }
 
+    fn check_data_centers(&self, verb: Verb) -> StoreFuture<'_, ()> {
+        Box::pin(async move {
+            let _guard = self.core.session.enter(verb)?;
+            let key = row![self.core.session.probe_key()];
+            let read = self
+                .core
+                .read_everywhere::<scylla::value::Row>(verb, Cql::ReadWorker, key);
+            read.await.map(drop)
+        })
+    }
+
+    fn lagging_data_centers(&self) -> Option<String> {
+        let is_degraded = self.core.session.breaker.is_degraded();
+        is_degraded.then(|| self.core.absent_data_centers())
+    }
+
     fn address_ttl(&self) -> Option<Duration> {
         Some(self.core.current_buckets.ttl)
     }

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | what is in which table? | `schema/*.cql` |
 //! | which CQL is sent, at which consistency level? | `statements.rs`, `cluster/profiles.rs` |
+//! | which change of a setting stays? | `write_times.rs`, `directory/record_cells.rs` |
 //! | are writes on disk when they are acknowledged? | `cluster/commit_logs.rs` |
 //! | where does the driver end, and the store begin? | `cluster/connection.rs` |
 //! | what does an error of the driver mean? | `error.rs` |
@@ -60,6 +61,7 @@ mod seen;
 mod statements;
 mod traces;
 mod usages;
+mod write_times;
 
 /// What is needed to run a store on something else than the driver, such as a model of Cassandra.
 #[doc(hidden)]

@@ -39,14 +39,15 @@ macro_rules! statements {
 statements! {
     /// One read for each RCPT; the write time makes the next change win over a slow clock.
     ReadAddress: Read =
-        "SELECT entry, WRITETIME(entry) FROM address WHERE domain = ? AND local = ?";
-    /// The whole entry is one cell, so that two writers never mix.
+        "SELECT entry, WRITETIME(entry), edits FROM address WHERE domain = ? AND local = ?";
+    /// One cell, written whole.
     PutAddress: Write =
         "INSERT INTO address (domain, local, entry) VALUES (?, ?, ?) USING TIMESTAMP ?";
     /// The first page of all records, in the order of their tokens.
-    FirstRecords: Walk = "SELECT domain, local, entry FROM address LIMIT ?";
+    FirstRecords: Walk =
+        "SELECT domain, local, entry, WRITETIME(entry), edits FROM address LIMIT ?";
     /// The next page, beginning with the token of the last record, since others may have the same.
-    NextRecords: Walk = "SELECT domain, local, entry FROM address \
+    NextRecords: Walk = "SELECT domain, local, entry, WRITETIME(entry), edits FROM address \
         WHERE token(domain, local) >= token(?, ?) LIMIT ?";
     /// A page of names of one shard; the truth about each is read from its address row.
     ReadNames: Read = "SELECT local, kind FROM address_by_domain \
@@ -61,9 +62,9 @@ statements! {
     DropName: Write = "DELETE FROM address_by_domain USING TIMESTAMP ? \
         WHERE domain = ? AND shard = ? AND local = ?";
     /// The whole table, which is small.
-    ReadDomains: Read = "SELECT name, entry FROM domain";
+    ReadDomains: Read = "SELECT name, entry, WRITETIME(entry), edits FROM domain";
     /// As for addresses.
-    ReadDomain: Read = "SELECT entry, WRITETIME(entry) FROM domain WHERE name = ?";
+    ReadDomain: Read = "SELECT entry, WRITETIME(entry), edits FROM domain WHERE name = ?";
     /// An empty entry removes: after a deletion, a write by a slow clock could be lost.
     PutDomain: Write = "INSERT INTO domain (name, entry) VALUES (?, ?) USING TIMESTAMP ?";
     /// For an account whose directory has no valid copy of it.
@@ -84,12 +85,12 @@ statements! {
     /// At each login and cold mail: the directory with the copy of its account. No statement may
     /// name `copied` without both cells of the copy: a read repair could spread it without them.
     ReadMailbox: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), copied, profile, \
-        credentials, counted, WRITETIME(profile), WRITETIME(credentials), WRITETIME(counted) \
-        FROM mbox_dir WHERE uid = ?";
+        credentials, counted, WRITETIME(profile), WRITETIME(credentials), WRITETIME(counted), \
+        edits FROM mbox_dir WHERE uid = ?";
     /// As above, for the static cells, which each row has.
     ReadMailboxHead: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), copied, \
         profile, credentials, counted, WRITETIME(profile), WRITETIME(credentials), \
-        WRITETIME(counted) FROM mbox_dir WHERE uid = ? LIMIT ?";
+        WRITETIME(counted), edits FROM mbox_dir WHERE uid = ? LIMIT ?";
     /// In one mutation with the original, and at its time.
     PutProfileCopy: Write = "INSERT INTO mbox_dir (uid, profile) VALUES (?, ?) USING TIMESTAMP ?";
     /// As above.
@@ -107,6 +108,45 @@ statements! {
     PutMailboxLifecycle: Write = "INSERT INTO mbox_dir (uid, life) VALUES (?, ?) USING TIMESTAMP ?";
     /// One microsecond after the bucket was opened; scrub uses later ones.
     DropBucket: Write = "DELETE FROM mbox_dir USING TIMESTAMP ? WHERE uid = ? AND bucket = ?";
+
+    /// In one mutation with the cell of its record.
+    PutAccountEdit: Write =
+        "UPDATE mbox_dir USING TIMESTAMP ? SET edits[?] = ? WHERE uid = ?";
+    /// An edit that has no effect any more, so it may come back.
+    DropAccountEdit: Write =
+        "DELETE edits[?] FROM mbox_dir USING TIMESTAMP ? WHERE uid = ?";
+    /// In one mutation with the cell of its record.
+    PutAddressEdit: Write =
+        "UPDATE address USING TIMESTAMP ? SET edits[?] = ? WHERE domain = ? AND local = ?";
+    /// An edit that has no effect any more, so it may come back.
+    DropAddressEdit: Write =
+        "DELETE edits[?] FROM address USING TIMESTAMP ? WHERE domain = ? AND local = ?";
+    /// In one mutation with the cell of its record.
+    PutDomainEdit: Write =
+        "UPDATE domain USING TIMESTAMP ? SET edits[?] = ? WHERE name = ?";
+    /// An edit that has no effect any more, so it may come back.
+    DropDomainEdit: Write =
+        "DELETE edits[?] FROM domain USING TIMESTAMP ? WHERE name = ?";
+    /// In one mutation with the cell of its record.
+    PutAdminEdit: Write =
+        "UPDATE admin USING TIMESTAMP ? SET edits[?] = ? WHERE kind = ? AND name = ?";
+    /// An edit that has no effect any more, so it may come back.
+    DropAdminEdit: Write =
+        "DELETE edits[?] FROM admin USING TIMESTAMP ? WHERE kind = ? AND name = ?";
+    /// In one mutation with the cell of its record.
+    PutWorkerEdit: Write =
+        "UPDATE worker USING TIMESTAMP ? SET edits[?] = ? WHERE k = ?";
+    /// An edit that has no effect any more, so it may come back.
+    DropWorkerEdit: Write =
+        "DELETE edits[?] FROM worker USING TIMESTAMP ? WHERE k = ?";
+    /// Before old edits are deleted.
+    ReadProfileCopy: Proof =
+        "SELECT profile, WRITETIME(profile), edits FROM mbox_dir WHERE uid = ?";
+    /// Before old edits are deleted.
+    ReadCredentialsCopy: Proof =
+        "SELECT credentials, WRITETIME(credentials), edits FROM mbox_dir WHERE uid = ?";
+    /// A small record in the table of the workers.
+    ReadWorkerRecord: Read = "SELECT state, WRITETIME(state), edits FROM worker WHERE k = ?";
 
     /// A listing: paged, since a mailbox may be large.
     ListBucket: Read = "SELECT id, size, nchunks, codec, blob, shared, rcpt, uidl, surrogate \
@@ -300,10 +340,10 @@ statements! {
         "INSERT INTO item (name, key, value) VALUES (?, ?, ?) USING TIMESTAMP ? AND TTL ?";
 
     /// All administrators, or all tokens: few.
-    ReadAdmins: Read = "SELECT name, entry FROM admin WHERE kind = ?";
+    ReadAdmins: Read = "SELECT name, entry, WRITETIME(entry), edits FROM admin WHERE kind = ?";
     /// At each request of the administration, so that a change counts at once on every node.
     ReadAdmin: Read =
-        "SELECT entry, WRITETIME(entry) FROM admin WHERE kind = ? AND name = ?";
+        "SELECT entry, WRITETIME(entry), edits FROM admin WHERE kind = ? AND name = ?";
     /// An empty entry removes, as for domains.
     PutAdmin: Write =
         "INSERT INTO admin (kind, name, entry) VALUES (?, ?, ?) USING TIMESTAMP ?";
@@ -339,10 +379,10 @@ statements! {
         "INSERT INTO usage (uid, counted) VALUES (?, ?) USING TIMESTAMP ? AND TTL ?";
 
     /// These repair whole tables into a data center that was away: all columns, small pages.
-    HealDomains: Heal = "SELECT token(name), name, entry FROM domain \
+    HealDomains: Heal = "SELECT token(name), name, entry, edits FROM domain \
         WHERE token(name) > ? AND token(name) <= ? LIMIT ?";
     /// As above.
-    HealAddresses: Heal = "SELECT token(domain, local), domain, local, entry FROM address \
+    HealAddresses: Heal = "SELECT token(domain, local), domain, local, entry, edits FROM address \
         WHERE token(domain, local) > ? AND token(domain, local) <= ? LIMIT ?";
     /// As above.
     HealNames: Heal = "SELECT token(domain, shard), domain, shard, local, kind \
@@ -353,7 +393,8 @@ statements! {
         WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
     /// As above.
     HealDirectories: Heal = "SELECT token(uid), uid, bucket, everywhere, life, copied, profile, \
-        credentials, counted FROM mbox_dir WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
+        credentials, counted, edits FROM mbox_dir \
+        WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
     /// As above.
     HealRows: Heal = "SELECT token(uid, bucket), uid, bucket, id, size, nchunks, codec, blob, \
         shared, rcpt, uidl, surrogate FROM mbox \
@@ -365,10 +406,10 @@ statements! {
     HealChunks: Heal = "SELECT token(id, n), id, n, d, size, csize, nchunks, codec, hash, owners \
         FROM blob WHERE token(id, n) > ? AND token(id, n) <= ? LIMIT ?";
     /// As above.
-    HealAdmins: Heal = "SELECT token(kind), kind, name, entry FROM admin \
+    HealAdmins: Heal = "SELECT token(kind), kind, name, entry, edits FROM admin \
         WHERE token(kind) > ? AND token(kind) <= ? LIMIT ?";
     /// As above.
-    HealWorkers: Heal = "SELECT token(k), k, state, mirror FROM worker \
+    HealWorkers: Heal = "SELECT token(k), k, state, mirror, edits FROM worker \
         WHERE token(k) > ? AND token(k) <= ? LIMIT ?";
     /// As above.
     HealItems: Heal = "SELECT token(name), name, key, value FROM item \
@@ -415,10 +456,10 @@ impl Cql {
     /// from their connection: it may be another by the time that they are prepared again.
     pub(crate) fn text_in(self, keyspace: &str) -> String {
         let text = self.text();
-        let before = if text.starts_with("INSERT") {
-            " INTO "
-        } else {
-            " FROM "
+        let before = match text.split_once(' ') {
+            Some(("INSERT", _)) => " INTO ",
+            Some(("UPDATE", _)) => "UPDATE ",
+            _ => " FROM ",
         };
         text.replacen(before, &format!("{before}\"{keyspace}\"."), 1)
     }
@@ -478,6 +519,11 @@ impl Cql {
             Self::PutAdmin => (Self::ReadAdmin, &[0, 1]),
             Self::PutAudit => (Self::HealAudit, &[0]),
             Self::PutCounted => (Self::ReadUsage, &[0]),
+            Self::PutAccountEdit => (Self::ReadMailbox, &[3]),
+            Self::PutAddressEdit => (Self::ReadAddress, &[3, 4]),
+            Self::PutDomainEdit => (Self::ReadDomain, &[3]),
+            Self::PutAdminEdit => (Self::ReadAdmin, &[3, 4]),
+            Self::PutWorkerEdit => (Self::ReadWorkerRecord, &[3]),
             _ => return None,
         };
         Some(Healing { read, key, row })
@@ -680,7 +726,7 @@ mod tests {
             assert_eq!(key, bound(read.text()), "{cql:?}");
             healed += 1;
         }
-        assert_eq!(healed, 39);
+        assert_eq!(healed, 44);
     }
 
     #[test]

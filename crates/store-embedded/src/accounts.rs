@@ -4,8 +4,8 @@ use std::ops::ControlFlow;
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::{
-    Accounts, AddressEntry, AddressFilter, Adoption, Credentials, NewAccount, NewAlias, Profile,
-    RecordError, Renaming, StoreFuture, StoreResult,
+    Accounts, AddressEntry, AddressFilter, Adoption, Change, Credentials, NewAccount, NewAlias,
+    Profile, RecordError, Renaming, StoreFuture, StoreResult,
 };
 
 use crate::Embedded;
@@ -61,7 +61,7 @@ impl Embedded {
         Ok(all)
     }
 
-    pub(crate) fn change_row<T: Send + 'static>(
+    pub(crate) fn write_rows<T: Send + 'static>(
         &self,
         verb: Verb,
         step: impl FnOnce(&mut Group<'_>) -> Result<T, StepError> + Send + 'static,
@@ -100,13 +100,13 @@ impl Accounts for Embedded {
     }
 
     fn create_account(&self, new: NewAccount) -> StoreFuture<'_, AccountId> {
-        self.change_row("create the account", move |group| {
+        self.write_rows("create the account", move |group| {
             create_account(group, &new)
         })
     }
 
     fn remove_account(&self, address: Address) -> StoreFuture<'_, ()> {
-        self.change_row("remove the account", move |group| {
+        self.write_rows("remove the account", move |group| {
             remove_account(group, &address)
         })
     }
@@ -124,56 +124,34 @@ impl Accounts for Embedded {
         })
     }
 
-    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> StoreFuture<'_, ()> {
-        self.change_row("save the credentials", move |group| {
-            must_exist(group, id)?;
-            let key = account_key(Space::Credentials, id);
-            group.batch.put(key, credentials.encode());
-            Ok(())
-        })
+    fn change_profile(&self, id: AccountId, change: Change<Profile>) -> StoreFuture<'_, ()> {
+        self.change_at(
+            "save the account",
+            account_key(Space::Profile, id),
+            change.into(),
+        )
     }
 
-    fn upgrade_credentials(
+    fn change_credentials(
         &self,
         id: AccountId,
-        from: Credentials,
-        to: Credentials,
+        change: Change<Credentials>,
     ) -> StoreFuture<'_, ()> {
-        self.change_row("upgrade the credentials", move |group| {
-            must_exist(group, id)?;
-            let key = account_key(Space::Credentials, id);
-            if group.batch.get(&key)? == Some(from.encode()) {
-                group.batch.put(key, to.encode());
-            }
-            Ok(())
-        })
-    }
-
-    fn put_profile(&self, id: AccountId, profile: Profile) -> StoreFuture<'_, ()> {
-        self.change_row("save the account", move |group| {
-            let Profile { address, .. } = existing_profile(group, id)?;
-            put_profile(group, id, &Profile { address, ..profile });
-            Ok(())
-        })
-    }
-
-    fn upgrade_profile(&self, id: AccountId, from: Profile, to: Profile) -> StoreFuture<'_, ()> {
-        self.change_row("change the account", move |group| {
-            if existing_profile(group, id)? == from {
-                put_profile(group, id, &to);
-            }
-            Ok(())
-        })
+        self.change_at(
+            "save the credentials",
+            account_key(Space::Credentials, id),
+            change.into(),
+        )
     }
 
     fn rename_account(&self, from: Address, to: Address) -> StoreFuture<'_, ()> {
-        self.change_row("rename the account", move |group| {
+        self.write_rows("rename the account", move |group| {
             rename_account(group, &from, to)
         })
     }
 
     fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()> {
-        self.change_row("save the alias", move |group| {
+        self.write_rows("save the alias", move |group| {
             let generation = match entry(group, &address)? {
                 Some(AddressEntry::Account { .. }) => return Err(StepError::CONFLICT),
                 found => found.map_or(0, |entry| entry.generation()),
@@ -184,8 +162,12 @@ impl Accounts for Embedded {
         })
     }
 
+    fn change_alias(&self, address: Address, change: Change<AddressEntry>) -> StoreFuture<'_, ()> {
+        self.change_at("save the alias", address_key(&address), change.into())
+    }
+
     fn remove_alias(&self, address: Address) -> StoreFuture<'_, ()> {
-        self.change_row("remove the alias", move |group| {
+        self.write_rows("remove the alias", move |group| {
             let Some(AddressEntry::Alias { generation, .. }) = entry(group, &address)? else {
                 return Err(StepError::MISSING);
             };
@@ -213,7 +195,7 @@ impl Accounts for Embedded {
     }
 
     fn adopt(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
-        self.change_row("copy the address", move |group| {
+        self.write_rows("copy the address", move |group| {
             adopt(group, &address, &adoption)
         })
     }
@@ -223,11 +205,6 @@ fn entry(group: &Group<'_>, address: &Address) -> Result<Option<AddressEntry>, S
     let found = group.batch.get(&address_key(address))?;
     let decoded = found.map(|value| AddressEntry::decode(&value)).transpose();
     decoded.map_err(|_| StepError::CORRUPT)
-}
-
-fn must_exist(group: &Group<'_>, id: AccountId) -> Result<(), StepError> {
-    let found = group.batch.get(&account_key(Space::Profile, id))?;
-    found.map(drop).ok_or(StepError::MISSING)
 }
 
 fn existing_profile(group: &Group<'_>, id: AccountId) -> Result<Profile, StepError> {

@@ -15,7 +15,7 @@ use crate::writer::{Group, StepError};
 
 impl Audit for Embedded {
     fn put_audit(&self, record: AuditRecord, retention: Duration) -> StoreFuture<'_, ()> {
-        self.change_row("write to the audit log", move |group| {
+        self.write_rows("write to the audit log", move |group| {
             put_audit(group, &record)?;
             forget_before(group, earlier(record.id.minted_at(), retention))
         })

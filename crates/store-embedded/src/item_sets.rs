@@ -118,7 +118,7 @@ fn item_key(set: &ItemSet, key: &str) -> RowKey {
     record_key(kind, &format!("{name}/{key}"))
 }
 
-fn put_or_remove(group: &mut Group<'_>, key: RowKey, value: Vec<u8>) {
+pub(crate) fn put_or_remove(group: &mut Group<'_>, key: RowKey, value: Vec<u8>) {
     if value.is_empty() {
         group.batch.remove(key);
     } else {

@@ -5,6 +5,7 @@ use cassmail_mail::{AccountId, Address, Domain, LocalPart, UnixTime};
 
 use crate::StoreFuture;
 use crate::adoption::Adoption;
+use crate::changes::Change;
 use crate::lookup::{AccountLookup, MailboxView};
 use crate::quota::Quota;
 use crate::record::{
@@ -103,6 +104,7 @@ pub struct AddressNames {
 ///
 /// Address records are never dropped, even if their domain is removed, and generations only grow:
 /// an address that is removed and created again belongs to a new account, and starts empty.
+/// Creating, renaming and removing an account, and [`Accounts::put_alias`], need all data centers.
 pub trait Accounts: Send + Sync {
     /// The record of an address, if there is one.
     ///
@@ -185,40 +187,18 @@ pub trait Accounts: Send + Sync {
         })
     }
 
-    /// Replaces the credentials of an account.
+    /// Changes settings of an account.
     ///
-    /// *Promise*: durable with the answer. *Retry*: harmless. *Errors*: `Missing`. *Cancel*: it may
-    /// have happened.
-    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> StoreFuture<'_, ()>;
+    /// *Promise*: durable with the answer. Other settings stay as they are, also those that are
+    /// changed at the same time. Of changes of one setting that do not know of each other, the
+    /// [`Author`](crate::Author) decides which stays. Nothing brings a removed record back.
+    /// *Retry*: harmless. *Crash*: all of it or nothing. *Errors*: `Missing`; `Conflict` if a
+    /// condition is not met. *Cancel*: it may have happened.
+    fn change_profile(&self, id: AccountId, change: Change<Profile>) -> StoreFuture<'_, ()>;
 
-    /// Makes a change that must lose against any other: adds keys that can only be created while
-    /// the password is known, or does what a user asks for. When the credentials are no longer
-    /// `from`, nothing happens; a caller that depends on it reads them again.
-    ///
-    /// *Promise*: durable with the answer; it never undoes an [`Accounts::put_credentials`],
-    /// whether that came before, comes later, or at the same time from another node. *Retry*:
-    /// harmless. *Errors*: `Missing`. *Cancel*: it may have happened.
-    fn upgrade_credentials(
-        &self,
-        id: AccountId,
-        from: Credentials,
-        to: Credentials,
-    ) -> StoreFuture<'_, ()>;
-
-    /// Replaces the profile of an account, except for its address: only
-    /// [`Accounts::rename_account`] changes that.
-    ///
-    /// *Promise*: durable with the answer. *Retry*: harmless. *Errors*: `Missing`. *Cancel*: it may
-    /// have happened.
-    fn put_profile(&self, id: AccountId, profile: Profile) -> StoreFuture<'_, ()>;
-
-    /// What [`Accounts::upgrade_credentials`] is for credentials: when the profile is no longer
-    /// `from`, nothing happens. `to` has the same address.
-    ///
-    /// *Promise*: durable with the answer; it never undoes an [`Accounts::put_profile`] or a
-    /// renaming, whenever that comes. *Retry*: harmless. *Errors*: `Missing`. *Cancel*: it may have
-    /// happened.
-    fn upgrade_profile(&self, id: AccountId, from: Profile, to: Profile) -> StoreFuture<'_, ()>;
+    /// Changes the passwords of an account, with the promises of [`Accounts::change_profile`].
+    fn change_credentials(&self, id: AccountId, change: Change<Credentials>)
+    -> StoreFuture<'_, ()>;
 
     /// Gives the account at `from` the address `to`. It keeps its ID, and with it its mailbox, its
     /// credentials and its settings. `from` becomes an alias of `to`. If `to` is an alias of `from`
@@ -231,11 +211,14 @@ pub trait Accounts: Send + Sync {
     /// part.
     fn rename_account(&self, from: Address, to: Address) -> StoreFuture<'_, ()>;
 
-    /// Creates an alias, or replaces it.
+    /// Creates an alias. Nothing stays of another alias at the address, so this is not for changes.
     ///
     /// *Promise*: durable with the answer. *Retry*: harmless. *Errors*: `Conflict` when the address
     /// is an account. *Cancel*: it may have happened.
     fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()>;
+
+    /// Changes an alias, with the promises of [`Accounts::change_profile`].
+    fn change_alias(&self, address: Address, change: Change<AddressEntry>) -> StoreFuture<'_, ()>;
 
     /// Removes an alias.
     ///

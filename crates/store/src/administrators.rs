@@ -133,8 +133,7 @@ pub struct Rights {
 pub struct SecondFactor {
     /// The key for time-based codes (RFC 6238), as [`seal`](crate::seal) has written it.
     pub key: String,
-    /// SHA-256 of each recovery code, in hexadecimal. A [`LoginNote`](crate::LoginNote) says which
-    /// are used.
+    /// SHA-256 of each recovery code, in hexadecimal.
     pub recovery_codes: Vec<String>,
 }
 
@@ -152,6 +151,9 @@ pub struct Administrator {
     pub created_at: UnixTime,
     /// What a login needs besides the password.
     pub second_factor: Option<SecondFactor>,
+    /// SHA-256 of recovery codes that were used. Older versions know only the
+    /// [`LoginNote`](crate::LoginNote), of which a cut can lose a part.
+    pub used_recovery_codes: Vec<String>,
 }
 
 /// An API token, with which a program logs in. `Debug` does not show its digest.
@@ -170,10 +172,22 @@ pub struct Token {
     /// The administrator who created it; without this administrator it is invalid. None if the
     /// owner of the service created it locally, without a login.
     pub owner: Option<AdminName>,
+    /// When its owner was created; none from older versions.
+    pub owner_created_at: Option<UnixTime>,
     /// When it was created.
     pub created_at: UnixTime,
     /// The time from which on it is invalid.
     pub expires_at: Option<UnixTime>,
+}
+
+impl Token {
+    /// Whether this administrator has created it, and not an earlier one of the same name.
+    pub fn is_owned_by(&self, administrator: &Administrator) -> bool {
+        self.owner.as_ref() == Some(&administrator.name)
+            && self
+                .owner_created_at
+                .is_none_or(|at| at == administrator.created_at)
+    }
 }
 
 impl AdminName {
@@ -353,7 +367,7 @@ mod json {
     use super::{Deserialize, Serialize};
 
     #[derive(Serialize, Deserialize)]
-    pub(super) struct Rights {
+    pub(crate) struct Rights {
         pub(super) scopes: Vec<String>,
         /// None means all domains.
         pub(super) domains: Option<Vec<String>>,
@@ -375,6 +389,8 @@ mod json {
         pub(super) created_at: u64,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) second_factor: Option<super::SecondFactor>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pub(super) used_recovery_codes: Vec<String>,
     }
 
     #[derive(Serialize, Deserialize)]
@@ -385,6 +401,8 @@ mod json {
         pub(super) rights: Rights,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) owner: Option<String>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub(super) owner_created_at: Option<u64>,
         pub(super) created_at: u64,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) expires_at: Option<u64>,
@@ -392,7 +410,7 @@ mod json {
 }
 
 impl Rights {
-    fn json(&self) -> json::Rights {
+    pub(crate) fn to_json(&self) -> json::Rights {
         json::Rights {
             scopes: self.scopes.iter().map(ToString::to_string).collect(),
             domains: match &self.domain_access {
@@ -452,9 +470,10 @@ impl Record for Administrator {
         encode(&json::Administrator {
             name: self.name.to_string(),
             password_hash: self.password_hash.clone(),
-            rights: self.rights.json(),
+            rights: self.rights.to_json(),
             created_at: self.created_at.as_micros(),
             second_factor: self.second_factor.clone(),
+            used_recovery_codes: self.used_recovery_codes.clone(),
         })
     }
 
@@ -467,6 +486,7 @@ impl Record for Administrator {
             rights: Rights::read(WHAT, json.rights)?,
             created_at: UnixTime::from_micros(json.created_at),
             second_factor: json.second_factor,
+            used_recovery_codes: json.used_recovery_codes,
         })
     }
 }
@@ -485,8 +505,9 @@ impl Record for Token {
             id: self.id.to_string(),
             label: self.label.clone(),
             sha_256: self.sha_256.clone(),
-            rights: self.rights.json(),
+            rights: self.rights.to_json(),
             owner: self.owner.as_ref().map(ToString::to_string),
+            owner_created_at: self.owner_created_at.map(UnixTime::as_micros),
             created_at: self.created_at.as_micros(),
             expires_at: self.expires_at.map(UnixTime::as_micros),
         })
@@ -502,6 +523,7 @@ impl Record for Token {
             sha_256: json.sha_256,
             rights: Rights::read(WHAT, json.rights)?,
             owner,
+            owner_created_at: json.owner_created_at.map(UnixTime::from_micros),
             created_at: UnixTime::from_micros(json.created_at),
             expires_at: json.expires_at.map(UnixTime::from_micros),
         })
@@ -529,6 +551,7 @@ mod tests {
             owner: "alice".parse().ok(),
             created_at: UnixTime::from_micros(5),
             expires_at: Some(UnixTime::from_micros(9)),
+            owner_created_at: None,
         }
     }
 
@@ -537,6 +560,7 @@ mod tests {
             name: "Alice".parse().unwrap(),
             password_hash: "$argon2id$5ec2e7".to_owned(),
             rights: Rights::all(),
+            used_recovery_codes: Vec::new(),
             second_factor: Some(SecondFactor {
                 key: "5ec2e7".to_owned(),
                 recovery_codes: vec!["5ec2e7".to_owned()],

@@ -18,6 +18,8 @@ pub type StoreResult<T> = Result<T, StoreError>;
 pub struct StoreError {
     kind: ErrorKind,
     verb: &'static str,
+    /// The data centers that do not answer, for a sentence.
+    data_centers: Option<Box<str>>,
     source: Option<Box<dyn Error + Send + Sync>>,
 }
 
@@ -49,6 +51,8 @@ pub enum Reason {
     Closing,
     /// The storage engine returned an error, or does not answer.
     Engine,
+    /// The operation needs all data centers, and one does not answer.
+    DataCenter,
 }
 
 impl StoreError {
@@ -57,6 +61,7 @@ impl StoreError {
         Self {
             kind,
             verb,
+            data_centers: None,
             source: None,
         }
     }
@@ -70,7 +75,18 @@ impl StoreError {
         Self {
             kind,
             verb,
+            data_centers: None,
             source: Some(source.into()),
+        }
+    }
+
+    /// This error as that of an operation that needs data centers which do not answer.
+    #[must_use]
+    pub fn without_data_centers(self, names: &str) -> Self {
+        Self {
+            kind: ErrorKind::Unavailable(Reason::DataCenter),
+            data_centers: Some(names.into()),
+            ..self
         }
     }
 
@@ -92,6 +108,10 @@ impl fmt::Display for StoreError {
             ErrorKind::Unavailable(Reason::Overloaded) => "the store is overloaded",
             ErrorKind::Unavailable(Reason::Closing) => "the store is closing",
             ErrorKind::Unavailable(Reason::Engine) => "the store is not available",
+            ErrorKind::Unavailable(Reason::DataCenter) => &format!(
+                "that needs all data centers, and {} cannot be reached",
+                self.data_centers.as_deref().unwrap_or("one")
+            ),
             ErrorKind::Indeterminate => "the result is unknown, it may have been done",
             ErrorKind::Conflict => "it was changed at the same time",
             ErrorKind::Missing => "not found",

@@ -15,6 +15,8 @@ pub enum Feature {
     CapsAndSecondFactors = 15,
     /// The users' page, and the MTA-STS settings of domains.
     PublicPort = 16,
+    /// Changes of single settings, and generations of domains.
+    SettingChanges = 17,
 }
 
 impl Feature {

@@ -56,6 +56,20 @@ pub trait Store:
         Box::pin(std::future::ready(Ok(true)))
     }
 
+    /// Fails with [`Reason::DataCenter`](crate::Reason::DataCenter) unless all data centers answer.
+    /// Work of several steps asks before the first one, with its own verb.
+    ///
+    /// *Cancel*: harmless.
+    fn check_data_centers(&self, _verb: &'static str) -> StoreFuture<'_, ()> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// The names of the data centers that may have missed changes of this process, for a sentence;
+    /// none if all have everything. Read from memory.
+    fn lagging_data_centers(&self) -> Option<String> {
+        None
+    }
+
     /// How long a process may trust what it has read of an address or an account, if other
     /// processes change them, too. The time counts from the beginning of the read.
     ///

@@ -7,7 +7,7 @@ use cassmail_mail::{AccountId, UnixTime};
 use serde::{Deserialize, Serialize};
 
 use crate::record::encode;
-use crate::{ItemSet, ItemSets, Items, ReadScope, SenderPattern, SetOwner, StoreResult};
+use crate::{Author, ItemSet, ItemSets, Items, ReadScope, SenderPattern, SetOwner, StoreResult};
 
 const ENTRY: &str = "entry/";
 const MARK_STYLE: &str = "marked";
@@ -239,9 +239,10 @@ pub async fn change_inbound_rules(
     store: &(impl ItemSets + ?Sized),
     owner: SetOwner,
     changes: Vec<RuleChange>,
+    author: Author,
 ) -> StoreResult<()> {
     let changes = changes.into_iter().map(RuleChange::into_item).collect();
-    owner.rules().write(store, changes).await
+    store.put_items_by(author, owner.rules(), changes).await
 }
 
 #[cfg(test)]

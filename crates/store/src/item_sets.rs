@@ -13,7 +13,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::record::encode;
-use crate::{ErrorKind, ItemSet, RecordKind, SetOwner, StoreError, StoreFuture, StoreResult};
+use crate::{
+    Author, DomainEntry, ErrorKind, ItemSet, RecordKind, SetOwner, StoreError, StoreFuture,
+    StoreResult,
+};
 
 /// The values of items by their keys. In a change, an empty value removes its item.
 pub type Items = BTreeMap<String, Vec<u8>>;
@@ -49,16 +52,24 @@ pub trait ItemSets: Send + Sync {
     /// *Retry*: harmless. *Crash*: before the answer, each item is changed or not. *Cancel*: as a
     /// crash.
     fn put_items(&self, set: ItemSet, changes: Items) -> StoreFuture<'_, ()>;
+
+    /// [`ItemSets::put_items`] for an author who may be no administrator. Only a store that several
+    /// nodes share has changes that do not know of each other, so others need not implement it.
+    fn put_items_by(&self, _author: Author, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
+        self.put_items(set, changes)
+    }
 }
 
 impl ItemSet {
-    /// The set with this name, if there is one.
+    /// The set with this name, if older versions can have written it.
     pub fn named(name: &str) -> Option<Self> {
         let (_, key) = name.split_once('/').unwrap_or_default();
         let number = u128::from_str_radix(&key.replace('-', ""), 16).ok();
         let owners = [
             number.map(|number| SetOwner::Account(AccountId::from_key(number.to_be_bytes()))),
-            key.parse().ok().map(SetOwner::Domain),
+            key.parse()
+                .ok()
+                .map(|name| SetOwner::from(&DomainEntry::new(name))),
             Some(SetOwner::Server),
         ];
         let mut sets = owners.iter().flatten().flat_map(SetOwner::sets);
@@ -260,7 +271,7 @@ mod tests {
             (ItemSet::CertificateOrders, "certificate-orders"),
             (ItemSet::ServerRules, "server-rules"),
             (
-                ItemSet::DomainRules("a.example".parse().unwrap()),
+                SetOwner::from(&DomainEntry::new("a.example".parse().unwrap())).rules(),
                 "domain-rules/a.example",
             ),
             (ItemSet::UserPage(account), &format!("user-page/{account}")),

@@ -10,6 +10,7 @@
 //! | question | file |
 //! |---|---|
 //! | what waits for other servers? | `queue.rs` |
+//! | how is a setting changed? | `changes/` |
 //! | where is data that several nodes change? | `item_sets.rs`, `set_kinds.rs` |
 //! | where are DKIM keys, and how are they encrypted? | `signing_keys.rs`, `sealing.rs` |
 //! | where are the certificates that were ordered? | `certificates.rs` |
@@ -31,6 +32,7 @@ mod adoption;
 mod audit;
 mod caps;
 pub mod certificates;
+mod changes;
 pub mod copy;
 mod delivered;
 mod domain_handover;
@@ -82,6 +84,9 @@ pub use administrators::{
 pub use adoption::Adoption;
 pub use audit::{Audit, AuditOutcome, AuditRecord, AuditSpan};
 pub use caps::Caps;
+pub use changes::{
+    Author, Change, Changeable, Edit, MailboxSettings, Members, RowChange, Setting, StoredValue,
+};
 pub use delivered::{DeliveredBody, delivered_size, delivered_surrogate_size};
 pub use domain_handover::{domain_handover, put_domain_handover};
 pub use error::{ErrorKind, Reason, StoreError, StoreFuture, StoreResult};
@@ -127,13 +132,13 @@ pub use sealing::{SealingError, StoreSecret, seal, unseal};
 pub use seen::{Seen, SeenKey};
 pub use self_service::SelfService;
 pub use sender_pattern::{SenderPattern, SenderPatternError};
-pub use senders::{further_senders, put_further_senders};
+pub use senders::{FurtherSenders, change_further_senders, further_senders, put_further_senders};
 pub use sending_limits::SendingLimits;
 pub use sending_stops::{
-    HeldSender, SendingStops, SuppressedRecipient, change_sending_stops, put_sending_stops,
-    sending_stops,
+    HeldSender, SendingStops, SuppressedRecipient, change_sending_stops, put_pause,
+    put_sending_stops, sending_stops,
 };
-pub use set_kinds::{ItemSet, SetKind, SetOwner};
+pub use set_kinds::{DomainGeneration, ItemSet, SetKind, SetOwner};
 pub use signing_keys::{
     StoredKey, put_signing_keys, remove_signing_keys, signing_keys, signing_keys_everywhere,
 };

@@ -24,11 +24,11 @@ use parking_lot::Mutex;
 
 use crate::{
     Accounts, AddressEntry, AddressFilter, Adoption, Audit, AuditRecord, AuditSpan, BodyReader,
-    Credentials, DeliveredBody, ErrorKind, EventId, Health, ItemSet, ItemSets, Items, ListedKind,
-    MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue, QueueEntry,
-    ReadScope, Reason, RecordKind, RecordRows, Renaming, Search, Seen, SeenKey, Store, StoreError,
-    StoreFuture, StoreResult, Timeout, TraceEvent, TraceQuery, Traces, Usage, Usages,
-    apply_item_changes, delivered_size, delivered_surrogate_size,
+    Change, Credentials, DeliveredBody, ErrorKind, EventId, Health, ItemSet, ItemSets, Items,
+    ListedKind, MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue,
+    QueueEntry, ReadScope, Reason, RecordKind, RecordRows, Renaming, RowChange, Search, Seen,
+    SeenKey, Store, StoreError, StoreFuture, StoreResult, Timeout, TraceEvent, TraceQuery, Traces,
+    Usage, Usages, apply_item_changes, delivered_size, delivered_surrogate_size,
 };
 
 /// Bytes in a piece that a reader returns, at most.
@@ -234,44 +234,22 @@ impl Accounts for MemoryStore {
         })
     }
 
-    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> StoreFuture<'_, ()> {
-        self.verb("save the credentials", move |data| {
-            let account = data.accounts.get_mut(&id).ok_or(ErrorKind::Missing)?;
-            account.1 = credentials;
+    fn change_profile(&self, id: AccountId, change: Change<Profile>) -> StoreFuture<'_, ()> {
+        self.verb("save the account", move |data| {
+            let (profile, _) = data.accounts.get_mut(&id).ok_or(ErrorKind::Missing)?;
+            *profile = change.apply(profile)?;
             Ok(())
         })
     }
 
-    fn upgrade_credentials(
+    fn change_credentials(
         &self,
         id: AccountId,
-        from: Credentials,
-        to: Credentials,
+        change: Change<Credentials>,
     ) -> StoreFuture<'_, ()> {
-        self.verb("upgrade the credentials", move |data| {
-            let account = data.accounts.get_mut(&id).ok_or(ErrorKind::Missing)?;
-            if account.1 == from {
-                account.1 = to;
-            }
-            Ok(())
-        })
-    }
-
-    fn put_profile(&self, id: AccountId, profile: Profile) -> StoreFuture<'_, ()> {
-        self.verb("save the account", move |data| {
-            let account = data.accounts.get_mut(&id).ok_or(ErrorKind::Missing)?;
-            let address = account.0.address.clone();
-            account.0 = Profile { address, ..profile };
-            Ok(())
-        })
-    }
-
-    fn upgrade_profile(&self, id: AccountId, from: Profile, to: Profile) -> StoreFuture<'_, ()> {
-        self.verb("change the account", move |data| {
-            let account = data.accounts.get_mut(&id).ok_or(ErrorKind::Missing)?;
-            if account.0 == from {
-                account.0 = to;
-            }
+        self.verb("save the credentials", move |data| {
+            let (_, credentials) = data.accounts.get_mut(&id).ok_or(ErrorKind::Missing)?;
+            *credentials = change.apply(credentials)?;
             Ok(())
         })
     }
@@ -290,6 +268,14 @@ impl Accounts for MemoryStore {
             let generation = data.generation(&address);
             let alias = alias.into_entry(generation);
             data.addresses.insert(address, alias);
+            Ok(())
+        })
+    }
+
+    fn change_alias(&self, address: Address, change: Change<AddressEntry>) -> StoreFuture<'_, ()> {
+        self.verb("save the alias", move |data| {
+            let alias = data.addresses.get_mut(&address).ok_or(ErrorKind::Missing)?;
+            *alias = change.apply(alias)?;
             Ok(())
         })
     }
@@ -538,6 +524,17 @@ impl RecordRows for MemoryStore {
             let records = data.records.iter();
             let of_kind = records.filter(|((other, _), _)| *other == kind.into());
             Ok(of_kind.map(|(_, row)| row.clone()).collect())
+        })
+    }
+
+    fn change_row(&self, kind: RecordKind, name: String, change: RowChange) -> StoreFuture<'_, ()> {
+        self.verb(kind.change_verb(), move |data| {
+            let key = (kind, name);
+            match change.apply(data.records.get(&key).map_or(&[], Vec::as_slice))? {
+                row if row.is_empty() => data.records.remove(&key),
+                row => data.records.insert(key, row),
+            };
+            Ok(())
         })
     }
 

@@ -1,8 +1,8 @@
 //! The records of domains, addresses and accounts, and their format.
 //!
 //! The format is JSON: the records are few and small, an administrator can read them, and a field
-//! that is added later has its default in old records. Each record is written as one cell, so that
-//! the values of two writers never mix.
+//! that is added later has its default in old records. Their settings are declared in
+//! `changes/settings.rs`.
 
 use cassmail_mail::{AccountId, Address, Domain, UnixTime};
 use serde::{Deserialize, Serialize};
@@ -48,6 +48,8 @@ pub struct DomainEntry {
     /// Its MTA-STS setting, if one was ever made. A policy belongs to a name in the DNS, so an
     /// alias has its own.
     pub mta_sts: Option<StsSetting>,
+    /// See [`DomainGeneration::number`](crate::DomainGeneration::number).
+    pub generation: u64,
 }
 
 /// The record of an address.
@@ -63,7 +65,7 @@ pub enum AddressEntry {
     },
     /// An alias for other addresses.
     Alias {
-        /// The addresses that it delivers to, at least one.
+        /// The addresses that it delivers to. Removals on both sides of a cut can leave none.
         targets: Vec<Address>,
         /// Who may write to it.
         senders: AliasSenders,
@@ -179,8 +181,8 @@ pub struct Credentials {
     /// login: they tell a device with an old password from an attacker who guesses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former: Vec<FormerPassword>,
-    /// Raised to end all sessions: a session lasts only while this is what it was at its login. The
-    /// hash cannot show a new password, since a login may replace it with a better one.
+    /// Changed to end all sessions: a session lasts only while this is what it was at its login.
+    /// The hash cannot show a new password, since a login may replace it with a better one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub session_epoch: u64,
 }
@@ -204,7 +206,7 @@ pub struct FormerPassword {
 /// An app password: created by the server for one device or program. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppPassword {
-    /// The name that its owner gave it; unique in an account.
+    /// The name that its owner gave it. Only changes at two nodes can give two the same name.
     pub name: String,
     /// The services that accept it.
     pub services: Vec<LoginService>,
@@ -375,10 +377,12 @@ mod json {
         pub(super) self_service: super::SelfService,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) mta_sts: Option<StsSetting>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub(super) generation: u64,
     }
 
     #[derive(Serialize, Deserialize)]
-    pub(super) struct StsSetting {
+    pub(crate) struct StsSetting {
         pub(super) mode: super::OwnStsMode,
         pub(super) mx: Vec<String>,
         pub(super) changed_at: u64,
@@ -438,13 +442,13 @@ mod json {
     }
 
     #[derive(Serialize, Deserialize)]
-    pub(super) struct Forwarding {
+    pub(crate) struct Forwarding {
         pub(super) targets: Vec<String>,
         pub(super) keeps_copy: bool,
     }
 
     #[derive(Serialize, Deserialize)]
-    pub(super) struct Deputy {
+    pub(crate) struct Deputy {
         pub(super) address: String,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) until: Option<u64>,
@@ -468,6 +472,7 @@ impl DomainEntry {
             has_inbound_rules: false,
             self_service: SelfService::default(),
             mta_sts: None,
+            generation: 0,
         }
     }
 
@@ -504,6 +509,7 @@ impl Record for DomainEntry {
             has_inbound_rules: self.has_inbound_rules,
             self_service: self.self_service,
             mta_sts: self.mta_sts.as_ref().map(StsSetting::to_json),
+            generation: self.generation,
         })
     }
 
@@ -525,12 +531,13 @@ impl Record for DomainEntry {
             has_inbound_rules: json.has_inbound_rules,
             self_service: json.self_service,
             mta_sts: json.mta_sts.as_ref().map(StsSetting::of_json).transpose()?,
+            generation: json.generation,
         })
     }
 }
 
 impl StsSetting {
-    fn to_json(&self) -> json::StsSetting {
+    pub(crate) fn to_json(&self) -> json::StsSetting {
         json::StsSetting {
             mode: self.mode,
             mx: self.mx.iter().map(ToString::to_string).collect(),
@@ -666,7 +673,7 @@ impl Profile {
 }
 
 impl Forwarding {
-    fn to_json(&self) -> json::Forwarding {
+    pub(crate) fn to_json(&self) -> json::Forwarding {
         json::Forwarding {
             targets: self.targets.iter().map(ToString::to_string).collect(),
             keeps_copy: self.keeps_copy,
@@ -686,7 +693,7 @@ impl Forwarding {
 }
 
 impl Deputy {
-    fn to_json(&self) -> json::Deputy {
+    pub(crate) fn to_json(&self) -> json::Deputy {
         json::Deputy {
             address: self.address.to_string(),
             until: self.until.map(UnixTime::as_micros),
@@ -709,7 +716,7 @@ impl Credentials {
 
     /// Decodes a record.
     pub fn decode(record: &[u8]) -> Result<Self, RecordError> {
-        decode("credentials", record)
+        crate::changes::passwords::decode_credentials(record)
     }
 }
 

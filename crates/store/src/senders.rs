@@ -8,11 +8,13 @@ use cassmail_mail::{AccountId, Address};
 use serde::{Deserialize, Serialize};
 
 use crate::record::{decode, encode, parse};
-use crate::{ErrorKind, RecordError, RecordKind, RecordRows, StoreError, StoreResult};
+use crate::{
+    Change, Changeable, ErrorKind, RecordError, RecordKind, RecordRows, StoreError, StoreResult,
+};
 
-/// The format of the record.
+/// The record of the further senders of an account. Without any, it has no row.
 #[derive(Default, Serialize, Deserialize)]
-struct FurtherSenders {
+pub struct FurtherSenders {
     #[serde(default)]
     addresses: Vec<String>,
 }
@@ -43,6 +45,37 @@ pub async fn put_further_senders(
     store.put_row(RecordKind::FurtherSenders, name, row).await
 }
 
+/// Adds and removes some of these addresses. Durable with the answer, and harmless to repeat.
+pub async fn change_further_senders(
+    store: &(impl RecordRows + ?Sized),
+    account: AccountId,
+    change: Change<FurtherSenders>,
+) -> StoreResult<()> {
+    store
+        .change_row(
+            RecordKind::FurtherSenders,
+            account.to_string(),
+            change.into(),
+        )
+        .await
+}
+
+impl Changeable for FurtherSenders {
+    fn from_row(row: &[u8]) -> Result<Self, ErrorKind> {
+        match row {
+            [] => Ok(Self::default()),
+            row => decode(RECORD, row).map_err(|_| ErrorKind::Corrupt),
+        }
+    }
+
+    fn to_row(&self) -> Vec<u8> {
+        if self.addresses.is_empty() {
+            return Vec::new();
+        }
+        encode(self)
+    }
+}
+
 fn read(row: &[u8]) -> Result<Vec<Address>, RecordError> {
     let json: FurtherSenders = decode(RECORD, row)?;
     let addresses = json.addresses.iter().map(|text| parse(RECORD, text));
@@ -50,12 +83,8 @@ fn read(row: &[u8]) -> Result<Vec<Address>, RecordError> {
 }
 
 fn written(addresses: &[Address]) -> Vec<u8> {
-    if addresses.is_empty() {
-        return Vec::new();
-    }
-    encode(&FurtherSenders {
-        addresses: addresses.iter().map(ToString::to_string).collect(),
-    })
+    let addresses = addresses.iter().map(ToString::to_string).collect();
+    FurtherSenders { addresses }.to_row()
 }
 
 #[cfg(test)]

@@ -90,6 +90,24 @@ pub async fn put_sending_stops(
     ItemSet::SendingStops.write(store, stops.items()).await
 }
 
+/// Pauses a provider, or ends its pause. That is written also if it changes nothing here: another
+/// data center may have the opposite.
+pub async fn put_pause(
+    store: &(impl ItemSets + ?Sized),
+    provider: String,
+    is_paused: bool,
+) -> StoreResult<()> {
+    let pause = SendingStops {
+        paused_providers: vec![provider],
+        ..SendingStops::default()
+    };
+    let mut items = pause.items();
+    if !is_paused {
+        items.values_mut().for_each(Vec::clear);
+    }
+    ItemSet::SendingStops.write(store, items).await
+}
+
 /// Reads the stops, lets `change` edit them, and writes only those that differ. Returns all of
 /// them, as they are afterwards.
 pub async fn change_sending_stops(

@@ -3,10 +3,13 @@
 //! `copy` and the removal of an account or a domain go through [`SetOwner::sets`], so a new kind
 //! needs only its entry here.
 
+use std::fmt;
+
 use cassmail_mail::{AccountId, Domain};
 
 use crate::{
-    Items, forwarding_keys, imports, sending_stops, signing_keys, sts_policies, tls_sessions,
+    DomainEntry, Items, forwarding_keys, imports, sending_stops, signing_keys, sts_policies,
+    tls_sessions,
 };
 
 /// Whom a set belongs to. It is removed with its owner.
@@ -14,10 +17,38 @@ use crate::{
 pub enum SetOwner {
     /// The whole server.
     Server,
-    /// A domain, in its canonical form.
-    Domain(Domain),
+    /// A domain.
+    Domain(DomainGeneration),
     /// An account.
     Account(AccountId),
+}
+
+/// A domain, from when it is added until it is removed.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct DomainGeneration {
+    /// Its name, in the canonical form.
+    pub name: Domain,
+    /// In a cluster a random number, so that a new domain does not get the rules that the other
+    /// side of a cut has stored for a removed one. Zero elsewhere, and from older versions.
+    pub number: u64,
+}
+
+impl fmt::Display for DomainGeneration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.number {
+            0 => self.name.fmt(f),
+            number => write!(f, "{}#{number:x}", self.name),
+        }
+    }
+}
+
+impl From<&DomainEntry> for SetOwner {
+    fn from(domain: &DomainEntry) -> Self {
+        Self::Domain(DomainGeneration {
+            name: domain.name.canonical(),
+            number: domain.generation,
+        })
+    }
 }
 
 /// How stores treat all sets of one kind.
@@ -28,6 +59,8 @@ pub struct SetKind {
     /// Whether a change must win over the stored item even if the clock is slow. That costs a read,
     /// so it is off for large sets, and where only one node writes an item.
     pub is_rewritten: bool,
+    /// Whether both administrators and users change its items.
+    pub is_changed_by_users: bool,
     /// Items that are read at once: few if they are large, or if many removed ones may lie between.
     pub page_size: i32,
     /// The form in which programs up to schema 11 keep the set, if they know it.
@@ -47,6 +80,7 @@ pub(crate) struct PackedForm {
 const DEFAULTS: SetKind = SetKind {
     is_copied: true,
     is_rewritten: true,
+    is_changed_by_users: false,
     page_size: 200,
     packed: None,
     read_verb: "",
@@ -156,10 +190,11 @@ item_sets! {
     SigningKeys(domain: Domain) = "signing/{domain}", "the signing keys of the domain"
         { packed: packed_by!(signing_keys) }
     /// An item for each rule of a domain about incoming mail.
-    DomainRules(domain: Domain) = "domain-rules/{domain}", "the rules for incoming mail" {}
+    DomainRules(domain: DomainGeneration) = "domain-rules/{domain}", "the rules of the domain" {}
 
     /// An item for each rule of an account about incoming mail.
-    AccountRules(id: AccountId) = "account-rules/{id}", "the rules for incoming mail" {}
+    AccountRules(id: AccountId) = "account-rules/{id}", "the rules of the account"
+        { is_changed_by_users: true }
     /// An item for each message that an import has found in a mailbox.
     ImportedMessages(id: AccountId) = "imported/{id}", "the imported messages"
         { page_size: LARGE_PAGE_SIZE, packed: packed_by!(imports) }
@@ -199,6 +234,7 @@ macro_rules! set_keys {
 set_keys! {
     (): SetOwner::Server => [()],
     (u8,): SetOwner::Server => (0..crate::last_logins::SHARDS).map(|shard| (shard,)),
-    (Domain,): SetOwner::Domain(name) => [(name.clone(),)],
+    (Domain,): SetOwner::Domain(domain) => [(domain.name.clone(),)],
+    (DomainGeneration,): SetOwner::Domain(domain) => [(domain.clone(),)],
     (AccountId,): SetOwner::Account(id) => [(*id,)],
 }

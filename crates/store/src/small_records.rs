@@ -1,8 +1,7 @@
-//! Small records: each is one row that is always written whole, and every write can be repeated.
+//! Small records: each is one row, and every write can be repeated.
 //!
 //! Back-ends store their rows, by [`RecordRows`]. Callers have [`Records`] for domains,
-//! administrators and API tokens, and [`further_senders`](crate::further_senders) for those. What
-//! several processes change at once is not a record, but one of the [`ItemSets`](crate::ItemSets).
+//! administrators and API tokens, and [`further_senders`](crate::further_senders) for those.
 //!
 //! Accounts and aliases have operations of their own, since the order in which their rows are
 //! written is part of what these promise. So has the audit log: its records expire, and none ever
@@ -11,7 +10,7 @@
 use std::fmt::Display;
 
 use crate::record::RecordError;
-use crate::{ErrorKind, StoreError, StoreFuture, StoreResult};
+use crate::{Change, ErrorKind, RowChange, StoreError, StoreFuture, StoreResult};
 
 /// The kinds of which there are few records, so that all can be listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -56,6 +55,13 @@ pub trait RecordRows: Send + Sync {
     /// *Retry*: harmless. *Crash*: before the answer, it is one row or the other. *Cancel*: it may
     /// have happened.
     fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> StoreFuture<'_, ()>;
+
+    /// Changes settings of a record.
+    ///
+    /// *Promise*: that of [`Accounts::change_profile`](crate::Accounts::change_profile). A row that
+    /// is put at the same time stays as it was put, or gets the change. *Retry*: harmless.
+    /// *Errors*: `Missing`; `Conflict` if a condition is not met. *Cancel*: it may have happened.
+    fn change_row(&self, kind: RecordKind, name: String, change: RowChange) -> StoreFuture<'_, ()>;
 }
 
 /// A record of a kind that can be listed.
@@ -99,10 +105,15 @@ pub trait Records: RecordRows {
         })
     }
 
-    /// Adds a record, or replaces the one with its name.
+    /// Adds a record. Nothing stays of another one with its name, so this is not for changes.
     fn put_record<R: Record>(&self, record: &R) -> StoreFuture<'_, ()> {
         let name = record.name().to_string();
         self.put_row(R::KIND.into(), name, record.encode())
+    }
+
+    /// Changes settings of a record.
+    fn change_record<R: Record>(&self, name: &R::Name, change: Change<R>) -> StoreFuture<'_, ()> {
+        self.change_row(R::KIND.into(), name.to_string(), change.into())
     }
 
     /// Removes a record; one that does not exist is no error.

@@ -19,11 +19,11 @@ use cassmail_mail::{
     UnixTime,
 };
 use cassmail_store::{
-    Accounts, AddressEntry, AddressFilter, Adoption, Audit, AuditRecord, AuditSpan, BodyReader,
-    Credentials, ErrorKind, Feature, Health, ItemSet, ItemSets, Items, ListedKind, MailboxCount,
-    Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue, ReadScope, Reason, RecordKind,
-    RecordRows, Seen, SeenKey, Store, StoreError, StoreFuture, Timeout, TraceEvent, TraceQuery,
-    Traces, Usage, Usages,
+    Accounts, AddressEntry, AddressFilter, Adoption, Audit, AuditRecord, AuditSpan, Author,
+    BodyReader, Change, Credentials, ErrorKind, Feature, Health, ItemSet, ItemSets, Items,
+    ListedKind, MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue,
+    ReadScope, Reason, RecordKind, RecordRows, RowChange, Seen, SeenKey, Store, StoreError,
+    StoreFuture, Timeout, TraceEvent, TraceQuery, Traces, Usage, Usages,
 };
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Semaphore, watch};
@@ -118,7 +118,6 @@ pub enum Verb {
     RemoveAccount,
     Account,
     PutCredentials,
-    UpgradeCredentials,
     /// Also upgrades.
     PutProfile,
     RenameAccount,
@@ -174,6 +173,7 @@ struct ScriptState {
     health: Option<Health>,
     is_fenced: bool,
     has_older_process: bool,
+    lagging_data_center: Option<&'static str>,
     address_ttl: Option<Duration>,
 }
 
@@ -230,6 +230,11 @@ impl Script {
     /// The number of operations of one kind that began.
     pub fn operations_of(&self, verb: Verb) -> u64 {
         self.state().of_verb.get(&verb).copied().unwrap_or(0)
+    }
+
+    /// Lets the store say that this data center has missed changes.
+    pub fn set_lagging_data_center(&self, name: Option<&'static str>) {
+        self.state().lagging_data_center = name;
     }
 
     /// Sets the reported health; none reports the health of the wrapped store.
@@ -311,7 +316,6 @@ impl Verb {
             Self::RemoveAccount => "remove the account",
             Self::Account => "read the account",
             Self::PutCredentials => "save the credentials",
-            Self::UpgradeCredentials => "upgrade the credentials",
             Self::PutProfile => "save the account",
             Self::RenameAccount => "rename the account",
             Self::PutAlias => "save the alias",
@@ -438,6 +442,13 @@ impl RecordRows for FaultyStore {
         self.run(Verb::ListRecords(kind), self.inner.list_rows(kind))
     }
 
+    fn change_row(&self, kind: RecordKind, name: String, change: RowChange) -> StoreFuture<'_, ()> {
+        self.run(
+            Verb::PutRecord(kind),
+            self.inner.change_row(kind, name, change),
+        )
+    }
+
     fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> StoreFuture<'_, ()> {
         self.run(Verb::PutRecord(kind), self.inner.put_row(kind, name, row))
     }
@@ -454,6 +465,13 @@ impl ItemSets for FaultyStore {
 
     fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> StoreFuture<'_, Items> {
         self.run(Verb::Items, self.inner.find_items(set, keys))
+    }
+
+    fn put_items_by(&self, author: Author, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
+        self.run(
+            Verb::PutItems,
+            self.inner.put_items_by(author, set, changes),
+        )
     }
 
     fn put_items(&self, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
@@ -539,27 +557,19 @@ impl Accounts for FaultyStore {
         self.run(Verb::Account, self.inner.account(id))
     }
 
-    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> StoreFuture<'_, ()> {
-        let put = self.inner.put_credentials(id, credentials);
-        self.run(Verb::PutCredentials, put)
+    fn change_profile(&self, id: AccountId, change: Change<Profile>) -> StoreFuture<'_, ()> {
+        self.run(Verb::PutProfile, self.inner.change_profile(id, change))
     }
 
-    fn upgrade_credentials(
+    fn change_credentials(
         &self,
         id: AccountId,
-        from: Credentials,
-        to: Credentials,
+        change: Change<Credentials>,
     ) -> StoreFuture<'_, ()> {
-        let upgrade = self.inner.upgrade_credentials(id, from, to);
-        self.run(Verb::UpgradeCredentials, upgrade)
-    }
-
-    fn put_profile(&self, id: AccountId, profile: Profile) -> StoreFuture<'_, ()> {
-        self.run(Verb::PutProfile, self.inner.put_profile(id, profile))
-    }
-
-    fn upgrade_profile(&self, id: AccountId, from: Profile, to: Profile) -> StoreFuture<'_, ()> {
-        self.run(Verb::PutProfile, self.inner.upgrade_profile(id, from, to))
+        self.run(
+            Verb::PutCredentials,
+            self.inner.change_credentials(id, change),
+        )
     }
 
     fn rename_account(&self, from: Address, to: Address) -> StoreFuture<'_, ()> {
@@ -568,6 +578,10 @@ impl Accounts for FaultyStore {
 
     fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()> {
         self.run(Verb::PutAlias, self.inner.put_alias(address, alias))
+    }
+
+    fn change_alias(&self, address: Address, change: Change<AddressEntry>) -> StoreFuture<'_, ()> {
+        self.run(Verb::PutAlias, self.inner.change_alias(address, change))
     }
 
     fn remove_alias(&self, address: Address) -> StoreFuture<'_, ()> {
@@ -686,6 +700,15 @@ impl Store for FaultyStore {
     fn address_ttl(&self) -> Option<Duration> {
         let scripted = self.script.state().address_ttl;
         scripted.or_else(|| self.inner.address_ttl())
+    }
+
+    fn check_data_centers(&self, verb: &'static str) -> StoreFuture<'_, ()> {
+        self.inner.check_data_centers(verb)
+    }
+
+    fn lagging_data_centers(&self) -> Option<String> {
+        let scripted = self.script.state().lagging_data_center.map(str::to_owned);
+        scripted.or_else(|| self.inner.lagging_data_centers())
     }
 
     fn domains_version(&self) -> StoreFuture<'_, Option<u64>> {

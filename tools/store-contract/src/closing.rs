@@ -12,7 +12,9 @@ use cassmail_store::{
 
 use crate::Fixture;
 use crate::addresses::domain;
-use crate::fixture::{CLOSING, cancelled_after, credentials, drain, kind, new_account, submit};
+use crate::fixture::{
+    CLOSING, cancelled_after, credentials, disabling, drain, kind, new_account, rehashed, submit,
+};
 use crate::samples::{STORE_TIMEOUT, address, assert_same_octets, delivery, hello, noise, owner};
 
 /// A new store has no data.
@@ -63,7 +65,6 @@ pub async fn a_healthy_store_is_not_poisoned(fixture: Fixture) {
 pub async fn a_closed_store_refuses_the_verbs_of_accounts(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     let store = fixture.store();
-    let (profile, _) = store.account(alice).await.unwrap().unwrap();
     store.close().await.unwrap();
     let text = "alice@example.org";
     refused(store.resolve(address(text)).await);
@@ -75,8 +76,8 @@ pub async fn a_closed_store_refuses_the_verbs_of_accounts(fixture: Fixture) {
     refused(store.create_account(new_account(text, "first")).await);
     refused(store.remove_account(address(text)).await);
     refused(store.account(alice).await);
-    refused(store.put_credentials(alice, credentials("x")).await);
-    refused(store.put_profile(alice, profile).await);
+    refused(store.change_credentials(alice, rehashed("x")).await);
+    refused(store.change_profile(alice, disabling()).await);
     let (from, to) = (address(text), address("b@example.org"));
     refused(store.rename_account(from, to).await);
     refused(
@@ -298,7 +299,7 @@ async fn fill(fixture: &Fixture) -> StoredData {
     removed.unwrap();
     let alice = fixture.account("alice").await;
     store
-        .put_credentials(alice, credentials("second"))
+        .change_credentials(alice, rehashed("second"))
         .await
         .unwrap();
     let targets = vec![address("alice@example.org")];

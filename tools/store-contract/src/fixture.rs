@@ -8,7 +8,8 @@ use std::task::Poll;
 use bytes::Bytes;
 use cassmail_mail::{AccountId, Delivery, IdMinter, MaildropEntry, MessageId, Owner, UnixTime};
 use cassmail_store::{
-    BodyReader, Credentials, ErrorKind, NewAccount, Reason, Store, StoreError, StoreResult,
+    AccountState, BodyReader, Change, Credentials, ErrorKind, NewAccount, Profile, Reason, Store,
+    StoreError, StoreResult,
 };
 
 use crate::back_end::{AnySubject, BackEnd, Step};
@@ -217,3 +218,12 @@ pub(crate) fn kind<T>(result: StoreResult<T>) -> ErrorKind {
 
 pub(crate) const FULL: ErrorKind = ErrorKind::Unavailable(Reason::Full);
 pub(crate) const CLOSING: ErrorKind = ErrorKind::Unavailable(Reason::Closing);
+
+/// Replaces the password "first", so that the account has the [`credentials`] of another one.
+pub(crate) fn rehashed(password: &str) -> Change<Credentials> {
+    Change::upgrade_hash(credentials("first"), credentials(password))
+}
+
+pub(crate) fn disabling() -> Change<Profile> {
+    Profile::STATE.set(AccountState::Disabled)
+}

@@ -2,13 +2,13 @@
 
 use cassmail_mail::{AccountId, Domain, UnixTime};
 use cassmail_store::{
-    ImportDigest, ImportedMessages, ItemSet, SendingStops, SetOwner, StoredCode, StoredKey,
-    StoredSession, StoredStsPolicy, TlsDay, TlsSessions, add_tls_sessions, change_sending_stops,
-    change_sts_policies, forwarding_keys, imported_messages, put_forwarding_keys,
-    put_imported_messages, put_relay, put_removed_imports, put_signing_keys, put_sts_policies,
-    put_user_page_items, relays, remove_signing_keys, removed_imports, removed_imports_among,
-    sending_stops, signing_keys, signing_keys_everywhere, sts_policies, tls_sessions,
-    user_page_items,
+    DomainEntry, ImportDigest, ImportedMessages, ItemSet, SendingStops, SetOwner, StoredCode,
+    StoredKey, StoredSession, StoredStsPolicy, TlsDay, TlsSessions, add_tls_sessions,
+    change_sending_stops, change_sts_policies, forwarding_keys, imported_messages,
+    put_forwarding_keys, put_imported_messages, put_relay, put_removed_imports, put_signing_keys,
+    put_sts_policies, put_user_page_items, relays, remove_signing_keys, removed_imports,
+    removed_imports_among, sending_stops, signing_keys, signing_keys_everywhere, sts_policies,
+    tls_sessions, user_page_items,
 };
 
 use crate::Fixture;
@@ -235,7 +235,7 @@ pub async fn sets_of_items_survive_a_crash(mut fixture: Fixture) {
 /// ItemSets: no two sets share an item, whatever their kinds and owners.
 pub async fn clearing_the_sets_of_an_owner_leaves_those_of_others(fixture: Fixture) {
     let store = &*fixture.store();
-    let domain = SetOwner::Domain(domain("here.example"));
+    let domain = SetOwner::from(&DomainEntry::new(domain("here.example")));
     let owners = [SetOwner::Account(account()), domain, SetOwner::Server];
     // Packed sets accept only their own values; the tests above have them.
     let sets = |owner: &SetOwner| {

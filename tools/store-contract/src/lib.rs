@@ -32,6 +32,7 @@ pub mod addresses;
 pub mod adoption;
 pub mod audit;
 mod back_end;
+pub mod changes;
 pub mod closing;
 pub mod concurrency;
 pub mod crash;

@@ -4,7 +4,7 @@ use cassmail_mail::AccountId;
 use cassmail_store::{AccountState, Credentials, Profile};
 
 use crate::Fixture;
-use crate::fixture::credentials;
+use crate::fixture::{credentials, disabling, rehashed};
 use crate::samples::{address, hello};
 
 /// The account, after a check that both verbs agree on it.
@@ -20,9 +20,9 @@ pub async fn a_look_up_sees_each_change_of_an_account(fixture: Fixture) {
     let (store, alice) = (fixture.store(), fixture.account("alice").await);
     let (mut profile, _) = looked_up(&fixture, alice).await.expect("an account");
     profile.state = AccountState::Disabled;
-    let changed = store.put_profile(alice, profile.clone()).await;
+    let changed = store.change_profile(alice, disabling()).await;
     changed.expect("a change");
-    let changed = store.put_credentials(alice, credentials("second")).await;
+    let changed = store.change_credentials(alice, rehashed("second")).await;
     changed.expect("a change");
     assert!(looked_up(&fixture, alice).await == Some((profile, credentials("second"))));
     let removed = store.remove_account(address("alice@example.org")).await;

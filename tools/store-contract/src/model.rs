@@ -13,7 +13,7 @@ use cassmail_mail::{
     AccountId, Address, Delivery, Domain, EntryId, MaildropEntry, MessageId, Owner, UnixTime,
 };
 use cassmail_store::{
-    AccountState, Accounts, AddressEntry, AddressFilter, Attempt, Credentials, DomainEntry,
+    AccountState, Accounts, AddressEntry, AddressFilter, Attempt, Change, Credentials, DomainEntry,
     EntryState, ErrorKind, Maildrops, MemoryStore, NewAccount, Profile, Queue, QueueEntry, Records,
     Store,
 };
@@ -205,7 +205,7 @@ enum Verb {
     CreateAccount(NewAccount),
     RemoveAccount(Address),
     PutCredentials(AccountId, Credentials),
-    PutProfile(AccountId, Profile),
+    PutProfile(AccountId, AccountState),
     RenameAccount(Address, Address),
     PutAlias(Address, Address),
     RemoveAlias(Address),
@@ -343,11 +343,7 @@ impl History {
             }
             HistoryStep::PutProfile { who, state } => {
                 let id = self.last_account(who).await?;
-                let profile = Profile {
-                    state,
-                    ..Profile::new(address(&name(who)), new_account(&name(who), "").created_at)
-                };
-                Verb::PutProfile(id, profile)
+                Verb::PutProfile(id, state)
             }
             HistoryStep::RenameAccount { who, to } => {
                 Verb::RenameAccount(address(&name(who)), address(&name(to)))
@@ -522,8 +518,11 @@ async fn ask(store: &dyn Store, verb: Verb) -> Result<(), ErrorKind> {
     let answer = match verb {
         Verb::CreateAccount(new) => store.create_account(new).await.map(drop),
         Verb::RemoveAccount(address) => store.remove_account(address).await,
-        Verb::PutCredentials(id, credentials) => store.put_credentials(id, credentials).await,
-        Verb::PutProfile(id, profile) => store.put_profile(id, profile).await,
+        Verb::PutCredentials(id, credentials) => {
+            let change = Change::set_password(credentials, 0, UnixTime::from_micros(0));
+            store.change_credentials(id, change).await
+        }
+        Verb::PutProfile(id, state) => store.change_profile(id, Profile::STATE.set(state)).await,
         Verb::RenameAccount(from, to) => store.rename_account(from, to).await,
         Verb::PutAlias(address, target) => store.put_alias(address, vec![target].into()).await,
         Verb::RemoveAlias(address) => store.remove_alias(address).await,

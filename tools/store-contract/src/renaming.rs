@@ -1,12 +1,15 @@
 //! Tests of accounts that get another address.
 
 use cassmail_mail::AccountId;
-use cassmail_store::{AccountState, AddressEntry, AddressFilter, Bound, ErrorKind, StoreResult};
+use cassmail_store::{
+    AccountState, AddressEntry, AddressFilter, Bound, ErrorKind, MailboxSettings as _, Profile,
+    StoreResult,
+};
 
 use crate::Fixture;
 use crate::accounts::remove_account;
 use crate::addresses::{domain, put_alias, resolve};
-use crate::fixture::{cancelled_after, credentials, kind};
+use crate::fixture::{cancelled_after, credentials, disabling, kind};
 use crate::samples::{address, hello, owner_named};
 
 /// Accounts::rename_account: mailbox, credentials and settings stay.
@@ -17,7 +20,8 @@ pub async fn a_renamed_account_keeps_everything_but_its_address(fixture: Fixture
     let (mut profile, _) = store.account(alice).await.unwrap().unwrap();
     profile.state = AccountState::Disabled;
     profile.quota.octets = Some(Bound::from(7));
-    store.put_profile(alice, profile.clone()).await.unwrap();
+    let change = disabling().and(Profile::QUOTA_OCTETS.set(profile.quota.octets));
+    store.change_profile(alice, change).await.unwrap();
     rename(&fixture, "alice", "ann").await.unwrap();
     profile.address = address("ann@example.org");
     let found = store.account(alice).await.unwrap();
@@ -121,13 +125,12 @@ pub async fn a_renamed_account_can_be_removed(fixture: Fixture) {
     assert_eq!(kind(again), ErrorKind::Missing);
 }
 
-/// Accounts::put_profile: it never changes the address, even if the profile was read before.
+/// Accounts::change_profile, Promise: the address stays.
 pub async fn a_changed_profile_keeps_the_new_address(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     let store = fixture.store();
-    let (old, _) = store.account(alice).await.unwrap().unwrap();
     rename(&fixture, "alice", "ann").await.unwrap();
-    store.put_profile(alice, old).await.unwrap();
+    store.change_profile(alice, disabling()).await.unwrap();
     assert_renamed(&fixture, alice).await;
 }
 

@@ -1,6 +1,6 @@
 //! `.../inbound`: the status, entries, and the style of marks.
 
-use cassmail_store::{Access, RuleChange, SetOwner, change_inbound_rules};
+use cassmail_store::{Access, Author, RuleChange, SetOwner, change_inbound_rules};
 use serde_json::{Value, json};
 
 use crate::test_api::{ApiAnswer, TestApi};
@@ -155,7 +155,12 @@ async fn an_owner_with_a_thousand_entries_can_change_them_but_add_none() {
         RuleChange::Entry(sender, Some(Access::Block))
     };
     let entries = (1..1000).map(entry).collect();
-    let put = change_inbound_rules(&*api.store, SetOwner::Server, entries);
+    let put = change_inbound_rules(
+        &*api.store,
+        SetOwner::Server,
+        entries,
+        Author::Administrator,
+    );
     put.await.unwrap();
     api.set_entry(SERVER, "last.example", "block").await;
     let refused = api.put_entry(SERVER, "more.example", "block").await;

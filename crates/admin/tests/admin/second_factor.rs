@@ -127,7 +127,7 @@ async fn a_recovery_code_is_accepted_once_and_only_soon_after_the_password() {
 }
 
 #[tokio::test]
-async fn a_recovery_code_is_used_up_without_a_write_of_the_administrator() {
+async fn a_recovery_code_is_used_up_and_changes_nothing_else() {
     let erika = Enrolled::new().await;
     let stored = async || {
         erika
@@ -142,7 +142,9 @@ async fn a_recovery_code_is_used_up_without_a_write_of_the_administrator() {
         let code = erika.recovery_codes[place].as_str().unwrap();
         assert_eq!(erika.log_in(code).await, expected);
     }
-    assert_eq!(stored().await, before);
+    let mut after = stored().await;
+    assert_eq!(std::mem::take(&mut after[0].used_recovery_codes).len(), 2);
+    assert_eq!(after, before);
 
     let Enrolled {
         api, basic, secret, ..

@@ -11,9 +11,6 @@ use crate::released::{
     folder, log_in_with_old_hashes, read, sending_settings, unpack, write_secret,
 };
 
-/// A node that was killed while the data of 0730511 were made.
-const KILLED_NODE: &str = "7e56407f-3d42-4461-820e-d1ebbb1771d4";
-
 /// The files of all versions are of the keyspace `released`, so one test at a time has it.
 static KEYSPACE: Mutex<()> = Mutex::new(());
 
@@ -35,15 +32,16 @@ fn the_cassandra_store_of_c6aedb4_opens_completely() {
 
 #[test]
 fn the_cassandra_store_of_0730511_opens_completely_before_and_after_the_end_of_the_upgrade() {
-    check_before_and_after_finish("0730511", &["--dead", KILLED_NODE]);
+    check_before_and_after_finish("0730511", "7e56407f-3d42-4461-820e-d1ebbb1771d4");
 }
 
 #[test]
 fn the_cassandra_store_of_71f88f0_opens_completely_before_and_after_the_end_of_the_upgrade() {
-    check_before_and_after_finish("71f88f0", &[]);
+    check_before_and_after_finish("71f88f0", "125d5e6b-db8e-481a-8797-b5b7092f12ea");
 }
 
-fn check_before_and_after_finish(version: &str, finish_options: &[&str]) {
+/// One node was killed while the data were made.
+fn check_before_and_after_finish(version: &str, killed_node: &str) {
     let _alone = KEYSPACE.lock();
     let cluster = settings::cassandra();
     let released = folder(version).join("cassandra");
@@ -58,10 +56,7 @@ fn check_before_and_after_finish(version: &str, finish_options: &[&str]) {
     });
     compare(&server, &expected);
     compare_sending_and_imports(&server, &expected);
-    server.administer(
-        &[&["store", "migrate", "--finish"], finish_options].concat(),
-        "",
-    );
+    server.administer(&["store", "migrate", "--finish", "--dead", killed_node], "");
     server.restart_as(settings::binary());
     compare(&server, &expected);
     compare_sending_and_imports(&server, &expected);

@@ -229,6 +229,7 @@ async fn a_store_that_is_locked_is_not_copied() {
 fn administrator(hash: &str) -> Administrator {
     Administrator {
         second_factor: None,
+        used_recovery_codes: Vec::new(),
         name: "alice".parse().unwrap(),
         password_hash: hash.to_owned(),
         rights: Rights::all(),
@@ -243,6 +244,7 @@ fn token(label: &str) -> Token {
         sha_256: "digest".to_owned(),
         rights: Rights::all(),
         owner: None,
+        owner_created_at: None,
         created_at: UnixTime::from_micros(7),
         expires_at: None,
     }

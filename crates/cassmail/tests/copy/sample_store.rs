@@ -9,8 +9,8 @@ use cassmail_mail::{
 };
 use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy};
 use cassmail_store::{
-    AccountState, Bound, Credentials, DomainEntry, NewAccount, Quota, Records as _, Store,
-    StoredKey, Timeout, put_further_senders, put_signing_keys,
+    AccountState, Bound, Credentials, DomainEntry, MailboxSettings as _, NewAccount, Profile,
+    Quota, Records as _, Store, StoredKey, Timeout, put_further_senders, put_signing_keys,
 };
 
 pub(crate) const STORE_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
@@ -156,11 +156,9 @@ pub(crate) async fn account(store: &dyn Store, name: &str) -> AccountId {
 }
 
 async fn disable(store: &dyn Store, id: AccountId) {
-    let account = store.account(id).await.expect("a read");
-    let (mut profile, _) = account.expect("an account");
-    profile.state = AccountState::Disabled;
-    profile.quota.octets = Some(Bound::from(1 << 30));
-    store.put_profile(id, profile).await.expect("a change");
+    let quota = Profile::QUOTA_OCTETS.set(Some(Bound::from(1 << 30)));
+    let change = Profile::STATE.set(AccountState::Disabled).and(quota);
+    store.change_profile(id, change).await.expect("a change");
 }
 
 pub(crate) async fn deliver(store: &dyn Store, id: MessageId, body: Bytes, owners: Vec<Owner>) {

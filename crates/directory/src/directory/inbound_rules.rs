@@ -81,8 +81,7 @@ impl RuleOwners {
 }
 
 pub(super) fn owner_of(domain: &DomainEntry) -> Option<SetOwner> {
-    let owner = || SetOwner::Domain(domain.name.canonical());
-    domain.has_inbound_rules.then(owner)
+    domain.has_inbound_rules.then(|| domain.into())
 }
 
 impl Destinations {

@@ -12,7 +12,7 @@ use cassmail_mail::{
 };
 use cassmail_store::{
     DuePosition, EntryState, HeldSender, QueueEntry, SendingStops, StoreResult,
-    change_sending_stops, sending_stops,
+    change_sending_stops, put_pause, sending_stops,
 };
 
 use super::sender_watch::{Judgement, Suspicion};
@@ -236,13 +236,9 @@ impl Outbound {
     pub async fn set_paused(&self, name: &str, is_paused: bool) -> StoreResult<String> {
         let known = sending_stops(&*self.store).await?.paused_providers;
         let provider = first_provider(&self.provider_named(name, known).await).to_owned();
-        let pause = |stops: &mut SendingStops| {
-            stops.paused_providers.retain(|other| *other != provider);
-            if is_paused {
-                stops.paused_providers.push(provider.clone());
-            }
-        };
-        self.change_stops(pause).await?;
+        let _alone = self.changing_stops.lock().await;
+        put_pause(&*self.store, provider.clone(), is_paused).await?;
+        self.apply_stops(sending_stops(&*self.store).await?);
         Ok(provider)
     }
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use cassmail_directory::{Directory, LookupCache, Receiver};
 use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, MessageId, Secret, UnixTime};
 use cassmail_store::{
-    AccountState, AddressEntry, AddressFilter, AppPassword, Bound, Credentials, ErrorKind,
-    Forwarding, LoginService, NewAccount, Profile, Quota, Retention, SendingLimits, SetOwner,
-    Store, StoreError,
+    AccountState, AddressEntry, AddressFilter, AppPassword, Bound, Change, Credentials, ErrorKind,
+    Forwarding, LoginService, MailboxSettings, NewAccount, Profile, Quota, Retention,
+    SendingLimits, SetOwner, Store, StoreError,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -154,10 +154,12 @@ pub struct RetentionChange {
 }
 
 impl RetentionChange {
-    pub(super) fn apply(self, to: &mut Retention) {
-        to.days = self.days.unwrap_or(to.days);
-        to.messages = self.messages.unwrap_or(to.messages);
-        to.octets = self.octets.unwrap_or(to.octets);
+    pub(crate) fn into_change<R: MailboxSettings>(self) -> Change<R> {
+        Change::from_iter([
+            R::RETENTION_DAYS.set_if_given(self.days),
+            R::RETENTION_MESSAGES.set_if_given(self.messages),
+            R::RETENTION_OCTETS.set_if_given(self.octets),
+        ])
     }
 }
 
@@ -209,11 +211,7 @@ impl Administration {
             quota: request.quota,
             awaits_import: request.awaits_import,
         };
-        let without_logins = request.logins_disabled.then(|| Profile {
-            state: request.state,
-            logins_disabled: true,
-            ..new.profile()
-        });
+        let without_logins = request.logins_disabled.then(|| new.profile());
         let mut turn = self.admit_account(address.domain(), request.quota).await?;
         let created = self.changed(self.store.create_account(new).await);
         if created.is_ok() {
@@ -222,7 +220,12 @@ impl Administration {
         drop(turn);
         match (created, without_logins) {
             (Ok(_), None) => Ok(()),
-            (Ok(id), Some(profile)) => self.put_profile(id, profile).await,
+            (Ok(id), Some(profile)) => {
+                let change = Profile::LOGINS_DISABLED
+                    .set(true)
+                    .and(Profile::STATE.set(request.state));
+                self.change_profile((id, &profile), change).await
+            }
             (Err(error), _) if error.kind() == ErrorKind::Conflict => {
                 Err(AdministrationError::AddressInUse(address))
             }
@@ -297,7 +300,8 @@ impl Administration {
         let missing = || AdministrationError::NoSuchAccount(address.clone());
         let removed = self.changed(self.store.remove_account(address.clone()).await);
         self.cap_ledger.forget(address.domain()).await;
-        missing_is(removed, missing)?;
+        missing_is(removed, missing)
+            .map_err(|error| error.advising_to_disable("account", &address))?;
         if let Some(AddressEntry::Account { id, .. }) = entry {
             self.open_logins.check(id).await;
             self.forget_further_senders(id).await;
@@ -326,13 +330,12 @@ impl Administration {
     /// Changes an account's password, and ends its sessions.
     pub async fn set_password(&self, address: &Address, password: NewPassword) -> AdminResult<()> {
         let (id, profile, existing) = self.account(address).await?;
-        let apps = existing.app_passwords.clone();
         let password = self.checked_password(&password).await?;
-        let mut credentials = self.credentials(&profile.address, password, apps).await?;
-        credentials.former.clone_from(&existing.former);
-        credentials.note_former(existing.scram_sha_256.clone(), self.clock.wall());
-        credentials.session_epoch = existing.session_epoch.wrapping_add(1);
-        self.replace_credentials(id, existing, credentials).await
+        let new = self
+            .credentials(&profile.address, password, existing.app_passwords)
+            .await?;
+        let change = Change::set_password(new, getrandom::u64()?, self.clock.wall());
+        self.change_credentials((id, &profile), change).await
     }
 
     /// Creates an app password for one device or program and returns it: it cannot be shown again.
@@ -350,7 +353,7 @@ impl Administration {
         if services.is_empty() {
             return Err(AdministrationError::NoService);
         }
-        let (id, profile, mut credentials) = self.account(address).await?;
+        let (id, profile, credentials) = self.account(address).await?;
         let apps = &credentials.app_passwords;
         if apps.iter().any(|app| app.name == name) {
             let name = name.to_owned();
@@ -374,9 +377,12 @@ impl Administration {
             scram_sha_256: keys.await?,
             created_at: self.clock.wall().as_micros(),
         };
-        let before = credentials.clone();
-        credentials.app_passwords.push(made);
-        self.replace_credentials(id, before, credentials).await?;
+        let name = name.to_owned();
+        let change = Change::add_app_password(made).only_if(move |stored| {
+            let apps = &stored.app_passwords;
+            apps.len() < MAX_APP_PASSWORDS && apps.iter().all(|app| app.name != name)
+        });
+        self.change_credentials((id, &profile), change).await?;
         Ok(password)
     }
 
@@ -394,19 +400,19 @@ impl Administration {
 
     /// Removes an app password, and ends the sessions that have logged in with it.
     pub async fn remove_app_password(&self, address: &Address, name: &str) -> AdminResult<()> {
-        let (id, profile, mut credentials) = self.account(address).await?;
-        let before = credentials.clone();
-        let apps = &mut credentials.app_passwords;
-        let Some(place) = apps.iter().position(|app| app.name == name) else {
+        let (id, profile, credentials) = self.account(address).await?;
+        let mut apps = credentials.app_passwords;
+        apps.retain(|app| app.name == name);
+        if apps.is_empty() {
             let name = name.to_owned();
             return Err(AdministrationError::NoSuchAppPassword(
                 profile.address,
                 name,
             ));
-        };
-        let removed = apps.remove(place);
-        credentials.note_former(removed.scram_sha_256, self.clock.wall());
-        self.replace_credentials(id, before, credentials).await
+        }
+        let remove = |app| Change::remove_app_password(app, self.clock.wall());
+        self.change_credentials((id, &profile), apps.into_iter().map(remove).collect())
+            .await
     }
 
     /// Changes the retention rule of an account.
@@ -415,9 +421,9 @@ impl Administration {
         address: &Address,
         change: RetentionChange,
     ) -> AdminResult<()> {
-        let (id, mut profile, _) = self.account(address).await?;
-        change.apply(&mut profile.retention);
-        Ok(self.changed(self.store.put_profile(id, profile).await)?)
+        let (id, profile, _) = self.account(address).await?;
+        self.change_profile((id, &profile), change.into_change())
+            .await
     }
 
     /// Clears the lookup caches after every change, also after one whose outcome is unknown.

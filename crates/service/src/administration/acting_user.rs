@@ -1,10 +1,10 @@
 //! Changes that a user makes to their own account.
 //!
 //! The user may be a thief, whom an administrator shuts out at the same moment. So such a change
-//! is made only to the account as its session knows it, and loses against every other change.
+//! is made only to the account as its session knows it, and loses against an administrator's.
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::{Credentials, Profile};
+use cassmail_store::{Author, Change, Credentials, Profile};
 
 use super::accounts::{AdminResult, Administration};
 use super::admin_login::AdminIdentity;
@@ -45,42 +45,33 @@ impl Administration {
         Err(AdministrationError::ConcurrentChange(address.clone()))
     }
 
-    /// Replaces the profile that was read.
-    pub(super) async fn replace_profile(
-        &self,
-        id: AccountId,
-        from: Profile,
-        to: Profile,
-    ) -> AdminResult<()> {
-        if self.acting_user.is_none() {
-            return self.put_profile(id, to).await;
-        }
-        self.changed(self.store.upgrade_profile(id, from, to.clone()).await)?;
-        match self.store.account(id).await? {
-            Some((stored, _)) if stored == to => Ok(()),
-            _ => Err(AdministrationError::ConcurrentChange(to.address)),
+    /// Who makes the calls.
+    pub(super) fn author(&self) -> Author {
+        match self.acting_user {
+            Some(_) => Author::User,
+            None => Author::Administrator,
         }
     }
 
-    /// Replaces the credentials that were read, and ends the sessions that they no longer allow.
-    pub(super) async fn replace_credentials(
-        &self,
-        id: AccountId,
-        from: Credentials,
-        to: Credentials,
-    ) -> AdminResult<()> {
-        let put = match &self.acting_user {
-            Some(_) => self.store.upgrade_credentials(id, from, to.clone()).await,
-            None => self.store.put_credentials(id, to.clone()).await,
-        };
-        self.open_logins.check(id).await;
-        put?;
-        let Some(user) = &self.acting_user else {
-            return Ok(());
-        };
-        match self.store.account(id).await? {
-            Some((_, stored)) if stored == to => Ok(()),
-            _ => Err(AdministrationError::ConcurrentChange(user.address.clone())),
+    /// Refuses a user's change if they were locked out since `seen` was read, or if what it changes
+    /// was changed since.
+    pub(super) fn guard_profile(&self, seen: &Profile, change: Change<Profile>) -> Change<Profile> {
+        if self.acting_user.is_none() {
+            return change;
         }
+        change
+            .by(Author::User)
+            .only_if_unchanged(seen)
+            .only_if(Profile::allows_logins)
+    }
+
+    /// Refuses a user's change if their session has ended.
+    pub(super) fn guard_credentials(&self, change: Change<Credentials>) -> Change<Credentials> {
+        let Some(epoch) = self.acting_user.as_ref().map(|user| user.session_epoch) else {
+            return change;
+        };
+        change
+            .by(Author::User)
+            .only_if(move |stored| stored.session_epoch == epoch)
     }
 }

@@ -404,7 +404,7 @@ impl AdminLogins {
         if token.expires_at.is_some_and(|end| end <= self.clock.wall()) {
             return wrong("the token has expired");
         }
-        let rights = match (&token.owner, owner) {
+        let rights = match (&token.owner, owner.filter(|owner| token.is_owned_by(owner))) {
             (None, _) => token.rights,
             (Some(_), Some(owner)) => token.rights.and(&owner.rights),
             (Some(_), None) => return wrong("the owner of the token no longer exists"),

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock, Secret, UnixTime, hex};
 use cassmail_store::{
-    AdminName, Administrator, LoginNote, Records as _, Rights, SealingError, Store, StoreError,
-    Token, TokenId,
+    AdminName, Administrator, Author, Change, ErrorKind, LoginNote, Records as _, Rights,
+    SealingError, Store, StoreError, Token, TokenId,
 };
 
 use super::admin_login::{AdminIdentity, Principal, token_digest, token_text};
@@ -159,6 +159,7 @@ impl AdminAccounts {
             rights,
             created_at: self.clock.wall(),
             second_factor: None,
+            used_recovery_codes: Vec::new(),
         };
         Ok(self.store.put_record(&made).await?)
     }
@@ -171,9 +172,34 @@ impl AdminAccounts {
         rights: Rights,
     ) -> AdminAccountsResult<()> {
         check_rights(by, &rights)?;
-        let one = self.administrator(by, name).await?;
-        let changed = Administrator { rights, ..one };
-        Ok(self.store.put_record(&changed).await?)
+        self.change(by, name, Administrator::RIGHTS.set(rights))
+            .await
+    }
+
+    /// Changes an administrator, if the caller may. What they change of themselves loses against
+    /// the changes of others: their password may be stolen, or their permissions withdrawn.
+    async fn change(
+        &self,
+        by: &Principal,
+        name: &AdminName,
+        change: Change<Administrator>,
+    ) -> AdminAccountsResult<()> {
+        let author = if by.name() == Some(name) {
+            Author::User
+        } else {
+            Author::Administrator
+        };
+        let by = by.clone();
+        let change = change.by(author).only_if(move |one| may_change(&by, one));
+        self.store
+            .change_record(name, change)
+            .await
+            .map_err(|error| match error.kind() {
+                ErrorKind::Missing | ErrorKind::Conflict => {
+                    AdminAccountsError::NoSuchAdministrator(name.clone())
+                }
+                _ => error.into(),
+            })
     }
 
     /// Changes an administrator's password.
@@ -184,14 +210,8 @@ impl AdminAccounts {
         password: Secret,
     ) -> AdminAccountsResult<()> {
         self.check_password(&password)?;
-        // The hash takes long, and a change of the record in that time must not be undone.
-        let password_hash = self.passwords.hash(password).await?;
-        let one = self.administrator(by, name).await?;
-        let changed = Administrator {
-            password_hash,
-            ..one
-        };
-        self.store.put_record(&changed).await?;
+        let change = Administrator::PASSWORD_HASH.set(self.passwords.hash(password).await?);
+        self.change(by, name, change).await?;
         self.end_wait_for_code(name).await
     }
 
@@ -206,10 +226,8 @@ impl AdminAccounts {
         by: &Principal,
         name: &AdminName,
     ) -> AdminAccountsResult<()> {
-        let mut one = self.administrator(by, name).await?;
-        if one.second_factor.take().is_some() {
-            self.store.put_record(&one).await?;
-        }
+        self.change(by, name, Administrator::SECOND_FACTOR.set(None))
+            .await?;
         self.end_wait_for_code(name).await
     }
 
@@ -250,7 +268,7 @@ impl AdminAccounts {
     /// Removes an administrator and their tokens.
     pub async fn remove(&self, by: &Principal, name: &AdminName) -> AdminAccountsResult<()> {
         self.administrator(by, name).await?;
-        // Otherwise a later administrator of the same name would own them.
+        // First, since a later administrator of the same name would own those of older versions.
         for token in self.store.list_records::<Token>().await? {
             if token.owner.as_ref() == Some(name) {
                 self.store.remove_record::<Token>(&token.id).await?;
@@ -269,7 +287,15 @@ impl AdminAccounts {
     /// The tokens that the caller may see, in the order of their IDs.
     pub async fn tokens(&self, by: &Principal) -> AdminAccountsResult<Vec<Token>> {
         let mut all = self.store.list_records::<Token>().await?;
-        all.retain(|token| may_revoke(by, token));
+        let owners = self.store.list_records::<Administrator>().await?;
+        // The removal of an administrator cannot revoke what the other side of a cut has created.
+        let is_valid = |token: &Token| {
+            token.owner.as_ref().is_none_or(|name| {
+                let owner = owners.binary_search_by_key(&name, |one| &one.name);
+                owner.is_ok_and(|place| token.is_owned_by(&owners[place]))
+            })
+        };
+        all.retain(|token| may_revoke(by, token) && is_valid(token));
         Ok(all)
     }
 
@@ -297,6 +323,14 @@ impl AdminAccounts {
         if self.store.list_records::<Token>().await?.len() >= MAX_TOKENS {
             return Err(AdminAccountsError::TooManyTokens);
         }
+        let owner_created_at = match by.name() {
+            Some(name) => Some(
+                self.administrator(&Principal::owner(), name)
+                    .await?
+                    .created_at,
+            ),
+            None => None,
+        };
         let id = draw_id()?;
         let secret = draw_secret()?;
         let created_at = self.clock.wall();
@@ -308,6 +342,7 @@ impl AdminAccounts {
             sha_256: token_digest(&secret),
             rights,
             owner: by.name().cloned(),
+            owner_created_at,
             created_at,
             expires_at: Some(expires_at),
         };

@@ -1,10 +1,12 @@
 //! Manages aliases, and accounts that forward.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_directory::is_role;
 use cassmail_mail::{Address, Domain, LocalPart};
-use cassmail_store::{AddressEntry, AddressFilter, AliasSenders, ErrorKind, Forwarding, NewAlias};
+use cassmail_store::{
+    AddressEntry, AddressFilter, AliasSenders, Change, ErrorKind, Forwarding, NewAlias, Profile,
+};
 
 use super::accounts::{AdminResult, Administration, check_account_name, missing_is};
 use super::cap_ledger::CapUse;
@@ -100,13 +102,13 @@ impl Administration {
                 .map(|target| self.directory.canonical(target));
             names.collect()
         };
-        match self.kept(address).await? {
+        match self.kept_in_served_domain(address).await? {
             (address, Some(AddressEntry::Alias { targets: there, .. }))
                 if names(&there) != names(&new.targets) =>
             {
                 Err(AdministrationError::AliasExists(address))
             }
-            _ => self.put_alias(address, new).await,
+            (address, there) => self.put_alias_over(address, there, new).await,
         }
     }
 
@@ -117,24 +119,48 @@ impl Administration {
         address: &Address,
         change: impl Into<AliasChange>,
     ) -> AdminResult<()> {
-        let AliasChange { targets, senders } = change.into();
         let (address, there) = self.kept_in_served_domain(address).await?;
+        self.put_alias_over(address, there, change.into()).await
+    }
+
+    async fn put_alias_over(
+        &self,
+        address: Address,
+        there: Option<AddressEntry>,
+        AliasChange { targets, senders }: AliasChange,
+    ) -> AdminResult<()> {
         check_account_name(&address)?;
+        let restriction = self.checked_senders(&address, senders).await?;
+        let targets = self.checked_targets(&address, targets).await?;
+        let Some(AddressEntry::Alias { targets: seen, .. }) = there else {
+            let senders = senders.unwrap_or_default();
+            return self
+                .create_alias(address, NewAlias { targets, senders })
+                .await;
+        };
+        let change = AddressEntry::TARGETS.replace(&seen, &targets);
+        self.change_stored_alias(&address, change.and(restriction))
+            .await
+    }
+
+    async fn checked_senders(
+        &self,
+        alias: &Address,
+        senders: Option<AliasSenders>,
+    ) -> AdminResult<Change<AddressEntry>> {
         if senders == Some(AliasSenders::LoggedIn) {
-            if is_role(&address) {
-                return Err(AdministrationError::RestrictedRole(address));
+            if is_role(alias) {
+                return Err(AdministrationError::RestrictedRole(alias.clone()));
             }
             self.check_all_nodes_know(NewerSetting::RestrictedAlias)
                 .await?;
         }
-        let alias = NewAlias {
-            targets: self.checked_targets(&address, targets).await?,
-            senders: senders
-                .or(there.map(|there| there.senders()))
-                .unwrap_or_default(),
-        };
+        Ok(AddressEntry::SENDERS.set_if_given(senders))
+    }
+
+    async fn create_alias(&self, address: Address, alias: NewAlias) -> AdminResult<()> {
         let mut turn = self.cap_turn(address.domain()).await?;
-        // Read again in the turn: the alias may have been removed since.
+        // Read again in the turn: the alias may have been created since.
         let is_new = turn.entry.caps.aliases.is_some() && self.kept(&address).await?.1.is_none();
         let change = CapUse {
             aliases: is_new.into(),
@@ -155,16 +181,31 @@ impl Administration {
 
     /// Adds and removes targets of an alias.
     pub async fn change_alias(&self, address: &Address, change: TargetsChange) -> AdminResult<()> {
-        let mut targets = self.alias(address).await?.targets;
-        for removed in change.remove {
-            let Some(at) = targets.iter().position(|it| self.is_same(it, &removed)) else {
-                return Err(AdministrationError::NoSuchTarget(removed, address.clone()));
-            };
-            targets.remove(at);
+        let AliasSummary {
+            address, targets, ..
+        } = self.alias(address).await?;
+        self.hosted(address.domain()).await?;
+        let name = |target: &Address| self.directory.canonical(target);
+        // Both sides of a cut may have added one target, in different spellings.
+        let mut spellings = BTreeMap::<_, Vec<_>>::new();
+        for target in targets {
+            spellings.entry(name(&target)).or_default().push(target);
         }
-        targets.extend(change.add);
-        let senders = change.senders;
-        self.put_alias(address, AliasChange { targets, senders })
+        let mut changes = vec![self.checked_senders(&address, change.senders).await?];
+        for removed in change.remove {
+            let Some(stored) = spellings.remove(&name(&removed)) else {
+                return Err(AdministrationError::NoSuchTarget(removed, address));
+            };
+            changes.push(AddressEntry::TARGETS.remove(&stored));
+        }
+        // Without any target, the check fails.
+        if !change.add.is_empty() || spellings.is_empty() {
+            for added in self.checked_targets(&address, change.add).await? {
+                let stored = spellings.entry(name(&added)).or_insert_with(|| vec![added]);
+                changes.push(AddressEntry::TARGETS.add(&*stored));
+            }
+        }
+        self.change_stored_alias(&address, Change::from_iter(changes))
             .await
     }
 
@@ -174,14 +215,15 @@ impl Administration {
         address: &Address,
         change: ForwardingChange,
     ) -> AdminResult<()> {
-        let (id, mut profile, _) = self.account(address).await?;
-        let before = profile.clone();
-        let old = profile.forwarding.take();
+        let (id, profile, _) = self.account(address).await?;
+        let old = profile.forwarding.clone();
         let old_copy = old.as_ref().map(|old| old.keeps_copy);
         let keeps_copy = change.keeps_copy.or(old_copy).unwrap_or(false);
         let targets = match change.targets {
             Some(targets) if targets.is_empty() => {
-                return self.replace_profile(id, before, profile).await;
+                return self
+                    .change_profile((id, &profile), Profile::FORWARDING.set(None))
+                    .await;
             }
             Some(targets) if targets.len() > MAX_FORWARD_TARGETS => {
                 return Err(AdministrationError::TooManyTargets(MAX_FORWARD_TARGETS));
@@ -191,11 +233,12 @@ impl Administration {
         };
         self.check_all_nodes_know(NewerSetting::AccountForward)
             .await?;
-        profile.forwarding = Some(Forwarding {
+        let new = Some(Forwarding {
             targets,
             keeps_copy,
         });
-        self.replace_profile(id, before, profile).await
+        self.change_profile((id, &profile), Profile::FORWARDING.set(new))
+            .await
     }
 
     /// The targets of an alias or a forward, each once.

@@ -2,7 +2,7 @@
 //! They are checked when an administrator changes something, never when mail arrives.
 
 use cassmail_mail::{AccountId, Address, Domain};
-use cassmail_store::{AddressEntry, AddressFilter, Caps, DomainEntry, Quota, Records as _};
+use cassmail_store::{AddressEntry, AddressFilter, Caps, Change, DomainEntry, Quota};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::accounts::{AdminResult, Administration, MAX_CONCURRENT_READS};
@@ -66,7 +66,12 @@ impl Administration {
             self.check_has_size_limit(&entry, Quota::default())?;
         }
         self.cap_ledger.forget(&entry.name).await;
-        Ok(self.changed(self.store.put_record(&entry).await)?)
+        let change = Change::from_iter([
+            DomainEntry::CAP_ACCOUNTS.set_if_given(change.accounts),
+            DomainEntry::CAP_ALIASES.set_if_given(change.aliases),
+            DomainEntry::CAP_OCTETS.set_if_given(change.octets),
+        ]);
+        self.change_domain(&entry, change).await
     }
 
     /// An administration for [`Self::check_account`], whose checks add up against the caps.

@@ -2,7 +2,7 @@
 
 use cassmail_directory::Resolution;
 use cassmail_mail::Address;
-use cassmail_store::{Deputy, Profile};
+use cassmail_store::{Author, Deputy, Profile};
 
 use super::accounts::{AdminResult, Administration};
 use super::error::AdministrationError;
@@ -39,40 +39,47 @@ impl Administration {
             }
         }
         self.check_all_nodes_know(NewerSetting::Deputy).await?;
-        let mut deputies = self.present_deputies(profile.deputies);
-        deputies.retain(|there| !self.is_same(&there.address, &deputy.address));
-        if deputies.len() >= MAX_DEPUTIES {
+        let present = self.present_deputies(profile.deputies.clone());
+        let (same, others): (Vec<_>, Vec<_>) = present
+            .iter()
+            .partition(|there| self.is_same(&there.address, &deputy.address));
+        if others.len() >= MAX_DEPUTIES {
             return Err(AdministrationError::TooManyDeputies(
                 profile.address,
                 MAX_DEPUTIES,
             ));
         }
-        deputies.push(Deputy {
+        if present.len() < profile.deputies.len() {
+            // Another data center may have prolonged one, so this is no administrator's change.
+            let ended = profile.deputies.iter().filter(|one| !present.contains(one));
+            let removal = Profile::DEPUTIES.remove(ended).by(Author::Server);
+            // If it fails, they stay without an effect.
+            let _ = self
+                .store
+                .change_profile(id, removal.only_if_unchanged(&profile))
+                .await;
+        }
+        let new = Deputy {
             address: self.directory.new_name(&deputy.address),
             ..deputy
-        });
-        let profile = Profile {
-            deputies,
-            ..profile
         };
-        Ok(self.changed(self.store.put_profile(id, profile).await)?)
+        let change = Profile::DEPUTIES
+            .remove(same)
+            .and(Profile::DEPUTIES.add([&new]));
+        self.change_profile((id, &profile), change).await
     }
 
     /// Ends the copies for a deputy.
     pub async fn remove_deputy(&self, address: &Address, deputy: &Address) -> AdminResult<()> {
         let (id, profile, _) = self.account(address).await?;
-        let mut deputies = self.present_deputies(profile.deputies);
-        let before = deputies.len();
-        deputies.retain(|there| !self.is_same(&there.address, deputy));
-        if deputies.len() == before {
+        let mut meant = self.present_deputies(profile.deputies.clone());
+        meant.retain(|there| self.is_same(&there.address, deputy));
+        if meant.is_empty() {
             let deputy = deputy.clone();
             return Err(AdministrationError::NoSuchDeputy(deputy, profile.address));
         }
-        let profile = Profile {
-            deputies,
-            ..profile
-        };
-        Ok(self.changed(self.store.put_profile(id, profile).await)?)
+        self.change_profile((id, &profile), Profile::DEPUTIES.remove(&meant))
+            .await
     }
 
     pub(super) fn present_deputies(&self, mut deputies: Vec<Deputy>) -> Vec<Deputy> {

@@ -6,8 +6,8 @@ use cassmail_directory::{Receiver, Resolution};
 use cassmail_mail::{Address, Domain};
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::{
-    AddressEntry, AddressFilter, Administrator, DomainAccess, DomainEntry, Quota, Records as _,
-    SelfService, SetOwner, Token, Usage,
+    AddressEntry, AddressFilter, Administrator, Changeable, DomainAccess, DomainEntry, ErrorKind,
+    Members, Quota, Record, Records as _, Rights, SelfService, SetOwner, Token, Usage,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -48,7 +48,7 @@ impl Administration {
         entry.postmaster = self.recipient_name(postmaster).await?;
         self.choose_mark_style().await?;
         self.note_handover(&entry.name).await?;
-        Ok(self.changed(self.store.put_record(&entry).await)?)
+        self.put_new_domain(entry).await
     }
 
     /// Serves a domain as an alias of another one: each address means the same one there.
@@ -57,6 +57,16 @@ impl Administration {
         self.check_all_nodes_know(NewerSetting::DomainAlias).await?;
         let entry = DomainEntry::alias(name, self.hosted(of).await?.name);
         self.note_handover(&entry.name).await?;
+        self.put_new_domain(entry).await
+    }
+
+    /// Stores a domain, in a generation of its own.
+    pub(super) async fn put_new_domain(&self, mut entry: DomainEntry) -> AdminResult<()> {
+        entry.generation = if self.are_changes_merged().await? {
+            getrandom::u64()?
+        } else {
+            0
+        };
         Ok(self.changed(self.store.put_record(&entry).await)?)
     }
 
@@ -81,10 +91,10 @@ impl Administration {
         name: Domain,
         postmaster: Option<Address>,
     ) -> AdminResult<()> {
-        let mut entry = self.hosted(&name).await?;
+        let entry = self.hosted(&name).await?;
         self.check_postmaster(&name, postmaster.as_ref()).await?;
-        entry.postmaster = self.recipient_name(postmaster).await?;
-        Ok(self.changed(self.store.put_record(&entry).await)?)
+        let change = DomainEntry::POSTMASTER.set(self.recipient_name(postmaster).await?);
+        self.change_domain(&entry, change).await
     }
 
     /// The form in which a domain keeps a recipient of its mail. For an address in the alias of a
@@ -135,7 +145,9 @@ impl Administration {
     /// Removes a domain that has no addresses left, or the alias of a domain. Its administrators
     /// and tokens lose it.
     pub async fn remove_domain(&self, name: Domain) -> AdminResult<()> {
-        let DomainEntry { name, alias_of, .. } = self.served(&name).await?;
+        let entry = self.served(&name).await?;
+        let owner = SetOwner::from(&entry);
+        let DomainEntry { name, alias_of, .. } = entry;
         if let Some(original) = alias_of {
             // Otherwise these entries would forward to the next owner of the domain.
             self.retarget_domain(&name, &original).await?;
@@ -155,14 +167,11 @@ impl Administration {
             domains.retain(|domain| domain.canonical() != name.canonical());
         })
         .await?;
-        self.forget_rules(SetOwner::Domain(name.canonical()))
-            .await?;
+        self.forget_rules(owner.clone()).await?;
         self.note_handover(&name).await?;
         self.changed(self.store.remove_record::<DomainEntry>(&name).await)?;
         self.figures.retain(|domain| *domain != name);
-        SetOwner::Domain(name.canonical())
-            .clear_sets(&*self.store)
-            .await;
+        owner.clear_sets(&*self.store).await;
         Ok(())
     }
 
@@ -171,24 +180,39 @@ impl Administration {
         &self,
         change: impl Fn(&mut BTreeSet<Domain>),
     ) -> AdminResult<()> {
-        let is_changed = |access: &mut DomainAccess| {
-            let before = access.clone();
-            if let DomainAccess::Domains(domains) = access {
-                change(domains);
-            }
-            *access != before
-        };
-        for mut administrator in self.store.list_records::<Administrator>().await? {
-            if is_changed(&mut administrator.rights.domain_access) {
-                self.store.put_record(&administrator).await?;
-            }
+        for one in self.store.list_records::<Administrator>().await? {
+            self.change_domains_of(&one, &one.rights, Administrator::DOMAINS, &change)
+                .await?;
         }
-        for mut token in self.store.list_records::<Token>().await? {
-            if is_changed(&mut token.rights.domain_access) {
-                self.store.put_record(&token).await?;
-            }
+        for one in self.store.list_records::<Token>().await? {
+            self.change_domains_of(&one, &one.rights, Token::DOMAINS, &change)
+                .await?;
         }
         Ok(())
+    }
+
+    async fn change_domains_of<R: Record + Changeable>(
+        &self,
+        login: &R,
+        rights: &Rights,
+        domains: Members<R, Domain>,
+        change: impl Fn(&mut BTreeSet<Domain>),
+    ) -> AdminResult<()> {
+        let DomainAccess::Domains(before) = &rights.domain_access else {
+            return Ok(());
+        };
+        let mut after = before.clone();
+        change(&mut after);
+        if after == *before {
+            return Ok(());
+        }
+        let change = domains
+            .remove(before.difference(&after))
+            .and(domains.add(after.difference(before)));
+        match self.store.change_record(login.name(), change).await {
+            Err(error) if error.kind() == ErrorKind::Missing => Ok(()),
+            other => Ok(other?),
+        }
     }
 
     async fn check_has_no_alias(&self, name: &Domain) -> AdminResult<()> {
@@ -208,6 +232,15 @@ impl Administration {
         self.check_has_no_alias(&name).await?;
         let entries = self.addresses_of(&name, AddressFilter::InUse).await?;
         let counts = AddressCounts::of(&entries);
+        if counts.accounts > 0 {
+            let checked = self
+                .store
+                .check_data_centers("remove the accounts of the domain")
+                .await;
+            checked.map_err(|error| {
+                AdministrationError::from(error).advising_to_disable("domain", &name)
+            })?;
+        }
         let removals = entries
             .into_iter()
             .map(|(address, entry)| self.remove_address(address, entry));
@@ -256,42 +289,42 @@ impl Administration {
     /// Sets the catch-all of a domain: mail for unknown addresses goes to `target`; without one it
     /// is refused.
     pub async fn set_catch_all(&self, name: Domain, target: Option<Address>) -> AdminResult<()> {
-        let mut entry = self.hosted(&name).await?;
+        let entry = self.hosted(&name).await?;
         if let Some(target) = &target {
             self.served_target(target).await?;
         }
-        entry.catch_all = self.recipient_name(target).await?;
-        Ok(self.changed(self.store.put_record(&entry).await)?)
+        let change = DomainEntry::CATCH_ALL.set(self.recipient_name(target).await?);
+        self.change_domain(&entry, change).await
     }
 
     /// Changes the POP3 server from which the accounts of a domain move here. Their first login is
     /// checked there, and imports their mailbox.
     pub async fn set_old_server(&self, name: Domain, server: Option<ServerUrl>) -> AdminResult<()> {
-        let mut entry = self.served(&name).await?;
+        let entry = self.served(&name).await?;
         if server.is_some() {
             self.check_all_nodes_know(NewerSetting::OldServer).await?;
         }
-        entry.old_server = server.map(|server| server.to_string());
-        self.changed(self.store.put_record(&entry).await)?;
+        let url = server.map(|server| server.to_string());
+        self.change_domain(&entry, DomainEntry::OLD_SERVER.set(url))
+            .await?;
         Ok(self.old_servers.reload(&*self.store).await?)
     }
 
     /// Changes what the users of a domain may do on the users' page. Forwards that they have set
     /// stay.
     pub async fn set_self_service(&self, name: &Domain, level: SelfService) -> AdminResult<()> {
-        let mut entry = self.hosted(name).await?;
+        let entry = self.hosted(name).await?;
         if level != SelfService::default() {
             self.check_all_nodes_know(NewerSetting::SelfService).await?;
         }
-        entry.self_service = level;
-        Ok(self.changed(self.store.put_record(&entry).await)?)
+        self.change_domain(&entry, DomainEntry::SELF_SERVICE.set(level))
+            .await
     }
 
     /// Changes the retention rule of a domain.
     pub async fn set_retention_of(&self, name: Domain, change: RetentionChange) -> AdminResult<()> {
-        let mut entry = self.hosted(&name).await?;
-        change.apply(&mut entry.retention);
-        Ok(self.changed(self.store.put_record(&entry).await)?)
+        let entry = self.hosted(&name).await?;
+        self.change_domain(&entry, change.into_change()).await
     }
 
     /// Whether a domain is served here, in whichever spelling.

@@ -2,7 +2,7 @@
 
 use cassmail_dns::{DnsFailure, LookupError};
 use cassmail_mail::{Address, Domain, EntryId, MessageId, Uidl};
-use cassmail_store::StoreError;
+use cassmail_store::{ErrorKind, Reason, StoreError};
 
 use super::accounts::MAX_APP_PASSWORDS;
 use crate::login::password::{HashError, PasswordError};
@@ -28,6 +28,9 @@ pub enum AdministrationError {
     /// A new domain that a data center may not know yet.
     #[error("no address was renamed, since a data center may not know the new domain yet: {0}")]
     NotEverywhere(String),
+    /// Accounts cannot be removed during a cut; the text is the command that locks them.
+    #[error("{0}; to lock it now: cassmail {1}")]
+    RemovalInCut(StoreError, String),
     /// A setting that a node of an older version would misread, and why one has to be expected.
     #[error("nothing was changed, since an older version of cassmail would misread {0}: {1}")]
     OlderNodes(&'static str, String),
@@ -142,7 +145,7 @@ pub enum AdministrationError {
     /// An account that would forward to too many addresses.
     #[error("expected at most {0} targets; for more, forward to an alias")]
     TooManyTargets(usize),
-    /// The credentials of an account were changed while its sessions were to be ended.
+    /// The account was changed after it was read, so that the change no longer fits.
     #[error("the account {0} was changed at the same time; repeat the command")]
     ConcurrentChange(Address),
     /// A password that no client could send.
@@ -272,6 +275,18 @@ pub enum AdministrationError {
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
+}
+
+impl AdministrationError {
+    /// Adds advice to the error of a removal, if a data center is away. `noun` is the command's.
+    pub(super) fn advising_to_disable(self, noun: &str, name: &impl std::fmt::Display) -> Self {
+        match self {
+            Self::Store(error) if error.kind() == ErrorKind::Unavailable(Reason::DataCenter) => {
+                Self::RemovalInCut(error, format!("{noun} disable {name}"))
+            }
+            other => other,
+        }
+    }
 }
 
 /// A size in the largest unit that it fills, rounded down to a tenth.

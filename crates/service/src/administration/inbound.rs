@@ -4,9 +4,9 @@ use std::net::IpAddr;
 
 use cassmail_mail::{AccountId, Address, Domain, UnixTime};
 use cassmail_store::{
-    Access, AddressEntry, AddressFilter, DomainEntry, InboundCounts, InboundRules, ItemSet,
-    MarkStyle, ReadScope, Records as _, RuleChange, SenderPattern, SetOwner, Vacation,
-    change_inbound_rules, inbound_rules,
+    Access, AddressEntry, AddressFilter, Author, DomainEntry, ErrorKind, InboundCounts,
+    InboundRules, MailboxSettings as _, MarkStyle, Profile, ReadScope, RuleChange, SenderPattern,
+    SetOwner, Vacation, change_inbound_rules, inbound_rules,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -383,27 +383,31 @@ impl Administration {
                 .await?;
         }
         let owner = self.rules_owner(scope, is_new).await?;
-        Ok(self.changed(change_inbound_rules(&*self.store, owner, vec![change]).await)?)
+        Ok(self.changed(
+            change_inbound_rules(&*self.store, owner, vec![change], self.author()).await,
+        )?)
     }
 
     /// With `gets_rules`, its record first says that it has rules.
     async fn rules_owner(&self, scope: &RulesScope, gets_rules: bool) -> AdminResult<SetOwner> {
+        // A write that has failed may have set the flag only in this data center.
+        let always = gets_rules && self.are_changes_merged().await?;
+        let needs_flag = |has_flag: bool| always || (gets_rules && !has_flag);
         match scope {
             RulesScope::Server => Ok(SetOwner::Server),
             RulesScope::Domain(name) => {
-                let mut entry = self.hosted(name).await?;
-                if gets_rules && !entry.has_inbound_rules {
-                    entry.has_inbound_rules = true;
-                    self.changed(self.store.put_record(&entry).await)?;
+                let entry = self.hosted(name).await?;
+                if needs_flag(entry.has_inbound_rules) {
+                    self.change_domain(&entry, DomainEntry::HAS_INBOUND_RULES.set(true))
+                        .await?;
                 }
-                Ok(SetOwner::Domain(entry.name.canonical()))
+                Ok(SetOwner::from(&entry))
             }
             RulesScope::Account(address) => {
-                let (id, mut profile, _) = self.account(address).await?;
-                if gets_rules && !profile.has_inbound_rules {
-                    let before = profile.clone();
-                    profile.has_inbound_rules = true;
-                    self.replace_profile(id, before, profile).await?;
+                let (id, profile, _) = self.account(address).await?;
+                if needs_flag(profile.has_inbound_rules) {
+                    let change = Profile::HAS_INBOUND_RULES.set(true);
+                    self.change_profile((id, &profile), change).await?;
                 }
                 Ok(SetOwner::Account(id))
             }
@@ -422,8 +426,13 @@ impl Administration {
         } else {
             MarkStyle::Header
         };
-        let change = vec![RuleChange::MarkStyle(Some(style))];
-        Ok(self.changed(change_inbound_rules(&*self.store, SetOwner::Server, change).await)?)
+        let change = RuleChange::MarkStyle(Some(style));
+        let put =
+            change_inbound_rules(&*self.store, SetOwner::Server, vec![change], Author::Server);
+        match self.changed(put.await) {
+            Err(error) if error.kind() == ErrorKind::Conflict => Ok(()),
+            other => Ok(other?),
+        }
     }
 
     /// Gives a renamed domain the rules of its old name; returns whether it has all of them now.
@@ -433,9 +442,9 @@ impl Administration {
         if !old.has_inbound_rules {
             return Ok(true);
         }
-        let set = |name: &Domain| ItemSet::DomainRules(name.canonical());
-        let mut missing = self.store.items(set(&old.name), ReadScope::Local).await?;
-        let own = self.store.items(set(new), ReadScope::Local).await?;
+        let [old_set, set] = [old, &self.hosted(new).await?].map(|it| SetOwner::from(it).rules());
+        let mut missing = self.store.items(old_set, ReadScope::Local).await?;
+        let own = self.store.items(set.clone(), ReadScope::Local).await?;
         missing.retain(|key, value| own.get(key) != Some(value));
         let accounts = self
             .store
@@ -447,7 +456,7 @@ impl Administration {
         missing.retain(|key, _| !own.contains_key(key));
         self.rules_owner(&RulesScope::Domain(new.clone()), true)
             .await?;
-        self.changed(self.store.put_items(set(new), missing).await)?;
+        self.changed(self.store.put_items(set, missing).await)?;
         Ok(!differs)
     }
 

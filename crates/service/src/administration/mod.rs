@@ -45,6 +45,7 @@ mod stuck_mail;
 mod survey;
 mod trace_search;
 mod trace_view;
+mod writes;
 mod wrong_codes;
 
 pub use account_changes::AccountChange;

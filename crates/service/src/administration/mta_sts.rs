@@ -3,7 +3,7 @@
 use cassmail_dns::LookupError;
 use cassmail_mail::Domain;
 use cassmail_outbound::{DnsCheck, MxHost, OwnStsPolicy};
-use cassmail_store::{DomainEntry, OwnStsMode, Records as _, StsSetting};
+use cassmail_store::{DomainEntry, OwnStsMode, StsSetting};
 
 use super::accounts::{AdminResult, Administration};
 use super::error::AdministrationError;
@@ -25,14 +25,19 @@ impl Administration {
         if mode == OwnStsMode::Off {
             // A repetition must not begin the week of the withdrawal again.
             return match &entry.mta_sts {
-                Some(old) if old.mode != mode => self.put_mta_sts(entry, mode, Vec::new()).await,
-                _ => Ok(()),
+                Some(old) if old.mode != mode => self.put_mta_sts(&entry, mode, Vec::new()).await,
+                same => {
+                    self.change_domain(&entry, DomainEntry::MTA_STS.set(same.clone()))
+                        .await
+                }
             };
         }
         self.check_all_nodes_know(NewerSetting::MtaSts).await?;
         let hosts = dns.mx_hosts(name).await.map_err(|error| match error {
-            LookupError::Failed(why) => AdministrationError::MxLookupFailed(entry.name, why),
-            _ => AdministrationError::NoMxRecords(entry.name, error),
+            LookupError::Failed(why) => {
+                AdministrationError::MxLookupFailed(entry.name.clone(), why)
+            }
+            _ => AdministrationError::NoMxRecords(entry.name.clone(), error),
         })?;
         if mode == OwnStsMode::Enforce {
             let is_valid = |host: &MxHost| has_valid_certificate(&host.name);
@@ -46,23 +51,23 @@ impl Administration {
             }
         }
         let mx = hosts.into_iter().map(|host| host.name).collect();
-        // The DNS may have taken seconds, in which the domain may have changed.
-        self.put_mta_sts(self.served(name).await?, mode, mx).await
+        self.put_mta_sts(&entry, mode, mx).await
     }
 
     async fn put_mta_sts(
         &self,
-        mut entry: DomainEntry,
+        entry: &DomainEntry,
         mode: OwnStsMode,
         mx: Vec<Domain>,
     ) -> AdminResult<()> {
         let changed_at = self.clock.wall();
-        entry.mta_sts = Some(StsSetting {
+        let setting = Some(StsSetting {
             mode,
             mx,
             changed_at,
         });
-        Ok(self.changed(self.store.put_record(&entry).await)?)
+        self.change_domain(entry, DomainEntry::MTA_STS.set(setting))
+            .await
     }
 
     /// The policy that a domain publishes now. It is cached, so a change by another node may be

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use cassmail_directory::Receiver;
 use cassmail_mail::{Address, Domain};
-use cassmail_store::{Bound, DomainEntry, Quota, Records as _};
+use cassmail_store::{Bound, Change, DomainEntry, MailboxSettings, Quota, Records as _};
 
 use super::accounts::{AdminResult, Administration};
 use super::error::AdministrationError;
@@ -24,6 +24,12 @@ impl QuotaChange {
     pub fn apply(self, to: &mut Quota) {
         to.messages = self.messages.unwrap_or(to.messages);
         to.octets = self.octets.unwrap_or(to.octets);
+    }
+
+    pub(super) fn into_change<R: MailboxSettings>(self) -> Change<R> {
+        R::QUOTA_MESSAGES
+            .set_if_given(self.messages)
+            .and(R::QUOTA_OCTETS.set_if_given(self.octets))
     }
 }
 
@@ -45,7 +51,7 @@ impl Administration {
         let turn = self.cap_ledger.turn(entry.clone()).await;
         change.apply(&mut entry.quota);
         self.check_domain_quota(&turn.entry, &entry).await?;
-        Ok(self.changed(self.store.put_record(&entry).await)?)
+        self.change_domain(&entry, change.into_change()).await
     }
 
     /// The quota of a domain: its own rule, and the limits of accounts that have none.
@@ -62,10 +68,11 @@ impl Administration {
             // The turn may have taken long.
             (id, profile, _) = self.account(address).await?;
         }
-        let old = profile.quota;
-        change.apply(&mut profile.quota);
-        self.admit_quota(&mut turn, old, profile.quota).await?;
-        self.changed(self.store.put_profile(id, profile).await)?;
+        let mut new = profile.quota;
+        change.apply(&mut new);
+        self.admit_quota(&mut turn, profile.quota, new).await?;
+        self.change_profile((id, &profile), change.into_change())
+            .await?;
         turn.commit();
         Ok(())
     }

@@ -7,9 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_directory::{Resolution, postmaster_of};
 use cassmail_mail::{Address, Domain};
-use cassmail_store::{
-    AddressEntry, AddressFilter, DomainEntry, NewAlias, Records as _, StoreError,
-};
+use cassmail_store::{AddressEntry, AddressFilter, DomainEntry, Profile, StoreError};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::accounts::{AdminResult, Administration, MAX_CONCURRENT_READS};
@@ -142,10 +140,19 @@ impl Administration {
         &self,
         new_target: impl Fn(&Reference) -> Option<Address>,
     ) -> AdminResult<()> {
-        for reference in self.all_references(|_| true).await? {
-            if let Some(new) = new_target(&reference) {
-                self.replace_target(&reference, &new).await?;
-            }
+        let all = self.all_references(|_| true).await?;
+        let changes: Vec<_> = all
+            .iter()
+            .filter_map(|it| Some((it, new_target(it)?)))
+            .collect();
+        if !changes.is_empty() {
+            // A target that another data center has removed would come back under its new name.
+            self.store
+                .check_data_centers("change the entries with the old name")
+                .await?;
+        }
+        for (reference, new) in changes {
+            self.replace_target(reference, &new).await?;
         }
         Ok(())
     }
@@ -164,38 +171,42 @@ impl Administration {
             }
         };
         if let ReferenceKind::CatchAll | ReferenceKind::Postmaster = kind {
-            let mut entry = self.served(holder.domain()).await?;
-            entry
-                .postmaster
-                .iter_mut()
-                .chain(&mut entry.catch_all)
-                .for_each(replace);
-            return Ok(self.changed(self.store.put_record(&entry).await)?);
+            let entry = self.served(holder.domain()).await?;
+            let moved = |target: Option<&Address>| (target == Some(old)).then(|| Some(new.clone()));
+            let change = DomainEntry::POSTMASTER
+                .set_if_given(moved(entry.postmaster.as_ref()))
+                .and(DomainEntry::CATCH_ALL.set_if_given(moved(entry.catch_all.as_ref())));
+            return self.change_domain(&entry, change).await;
         }
         match self.store.resolve(holder.clone()).await? {
-            Some(AddressEntry::Alias {
-                mut targets,
-                senders,
-                ..
-            }) => {
-                targets.iter_mut().for_each(replace);
-                let targets = self.distinct(targets);
-                let put = self
-                    .store
-                    .put_alias(holder.clone(), NewAlias { targets, senders });
-                Ok(self.changed(put.await)?)
+            Some(AddressEntry::Alias { targets, .. }) if targets.contains(old) => {
+                let is_there = targets.iter().any(|it| it != old && self.is_same(it, new));
+                let change = AddressEntry::TARGETS
+                    .remove([old])
+                    .and(AddressEntry::TARGETS.add((!is_there).then_some(new)));
+                self.change_stored_alias(holder, change).await
             }
             Some(AddressEntry::Account { .. }) => {
-                let (id, mut profile, _) = self.account(holder).await?;
-                let forwards = profile
-                    .forwarding
+                let (id, profile, _) = self.account(holder).await?;
+                let mut forwarding = profile.forwarding.clone();
+                forwarding.take_if(|it| !it.targets.contains(old));
+                forwarding
                     .iter_mut()
-                    .flat_map(|one| &mut one.targets);
-                let deputies = profile.deputies.iter_mut().map(|one| &mut one.address);
-                forwards.chain(deputies).for_each(replace);
-                self.put_profile(id, profile).await
+                    .flat_map(|it| &mut it.targets)
+                    .for_each(replace);
+                let deputy = profile.deputies.iter().find(|it| it.address == *old);
+                let mut renamed = deputy.cloned();
+                renamed
+                    .iter_mut()
+                    .map(|it| &mut it.address)
+                    .for_each(replace);
+                let change = Profile::FORWARDING
+                    .set_if_given(forwarding.map(Some))
+                    .and(Profile::DEPUTIES.remove(deputy))
+                    .and(Profile::DEPUTIES.add(&renamed));
+                self.change_profile((id, &profile), change).await
             }
-            Some(AddressEntry::Removed { .. }) | None => Ok(()),
+            _ => Ok(()),
         }
     }
 

@@ -7,8 +7,9 @@ use std::collections::HashMap;
 
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_store::{
-    AddressEntry, AddressFilter, Administrator, DomainEntry, ErrorKind, Health, NewAlias,
-    Records as _, Renaming, SelfService, SetOwner, StoredRenaming, Token, put_user_page_items,
+    AddressEntry, AddressFilter, Administrator, Change, DomainEntry, ErrorKind, Health,
+    MailboxSettings as _, NewAlias, Profile, Records as _, Renaming, SelfService, StoredRenaming,
+    Token, put_user_page_items,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -44,6 +45,7 @@ impl Administration {
         let (to, there) = self.kept_in_served_domain(to).await?;
         check_account_name(&to)?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
+        self.store.check_data_centers("rename the account").await?;
         let turns = self.admit_renaming(&from, &to).await?;
         if let Some(AddressEntry::Alias { targets, .. }) = there
             && let [only] = targets.as_slice()
@@ -67,12 +69,12 @@ impl Administration {
     /// Remembers the address of an account that is still moving here: the old server knows no
     /// other.
     async fn keep_old_login(&self, id: AccountId, address: &Address) -> AdminResult<()> {
-        let Some((mut profile, _)) = self.store.account(id).await? else {
+        let Some((profile, _)) = self.store.account(id).await? else {
             return Ok(());
         };
         if profile.old_login.is_none() && (profile.awaits_import || profile.has_old_mailbox) {
-            profile.old_login = Some(address.clone());
-            self.store.put_profile(id, profile).await?;
+            let change = Profile::OLD_LOGIN.set(Some(address.clone()));
+            self.store.change_profile(id, change).await?;
         }
         Ok(())
     }
@@ -106,6 +108,7 @@ impl Administration {
     pub async fn rename_domain(&self, from: &Domain, to: Domain) -> AdminResult<RenamedDomain> {
         let old = self.served(from).await?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
+        self.store.check_data_centers("rename the domain").await?;
         let (new, mut conflicts) = self.new_domain(&old, to).await?;
         // A data center without the new domain would refuse the mail of all accounts that move.
         if let Health::Degraded(why) | Health::Unreachable(why) = self.store.health() {
@@ -119,8 +122,8 @@ impl Administration {
         let moved = self.move_addresses(&old.name, &new).await?;
         drop(turn);
         for alias in self.domain_aliases(&old.name).await? {
-            let alias = as_alias(alias, &new);
-            self.changed(self.store.put_record(&alias).await)?;
+            self.change_domain(&alias, DomainEntry::ALIAS_OF.set(new.clone()))
+                .await?;
         }
         let alias = as_alias(old.clone(), &new);
         self.changed(self.store.put_record(&alias).await)?;
@@ -172,12 +175,11 @@ impl Administration {
                 let conflicts = self.merge_settings(old, &name, aliases).await?;
                 Ok((name, conflicts))
             }
-            (None, alias_of) => {
-                if alias_of.is_some() {
+            (None, _) => {
+                if let Some(alias) = &there {
                     self.keep_addresses(&old.name, &name).await?;
                     // It may still have those from before it became an alias.
-                    self.forget_rules(SetOwner::Domain(name.canonical()))
-                        .await?;
+                    self.forget_rules(alias.into()).await?;
                 } else {
                     self.note_handover(&name).await?;
                 }
@@ -186,7 +188,7 @@ impl Administration {
                     mta_sts: there.and_then(|there| there.mta_sts),
                     ..renamed(old, &name)
                 };
-                self.changed(self.store.put_record(&entry).await)?;
+                self.put_new_domain(entry).await?;
                 Ok((name, Vec::new()))
             }
         }
@@ -229,7 +231,8 @@ impl Administration {
         name: &Domain,
         added_aliases: i128,
     ) -> AdminResult<Vec<&'static str>> {
-        let (wanted, mut new) = (renamed(old, name), self.hosted(name).await?);
+        let (wanted, before) = (renamed(old, name), self.hosted(name).await?);
+        let mut new = before.clone();
         new.postmaster = new.postmaster.or_else(|| wanted.postmaster.clone());
         new.catch_all = new.catch_all.or_else(|| wanted.catch_all.clone());
         new.old_server = new.old_server.or_else(|| wanted.old_server.clone());
@@ -251,7 +254,8 @@ impl Administration {
             new.caps = new.caps.over(wanted.caps);
             self.share_administrators(&old.name, name).await?;
         }
-        self.changed(self.store.put_record(&new).await)?;
+        self.change_domain(&before, differences(&before, &new))
+            .await?;
         let is_lost = |old: &Option<Address>, new: &Option<Address>| old.is_some() && old != new;
         let differences = [
             ("postmaster", is_lost(&wanted.postmaster, &new.postmaster)),
@@ -439,6 +443,27 @@ fn is_free_for_alias(there: Option<&AddressEntry>, from: &Address, targets: &[Ad
     }
 }
 
+/// The change of the settings that a domain can get from one that is merged into it.
+fn differences(old: &DomainEntry, new: &DomainEntry) -> Change<DomainEntry> {
+    macro_rules! compare {
+        ($($setting:ident: $($field:ident).+,)+) => {
+            Change::from_iter([$(DomainEntry::$setting.set_if_given(
+                (old.$($field).+ != new.$($field).+).then(|| new.$($field).+.clone()),
+            )),+])
+        };
+    }
+    compare! {
+        POSTMASTER: postmaster, CATCH_ALL: catch_all, OLD_SERVER: old_server,
+        IS_DISABLED: is_disabled, SELF_SERVICE: self_service,
+        QUOTA_MESSAGES: quota.messages, QUOTA_OCTETS: quota.octets,
+        RETENTION_DAYS: retention.days, RETENTION_MESSAGES: retention.messages,
+        RETENTION_OCTETS: retention.octets,
+        SENT_MESSAGES: sending_limits.messages, RECIPIENTS: sending_limits.recipients,
+        REMOTE_RECIPIENTS: sending_limits.remote_recipients,
+        CAP_ACCOUNTS: caps.accounts, CAP_ALIASES: caps.aliases, CAP_OCTETS: caps.octets,
+    }
+}
+
 /// The settings of a domain under another name.
 fn renamed(old: &DomainEntry, name: &Domain) -> DomainEntry {
     let moved = |address: &Address| in_domain(address, &old.name, name);
@@ -455,6 +480,7 @@ fn renamed(old: &DomainEntry, name: &Domain) -> DomainEntry {
 fn as_alias(domain: DomainEntry, of: &Domain) -> DomainEntry {
     DomainEntry {
         mta_sts: domain.mta_sts,
+        generation: domain.generation,
         ..DomainEntry::alias(domain.name, of.clone())
     }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock, Secret, hex};
 use cassmail_store::{
-    AdminName, Administrator, Feature, LoginNote, Records as _, SecondFactor, Store, StoreSecret,
-    seal, unseal,
+    AdminName, Administrator, Author, ErrorKind, Feature, LoginNote, Records as _, SecondFactor,
+    Store, StoreSecret, seal, unseal,
 };
 use subtle::ConstantTimeEq as _;
 use tokio::sync::Mutex;
@@ -156,24 +156,31 @@ impl SecondFactors {
         LoginNote::LastStep(name.clone()).put(store, step).await?;
         let used = LoginNote::UsedRecoveryCodes(name.clone());
         used.remove(store).await?;
-        // Read again, so that the record is written right after it was read.
-        let mut one = self.check_set_up(name).await?;
-        one.second_factor = Some(SecondFactor {
+        let change = Administrator::SECOND_FACTOR.set(Some(SecondFactor {
             key: seal(self.options.secret?.as_ref(), &key_name(name), &key.0)?,
             recovery_codes: digests.collect(),
-        });
-        self.store.put_record(&one).await?;
-        Ok(codes)
+        }));
+        let change = change
+            .by(Author::User)
+            .only_if(|one| one.second_factor.is_none());
+        match store.change_record(name, change).await {
+            Ok(()) => Ok(codes),
+            Err(error) => Err(match error.kind() {
+                ErrorKind::Missing => AdminAccountsError::NoSuchAdministrator(name.clone()),
+                ErrorKind::Conflict => AdminAccountsError::HasSecondFactor,
+                _ => error.into(),
+            }),
+        }
     }
 
     /// How many recovery codes an administrator has not used yet.
     pub async fn recovery_codes_left(&self, one: &Administrator) -> FactorResult<usize> {
-        let Some(factor) = &one.second_factor else {
+        if one.second_factor.is_none() {
             return Ok(0);
-        };
+        }
         let note = LoginNote::UsedRecoveryCodes(one.name.clone());
         let used = note.get(&*self.store).await?.unwrap_or(0);
-        Ok(unused_codes(factor, used).count())
+        Ok(unused_codes(one, used).count())
     }
 
     /// Uses up a code of the app or a recovery code.
@@ -194,10 +201,15 @@ impl SecondFactors {
         let is_it = |stored: &String| bool::from(stored.as_bytes().ct_eq(digest.as_bytes()));
         let note = LoginNote::UsedRecoveryCodes(name.clone());
         let used = note.get(&*self.store).await?.unwrap_or(0);
-        let Some((bit, _)) = unused_codes(factor, used).find(|(_, stored)| is_it(stored)) else {
+        let Some((bit, _)) = unused_codes(&one, used).find(|(_, stored)| is_it(stored)) else {
             return Ok(CodeVerdict::Wrong);
         };
         note.put(&*self.store, used | bit).await?;
+        // Until then the record would be written whole, and could undo its removal.
+        if self.store.all_nodes_know(Feature::SettingChanges).await? {
+            let change = Administrator::USED_RECOVERY_CODES.add([&digest]);
+            self.store.change_record(name, change).await?;
+        }
         self.accept(name).await
     }
 
@@ -237,11 +249,16 @@ impl SecondFactors {
     }
 }
 
-/// The digests of the recovery codes whose bits are not set in `used`, each with its bit.
-fn unused_codes(factor: &SecondFactor, used: u64) -> impl Iterator<Item = (u64, &String)> {
+/// The digests of the recovery codes that neither the record nor a bit of `used` marks as used,
+/// each with its bit.
+fn unused_codes(one: &Administrator, used: u64) -> impl Iterator<Item = (u64, &String)> {
     let bits = (0..u64::BITS).map(|place| 1_u64 << place);
-    bits.zip(&factor.recovery_codes)
-        .filter(move |(bit, _)| used & bit == 0)
+    bits.zip(
+        one.second_factor
+            .iter()
+            .flat_map(|factor| &factor.recovery_codes),
+    )
+    .filter(move |(bit, code)| used & bit == 0 && !one.used_recovery_codes.contains(code))
 }
 
 /// The name to which the encryption of a key is bound.

@@ -2,7 +2,9 @@
 //! them.
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::{further_senders, put_further_senders};
+use cassmail_store::{
+    Change, FurtherSenders, change_further_senders, further_senders, put_further_senders,
+};
 
 use super::accounts::{AdminResult, Administration};
 use super::error::AdministrationError;
@@ -35,16 +37,17 @@ impl Administration {
     ) -> AdminResult<Vec<Address>> {
         let (id, profile, _) = self.account(address).await?;
         let mut senders = further_senders(&*self.store, id).await?;
+        let mut changes = Vec::new();
         for removed in change.remove {
-            let Some(at) = senders
-                .iter()
-                .position(|sender| self.is_same(sender, &removed))
-            else {
-                let account = profile.address;
-                return Err(AdministrationError::NoSuchSender(removed, account));
-            };
-            senders.remove(at);
+            let same: Vec<_> = senders
+                .extract_if(.., |it| self.is_same(it, &removed))
+                .collect();
+            if same.is_empty() {
+                return Err(AdministrationError::NoSuchSender(removed, profile.address));
+            }
+            changes.push(FurtherSenders::ADDRESSES.remove(&same));
         }
+        let kept = senders.len();
         for added in change.add {
             // Users of another domain of this server would have to trust this account.
             if self.directory.domain(added.domain()).await?.is_some() {
@@ -54,14 +57,17 @@ impl Administration {
             if senders.iter().all(|sender| !self.is_same(sender, &added)) {
                 senders.push(self.directory.new_name(&added));
             }
+            let same = senders.iter().find(|sender| self.is_same(sender, &added));
+            changes.push(FurtherSenders::ADDRESSES.add(same));
         }
-        if senders.len() > MAX_SENDERS {
+        // Additions on both sides of a cut can pass the limit; removals must still work.
+        if senders.len() > MAX_SENDERS.max(kept) {
             return Err(AdministrationError::TooManySenders(
                 profile.address,
                 MAX_SENDERS,
             ));
         }
-        put_further_senders(&*self.store, id, &senders).await?;
+        change_further_senders(&*self.store, id, Change::from_iter(changes)).await?;
         Ok(senders)
     }
 

@@ -1,7 +1,7 @@
 //! Sending limits of accounts and domains, as administrators change and see them.
 
 use cassmail_mail::{Address, Domain};
-use cassmail_store::{Bound, Records as _, SendingLimits};
+use cassmail_store::{Bound, Change, MailboxSettings, SendingLimits};
 
 use super::accounts::{AdminResult, Administration};
 use super::older_nodes::NewerSetting;
@@ -56,9 +56,9 @@ impl Administration {
         address: &Address,
         change: SendingLimitsChange,
     ) -> AdminResult<()> {
-        let (id, mut profile, _) = self.account(address).await?;
-        self.apply(change, &mut profile.sending_limits).await?;
-        self.put_profile(id, profile).await
+        let (id, profile, _) = self.account(address).await?;
+        self.change_profile((id, &profile), self.checked_limits(change).await?)
+            .await
     }
 
     /// Changes the sending limits of a domain, which apply to each of its accounts.
@@ -67,18 +67,24 @@ impl Administration {
         name: &Domain,
         change: SendingLimitsChange,
     ) -> AdminResult<()> {
-        let mut entry = self.hosted(name).await?;
-        self.apply(change, &mut entry.sending_limits).await?;
-        Ok(self.changed(self.store.put_record(&entry).await)?)
+        let entry = self.hosted(name).await?;
+        self.change_domain(&entry, self.checked_limits(change).await?)
+            .await
     }
 
-    async fn apply(&self, change: SendingLimitsChange, to: &mut SendingLimits) -> AdminResult<()> {
-        to.messages = change.messages.unwrap_or(to.messages);
-        to.recipients = change.recipients.unwrap_or(to.recipients);
-        to.remote_recipients = change.remote_recipients.unwrap_or(to.remote_recipients);
-        if to.is_inherited() {
-            return Ok(());
+    async fn checked_limits<R: MailboxSettings>(
+        &self,
+        change: SendingLimitsChange,
+    ) -> AdminResult<Change<R>> {
+        let limits = [change.messages, change.recipients, change.remote_recipients];
+        if limits.iter().flatten().any(Option::is_some) {
+            self.check_all_nodes_know(NewerSetting::SendingLimits)
+                .await?;
         }
-        self.check_all_nodes_know(NewerSetting::SendingLimits).await
+        Ok(Change::from_iter([
+            R::SENT_MESSAGES.set_if_given(change.messages),
+            R::RECIPIENTS.set_if_given(change.recipients),
+            R::REMOTE_RECIPIENTS.set_if_given(change.remote_recipients),
+        ]))
     }
 }

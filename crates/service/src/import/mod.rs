@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
 use cassmail_store::{
-    Bound, EventKind, ImportDigest, ImportedMessages, Profile, Retention, Usage,
+    Author, Bound, EventKind, ImportDigest, ImportedMessages, Profile, Retention, Usage,
     count_import_withdrawal, forget_imported_messages, import_origins, imported_messages,
     put_import_origins, put_imported_messages, remove_import_origins, removed_imports,
 };
@@ -123,14 +123,16 @@ impl Importer {
     /// Closes a mailbox until its import has ended, after its owner has logged in to the old server
     /// of the domain.
     pub(crate) async fn close(&self, address: &Address) -> AdminResult<()> {
-        let (account, mut profile, _) = self.administration.account(address).await?;
+        let (account, profile, _) = self.administration.account(address).await?;
         if profile.awaits_import && profile.has_old_mailbox {
             return Ok(());
         }
-        profile.awaits_import = true;
-        profile.has_old_mailbox = true;
-        let put = self.administration.store.put_profile(account, profile);
-        Ok(self.administration.changed(put.await)?)
+        let change = Profile::AWAITS_IMPORT
+            .set(true)
+            .and(Profile::HAS_OLD_MAILBOX.set(true));
+        self.administration
+            .change_profile((account, &profile), change.by(Author::Server))
+            .await
     }
 
     /// Compares a mailbox with the list of a source, and records what comes from there. Messages
@@ -230,12 +232,12 @@ impl Importer {
         }
         self.record_headers(account, &entries).await?;
         if profile.awaits_import && opening == Opening::Now {
+            // It wins over another node that is just closing the mailbox, whose import is done.
+            let change = Profile::AWAITS_IMPORT.set(false);
+            self.administration
+                .change_profile((account, &profile), change)
+                .await?;
             profile.awaits_import = false;
-            let put = self
-                .administration
-                .store
-                .put_profile(account, profile.clone());
-            self.administration.changed(put.await)?;
         }
         Ok(ImportReport {
             imported,
@@ -311,20 +313,23 @@ impl Importer {
     /// Turns retention off for this account, before it gets a message that would be removed soon:
     /// an import must not cost any mail.
     async fn spare(&self, address: &Address, received_at: UnixTime) -> AdminResult<()> {
-        let (account, mut profile, _) = self.administration.account(address).await?;
+        let (account, profile, _) = self.administration.account(address).await?;
         let now = self.administration.clock.wall();
         let of_domain = self.retention_of_domain(&profile).await?;
         let rule = self.retention_worker.rule(of_domain, profile.retention);
         if !rule.is_some_and(|rule| rule.may_remove(received_at, now)) {
             return Ok(());
         }
-        profile.retention = Retention {
-            days: Some(Bound::None),
-            messages: Some(Bound::None),
-            octets: Some(Bound::None),
-        };
-        let put = self.administration.store.put_profile(account, profile);
-        Ok(self.administration.changed(put.await)?)
+        let [days, messages, octets] = [Some(Some(Bound::None)); 3];
+        let change = crate::RetentionChange {
+            days,
+            messages,
+            octets,
+        }
+        .into_change();
+        self.administration
+            .change_profile((account, &profile), change.by(Author::Server))
+            .await
     }
 
     /// How many messages would be removed if the account had no retention of its own.

@@ -28,7 +28,7 @@ use std::time::Duration;
 use cassmail_directory::Directory;
 use cassmail_dns::{RecordCache, RecordSource};
 use cassmail_mail::{Clock, Domain, Moment};
-use cassmail_store::{RuleChange, SetOwner, Store, StoreResult, change_inbound_rules};
+use cassmail_store::{Author, RuleChange, SetOwner, Store, StoreResult, change_inbound_rules};
 use cassmail_telemetry::{InboundPart, Metrics};
 use cassmail_wire::{BufferFiles, Peer};
 
@@ -199,7 +199,7 @@ impl Inbound {
             return Ok(());
         }
         let change = vec![RuleChange::Node(self.hostname.clone())];
-        change_inbound_rules(&*self.store, SetOwner::Server, change).await
+        change_inbound_rules(&*self.store, SetOwner::Server, change, Author::Server).await
     }
 
     /// Counts the messages in a row for which each look-up has failed.

@@ -6,7 +6,7 @@ use std::error::Error;
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, Secret};
-use cassmail_store::{Credentials, Store};
+use cassmail_store::{Change, Credentials, ErrorKind, Store};
 use cassmail_telemetry::{chain, event};
 use tokio::sync::Semaphore;
 
@@ -88,8 +88,9 @@ async fn upgrade(
     let from = outdated.credentials;
     let name = outdated.name.to_string();
     let to = passwords.upgrade(outdated.password, &name, from.clone());
-    let to = to.await?;
-    Ok(store
-        .upgrade_credentials(outdated.account, from, to)
-        .await?)
+    let change = Change::upgrade_hash(from, to.await?);
+    match store.change_credentials(outdated.account, change).await {
+        Err(error) if error.kind() == ErrorKind::Conflict => Ok(()),
+        other => Ok(other?),
+    }
 }

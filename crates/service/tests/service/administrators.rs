@@ -156,6 +156,9 @@ async fn no_login_can_grant_more_permissions_than_it_has() {
         rights: some.clone(),
     };
     let secret = || Secret::new(PASSWORD.to_owned());
+    let (owner, alice) = (Principal::owner(), "alice".parse().unwrap());
+    let made = test.accounts.add(&owner, alice, secret(), some.clone());
+    made.await.unwrap();
     let made = test
         .accounts
         .add(&by, "eve".parse().unwrap(), secret(), Rights::all());

@@ -80,8 +80,7 @@ async fn further_senders_survive_changes_of_the_account_and_go_with_it() {
     let bob = address("bob@here.example");
     change(&node, added(&["bob@old.example"])).await.unwrap();
     let id = node.directory.account(&bob).await.unwrap().unwrap();
-    let (profile, _) = node.store.account(id).await.unwrap().unwrap();
-    node.store.put_profile(id, profile).await.unwrap();
+    node.administration.set_logins(&bob, true).await.unwrap();
     let left = node.administration.further_senders(&bob).await.unwrap();
     assert_eq!(left.len(), 1);
     node.administration.remove_account(&bob).await.unwrap();

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Side, Verb};
-use cassmail_mail::Secret;
+use cassmail_mail::{Secret, UnixTime};
 use cassmail_service::{LoginFailure, MaildropLock, NewPassword, imported_scheme};
-use cassmail_store::{Credentials, ErrorKind, LoginService, MemoryStore, Reason};
+use cassmail_store::{Change, Credentials, ErrorKind, LoginService, MemoryStore, Reason};
 use cassmail_wire::Source;
 use cassmail_wire::sasl::LoginAttempt;
 
@@ -87,7 +87,7 @@ async fn a_login_does_not_wait_for_the_new_hash() {
     let script = Script::new();
     let node = TestNode::over(scripted(&script), MaildropLock::Shared).await;
     import(&node, ERIN, SHA).await;
-    let barrier = script.hold(At::Every(Verb::UpgradeCredentials), Side::Before);
+    let barrier = script.hold(At::Nth(Verb::PutCredentials, 1), Side::Before);
     log_in(&node, ERIN, "open sesame").await.unwrap();
     barrier.reached().await;
     // A second one does not replace it either, and a new password that was set meanwhile stays.
@@ -108,7 +108,7 @@ async fn a_hash_that_could_not_be_replaced_is_replaced_at_the_next_login() {
     let node = TestNode::over(scripted(&script), MaildropLock::Shared).await;
     import(&node, ERIN, SHA).await;
     let fault = InjectedFault::Before(ErrorKind::Unavailable(Reason::Engine));
-    script.fail(At::Nth(Verb::UpgradeCredentials, 1), fault);
+    script.fail(At::Nth(Verb::PutCredentials, 1), fault);
     for is_replaced in [false, true] {
         log_in(&node, ERIN, "open sesame").await.unwrap();
         node.logins.finish_upgrades().await;
@@ -122,7 +122,10 @@ async fn an_unreadable_hash_refuses_the_login_and_names_the_account() {
     import(&node, ERIN, SHA).await;
     let account = node.directory.account(&address(ERIN)).await.unwrap();
     let damaged = Credentials::of_hash("{SHA}sesame");
-    let put = node.store.put_credentials(account.unwrap(), damaged);
+    let put = node.store.change_credentials(
+        account.unwrap(),
+        Change::set_password(damaged, 0, UnixTime::from_micros(0)),
+    );
     put.await.unwrap();
     let Err(LoginFailure::Fault(error)) = log_in(&node, ERIN, "sesame").await else {
         panic!("a login with an unreadable hash");

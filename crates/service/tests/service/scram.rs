@@ -190,7 +190,7 @@ async fn a_login_does_not_fail_because_keys_cannot_be_kept() {
     let node = TestNode::over(std::sync::Arc::new(store), MaildropLock::Shared).await;
     import(&node, "erin@here.example").await;
     let fault = InjectedFault::Before(ErrorKind::Unavailable(Reason::Engine));
-    script.fail(At::Every(Verb::UpgradeCredentials), fault);
+    script.fail(At::Every(Verb::PutCredentials), fault);
     assert!(plain(&node, "erin", PASSWORD).await);
     assert_eq!(scram(&node, "erin", PASSWORD).await, "wrong password");
 }

@@ -152,7 +152,7 @@ impl CqlSession {
     /// row.
     async fn has_served(self: &Arc<Self>) -> Result<bool, OpenError> {
         const VERB: &str = "check whether the store is in use";
-        let rows = self.read::<(String, Option<Vec<u8>>)>(VERB, Cql::ReadDomains, row![]);
+        let rows = self.read::<scylla::value::Row>(VERB, Cql::ReadDomains, row![]);
         let rows = rows.await.map_err(OpenError::other(VERB))?;
         Ok(!rows.is_empty())
     }

@@ -3,9 +3,16 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use cassmail_store::StoreResult;
+use scylla::deserialize::row::DeserializeRow;
 use uuid::Uuid;
 
 use crate::Cassandra;
+use crate::cassandra::Core;
+use crate::cluster::profiles::Profile;
+use crate::error::Verb;
+use crate::rows::BoundRow;
+use crate::statements::Cql;
 
 /// A data center of the Cassandra cluster.
 #[derive(Debug, Clone, Default)]
@@ -58,5 +65,44 @@ impl Cassandra {
     /// The bytes that the keyspace takes on each Cassandra node that answers, by its address.
     pub async fn keyspace_sizes(&self) -> BTreeMap<String, u64> {
         self.core.session.connection().keyspace_sizes().await
+    }
+}
+
+impl Core {
+    /// The names of the data centers that are away, for a sentence. Cassandra does not tell them,
+    /// so it may be any other one as long as this process has connections to all.
+    pub(crate) fn absent_data_centers(&self) -> String {
+        let mut others = self.session.connection().topology();
+        others.retain(|name, it| name != self.membership.data_center() && it.replicas != Some(0));
+        let is_known = others.values().any(DataCenter::is_away);
+        others.retain(|_, it| it.is_away() == is_known);
+        let names: Vec<_> = others.into_keys().collect();
+        names.join(if is_known { " and " } else { " or " })
+    }
+
+    /// Reads at a quorum in every data center. The error names those that do not answer.
+    pub(crate) async fn read_everywhere<R>(
+        &self,
+        verb: Verb,
+        cql: Cql,
+        key: BoundRow,
+    ) -> StoreResult<Vec<R>>
+    where
+        R: for<'f, 'm> DeserializeRow<'f, 'm>,
+    {
+        if !self.session.has_other_centers() {
+            return self.session.read(verb, cql, key).await;
+        }
+        let error = match self
+            .session
+            .read_at(Profile::Heal, verb, cql, key.clone())
+            .await
+        {
+            Ok(rows) => return Ok(rows),
+            Err(error) => error,
+        };
+        // If this fails, too, the cause is here.
+        self.session.read::<R>(verb, cql, key).await?;
+        Err(error.without_data_centers(&self.absent_data_centers()))
     }
 }

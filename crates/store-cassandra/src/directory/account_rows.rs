@@ -6,6 +6,7 @@
 //! Older versions write the table `account` alone. So a copy counts only where it is marked as
 //! `copied`, and that is not done before the upgrade is finished. From then on a new account has
 //! the mark, and an old one gets it at its next look-up or by a scrub. All reads then use the copy.
+//! The edits of an account are only in the directory.
 
 use cassmail_mail::AccountId;
 use cassmail_store::{Credentials, Feature, MailboxCount, Profile, StoreResult};
@@ -15,14 +16,14 @@ use crate::cassandra::Core;
 use crate::cluster::profiles;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::directory::accounts::Lifecycle;
+use crate::directory::record_cells::{EditMap, RecordCells};
+use crate::directory::record_writes::{CREDENTIALS, PROFILES, RecordLocation};
+use crate::directory::small_records::row_of;
 use crate::error::{Verb, corrupt};
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::BucketDirectory;
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
-
-/// The value of a cell, and its write time.
-pub(super) type Cell = (Vec<u8>, Micros);
 
 /// Profile, credentials and lifecycle; then the write times of the first two.
 pub(crate) type AccountCells = (
@@ -33,7 +34,8 @@ pub(crate) type AccountCells = (
     Option<i64>,
 );
 
-/// A row of a directory; `copied`; profile, credentials and count; the write times of these three.
+/// A row of a directory; `copied`; profile, credentials and count; the write times of these three;
+/// the edits.
 type MailboxCells = (
     Option<CqlTimeuuid>,
     Option<bool>,
@@ -46,16 +48,15 @@ type MailboxCells = (
     Option<i64>,
     Option<i64>,
     Option<i64>,
+    EditMap,
 );
 
 /// An account's row, whatever its lifecycle.
 pub(crate) struct AccountRow {
     pub(super) account: Option<(Profile, Credentials)>,
     pub(super) lifecycle: Option<Lifecycle>,
-    /// The profile as it is stored.
-    pub(super) profile_cell: Vec<u8>,
-    pub(super) profile_at: Option<i64>,
-    pub(super) credentials_at: Option<i64>,
+    pub(super) profile: RecordCells,
+    pub(super) credentials: RecordCells,
 }
 
 /// The static cells of a directory.
@@ -64,6 +65,7 @@ pub(crate) struct MailboxHead {
     pub(crate) lifecycle: Option<Lifecycle>,
     /// The copy of the account, if it counts.
     pub(super) copy: Option<AccountCells>,
+    edits: EditMap,
     pub(crate) count: Option<MailboxCount>,
     pub(crate) count_at: Option<i64>,
 }
@@ -80,23 +82,22 @@ pub(crate) enum CopyState {
 }
 
 impl AccountRow {
-    pub(super) fn decode(verb: Verb, cells: AccountCells) -> StoreResult<Self> {
+    fn decode(verb: Verb, cells: AccountCells, edits: EditMap) -> StoreResult<Self> {
         let (profile, credentials, lifecycle, profile_at, credentials_at) = cells;
-        let (profile, credentials) = (profile.unwrap_or_default(), credentials.unwrap_or_default());
-        let account = if profile.is_empty() || credentials.is_empty() {
-            None
-        } else {
-            Some((
+        let profile = RecordCells::new(PROFILES.part, (profile, profile_at, edits.clone()));
+        let credentials = RecordCells::new(CREDENTIALS.part, (credentials, credentials_at, edits));
+        let account = match (row_of(verb, &profile)?, row_of(verb, &credentials)?) {
+            (Some(profile), Some(credentials)) => Some((
                 Profile::decode(&profile).map_err(|error| corrupt(verb, error))?,
                 Credentials::decode(&credentials).map_err(|error| corrupt(verb, error))?,
-            ))
+            )),
+            _ => None,
         };
         Ok(Self {
             account,
             lifecycle: lifecycle.and_then(Lifecycle::from_number),
-            profile_cell: profile,
-            profile_at,
-            credentials_at,
+            profile,
+            credentials,
         })
     }
 }
@@ -115,6 +116,7 @@ impl MailboxHead {
             profile_at,
             credentials_at,
             count_at,
+            edits,
         ) = cells;
         let copy = (profile, credentials, life, profile_at, credentials_at);
         Self {
@@ -122,6 +124,7 @@ impl MailboxHead {
             copy: (copied == Some(true)).then_some(copy),
             count: count.and_then(|count| MailboxCount::decode(&count)),
             count_at,
+            edits,
         }
     }
 }
@@ -155,25 +158,25 @@ impl Core {
     }
 
     pub(super) async fn account_row(&self, verb: Verb, id: AccountId) -> StoreResult<AccountRow> {
-        let copy = if self.all_nodes_know(Feature::AccountCopies) {
-            self.mailbox_head(verb, id).await?.copy
+        let head = if self.all_nodes_know(Feature::AccountCopies) {
+            self.mailbox_head(verb, id).await?
         } else {
-            None
+            MailboxHead::default()
         };
-        self.copy_or_original(verb, id, copy).await
+        self.copy_or_original(verb, id, head).await
     }
 
     pub(super) async fn copy_or_original(
         &self,
         verb: Verb,
         id: AccountId,
-        copy: Option<AccountCells>,
+        head: MailboxHead,
     ) -> StoreResult<AccountRow> {
-        let cells = match copy {
+        let cells = match head.copy {
             Some(copy) => copy,
             None => self.original(profiles::Profile::Read, verb, id).await?,
         };
-        AccountRow::decode(verb, cells)
+        AccountRow::decode(verb, cells, head.edits)
     }
 
     /// Reads the row of the table `account`.
@@ -189,29 +192,27 @@ impl Core {
         Ok(read.await?.pop().unwrap_or_default())
     }
 
-    /// Writes cells of an account to both tables.
+    /// Replaces the account that was read, in both tables; with none, its cells are emptied.
     pub(super) async fn put_account(
         &self,
         verb: Verb,
         id: AccountId,
-        profile: Option<Cell>,
-        credentials: Option<Cell>,
+        before: &AccountRow,
+        account: Option<(&Profile, &Credentials)>,
     ) -> StoreResult<()> {
+        let rows = account.map(|(profile, credentials)| (profile.encode(), credentials.encode()));
+        let ((profile, credentials), now) = (rows.unwrap_or_default(), self.later_than(None));
         let mut change = CqlChange::new();
-        let is_whole = profile.is_some() && credentials.is_some();
-        for (cell, statements) in [
-            (profile, [Cql::PutProfile, Cql::PutProfileCopy]),
-            (credentials, [Cql::PutCredentials, Cql::PutCredentialsCopy]),
+        for (table, write) in [
+            (PROFILES, before.profile.put(profile, now)),
+            (CREDENTIALS, before.credentials.put(credentials, now)),
         ] {
-            if let Some((value, at)) = cell {
-                change.extend(statements.map(|cql| (cql, row![id, value.clone(), at])));
-            }
+            change.extend(RecordLocation::of_account(table, id).statements(write));
         }
-        if is_whole && self.all_nodes_know(Feature::AccountCopies) {
+        if self.all_nodes_know(Feature::AccountCopies) {
             change.extend(mark_as_copied(id));
         }
-        let deadline = self.session.deadline(CHANGE_TIMEOUT);
-        self.session.change(verb, deadline, change).await
+        self.write_record(verb, change).await
     }
 
     /// Compares the copy of an account with the original. Before the upgrade is finished, there is

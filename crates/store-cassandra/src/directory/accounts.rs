@@ -20,17 +20,20 @@ use std::sync::Arc;
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::{
     AccountLookup, Accounts, AddressEntry, AddressFilter, AddressName, AddressNames, Adoption,
-    Credentials, ErrorKind, NewAccount, NewAlias, Profile, Renaming, StoreError, StoreFuture,
-    StoreResult,
+    Change, Credentials, ErrorKind, NewAccount, NewAlias, Profile, Renaming, StoreError,
+    StoreFuture, StoreResult,
 };
 use futures_util::future::try_join;
 
 use crate::Cassandra;
 use crate::cassandra::Core;
+use crate::cluster::profiles;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::concurrency::try_run_all;
 use crate::directory::account_rows::AccountRow;
-use crate::directory::unknown_fields::UnknownFields;
+use crate::directory::record_cells::{EditMap, RecordCells};
+use crate::directory::record_writes::{CREDENTIALS, PROFILES, RecordLocation};
+use crate::directory::small_records::row_of;
 use crate::error::{Verb, corrupt};
 use crate::heal::breaker::Fallback;
 use crate::rows::{Micros, bigint, row};
@@ -98,7 +101,15 @@ impl Lifecycle {
 /// An address row.
 struct AddressRow {
     entry: Option<AddressEntry>,
-    written_at: Option<i64>,
+    cells: RecordCells,
+}
+
+impl AddressRow {
+    fn decode(verb: Verb, cells: RecordCells) -> StoreResult<Self> {
+        let entry = row_of(verb, &cells)?.map(|row| AddressEntry::decode(&row));
+        let entry = entry.transpose().map_err(|error| corrupt(verb, error))?;
+        Ok(Self { entry, cells })
+    }
 }
 
 impl Core {
@@ -110,33 +121,24 @@ impl Core {
     }
 
     async fn address_row(&self, verb: Verb, address: &Address) -> StoreResult<AddressRow> {
-        let key = row![address.domain().as_str(), address.local().as_str()];
-        let read = self
-            .session
-            .read::<(Option<Vec<u8>>, Option<i64>)>(verb, Cql::ReadAddress, key);
-        let found = read.await?.pop();
-        let (entry, written_at) = found.unwrap_or_default();
-        let entry = entry.map(|entry| AddressEntry::decode(&entry)).transpose();
-        Ok(AddressRow {
-            entry: entry.map_err(|error| corrupt(verb, error))?,
-            written_at,
-        })
+        let location = RecordLocation::of_address(address);
+        let read = self.record_cells(profiles::Profile::Read, verb, &location);
+        AddressRow::decode(verb, read.await?)
     }
 
-    async fn put_address_row(
+    /// Reads an address row before a change that needs all data centers. Unlike a write, a read
+    /// that fails in a cut leaves nothing behind.
+    async fn address_row_everywhere(
         &self,
         verb: Verb,
         address: &Address,
-        entry: &AddressEntry,
-        (at, fallback): (Micros, Fallback),
-    ) -> StoreResult<()> {
-        let (domain, local) = (address.domain().as_str(), address.local().as_str());
-        let row = row![domain, local, entry.encode(), at];
-        let change = vec![(Cql::PutAddress, row)];
-        let deadline = self.session.deadline(CHANGE_TIMEOUT);
-        let session = &self.session;
-        let put = session.change_or_fall_back(fallback, verb, deadline, change);
-        put.await.map(drop)
+    ) -> StoreResult<AddressRow> {
+        let RecordLocation { table, key } = RecordLocation::of_address(address);
+        let found = self.read_everywhere(verb, table.read, key).await?.pop();
+        AddressRow::decode(
+            verb,
+            RecordCells::new(table.part, found.unwrap_or_default()),
+        )
     }
 
     async fn put_name(
@@ -167,17 +169,20 @@ impl Core {
         address_row: &AddressRow,
         (entry, fallback): (AddressEntry, Fallback),
     ) -> StoreResult<()> {
-        let at = self.later_than(address_row.written_at);
+        let write = address_row.cells.put(entry.encode(), self.later_than(None));
+        let at = write.at;
         if entry.is_in_use() {
             self.put_name(verb, address, &entry, at).await?;
-            return self
-                .put_address_row(verb, address, &entry, (at, fallback))
-                .await;
         }
-        self.put_address_row(verb, address, &entry, (at, fallback))
+        let change = RecordLocation::of_address(address).statements(write);
+        let (session, deadline) = (&self.session, self.session.deadline(CHANGE_TIMEOUT));
+        session
+            .change_or_fall_back(fallback, verb, deadline, change)
             .await?;
-        // If this fails, the name stays, and is filtered when it is listed.
-        let _ = self.put_name(verb, address, &entry, at).await;
+        if !entry.is_in_use() {
+            // If this fails, the name stays, and is filtered when it is listed.
+            let _ = self.put_name(verb, address, &entry, at).await;
+        }
         Ok(())
     }
 
@@ -251,7 +256,7 @@ impl Core {
     }
 
     async fn create(self: &Arc<Self>, verb: Verb, new: NewAccount) -> StoreResult<AccountId> {
-        let address_row = self.address_row(verb, &new.address).await?;
+        let address_row = self.address_row_everywhere(verb, &new.address).await?;
         match address_row.entry {
             Some(AddressEntry::Account { id, .. }) => {
                 return self.repeat_of(verb, id, &new.credentials).await;
@@ -278,14 +283,11 @@ impl Core {
         address: &Address,
         address_row: &AddressRow,
         (id, generation): (AccountId, u64),
-        (profile, credentials): (&Profile, &Credentials),
+        account: (&Profile, &Credentials),
     ) -> StoreResult<()> {
         let before = self.account_row(verb, id).await?;
-        let profile = (profile.encode(), self.later_than(before.profile_at));
-        let credentials = credentials.encode();
-        let credentials = (credentials, self.later_than(before.credentials_at));
         self.put_lifecycle(verb, id, Lifecycle::Born).await?;
-        let account = self.put_account(verb, id, Some(profile), Some(credentials));
+        let account = self.put_account(verb, id, &before, Some(account));
         try_join(self.open_first_bucket(verb, id), account).await?;
         let entry = (AddressEntry::Account { id, generation }, Fallback::Refused);
         self.change_address(verb, address, address_row, entry)
@@ -329,7 +331,9 @@ impl Core {
                 None,
             ) => {
                 self.repeat_of(verb, id, &credentials).await?;
-                self.change_profile(verb, id, |_| profile).await
+                let before = self.required_account(verb, id).await?;
+                self.put_account(verb, id, &before, Some((&profile, &credentials)))
+                    .await
             }
             (_, Some(entry)) => {
                 let entry = (entry, Fallback::Refused);
@@ -340,19 +344,22 @@ impl Core {
         }
     }
 
+    async fn required_account(&self, verb: Verb, id: AccountId) -> StoreResult<AccountRow> {
+        self.existing_account(verb, id)
+            .await?
+            .ok_or_else(|| missing(verb))
+    }
+
     async fn change_profile(
-        &self,
+        self: &Arc<Self>,
         verb: Verb,
         id: AccountId,
-        change: impl FnOnce(Profile) -> Profile + Send,
+        change: Change<Profile>,
     ) -> StoreResult<()> {
-        let account_row = self.existing_account(verb, id).await?;
-        let account_row = account_row.ok_or_else(|| missing(verb))?;
-        let at = self.later_than(account_row.profile_at.map(just_after));
-        let (profile, _) = account_row.account.ok_or_else(|| missing(verb))?;
-        let unknown = UnknownFields::of(&account_row.profile_cell, &profile.encode());
-        let cell = Some((unknown.add_to(change(profile).encode()), at));
-        self.put_account(verb, id, cell, None).await
+        let read = async { Ok(self.required_account(verb, id).await?.profile) };
+        let location = RecordLocation::of_account(PROFILES, id);
+        self.change_record(verb, location, read, &change.into())
+            .await
     }
 
     /// Gives an account another address, in steps that a repetition completes.
@@ -360,21 +367,28 @@ impl Core {
     /// At the same time, another node may give the new address to another account. The later row
     /// stays, and this account must not lose its own address: so the row is read again before that
     /// becomes an alias, and once more afterwards.
-    async fn rename_account(&self, verb: Verb, from: &Address, to: &Address) -> StoreResult<()> {
-        let rows = try_join(self.address_row(verb, from), self.address_row(verb, to));
+    async fn rename_account(
+        self: &Arc<Self>,
+        verb: Verb,
+        from: &Address,
+        to: &Address,
+    ) -> StoreResult<()> {
+        let rows = try_join(
+            self.address_row_everywhere(verb, from),
+            self.address_row_everywhere(verb, to),
+        );
         let (old, new) = rows.await?;
         let renaming = Renaming::of((from, old.entry.as_ref()), (to, new.entry.as_ref()));
         let renaming = renaming.map_err(|kind| StoreError::new(kind, verb))?;
         let id = renaming.account;
-        if self.existing_account(verb, id).await?.is_none() {
-            return Err(missing(verb));
-        }
+        self.required_account(verb, id).await?;
         if new.entry.as_ref() != Some(&renaming.new) {
             let entry = (renaming.new, Fallback::Refused);
             self.change_address(verb, to, &new, entry).await?;
             self.check_address(verb, to, id).await?;
         }
-        self.put_address_of(verb, id, to).await?;
+        self.change_profile(verb, id, Profile::ADDRESS.set(to.clone()))
+            .await?;
         if old.entry.as_ref() == Some(&renaming.old) {
             return Ok(());
         }
@@ -385,7 +399,8 @@ impl Core {
                 let alias = self.address_row(verb, from).await?;
                 let own = (own, Fallback::Refused);
                 self.change_address(verb, from, &alias, own).await?;
-                self.put_address_of(verb, id, from).await?;
+                self.change_profile(verb, id, Profile::ADDRESS.set(from.clone()))
+                    .await?;
                 Err(error)
             }
             (checked, _) => checked,
@@ -400,19 +415,6 @@ impl Core {
             .ok_or_else(|| conflict(verb))
     }
 
-    async fn put_address_of(
-        &self,
-        verb: Verb,
-        id: AccountId,
-        address: &Address,
-    ) -> StoreResult<()> {
-        let with_address = |profile: Profile| Profile {
-            address: address.clone(),
-            ..profile
-        };
-        self.change_profile(verb, id, with_address).await
-    }
-
     /// A page of the table of addresses. Tokens may be shared: records with the token of `after`
     /// that stand before it were on the last page.
     async fn records(
@@ -421,26 +423,27 @@ impl Core {
         after: Option<Address>,
         limit: usize,
     ) -> StoreResult<Vec<(Address, AddressEntry)>> {
-        type RecordCells = (String, String, Option<Vec<u8>>);
+        type Columns = (String, String, Option<Vec<u8>>, Option<i64>, EditMap);
         let max_rows = i32::try_from(limit).unwrap_or(i32::MAX);
         let read = match &after {
             None => self
                 .session
-                .read::<RecordCells>(verb, Cql::FirstRecords, row![max_rows]),
+                .read::<Columns>(verb, Cql::FirstRecords, row![max_rows]),
             Some(after) => {
                 let (domain, local) = (after.domain().as_str(), after.local().as_str());
                 let key = row![domain, local, max_rows.saturating_add(1)];
-                self.session
-                    .read::<RecordCells>(verb, Cql::NextRecords, key)
+                self.session.read::<Columns>(verb, Cql::NextRecords, key)
             }
         };
         let mut records = Vec::new();
-        for (domain, local, entry) in read.await? {
-            let Some(entry) = entry else { continue };
+        for (domain, local, base, at, edits) in read.await? {
+            let cells = RecordCells::new("", (base, at, edits));
+            let Some(entry) = AddressRow::decode(verb, cells)?.entry else {
+                continue;
+            };
             let local = LocalPart::from_name(&local).map_err(|error| corrupt(verb, error))?;
             let domain = domain.parse().map_err(|error| corrupt(verb, error))?;
             let address = Address::new(local, domain);
-            let entry = AddressEntry::decode(&entry).map_err(|error| corrupt(verb, error))?;
             if Some(&address) == after.as_ref() {
                 records.clear();
                 continue;
@@ -468,7 +471,7 @@ impl Core {
     }
 
     async fn remove_account(self: &Arc<Self>, verb: Verb, address: &Address) -> StoreResult<()> {
-        let address_row = self.address_row(verb, address).await?;
+        let address_row = self.address_row_everywhere(verb, address).await?;
         let Some(AddressEntry::Account { id, generation }) = address_row.entry else {
             return Err(missing(verb));
         };
@@ -481,11 +484,7 @@ impl Core {
         // From here on the address row decides; what fails is in doubt, and left to a scrub.
         let _ = self.put_lifecycle(verb, id, Lifecycle::Gone).await;
         let account_row = self.account_row(verb, id).await?;
-        let profile = (Vec::new(), self.later_than(account_row.profile_at));
-        let credentials = (Vec::new(), self.later_than(account_row.credentials_at));
-        let _ = self
-            .put_account(verb, id, Some(profile), Some(credentials))
-            .await;
+        let _ = self.put_account(verb, id, &account_row, None).await;
         self.in_background(move |core| async move { core.empty(id).await });
         Ok(())
     }
@@ -733,64 +732,24 @@ impl Accounts for Cassandra {
         })
     }
 
-    fn put_credentials(&self, id: AccountId, credentials: Credentials) -> StoreFuture<'_, ()> {
-        const VERB: Verb = "save the credentials";
-        self.core.carry_out(VERB, move |core| async move {
-            let account_row = core
-                .existing_account(VERB, id)
-                .await?
-                .ok_or_else(|| missing(VERB))?;
-            let upgraded_at = account_row.credentials_at.map(just_after);
-            let cell = Some((credentials.encode(), core.later_than(upgraded_at)));
-            core.put_account(VERB, id, None, cell).await
-        })
-    }
-
-    fn upgrade_credentials(
-        &self,
-        id: AccountId,
-        from: Credentials,
-        to: Credentials,
-    ) -> StoreFuture<'_, ()> {
-        const VERB: Verb = "upgrade the credentials";
-        self.core.carry_out(VERB, move |core| async move {
-            let account_row = core
-                .existing_account(VERB, id)
-                .await?
-                .ok_or_else(|| missing(VERB))?;
-            let is_current = account_row.account.is_some_and(|(_, there)| there == from);
-            let Some(written_at) = account_row.credentials_at.filter(|_| is_current) else {
-                return Ok(());
-            };
-            let at = Micros(just_after(written_at));
-            core.put_account(VERB, id, None, Some((to.encode(), at)))
-                .await
-        })
-    }
-
-    fn put_profile(&self, id: AccountId, profile: Profile) -> StoreFuture<'_, ()> {
+    fn change_profile(&self, id: AccountId, change: Change<Profile>) -> StoreFuture<'_, ()> {
         const VERB: Verb = "save the account";
         self.core.carry_out(VERB, move |core| async move {
-            let with_its_address = |there: Profile| Profile {
-                address: there.address,
-                ..profile
-            };
-            core.change_profile(VERB, id, with_its_address).await
+            core.change_profile(VERB, id, change).await
         })
     }
 
-    fn upgrade_profile(&self, id: AccountId, from: Profile, to: Profile) -> StoreFuture<'_, ()> {
-        const VERB: Verb = "change the account";
+    fn change_credentials(
+        &self,
+        id: AccountId,
+        change: Change<Credentials>,
+    ) -> StoreFuture<'_, ()> {
+        const VERB: Verb = "save the credentials";
         self.core.carry_out(VERB, move |core| async move {
-            let account_row = core.existing_account(VERB, id).await?;
-            let account_row = account_row.ok_or_else(|| missing(VERB))?;
-            let is_current = account_row.account.is_some_and(|(there, _)| there == from);
-            let Some(written_at) = account_row.profile_at.filter(|_| is_current) else {
-                return Ok(());
-            };
-            let unknown = UnknownFields::of(&account_row.profile_cell, &from.encode());
-            let cell = (unknown.add_to(to.encode()), Micros(just_after(written_at)));
-            core.put_account(VERB, id, Some(cell), None).await
+            let read = async { Ok(core.required_account(VERB, id).await?.credentials) };
+            let location = RecordLocation::of_account(CREDENTIALS, id);
+            core.change_record(VERB, location, read, &change.into())
+                .await
         })
     }
 
@@ -804,7 +763,7 @@ impl Accounts for Cassandra {
     fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()> {
         const VERB: Verb = "save the alias";
         self.core.carry_out(VERB, move |core| async move {
-            let address_row = core.address_row(VERB, &address).await?;
+            let address_row = core.address_row_everywhere(VERB, &address).await?;
             if let Some(AddressEntry::Account { .. }) = address_row.entry {
                 return Err(conflict(VERB));
             }
@@ -813,7 +772,17 @@ impl Accounts for Cassandra {
                 .as_ref()
                 .map_or(0, AddressEntry::generation);
             let entry = alias.into_entry(generation);
-            core.change_address(VERB, &address, &address_row, (entry, Fallback::Allowed))
+            core.change_address(VERB, &address, &address_row, (entry, Fallback::Refused))
+                .await
+        })
+    }
+
+    fn change_alias(&self, address: Address, change: Change<AddressEntry>) -> StoreFuture<'_, ()> {
+        const VERB: Verb = "save the alias";
+        self.core.carry_out(VERB, move |core| async move {
+            let read = async { Ok(core.address_row(VERB, &address).await?.cells) };
+            let location = RecordLocation::of_address(&address);
+            core.change_record(VERB, location, read, &change.into())
                 .await
         })
     }
@@ -849,12 +818,6 @@ impl Accounts for Cassandra {
             core.adopt(VERB, &address, adoption).await
         })
     }
-}
-
-/// The time of an upgrade of a cell: before any change of it, which is at least one later,
-/// whatever the clocks of nodes say. So the change wins even if the upgrade comes after it.
-fn just_after(written_at: i64) -> i64 {
-    written_at.saturating_add(1)
 }
 
 #[cfg(test)]

@@ -31,14 +31,14 @@ impl Core {
         id: AccountId,
     ) -> StoreResult<Option<AccountLookup>> {
         let slot = self.current_buckets.slot(id);
-        let (head, directory) = self.mailbox(verb, id).await?;
+        let (mut head, directory) = self.mailbox(verb, id).await?;
         // A name without an account has to cost the same as one with an account.
         if head.lifecycle.is_none() && self.all_nodes_know(Feature::AccountCopies) {
             self.current_buckets.forget(id);
             return Ok(None);
         }
-        let is_copied = head.copy.is_some();
-        let account_row = self.copy_or_original(verb, id, head.copy).await?;
+        let (is_copied, count) = (head.copy.is_some(), head.count.take());
+        let account_row = self.copy_or_original(verb, id, head).await?;
         let existing = self.if_existing(verb, id, account_row).await?;
         let Some((profile, credentials)) = existing.and_then(|row| row.account) else {
             self.current_buckets.forget(id);
@@ -51,7 +51,7 @@ impl Core {
         Ok(Some(AccountLookup {
             profile,
             credentials,
-            count: head.count,
+            count,
             view: MailboxView::new(directory),
         }))
     }

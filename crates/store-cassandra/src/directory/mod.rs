@@ -7,5 +7,6 @@ pub(crate) mod accounts;
 mod audit;
 mod domain_version;
 pub(crate) mod lookup;
+pub(crate) mod record_cells;
+mod record_writes;
 mod small_records;
-mod unknown_fields;

@@ -1,52 +1,20 @@
-//! Stores small records: each is one cell, always written whole.
+//! Stores small records.
 //!
 //! An empty cell means that the record was removed: after a deletion, a write by a slow clock could
 //! be lost.
 
 use cassmail_store::{
-    DomainEntry, ListedKind, Record as _, RecordKind, RecordRows, StoreFuture, StoreResult,
+    ListedKind, RecordKind, RecordRows, RowChange, StoreError, StoreFuture, StoreResult,
 };
 
 use crate::Cassandra;
 use crate::cassandra::Core;
-use crate::cluster::session::CHANGE_TIMEOUT;
-use crate::directory::unknown_fields::UnknownFields;
+use crate::cluster::profiles::Profile;
+use crate::directory::record_cells::{EditMap, RecordCells};
+use crate::directory::record_writes::{ADMINISTRATORS, RecordLocation, TOKENS};
+use crate::error::Verb;
 use crate::rows::{BoundRow, row};
 use crate::statements::Cql;
-
-/// The partitions of the table `admin`.
-const ADMINISTRATORS: &str = "administrator";
-const TOKENS: &str = "token";
-
-/// A row, and when it was written.
-type RowCells = (Option<Vec<u8>>, Option<i64>);
-
-/// Where a record is, and how it is read and written there.
-struct RecordLocation {
-    read: Cql,
-    put: Cql,
-    key: BoundRow,
-}
-
-impl RecordLocation {
-    fn of(kind: RecordKind, name: &str) -> Self {
-        let (read, put, key) = match kind {
-            RecordKind::Listed(ListedKind::Domain) => (Cql::ReadDomain, Cql::PutDomain, row![name]),
-            RecordKind::Listed(ListedKind::Administrator) => {
-                (Cql::ReadAdmin, Cql::PutAdmin, row![ADMINISTRATORS, name])
-            }
-            RecordKind::Listed(ListedKind::Token) => {
-                (Cql::ReadAdmin, Cql::PutAdmin, row![TOKENS, name])
-            }
-            RecordKind::WorkerState => (Cql::ReadWorker, Cql::PutWorker, row![name]),
-            RecordKind::FurtherSenders => {
-                let key = row![format!("senders/{name}")];
-                (Cql::ReadWorker, Cql::PutWorker, key)
-            }
-        };
-        Self { read, put, key }
-    }
-}
 
 /// The statement that lists the records of a kind, and its values.
 fn list_statement(kind: ListedKind) -> (Cql, BoundRow) {
@@ -57,36 +25,36 @@ fn list_statement(kind: ListedKind) -> (Cql, BoundRow) {
     }
 }
 
-/// What a later version has added to the record of a domain.
-fn unknown_fields(kind: RecordKind, stored: &[u8]) -> UnknownFields {
-    let is_domain = kind == ListedKind::Domain.into();
-    match is_domain.then(|| DomainEntry::decode(stored)) {
-        Some(Ok(known)) => UnknownFields::of(stored, &known.encode()),
-        _ => UnknownFields::default(),
-    }
+/// The row of a record; none if there is none.
+pub(super) fn row_of(verb: Verb, cells: &RecordCells) -> StoreResult<Option<Vec<u8>>> {
+    let row = cells.row().map_err(|kind| StoreError::new(kind, verb))?;
+    Ok(Some(row).filter(|row| !row.is_empty()))
 }
 
 impl Core {
-    /// The row is written with a later time than the stored one, so that it wins even over a clock
-    /// that was ahead.
-    async fn put_record(&self, kind: RecordKind, name: &str, new: Vec<u8>) -> StoreResult<()> {
-        let verb = kind.change_verb();
-        let RecordLocation { read, put, mut key } = RecordLocation::of(kind, name);
-        let there = self.session.read::<RowCells>(verb, read, key.clone());
-        let (stored, written_at) = there.await?.pop().unwrap_or_default();
-        let new = unknown_fields(kind, &stored.unwrap_or_default()).add_to(new);
-        key.extend(row![new, self.later_than(written_at)]);
-        let deadline = self.session.deadline(CHANGE_TIMEOUT);
-        let change = vec![(put, key)];
-        self.session.change(verb, deadline, change).await
+    async fn small_record(
+        &self,
+        verb: Verb,
+        kind: RecordKind,
+        name: &str,
+    ) -> StoreResult<RecordCells> {
+        self.record_cells(Profile::Read, verb, &RecordLocation::of(kind, name))
+            .await
     }
 
-    async fn put_domain(&self, kind: RecordKind, name: &str, new: Vec<u8>) -> StoreResult<()> {
-        let verb = kind.change_verb();
-        self.announce_domain_change(verb).await?;
-        self.put_record(kind, name, new).await?;
+    /// Runs the write of a record. For a domain, the other nodes are told before and after it.
+    async fn announced(
+        &self,
+        kind: RecordKind,
+        write: impl Future<Output = StoreResult<()>>,
+    ) -> StoreResult<()> {
+        if kind != ListedKind::Domain.into() {
+            return write.await;
+        }
+        self.announce_domain_change(kind.change_verb()).await?;
+        write.await?;
         // If this fails, nodes find the change a minute after the first announcement.
-        let _ = self.announce_domain_change(verb).await;
+        let _ = self.announce_domain_change(kind.change_verb()).await;
         Ok(())
     }
 }
@@ -96,40 +64,45 @@ impl RecordRows for Cassandra {
         Box::pin(async move {
             let verb = kind.read_verb();
             let _guard = self.core.session.enter_limited(verb)?;
-            let RecordLocation { read, key, .. } = RecordLocation::of(kind, &name);
-            let found = self.core.session.read::<RowCells>(verb, read, key);
-            let found = found.await?.pop().and_then(|(found, _)| found);
-            Ok(found.filter(|found| !found.is_empty()))
+            row_of(verb, &self.core.small_record(verb, kind, &name).await?)
         })
     }
 
     fn list_rows(&self, kind: ListedKind) -> StoreFuture<'_, Vec<Vec<u8>>> {
+        type NamedColumns = (String, Option<Vec<u8>>, Option<i64>, EditMap);
         Box::pin(async move {
             let verb = kind.list_verb();
             let _guard = self.core.session.enter(verb)?;
             let (list, key) = list_statement(kind);
-            let read = self
-                .core
-                .session
-                .read::<(String, Option<Vec<u8>>)>(verb, list, key);
-            let mut found = read.await?;
+            let mut found: Vec<NamedColumns> = self.core.session.read(verb, list, key).await?;
             // Domains come in the order of their tokens.
             found.sort_unstable();
-            let rows = found.into_iter().filter_map(|(_, row)| row);
-            Ok(rows.filter(|row| !row.is_empty()).collect())
+            let rows = found.into_iter().filter_map(|(_, base, at, edits)| {
+                row_of(verb, &RecordCells::new("", (base, at, edits))).transpose()
+            });
+            rows.collect()
         })
     }
 
     fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> StoreFuture<'_, ()> {
-        self.core
-            .carry_out(kind.change_verb(), move |core| async move {
-                match kind {
-                    RecordKind::Listed(ListedKind::Domain) => {
-                        core.put_domain(kind, &name, row).await
-                    }
-                    _ => core.put_record(kind, &name, row).await,
-                }
-            })
+        let (verb, location) = (kind.change_verb(), RecordLocation::of(kind, &name));
+        self.core.carry_out(verb, move |core| async move {
+            let put = async {
+                let cells = core.small_record(verb, kind, &name).await?;
+                let write = cells.put(row, core.later_than(None));
+                core.write_record(verb, location.statements(write)).await
+            };
+            core.announced(kind, put).await
+        })
+    }
+
+    fn change_row(&self, kind: RecordKind, name: String, change: RowChange) -> StoreFuture<'_, ()> {
+        let (verb, location) = (kind.change_verb(), RecordLocation::of(kind, &name));
+        self.core.carry_out(verb, move |core| async move {
+            let read = core.small_record(verb, kind, &name);
+            core.announced(kind, core.change_record(verb, location, read, &change))
+                .await
+        })
     }
 }
 
@@ -151,15 +124,15 @@ mod tests {
     #[test]
     fn small_records_keep_their_tables_and_keys() {
         const DOMAIN: [&str; 2] = [
-            "entry, WRITETIME(entry) FROM domain WHERE name = ?",
+            "entry, WRITETIME(entry), edits FROM domain WHERE name = ?",
             "INTO domain (name, entry) VALUES (?, ?) USING TIMESTAMP ?",
         ];
         const ADMIN: [&str; 2] = [
-            "entry, WRITETIME(entry) FROM admin WHERE kind = ? AND name = ?",
+            "entry, WRITETIME(entry), edits FROM admin WHERE kind = ? AND name = ?",
             "INTO admin (kind, name, entry) VALUES (?, ?, ?) USING TIMESTAMP ?",
         ];
         const WORKER: [&str; 2] = [
-            "state, WRITETIME(state) FROM worker WHERE k = ?",
+            "state, WRITETIME(state), edits FROM worker WHERE k = ?",
             "INTO worker (k, state) VALUES (?, ?) USING TIMESTAMP ?",
         ];
         let expected: [(RecordKind, _, &[&str]); 5] = [
@@ -175,7 +148,10 @@ mod tests {
         ];
         for (kind, statements, key) in expected {
             let location = RecordLocation::of(kind, "x");
-            assert_eq!([location.read, location.put].map(text), statements);
+            assert_eq!(
+                [location.table.read, location.table.put[0]].map(text),
+                statements
+            );
             assert_eq!(format!("{:?}", location.key), values(key));
         }
     }
@@ -183,8 +159,8 @@ mod tests {
     /// The table of worker states has the private keys of all domains: no list reads it.
     #[test]
     fn lists_read_the_domains_or_a_partition_of_the_table_admin() {
-        const DOMAINS: &str = "name, entry FROM domain";
-        const ADMINS: &str = "name, entry FROM admin WHERE kind = ?";
+        const DOMAINS: &str = "name, entry, WRITETIME(entry), edits FROM domain";
+        const ADMINS: &str = "name, entry, WRITETIME(entry), edits FROM admin WHERE kind = ?";
         let expected: [(_, _, &[&str]); 3] = [
             (ListedKind::Domain, DOMAINS, &[]),
             (ListedKind::Administrator, ADMINS, &["administrator"]),

@@ -45,7 +45,7 @@ impl Core {
     }
 
     /// Reads the rows with these keys, each by a request of its own.
-    async fn look_up_rows(
+    pub(super) async fn look_up_rows(
         &self,
         set: &ItemSet,
         keys: Vec<&String>,

@@ -8,12 +8,15 @@
 //! A mirror can be stale: its write has failed, or lost against another one. An older program would
 //! then undo what is missing. So each change checks its mirror, and each read repairs a stale one.
 
+mod authors;
 mod lookup;
 mod stored_set;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cassmail_store::{Feature, ItemSet, ItemSets, Items, ReadScope, StoreFuture, StoreResult};
+use cassmail_store::{
+    Author, Feature, ItemSet, ItemSets, Items, ReadScope, StoreFuture, StoreResult,
+};
 
 use self::stored_set::{ItemRow, PackedCell, StoredSet};
 use crate::Cassandra;
@@ -24,10 +27,14 @@ use crate::error::Verb;
 use crate::heal::breaker::Fallback;
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
+use crate::write_times;
+
+/// In seconds.
+const DAY: i32 = 24 * 60 * 60;
 
 /// How long the empty value of a removed item is kept, in seconds. Until then its write time is
 /// known, so that a node with a slow clock can add the item again.
-const REMOVED_ITEM_TTL: i32 = 24 * 60 * 60;
+const REMOVED_ITEM_TTL: i32 = DAY;
 
 /// A batch ends when it has this many rows, or this many bytes of values.
 const MAX_BATCH_ROWS: usize = 256;
@@ -83,6 +90,19 @@ impl ItemSets for Cassandra {
         self.core
             .carry_out(set.change_verb(), move |core| async move {
                 core.put_items(&set, changes).await
+            })
+    }
+
+    fn put_items_by(&self, author: Author, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
+        if author == Author::Administrator || set.has_packed_form() {
+            return self.put_items(set, changes);
+        }
+        self.core
+            .carry_out(set.change_verb(), move |core| async move {
+                for item in changes {
+                    core.put_item_by(author, &set, item).await?;
+                }
+                Ok(())
             })
     }
 }
@@ -143,7 +163,12 @@ impl Core {
             None => self.read_set(set, Profile::Read, verb).await?,
         };
         self.adopt_older_changes(set, &stored, fallback).await?;
-        let at = self.later_than(stored.last_written(changes.keys()));
+        let seen = stored.last_written(changes.keys());
+        let at = if set.kind().is_changed_by_users {
+            write_times::of_administrator(self.later_than(None), seen.unwrap_or_default())
+        } else {
+            self.later_than(seen)
+        };
         self.write_rows(set, &changes, at, fallback).await?;
         if self.all_nodes_know(Feature::ItemRows) {
             return self.empty_cell(set, &stored, fallback).await;
@@ -231,10 +256,10 @@ impl Core {
         let name = set.name();
         let (mut batch, mut size) = (CqlChange::new(), 0);
         for (key, value) in changes {
-            let ttl = if value.is_empty() {
-                REMOVED_ITEM_TTL
-            } else {
-                0
+            let ttl = match (value.is_empty(), set.kind().is_changed_by_users) {
+                (false, _) => 0,
+                (true, false) => REMOVED_ITEM_TTL,
+                (true, true) => authors::REMOVED_USER_ITEM_TTL,
             };
             batch.push((Cql::PutItem, row![&*name, &**key, &value[..], at, ttl]));
             size += value.len();

@@ -30,6 +30,7 @@ use crate::cluster::membership::slot_of;
 use crate::cluster::profiles::Profile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::concurrency::try_run_all;
+use crate::directory::record_cells::EditMap;
 use crate::error::Verb;
 use crate::heal::breaker::Fallback;
 use crate::rows::{Micros, bigint, octets, row};
@@ -174,7 +175,7 @@ impl Core {
     }
 
     async fn move_packed_cells(&self) -> StoreResult<()> {
-        type WorkerCells = (i64, String, Option<Vec<u8>>, Option<bool>);
+        type WorkerCells = (i64, String, Option<Vec<u8>>, Option<bool>, EditMap);
         let limit = i32::try_from(PAGE_SIZE).unwrap_or(i32::MAX);
         let mut after = i64::MIN;
         loop {

@@ -42,7 +42,7 @@ pub(crate) struct SchemaFile {
 }
 
 /// All files, in the order in which they are applied; their number is the version.
-pub(crate) const FILES: [SchemaFile; 16] = [
+pub(crate) const FILES: [SchemaFile; 17] = [
     SchemaFile {
         name: "0001_accounts.cql",
         text: include_str!("0001_accounts.cql"),
@@ -106,6 +106,10 @@ pub(crate) const FILES: [SchemaFile; 16] = [
     SchemaFile {
         name: "0016_public_port.cql",
         text: include_str!("0016_public_port.cql"),
+    },
+    SchemaFile {
+        name: "0017_edits.cql",
+        text: include_str!("0017_edits.cql"),
     },
 ];
 

@@ -11,6 +11,7 @@ use crate::cluster::profiles::Profile;
 use crate::concurrency::run_each;
 use crate::directory::account_rows::CopyState;
 use crate::directory::accounts::Lifecycle;
+use crate::directory::record_cells::RecordColumns;
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::Bucket;
 use crate::rows::{Micros, id_of, octets, row};
@@ -319,11 +320,10 @@ impl Checker<'_> {
         domain: &str,
         local: &str,
     ) -> StoreResult<Option<(AddressEntry, i64)>> {
-        type EntryCells = (Option<Vec<u8>>, Option<i64>);
         let session = &self.core.session;
         let key = row![domain, local];
-        let read = session.read_at::<EntryCells>(Profile::Proof, SCRUB, Cql::ReadAddress, key);
-        let Some((Some(entry), Some(written_at))) = read.await?.pop() else {
+        let read = session.read_at::<RecordColumns>(Profile::Proof, SCRUB, Cql::ReadAddress, key);
+        let Some((Some(entry), Some(written_at), _)) = read.await?.pop() else {
             return Ok(None);
         };
         let entry = AddressEntry::decode(&entry);

@@ -7,6 +7,7 @@ use super::{Count, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::Profile;
 use crate::concurrency::run_each;
 use crate::directory::accounts::{kind_of, shard_of};
+use crate::directory::record_cells::RecordColumns;
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
 
@@ -135,10 +136,9 @@ impl Checker<'_> {
         (domain, shard, local): (String, i16, String),
         written_at: i64,
     ) -> StoreResult<Option<StaleName>> {
-        type EntryCells = (Option<Vec<u8>>, Option<i64>);
         let session = &self.core.session;
-        let read = session.read::<EntryCells>(SCRUB, Cql::ReadAddress, row![&*domain, &*local]);
-        let near = read.await?.pop().and_then(|(entry, _)| entry);
+        let read = session.read::<RecordColumns>(SCRUB, Cql::ReadAddress, row![&*domain, &*local]);
+        let near = read.await?.pop().and_then(|(entry, ..)| entry);
         let near = near.and_then(|entry| AddressEntry::decode(&entry).ok());
         if near.is_some_and(|entry| entry.is_in_use()) {
             return Ok(None);

@@ -175,12 +175,14 @@ async fn a_change_keeps_the_fields_of_a_later_version() {
     let later = r#"{"name":"here.example","postmaster":"a@here.example","later":[1]}"#;
     let put = store.put_row(kind, here().to_string(), later.into()).await;
     put.expect("a domain");
-    let put = store.put_record(&DomainEntry::new(here())).await;
+    let put = store
+        .change_record(&here(), DomainEntry::POSTMASTER.set(None))
+        .await;
     put.expect("a change");
     let row = store.get_row(kind, here().to_string()).await;
     let row = serde_json::from_slice::<serde_json::Value>(&row.expect("a read").expect("a row"));
-    let expected = serde_json::json!({ "name": "here.example", "later": [1] });
-    assert_eq!(row.expect("JSON"), expected);
+    let row = row.expect("JSON");
+    assert!(row["later"][0] == 1 && row["postmaster"].is_null(), "{row}");
 
     let alice = server.account("alice").await;
     let session = server.keyspace.session().await;
@@ -191,9 +193,9 @@ async fn a_change_keeps_the_fields_of_a_later_version() {
         let updated = session.query_unpaged(update, (later.as_bytes(), key)).await;
         updated.expect("a profile");
     }
-    let (profile, _) = store.account(alice).await.expect("a read").expect("alice");
-    let state = AccountState::Disabled;
-    let put = store.put_profile(alice, Profile { state, ..profile }).await;
+    let put = store
+        .change_profile(alice, Profile::STATE.set(AccountState::Disabled))
+        .await;
     put.expect("a change");
     let found = session.query_unpaged("SELECT profile FROM account WHERE uid = ?", (key,));
     let found = found

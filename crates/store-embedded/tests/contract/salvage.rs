@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, MessageId, Owner};
-use cassmail_store::{Accounts as _, Credentials, Maildrops as _, Store as _};
+use cassmail_mail::{AccountId, MessageId, Owner, UnixTime};
+use cassmail_store::{Accounts as _, Change, Credentials, Maildrops as _, Store as _};
 use cassmail_store_embedded::salvage;
 
 use crate::test_store::{
@@ -88,7 +88,13 @@ async fn salvage_restores_all_mail_unchanged() {
     let (profile, _) = test.store.account(alice).await.unwrap().unwrap();
     assert_eq!(profile.address, address("alice"));
     let fresh = Credentials::of_hash("new");
-    test.store.put_credentials(alice, fresh).await.unwrap();
+    test.store
+        .change_credentials(
+            alice,
+            Change::set_password(fresh, 0, UnixTime::from_micros(0)),
+        )
+        .await
+        .unwrap();
     test.store.close().await.unwrap();
 }
 

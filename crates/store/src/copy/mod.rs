@@ -287,8 +287,7 @@ impl Copier<'_> {
     async fn copy_domains(&mut self) -> Result<(), CopyError> {
         for entry in self.listed_records::<DomainEntry>().await? {
             self.copied.domains += 1;
-            self.copy_sets(SetOwner::Domain(entry.name.canonical()))
-                .await?;
+            self.copy_sets(SetOwner::from(&entry)).await?;
             self.copy_listed(entry, CopyFault::Domain).await?;
         }
         Ok(())

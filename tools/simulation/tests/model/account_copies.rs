@@ -4,9 +4,9 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Clock as _};
+use cassmail_mail::{AccountId, Clock as _, UnixTime};
 use cassmail_simulation::cassandra::{Cql, CqlValue, Failure, Fault};
-use cassmail_store::{Accounts as _, Credentials, MailboxCount, Usage, Usages as _};
+use cassmail_store::{Accounts as _, Change, Credentials, MailboxCount, Usage, Usages as _};
 use cassmail_store_cassandra::scrub::{Count, Options, Scrub, ScrubReport};
 use uuid::Uuid;
 
@@ -28,9 +28,10 @@ async fn set_password_on_older_node(cluster: &TestCluster, account: AccountId, h
 }
 
 async fn set_password(server: &TestServer, account: AccountId, hash: &str) {
-    let changed = server
-        .store
-        .put_credentials(account, Credentials::of_hash(hash));
+    let changed = server.store.change_credentials(
+        account,
+        Change::set_password(Credentials::of_hash(hash), 0, UnixTime::from_micros(0)),
+    );
     changed.await.expect("a change");
 }
 

@@ -11,7 +11,7 @@ use cassmail_mail::{
 };
 use cassmail_simulation::cassandra::{Failure, Fault, Layout};
 use cassmail_store::{
-    Accounts, Attempt, Credentials, DomainEntry, ErrorKind, Maildrops, Queue, Records as _,
+    Accounts, Attempt, Change, Credentials, DomainEntry, ErrorKind, Maildrops, Queue, Records as _,
     StoreResult,
 };
 
@@ -214,8 +214,15 @@ impl FaultScenario {
             .insist(async || store.create_account(new_account("a")).await)
             .await;
         assert_eq!(id, AccountId::of(&address, 1), "one generation: {fault:?}");
-        self.insist(async || store.put_credentials(id, changed()).await)
-            .await;
+        self.insist(async || {
+            store
+                .change_credentials(
+                    id,
+                    Change::set_password(changed(), 0, UnixTime::from_micros(0)),
+                )
+                .await
+        })
+        .await;
         self.insist(async || {
             store
                 .put_alias(alias.clone(), vec![address.clone()].into())

@@ -103,9 +103,10 @@ async fn the_password_stays_while_mail_is_fetched_from_an_old_server_with_it() {
     let Ok(Some(AddressEntry::Account { id, .. })) = entry else {
         panic!("bob is an account");
     };
-    let (mut profile, _) = stored_bob(&api).await;
-    profile.has_old_mailbox = true;
-    api.store.put_profile(id, profile).await.unwrap();
+    api.store
+        .change_profile(id, Profile::HAS_OLD_MAILBOX.set(true))
+        .await
+        .unwrap();
     let refused = bob.submit("/password", "Change", &TO_NEW_PASSWORD).await;
     assert!(refused.problem().contains("old provider"), "{refused}");
 }

@@ -1,0 +1,193 @@
+//! Says where each kind of record is, and writes it there. `record_cells.rs` decides what.
+
+use std::sync::Arc;
+
+use cassmail_mail::{AccountId, Address};
+use cassmail_store::{Feature, ListedKind, RecordKind, RowChange, StoreError, StoreResult};
+
+use crate::cassandra::Core;
+use crate::cluster::profiles::Profile;
+use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
+use crate::directory::record_cells::{RecordCells, RecordWrite};
+use crate::error::Verb;
+use crate::rows::{BoundRow, Micros, row};
+use crate::statements::Cql;
+
+/// The partitions of the table `admin`.
+pub(super) const ADMINISTRATORS: &str = "administrator";
+pub(super) const TOKENS: &str = "token";
+
+/// The statements for the records in one column.
+pub(super) struct RecordTable {
+    /// Tells records apart that share a map of edits.
+    pub(super) part: &'static str,
+    pub(super) read: Cql,
+    /// The base of an account is in two tables.
+    pub(super) put: &'static [Cql],
+    put_edit: Cql,
+    drop_edit: Cql,
+}
+
+pub(super) const PROFILES: RecordTable = RecordTable {
+    part: "profile",
+    read: Cql::ReadProfileCopy,
+    put: &[Cql::PutProfile, Cql::PutProfileCopy],
+    put_edit: Cql::PutAccountEdit,
+    drop_edit: Cql::DropAccountEdit,
+};
+
+pub(super) const CREDENTIALS: RecordTable = RecordTable {
+    part: "credentials",
+    read: Cql::ReadCredentialsCopy,
+    put: &[Cql::PutCredentials, Cql::PutCredentialsCopy],
+    ..PROFILES
+};
+
+const ADDRESSES: RecordTable = RecordTable {
+    part: "",
+    read: Cql::ReadAddress,
+    put: &[Cql::PutAddress],
+    put_edit: Cql::PutAddressEdit,
+    drop_edit: Cql::DropAddressEdit,
+};
+
+const DOMAINS: RecordTable = RecordTable {
+    part: "",
+    read: Cql::ReadDomain,
+    put: &[Cql::PutDomain],
+    put_edit: Cql::PutDomainEdit,
+    drop_edit: Cql::DropDomainEdit,
+};
+
+const ADMINS: RecordTable = RecordTable {
+    part: "",
+    read: Cql::ReadAdmin,
+    put: &[Cql::PutAdmin],
+    put_edit: Cql::PutAdminEdit,
+    drop_edit: Cql::DropAdminEdit,
+};
+
+const WORKERS: RecordTable = RecordTable {
+    part: "",
+    read: Cql::ReadWorkerRecord,
+    put: &[Cql::PutWorker],
+    put_edit: Cql::PutWorkerEdit,
+    drop_edit: Cql::DropWorkerEdit,
+};
+
+/// Where a record is.
+pub(super) struct RecordLocation {
+    pub(super) table: RecordTable,
+    pub(super) key: BoundRow,
+}
+
+impl RecordLocation {
+    pub(super) fn of(kind: RecordKind, name: &str) -> Self {
+        let (table, key) = match kind {
+            RecordKind::Listed(ListedKind::Domain) => (DOMAINS, row![name]),
+            RecordKind::Listed(ListedKind::Administrator) => (ADMINS, row![ADMINISTRATORS, name]),
+            RecordKind::Listed(ListedKind::Token) => (ADMINS, row![TOKENS, name]),
+            RecordKind::WorkerState => (WORKERS, row![name]),
+            RecordKind::FurtherSenders => (WORKERS, row![format!("senders/{name}")]),
+        };
+        Self { table, key }
+    }
+
+    pub(super) fn of_address(address: &Address) -> Self {
+        let key = row![address.domain().as_str(), address.local().as_str()];
+        Self {
+            table: ADDRESSES,
+            key,
+        }
+    }
+
+    pub(super) fn of_account(table: RecordTable, id: AccountId) -> Self {
+        Self {
+            table,
+            key: row![id],
+        }
+    }
+
+    pub(super) fn statements(&self, write: RecordWrite) -> CqlChange {
+        let base = [self.key.clone(), row![write.base, write.at]].concat();
+        let bases = self.table.put.iter().map(|&put| (put, base.clone()));
+        let edits = write.put.into_iter().map(|(key, (value, at))| {
+            (
+                self.table.put_edit,
+                [row![at, key, value], self.key.clone()].concat(),
+            )
+        });
+        bases
+            .chain(edits)
+            .chain(self.deletions(write.deleted))
+            .collect()
+    }
+
+    fn deletions(&self, elements: Vec<(String, Micros)>) -> CqlChange {
+        /// A batch has at most 65,535 statements. Later changes delete the rest.
+        const MAX_DELETIONS: usize = 10_000;
+        let values = |(key, at): (String, Micros)| [row![key, at], self.key.clone()].concat();
+        let elements = elements.into_iter().take(MAX_DELETIONS);
+        elements
+            .map(|it| (self.table.drop_edit, values(it)))
+            .collect()
+    }
+}
+
+impl Core {
+    pub(super) async fn record_cells(
+        &self,
+        level: Profile,
+        verb: Verb,
+        RecordLocation { table, key }: &RecordLocation,
+    ) -> StoreResult<RecordCells> {
+        let read = self.session.read_at(level, verb, table.read, key.clone());
+        Ok(RecordCells::new(
+            table.part,
+            read.await?.pop().unwrap_or_default(),
+        ))
+    }
+
+    /// Changes settings of a record. `read` gives its cells; it runs after the versions of the
+    /// keyspace were read, which decide where the cells of an account are.
+    pub(super) async fn change_record(
+        self: &Arc<Self>,
+        verb: Verb,
+        location: RecordLocation,
+        read: impl Future<Output = StoreResult<RecordCells>>,
+        change: &RowChange,
+    ) -> StoreResult<()> {
+        let has_edits = self.all_nodes_know_now(Feature::SettingChanges).await?;
+        let (cells, now) = (read.await?, self.later_than(None));
+        let write = if has_edits {
+            cells.change(change, now)
+        } else {
+            cells.change_whole(change, now)
+        };
+        let write = write.map_err(|kind| StoreError::new(kind, verb))?;
+        self.write_record(verb, location.statements(write)).await?;
+        if !cells.old_removals(self.clock().wall()).is_empty() {
+            self.in_background(|core| async move {
+                if let Err(error) = core.delete_old_removals(&location).await {
+                    tracing::debug!(?error, "old edits not deleted, left to the next change");
+                }
+                Ok(())
+            });
+        }
+        Ok(())
+    }
+
+    /// A map grows only by changes, so they also clean it. The read gives each replica the
+    /// removals: one that misses their deletion, too, cannot bring a member back.
+    async fn delete_old_removals(&self, location: &RecordLocation) -> StoreResult<()> {
+        const VERB: Verb = "delete old edits";
+        let cells = self.record_cells(Profile::Proof, VERB, location).await?;
+        let old = cells.old_removals(self.clock().wall());
+        self.write_record(VERB, location.deletions(old)).await
+    }
+
+    pub(super) async fn write_record(&self, verb: Verb, statements: CqlChange) -> StoreResult<()> {
+        let deadline = self.session.deadline(CHANGE_TIMEOUT);
+        self.session.change(verb, deadline, statements).await
+    }
+}
