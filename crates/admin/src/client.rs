@@ -213,6 +213,7 @@ where
     B::Error: std::fmt::Display,
 {
     let status = answer.status();
+    crate::lagging::observe(answer.headers());
     let body = answer.into_body().collect().await.map_err(invalid_answer)?;
     Ok((status, body.to_bytes().to_vec()))
 }

@@ -27,6 +27,7 @@ pub mod api;
 mod client;
 mod control;
 pub mod import;
+mod lagging;
 mod listen;
 mod monitoring;
 mod pages;
@@ -47,6 +48,7 @@ pub use client::{Client, ClientError, Succession, Successor, Uploads};
 pub use control::{
     ControlFuture, Machine, MaintenanceFuture, ServerControl, StoreControl, Topology,
 };
+pub use lagging::with_cut_warning;
 pub use listen::{
     Admission, ByteStream, Handshake, HttpListener, NoTls, Tls, Transport, serve_http,
 };

@@ -189,6 +189,7 @@ impl Gate {
         log(definition, &record, &outcome);
         self.end(record, outcome).await;
         let mut response = done?;
+        crate::lagging::announce(&*self.api.monitoring.store, response.headers_mut());
         if definition.method != Verb::Delete
             && let Some(path) = definition.resource
             && let Some((tag, _)) = self.present_state(path, request).await

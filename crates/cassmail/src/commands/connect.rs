@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_admin::{Client, Succession, Successor};
+use cassmail_admin::{Client, Succession, Successor, with_cut_warning};
 use cassmail_config::Settings;
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
@@ -77,7 +77,10 @@ fn with_client_of(
             }
             client => client,
         };
-        let done = work(client, connection.settings.clone()).await;
+        let (done, warning) = with_cut_warning(work(client, connection.settings.clone())).await;
+        if let Some(warning) = warning {
+            print::remark(format!("warning: {warning}"));
+        }
         let closed = connection.close().await;
         done?;
         closed

@@ -91,6 +91,7 @@ impl ApiClient {
         let answer = self.inner.clone().call(request).await;
         let answer = answer.unwrap_or_else(|never| match never {});
         let status = answer.status();
+        crate::lagging::observe(answer.headers());
         if status.is_success() {
             return Ok(answer);
         }

@@ -63,7 +63,13 @@ async fn dispatch(State(dispatcher): State<Dispatcher>, request: Request, next: 
     let action = parts.uri.path().to_owned();
     parts.extensions.insert(user.clone());
     parts.extensions.insert(typed.clone());
-    let response = next.run(Request::from_parts(parts, Body::empty())).await;
+    let page = next.run(Request::from_parts(parts, Body::empty()));
+    let (mut response, warning) = crate::with_cut_warning(page).await;
+    if let (Some(Success::Next(_, sentence)), Some(warning)) =
+        (response.extensions_mut().get_mut(), warning)
+    {
+        *sentence = format!("{sentence} The {warning}.");
+    }
     match (response.extensions().get::<Failure>(), typed) {
         (Some(Failure(problem)), Some(typed)) => {
             let refusal = Refusal::new(action, typed, problem.clone());
