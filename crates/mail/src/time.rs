@@ -39,6 +39,13 @@ impl UnixTime {
         self.0
     }
 
+    /// This time less a duration, but not before 1970.
+    #[must_use]
+    pub fn before(self, duration: Duration) -> Self {
+        let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
+        Self(self.0.saturating_sub(micros))
+    }
+
     /// The time `delay` later.
     #[must_use]
     pub fn after(self, delay: Duration) -> Self {

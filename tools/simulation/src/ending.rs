@@ -15,7 +15,8 @@ use crate::checker::{Phase, QueueListing, Verdict, require};
 use crate::plan::Plan;
 use crate::server::Server;
 use crate::work::poll::{PollStyle, poll};
-use crate::work::{MOVING_MAILBOX, accounts, queue, records, scrub};
+use crate::work::settings::{Subject, observe};
+use crate::work::{MOVING_MAILBOX, queue, records, scrub};
 use crate::world::{World, command_failed};
 
 /// The promise: after this time without faults, waiting mail has a sender again.
@@ -231,7 +232,7 @@ fn check_each_data_center_alone(world: &mut World, plan: &Plan) -> Verdict {
                 poll(&server, mailbox, PollStyle::FetchAll).await;
             })?;
         }
-        check_accounts(world, server)?;
+        check_settings(world, plan, server)?;
         let stored = world.call(server, async |server| records::read(&server).await)?;
         let stored = stored.map_err(|error| command_failed(&error))?;
         world
@@ -248,21 +249,13 @@ fn check_each_data_center_alone(world: &mut World, plan: &Plan) -> Verdict {
     })
 }
 
-fn check_accounts(world: &mut World, server: &Arc<Server>) -> Verdict {
-    let expected = world.run.checker().accounts.expected_logins();
-    for (logins, exists) in expected {
-        let detail = format!(
-            "{logins:?} at {}; expected to exist: {exists}",
-            server.launch.id
-        );
-        let can_log_in = world.call(server, async move |server| {
-            accounts::can_log_in(&server, &logins).await
-        })?;
-        require(
-            can_log_in == exists,
-            "an account is as it was last changed",
-            || detail,
-        )?;
+fn check_settings(world: &mut World, plan: &Plan, server: &Arc<Server>) -> Verdict {
+    let accounts = (0..world.run.checker().accounts.len()).map(Subject::NamedAccount);
+    let others = Subject::ALL.into_iter().filter(|_| plan.has_settings());
+    for subject in accounts.chain(others) {
+        world.call(server, async move |server| {
+            observe::check(&server, subject).await
+        })??;
     }
     Ok(())
 }

@@ -28,11 +28,13 @@ pub enum RareEvent {
     LateWrite,
     /// A replica gets a write that it has missed from a hint.
     Hint,
+    /// Both sides of a cut change settings of one subject.
+    SettingsConflict,
 }
 
 impl RareEvent {
     /// All of them.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Takeover,
         Self::FarTakeover,
         Self::SecondCopy,
@@ -42,6 +44,7 @@ impl RareEvent {
         Self::Healing,
         Self::LateWrite,
         Self::Hint,
+        Self::SettingsConflict,
     ];
 }
 
@@ -84,6 +87,7 @@ impl RequestWatch {
             RareEvent::FarTakeover => checker.outbound.far_takeovers(&checker.disturbances),
             RareEvent::SecondCopy => checker.outbound.second_copies(),
             RareEvent::Report => checker.outbound.reports(),
+            RareEvent::SettingsConflict => checker.settings.conflicts(),
             RareEvent::Sweep => self.sweeps,
             RareEvent::Retirement => self.retirements,
             RareEvent::Healing => self.healings,

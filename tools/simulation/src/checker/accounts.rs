@@ -1,126 +1,66 @@
-//! The promises about accounts: an address names one account, which keeps address and password.
+//! The promises about names of accounts: an address names one account, until that is removed.
 
-use super::{Acknowledgement, Verdict, require};
+use super::{Fate, Verdict, require};
 
-/// What an administrator does with an account.
-#[derive(Debug, Clone)]
-pub(crate) enum AccountChange {
-    /// With this password. It has to fail if the account exists.
-    Create(String),
-    SetPassword(String),
+/// What an administrator does with the name of an account.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum NameChange {
+    /// It has to fail if the account exists.
+    Create,
     Rename(String),
     Remove,
 }
 
-/// An address and a password.
+/// An account that administrators create, rename and remove.
 #[derive(Debug, Clone)]
-pub(crate) struct Login {
+pub(crate) struct NamedAccount {
+    /// Its address, unless a rename is uncertain.
     pub(crate) address: String,
-    pub(crate) password: String,
+    /// None while a creation or a removal is uncertain.
+    pub(crate) exists: Option<bool>,
+    /// The change that is under way, or has to be repeated since it has failed half way.
+    pub(crate) pending: Option<NameChange>,
+    /// Whether a change of its name is under way. The manual promises nothing for two at once.
+    pub(crate) is_busy: bool,
 }
 
-/// What is known of the accounts that administrators change, in the order of their creation.
-#[derive(Default)]
-pub(crate) struct AccountLedger {
-    accounts: Vec<Account>,
-}
-
-struct Account {
-    /// One of these is its address, the last one unless a change was uncertain.
-    addresses: Vec<String>,
-    /// One of these is its password.
-    passwords: Vec<String>,
-    /// None while a creation or a removal is under way, and after one that was uncertain.
-    exists: Option<bool>,
-    /// No change is under way, and each one so far is in all data centers. Only then is the next
-    /// one begun: two changes that do not know of each other may take effect in either order.
-    is_idle: bool,
-}
-
-impl AccountLedger {
-    /// The address of the latest account that may be changed now.
-    pub(crate) fn latest_idle(&self) -> Option<String> {
-        let is_usable = |account: &&Account| account.is_idle && account.exists == Some(true);
-        self.accounts
-            .iter()
-            .rfind(is_usable)?
-            .addresses
-            .last()
-            .cloned()
-    }
-
-    fn find(&mut self, address: &str) -> Option<&mut Account> {
-        let mut accounts = self.accounts.iter_mut();
-        accounts.find(|account| account.addresses.iter().any(|known| known == address))
-    }
-
-    pub(crate) fn change_begun(&mut self, address: &str, change: &AccountChange) {
-        match (self.find(address), change) {
-            (Some(account), change) => {
-                account.is_idle = false;
-                match change {
-                    AccountChange::Create(_) => {}
-                    AccountChange::SetPassword(password) => {
-                        account.passwords.push(password.clone());
-                    }
-                    AccountChange::Rename(to) => account.addresses.push(to.clone()),
-                    AccountChange::Remove => account.exists = None,
-                }
-            }
-            (None, AccountChange::Create(password)) => self.accounts.push(Account {
-                addresses: vec![address.to_owned()],
-                passwords: vec![password.clone()],
-                exists: None,
-                is_idle: false,
-            }),
-            (None, _) => unreachable!("only accounts that exist are changed"),
+impl NamedAccount {
+    pub(crate) fn new(address: String) -> Self {
+        Self {
+            address,
+            exists: Some(false),
+            pending: None,
+            is_busy: false,
         }
     }
 
-    /// A change has ended; without `reply` it has failed, or is uncertain.
-    pub(crate) fn change_ended(
-        &mut self,
-        address: &str,
-        change: AccountChange,
-        reply: Option<Acknowledgement>,
-    ) -> Verdict {
-        let account = self.find(address).expect("the change has begun");
-        if matches!(change, AccountChange::Create(_)) && account.exists == Some(true) {
-            account.is_idle = true;
-            return require(reply.is_none(), "an address names one account", || {
-                format!("{address} was created twice")
-            });
-        }
-        let Some(reply) = reply else {
-            return Ok(());
+    /// Returns the account as it was, for [`Self::change_ended`].
+    pub(crate) fn change_begun(&mut self, change: &NameChange) -> Self {
+        let before = self.clone();
+        (self.is_busy, self.pending) = (true, Some(change.clone()));
+        self.exists = match change {
+            NameChange::Create => self.exists.filter(|exists| *exists),
+            NameChange::Rename(_) => self.exists,
+            NameChange::Remove => None,
         };
-        // Creation is refused unless all data centers take part.
-        account.is_idle = reply.is_everywhere || matches!(change, AccountChange::Create(_));
-        match change {
-            AccountChange::Create(_) => account.exists = Some(true),
-            AccountChange::SetPassword(password) => account.passwords = vec![password],
-            AccountChange::Rename(to) => account.addresses = vec![to],
-            AccountChange::Remove => account.exists = Some(false),
+        before
+    }
+
+    pub(crate) fn change_ended(&mut self, before: Self, fate: Fate) -> Verdict {
+        self.is_busy = false;
+        match (fate, self.pending.take()) {
+            (Fate::Refused, _) | (_, None) => *self = before,
+            (Fate::Uncertain, pending) => self.pending = pending,
+            (_, Some(NameChange::Create)) => {
+                self.exists = Some(true);
+                let is_new = before.exists != Some(true);
+                require(is_new, "an address names one account", || {
+                    format!("{} was created twice", self.address)
+                })?;
+            }
+            (_, Some(NameChange::Rename(to))) => self.address = to,
+            (_, Some(NameChange::Remove)) => self.exists = Some(false),
         }
         Ok(())
-    }
-
-    /// For each account whose fate is known: its possible logins, and whether one has to succeed.
-    pub(crate) fn expected_logins(&self) -> Vec<(Vec<Login>, bool)> {
-        let expected = |account: &Account| Some((account.logins(), account.exists?));
-        self.accounts.iter().filter_map(expected).collect()
-    }
-}
-
-impl Account {
-    fn logins(&self) -> Vec<Login> {
-        let mut logins = Vec::new();
-        for address in &self.addresses {
-            logins.extend(self.passwords.iter().map(|password| Login {
-                address: address.clone(),
-                password: password.clone(),
-            }));
-        }
-        logins
     }
 }

@@ -8,18 +8,22 @@ mod accounts;
 mod disturbances;
 mod mailboxes;
 mod outbound;
+mod precedence;
 mod records;
+pub(crate) mod settings;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::process::ProcessId;
 use crate::work::DOMAIN;
-pub(crate) use accounts::{AccountChange, AccountLedger, Login};
+pub(crate) use accounts::{NameChange, NamedAccount};
 pub(crate) use disturbances::Disturbances;
 pub(crate) use mailboxes::{Listing, MailboxLedger, Phase};
 pub(crate) use outbound::{OutboundLedger, QueueListing, Transfer};
+pub(crate) use precedence::{Command, Fate};
 pub(crate) use records::RecordLedger;
+use settings::SettingsLedger;
 
 /// A broken promise.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,7 +70,8 @@ pub(crate) struct Checker {
     pub(crate) disturbances: Disturbances,
     pub(crate) mailboxes: MailboxLedger,
     pub(crate) outbound: OutboundLedger,
-    pub(crate) accounts: AccountLedger,
+    pub(crate) accounts: Vec<NamedAccount>,
+    pub(crate) settings: SettingsLedger,
     pub(crate) records: RecordLedger,
 }
 
@@ -76,7 +81,8 @@ impl Checker {
             disturbances: Disturbances::new(take_over_after),
             mailboxes: MailboxLedger::default(),
             outbound: OutboundLedger::default(),
-            accounts: AccountLedger::default(),
+            accounts: Vec::new(),
+            settings: SettingsLedger::default(),
             records: RecordLedger::default(),
         }
     }

@@ -22,6 +22,8 @@ const RECORDS: &str = "
     far.example   A  11.0.0.1
     near.example  A  11.0.1.1
     wide.example  A  11.0.2.1
+    set.example   MX 10 far.example
+    spare.example MX 10 far.example
 ";
 
 const ROUND_TRIP: Duration = Duration::from_millis(30);

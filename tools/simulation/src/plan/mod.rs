@@ -13,7 +13,7 @@ use cassmail_outbound::OutboundMode;
 use crate::cassandra::Layout;
 use crate::process::machine_name;
 use crate::random::Random;
-use crate::work::{Job, JobKind};
+use crate::work::{Job, JobKind, settings};
 pub(crate) use faults::{FaultKind, PlannedFault, RequestScope, Trigger};
 
 /// How long a rush of mail lasts.
@@ -109,7 +109,38 @@ impl Plan {
         };
         plan.jobs = plan.draw_jobs(&mut random.fork());
         plan.faults = faults::draw(&plan, &mut random.fork());
+        plan.add_settings(&mut random.clone().fork());
         plan
+    }
+
+    /// Adds changes of settings to half of the runs. They are close together, since later changes
+    /// would hide what a conflict has done, and most have a cut of their own.
+    fn add_settings(&mut self, random: &mut Random) {
+        if self.length == Length::WeeksOnHold || random.percent(50) {
+            return;
+        }
+        let chosen = settings::choose(random);
+        let period = random.near(&[1, 30, 120, 120, 240]);
+        let start = random.up_to(self.duration.saturating_sub(period));
+        for _ in 0..random.between(8, 40) {
+            let kind = JobKind::ChangeSetting(random.pick(&chosen));
+            self.jobs
+                .push(self.job(start + random.up_to(period), kind, random));
+        }
+        if self.layout.data_centers > 1 && random.percent(80) {
+            let lasting = period / 2 + random.up_to(period) + random.near(&[0, 30]);
+            self.faults.push(PlannedFault {
+                at: start + random.up_to(period / 2),
+                after: None,
+                machine: random.below(self.machines.len()),
+                kind: FaultKind::Cut { lasting },
+            });
+        }
+    }
+
+    pub(crate) fn has_settings(&self) -> bool {
+        let is_setting = |job: &Job| matches!(job.kind, JobKind::ChangeSetting(_));
+        self.jobs.iter().any(is_setting)
     }
 
     /// Machines with the default settings on one Cassandra node, without jobs and faults.

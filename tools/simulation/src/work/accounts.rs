@@ -4,8 +4,10 @@ use cassmail_mail::{AccountId, Address, Secret};
 use cassmail_service::{AccountRequest, AdministrationError, NewPassword};
 use cassmail_store::{AccountState, Quota};
 
-use super::{DOMAIN, MOVING_MAILBOX, PASSWORD, outcome, poll};
-use crate::checker::{AccountChange, Login};
+use super::settings::{Setting, Subject, password_text};
+use super::{DOMAIN, MOVING_MAILBOX, PASSWORD, poll};
+use crate::checker::settings::{Change, Values, key};
+use crate::checker::{NameChange, NamedAccount};
 use crate::random::Random;
 use crate::server::Server;
 
@@ -55,65 +57,72 @@ pub(crate) async fn set_up_move(server: &Server) -> Result<(), AdministrationErr
     administration.create_account(request).await
 }
 
-/// Creates an account, or changes one of the latest. These accounts get no mail.
+/// Creates an account, or changes the latest one. These accounts get no mail.
 pub(super) async fn change_an_account(server: &Server, random: &mut Random) {
+    let run = server.run();
+    let new_address = format!("u{}@{DOMAIN}", run.next_number());
+    let accounts = run.checker().accounts.clone();
+    let latest = accounts.iter().rposition(|it| it.exists != Some(false));
+    let Some(number) = latest.filter(|_| random.percent(70)) else {
+        run.checker().accounts.push(NamedAccount::new(new_address));
+        return change_name(server, accounts.len(), NameChange::Create).await;
+    };
+    let account = &accounts[number];
+    if account.is_busy || random.percent(40) {
+        return set_password(server, number, &address(&account.address)).await;
+    }
+    let change = account.pending.clone().unwrap_or_else(|| {
+        random.weighted(&[
+            (4, NameChange::Create),
+            (2, NameChange::Rename(new_address)),
+            (1, NameChange::Remove),
+        ])
+    });
+    change_name(server, number, change).await;
+}
+
+async fn set_password(server: &Server, number: usize, account: &Address) {
+    let value = server.run().next_number().to_string();
+    let new = password(&password_text(&value));
+    let values = Values::from([(key(Setting::Password), value)]);
+    let change = Change::new(server, Subject::NamedAccount(number), values);
+    change
+        .make(
+            server,
+            server.services.administration.set_password(account, new),
+        )
+        .await;
+}
+
+async fn change_name(server: &Server, number: usize, change: NameChange) {
     let (run, administration) = (server.run(), &server.services.administration);
-    let number = run.next_number();
-    let (new_address, new_password) = (format!("u{number}@{DOMAIN}"), format!("p{number}"));
-    let idle = run
-        .checker()
-        .accounts
-        .latest_idle()
-        .filter(|_| random.percent(70));
-    let (account, change) = match idle {
-        None => (new_address, AccountChange::Create(new_password)),
-        Some(account) => {
-            let change = random.weighted(&[
-                (4, AccountChange::Create(new_password.clone())),
-                (3, AccountChange::SetPassword(new_password)),
-                (2, AccountChange::Rename(new_address)),
-                (1, AccountChange::Remove),
-            ]);
-            (account, change)
+    let before = run.checker().accounts[number].change_begun(&change);
+    let account = address(&before.address);
+    run.history
+        .note(format_args!("account {account}: {change:?}"));
+    let call = async {
+        match &change {
+            NameChange::Create => {
+                administration
+                    .add_account(&account, password(PASSWORD))
+                    .await
+            }
+            NameChange::Rename(to) => administration.rename_account(&account, &address(to)).await,
+            NameChange::Remove => administration.remove_account(&account).await,
         }
     };
-    run.checker().accounts.change_begun(&account, &change);
-    let target = address(&account);
-    let (result, acknowledgement) = server
-        .acknowledged(async {
-            match &change {
-                AccountChange::Create(new) => {
-                    administration.add_account(&target, password(new)).await
-                }
-                AccountChange::SetPassword(new) => {
-                    administration.set_password(&target, password(new)).await
-                }
-                AccountChange::Rename(to) => {
-                    administration.rename_account(&target, &address(to)).await
-                }
-                AccountChange::Remove => administration.remove_account(&target).await,
-            }
-        })
-        .await;
-    run.history.note(format_args!(
-        "account {account}: {change:?}: {}",
-        outcome(&result)
-    ));
-    let acknowledgement = result.ok().map(|()| acknowledgement);
+    let no_setting = Change::new(server, Subject::NamedAccount(number), Values::new());
+    let (_, command) = no_setting.make(server, call).await;
     run.check(|checker| {
-        checker
-            .accounts
-            .change_ended(&account, change, acknowledgement)
+        checker.settings.check_needs_all(&command)?;
+        checker.accounts[number].change_ended(before, command.fate)
     });
 }
 
-/// Whether one of these logins is accepted.
-pub(crate) async fn can_log_in(server: &Server, logins: &[Login]) -> bool {
-    for login in logins {
-        if let Ok(mut dialogue) = poll::log_in(server, &login.address, &login.password).await {
-            dialogue.say("QUIT").await;
-            return true;
-        }
-    }
-    false
+pub(super) async fn can_log_in(server: &Server, account: &str, password: &str) -> bool {
+    let Ok(mut dialogue) = poll::log_in(server, account, password).await else {
+        return false;
+    };
+    dialogue.say("QUIT").await;
+    true
 }

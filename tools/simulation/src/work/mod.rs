@@ -9,6 +9,7 @@ pub(crate) mod poll;
 pub(crate) mod queue;
 pub(crate) mod records;
 pub(crate) mod scrub;
+pub(crate) mod settings;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +54,7 @@ pub(crate) enum JobKind {
     QueueCommand,
     PauseProvider,
     ChangeAccount,
+    ChangeSetting((settings::Subject, settings::Setting)),
     Scrub,
 }
 
@@ -89,6 +91,7 @@ impl Job {
             JobKind::QueueCommand => queue::change_an_entry(server, random).await,
             JobKind::PauseProvider => records::pause_a_provider(server).await,
             JobKind::ChangeAccount => accounts::change_an_account(server, random).await,
+            JobKind::ChangeSetting(what) => settings::change(server, what, random).await,
             JobKind::Scrub => drop(scrub::scrub(server, Heal::Nothing).await),
         }
     }

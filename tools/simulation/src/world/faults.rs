@@ -62,6 +62,7 @@ impl World {
             FaultKind::Cut { lasting } => {
                 let now = self.run.now();
                 self.run.cluster.cut(data_center);
+                self.run.checker().settings.cuts.begin(data_center, now);
                 self.run.checker().disturbances.cut(now..=now + lasting);
                 self.schedule(lasting, Action::Recovery(Recovery::Reconnect(data_center)));
             }
@@ -97,6 +98,8 @@ impl World {
                     .history
                     .note(format_args!("the cut of dc{} ends", data_center + 1));
                 self.run.cluster.heal(data_center);
+                let now = self.run.now();
+                self.run.checker().settings.cuts.end(Some(data_center), now);
             }
         }
     }

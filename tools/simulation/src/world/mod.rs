@@ -15,7 +15,7 @@ use crate::checker::{Verdict, Violation, require};
 use crate::plan::{Plan, PlannedFault, Settings};
 use crate::run::Run;
 use crate::server::Server;
-use crate::work::{Job, accounts};
+use crate::work::{Job, accounts, settings};
 use faults::Recovery;
 use machine::Machine;
 
@@ -82,6 +82,10 @@ impl World {
             accounts::set_up(&server).await
         })?;
         self.accounts = created.map_err(|error| command_failed(&error))?;
+        if plan.has_settings() {
+            let created = self.call(&server, async |server| settings::set_up(&server).await)?;
+            created.map_err(|error| command_failed(&error))?;
+        }
         self.pass(CACHE_TTL)
     }
 
@@ -98,6 +102,7 @@ impl World {
         self.run.history.note("calm: all faults end");
         self.armed.clear();
         self.run.cluster.calm();
+        self.run.checker().settings.cuts.end(None, self.run.now());
         for action in std::mem::take(&mut self.agenda).into_values() {
             if let Action::Recovery(recovery) = action {
                 self.recover(recovery);

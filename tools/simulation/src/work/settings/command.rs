@@ -1,0 +1,101 @@
+//! Gives a command, and tells the checker what it asks for and what became of it.
+
+use std::error::Error;
+use std::time::Duration;
+
+use cassmail_mail::{Clock as _, UnixTime};
+use cassmail_service::{AdminAccountsError, AdministrationError};
+use cassmail_store::{ErrorKind, Reason, StoreError};
+
+use super::Subject;
+use crate::checker::settings::{Change, Values};
+use crate::checker::{Command, Fate};
+use crate::server::Server;
+use crate::work::outcome;
+
+/// The error of a command.
+pub(crate) trait Failure: Error {
+    /// Whether it says that nothing was changed.
+    fn is_refusal(&self) -> bool;
+}
+
+impl Failure for StoreError {
+    fn is_refusal(&self) -> bool {
+        self.kind() == ErrorKind::Unavailable(Reason::DataCenter)
+    }
+}
+
+impl Failure for AdministrationError {
+    fn is_refusal(&self) -> bool {
+        !matches!(self, Self::Store(error) if !error.is_refusal())
+    }
+}
+
+impl Failure for AdminAccountsError {
+    fn is_refusal(&self) -> bool {
+        !matches!(self, Self::Store(error) if !error.is_refusal())
+    }
+}
+
+impl Change {
+    /// A change that an administrator begins now.
+    pub(crate) fn new(server: &Server, subject: Subject, values: Values) -> Self {
+        Self {
+            command: Command {
+                is_by_user: false,
+                data_center: server.launch.data_center,
+                period: server.run().now()..=Duration::MAX,
+                clock: server.launch.clock.wall()..=UnixTime::from_micros(u64::MAX),
+                fate: Fate::Uncertain,
+            },
+            subject,
+            values,
+            may_reset: Vec::new(),
+            session: None,
+        }
+    }
+
+    /// Makes the change by this call; returns its answer, and the command with its fate.
+    pub(crate) async fn make<T>(
+        self,
+        server: &Server,
+        call: impl Future<Output = Result<T, impl Failure>>,
+    ) -> (Option<T>, Command) {
+        let run = server.run();
+        let number = run.checker().settings.begun(self.clone());
+        let (result, reply) = server.acknowledged(Box::pin(call)).await;
+        let fate = match &result {
+            Ok(_) if reply.is_everywhere => Fate::Everywhere,
+            Ok(_) => Fate::Here,
+            Err(error) if error.is_refusal() => Fate::Refused,
+            Err(_) => Fate::Uncertain,
+        };
+        let command = self.command.ended(server, fate);
+        let author = if command.is_by_user {
+            "user"
+        } else {
+            "administrator"
+        };
+        let (subject, values, outcome) = (self.subject, self.values, outcome(&result));
+        run.history.note(format_args!(
+            "{author}: {subject:?} {values:?}: {outcome} ({fate:?})"
+        ));
+        run.checker().settings.ended(number, command.clone());
+        (result.ok(), command)
+    }
+}
+
+impl Command {
+    /// The command with its reply of now. The clock may have been set meanwhile.
+    pub(super) fn ended(self, server: &Server, fate: Fate) -> Self {
+        let period = *self.period.start()..=server.run().now();
+        let duration = period.end().saturating_sub(*period.start());
+        let (first, last) = (*self.clock.start(), server.launch.clock.wall());
+        Self {
+            clock: first.min(last.before(duration))..=last.max(first.after(duration)),
+            period,
+            fate,
+            ..self
+        }
+    }
+}

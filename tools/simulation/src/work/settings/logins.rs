@@ -1,0 +1,255 @@
+//! Changes who can log in: passwords, app passwords, administrators, second factors and tokens.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use cassmail_mail::{Clock as _, Secret, hex};
+use cassmail_service::{
+    AdminIdentity, AdminLoginAttempt, NewPassword, Principal, SecondFactorKey, Source, WebClient,
+};
+use cassmail_store::{AdminName, DomainAccess, LoginService, Rights, Role, Token};
+use sha2::{Digest as _, Sha256};
+
+use super::changes::{Draw, ON};
+use super::{ACCOUNT, ADMINISTRATOR, Setting, Subject, parse};
+use crate::checker::Fate;
+use crate::checker::settings::{Change, Values, key};
+use crate::server::Server;
+use crate::work::PASSWORD;
+use crate::work::accounts::{address, password};
+
+/// Longer than any run.
+const TOKEN_TTL: Duration = Duration::from_hours(100 * 24);
+
+/// The state of a recovery code with which somebody has logged in.
+pub(super) const USED: &str = "used";
+
+/// The password for which a value of [`Setting::Password`] stands.
+pub(crate) fn password_text(value: &str) -> String {
+    format!("{PASSWORD}{value}")
+}
+
+/// The values of all passwords that a subject may have, the latest first.
+pub(super) fn passwords(server: &Server, subject: Subject) -> Vec<String> {
+    let mut values = server.run().checker().settings.passwords(subject);
+    values.push(String::new());
+    values
+}
+
+fn web_client() -> WebClient {
+    let address = IpAddr::from([192, 0, 2, 7]);
+    let source = Source::of(address).exempted();
+    WebClient { address, source }
+}
+
+pub(super) async fn is_accepted(server: &Server, login: AdminLoginAttempt) -> bool {
+    let logins = &server.services.admin_logins;
+    logins.check(&login, web_client().source).await.is_ok()
+}
+
+pub(super) async fn redeem(server: &Server, code: &str) -> bool {
+    let (name, code) = (ADMINISTRATOR.to_owned(), Secret::new(code.to_owned()));
+    is_accepted(server, AdminLoginAttempt::SecondFactor { name, code }).await
+}
+
+/// The listed tokens of the administrator, or those without an owner.
+pub(super) async fn tokens(server: &Server, subject: Subject) -> Vec<Token> {
+    let tokens = server.services.admins.tokens(&Principal::owner()).await;
+    let mut tokens = tokens.unwrap_or_default();
+    tokens.retain(|token| token.owner.is_some() == (subject == Subject::Administrator));
+    tokens
+}
+
+fn administrator() -> Principal {
+    Principal {
+        identity: AdminIdentity::Administrator(parse(ADMINISTRATOR)),
+        ..Principal::owner()
+    }
+}
+
+impl Draw<'_> {
+    /// Lets the owner of the subject make the change, if they may and can log in.
+    pub(super) async fn act_as_user(&mut self) {
+        use Setting as S;
+        match (self.subject, self.setting) {
+            (Subject::Administrator, S::Password | S::Rights | S::SecondFactor) => {
+                (self.principal, self.session) = (administrator(), Some(String::new()));
+            }
+            (
+                Subject::Account,
+                S::Password | S::AppPassword | S::Forward | S::Entry | S::Marked | S::Vacation,
+            ) => self.open_session().await,
+            _ => {}
+        }
+    }
+
+    /// Tries all passwords, as a thief would who has known each of them.
+    async fn open_session(&mut self) {
+        let (server, page) = (self.server, &self.server.services.user_page);
+        for value in passwords(server, self.subject) {
+            let mut login = Change::new(server, self.subject, Values::new());
+            let Ok(token) = page
+                .log_in(ACCOUNT, &password_text(&value), web_client())
+                .await
+            else {
+                continue;
+            };
+            if let Ok(Some(session)) = page.resume(&token).await {
+                self.administration.act_for(&session.identity());
+                (self.session, login.session) = (Some(value.clone()), Some(value));
+                login.command.is_by_user = true;
+                login.command = login.command.ended(server, Fate::Uncertain);
+                server
+                    .run()
+                    .checker()
+                    .settings
+                    .sessions
+                    .push((login, token));
+            }
+            return;
+        }
+    }
+
+    fn remember(&self, member: String, secret: Option<Secret>) {
+        let secret = secret.map(|it| ((self.setting, member), it.expose().to_owned()));
+        self.server.run().checker().settings.secrets.extend(secret);
+    }
+
+    pub(super) async fn change_credentials(mut self) {
+        self.is_on |= self.setting == Setting::Password;
+        let (admin, account) = (&self.administration, &address(ACCOUNT));
+        let name = self.number.to_string();
+        match self.setting {
+            Setting::Password => {
+                let text = password_text(&name);
+                // The next login upgrades such a hash.
+                let hash = format!("{{SHA256.HEX}}{}", hex(&Sha256::digest(&text)));
+                let is_hash = self.session.is_none() && self.member == 0;
+                let new = if is_hash {
+                    NewPassword::Hash(hash)
+                } else {
+                    password(&text)
+                };
+                self.set("", name, admin.set_password(account, new)).await;
+            }
+            Setting::Sessions => self.set("", "", admin.end_sessions(account)).await,
+            _ if self.is_on => {
+                let call = admin.add_app_password(account, &name, vec![LoginService::Pop3]);
+                let (secret, _) = self.change(&name, ON).make(self.server, call).await;
+                self.remember(name, secret);
+            }
+            _ => {
+                let all = admin.app_passwords(account).await.unwrap_or_default();
+                if let Some(app) = all.get(self.member).or(all.last()) {
+                    self.set(&app.name, "", admin.remove_app_password(account, &app.name))
+                        .await;
+                }
+            }
+        }
+    }
+
+    pub(super) async fn change_administrator(mut self) {
+        self.is_on |= self.setting == Setting::Password;
+        let (admins, by) = (&self.server.services.admins, &self.principal);
+        let (name, value) = (parse::<AdminName>(ADMINISTRATOR), self.number.to_string());
+        let secret = Secret::new(password_text(&value));
+        match (self.setting, self.is_on) {
+            (Setting::Life, true) => {
+                let mut change = self.change("", ON);
+                change.values.insert(key(Setting::Password), value);
+                change
+                    .make(self.server, admins.add(by, name, secret, Rights::all()))
+                    .await;
+            }
+            (Setting::Life, false) => {
+                let mut change = self.change("", "");
+                // A removal that fails may have revoked the tokens.
+                change.may_reset = vec![Setting::Token];
+                change.make(self.server, admins.remove(by, &name)).await;
+            }
+            (Setting::Password, _) => {
+                self.set("", value, admins.set_password(by, &name, secret))
+                    .await;
+            }
+            (Setting::Rights, is_restricted) => {
+                let role = if is_restricted {
+                    Role::ReadOnly
+                } else {
+                    Role::Full
+                };
+                let rights = Rights::of_role(role, DomainAccess::All);
+                self.set("", ON, admins.set_rights(by, &name, rights)).await;
+            }
+            (Setting::SecondFactor, false) => {
+                self.set("", "", admins.remove_second_factor(by, &name))
+                    .await;
+            }
+            (Setting::SecondFactor, true) => self.set_up_second_factor().await,
+            (Setting::RecoveryCode, _) => self.use_recovery_code().await,
+            _ => self.change_token().await,
+        }
+    }
+
+    async fn change_token(&self) {
+        let (admins, label) = (&self.server.services.admins, self.number.to_string());
+        let by = match self.subject {
+            Subject::Administrator => administrator(),
+            _ => Principal::owner(),
+        };
+        if self.is_on {
+            let call = admins.add_token(&by, &label, Rights::all(), TOKEN_TTL);
+            let (token, _) = self.change(&label, ON).make(self.server, call).await;
+            self.remember(label, token.map(|token| token.text));
+        } else if let Some(token) = tokens(self.server, self.subject).await.pop() {
+            self.set(&token.label, "", admins.revoke(&by, &token.id))
+                .await;
+        }
+    }
+
+    /// Administrators always do this for themselves.
+    async fn set_up_second_factor(mut self) {
+        (self.setting, self.is_on) = (Setting::SecondFactor, true);
+        self.session = Some(String::new());
+        let text = format!("{:020}", self.number);
+        let secret = totp_rs::Secret::new_stack(text.as_bytes().try_into().expect("20 digits"));
+        let key = SecondFactorKey::from_base32(&secret.to_base32()).expect("a key");
+        let app = totp_rs::Builder::new()
+            .with_secret(secret)
+            .build()
+            .expect("an app");
+        let code = app
+            .generate(self.server.launch.clock.wall().as_secs())
+            .to_string();
+        let name = parse(ADMINISTRATOR);
+        let call = self
+            .server
+            .services
+            .admin_logins
+            .second_factors()
+            .confirm(&name, &key, &code);
+        let (codes, _) = self.change("", text).make(self.server, call).await;
+        let codes = codes.into_iter().flatten();
+        let unused = codes.map(|it| {
+            (
+                (Setting::RecoveryCode, it.expose().to_owned()),
+                String::new(),
+            )
+        });
+        self.server.run().checker().settings.secrets.extend(unused);
+    }
+
+    /// Logs in with an unused code. If none works, a second factor is set up.
+    async fn use_recovery_code(self) {
+        let secrets = self.server.run().checker().settings.secrets.clone();
+        for ((setting, code), state) in secrets {
+            if setting == self.setting && state != USED && redeem(self.server, &code).await {
+                self.server
+                    .run()
+                    .history
+                    .note(format_args!("uses the recovery code {code}"));
+                return self.remember(code, Some(Secret::new(USED.to_owned())));
+            }
+        }
+        self.set_up_second_factor().await;
+    }
+}
