@@ -12,6 +12,7 @@ use std::time::Duration;
 use cassmail_directory::DOMAIN_CHECK_INTERVAL;
 use cassmail_mail::Clock;
 use cassmail_outbound::Outbound;
+use cassmail_store::Queue;
 use cassmail_telemetry::event;
 use futures_util::future::OptionFuture;
 use tokio::task::JoinHandle;
@@ -87,6 +88,9 @@ impl Services {
             tokio::spawn(async move { retention_worker.run().await }),
             tokio::spawn(Arc::clone(&self.quotas).run()),
         ];
+        if let Some(expiry) = self.smtp.store.queue().and_then(Queue::expiry) {
+            periodic.push(tokio::spawn(Arc::clone(&self.smtp).watch_downtime(expiry)));
+        }
         if let Some(signer) = self.signer.clone() {
             periodic.push(tokio::spawn(async move { signer.run().await }));
         }

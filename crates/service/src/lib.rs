@@ -34,6 +34,7 @@
 mod activity;
 mod administration;
 mod background_tasks;
+mod downtime;
 mod events;
 mod import;
 mod inbound;
@@ -81,6 +82,7 @@ pub use administration::{
     InboundEntry, InboundStatus, MarkSetting, Marked, RuleAuthor, RulesScope, VacationPeriod,
 };
 pub use background_tasks::BackgroundTasks;
+pub use downtime::Downtime;
 pub use import::{
     BackupMessage, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter,
     Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ReusedIds,

@@ -117,7 +117,7 @@ pub use maildrops::{BodyReader, Maildrops, MessageWriter, Timeout};
 pub use memory::MemoryStore;
 pub use queue::{
     Attempt, AttemptRecord, DueEntry, DuePosition, EntryState, NodeStatuses, Notify, OtherStatuses,
-    Queue, QueueEntry, QueuedBody, QueuedRecipient, RecipientState, StoredAttempt,
+    Queue, QueueEntry, QueueExpiry, QueuedBody, QueuedRecipient, RecipientState, StoredAttempt,
 };
 pub use quota::Quota;
 pub use record::{

@@ -18,6 +18,8 @@ pub use statuses::{NodeStatuses, OtherStatuses};
 
 use std::sync::Arc;
 
+use std::time::Duration;
+
 use cassmail_mail::{EntryId, MessageId, QueueHint, UnixTime};
 
 use crate::{BodyReader, StoreFuture};
@@ -38,6 +40,15 @@ pub struct DuePosition {
     pub at: UnixTime,
     /// The entry.
     pub id: EntryId,
+}
+
+/// A waiting message can expire only if both of these times are exceeded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct QueueExpiry {
+    /// The time for which no process has run.
+    pub downtime: Duration,
+    /// The age of the message.
+    pub age: Duration,
 }
 
 /// The queue of one store. It works while the store is full, since that frees space.
@@ -112,6 +123,11 @@ pub trait Queue: Send + Sync {
     /// Whether this process must not send now, since another one may do its work; read from memory.
     fn is_fenced(&self) -> bool {
         false
+    }
+
+    /// When waiting mail is lost since no process renews it; none if it never expires.
+    fn expiry(&self) -> Option<QueueExpiry> {
+        None
     }
 
     /// What the nodes that share the queue tell each other; none if a single process uses it.

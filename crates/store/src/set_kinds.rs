@@ -180,6 +180,8 @@ item_sets! {
     NodeReports = "node-reports", "the reports of nodes" { is_copied: false, is_rewritten: false }
     /// An item for each source, account and administrator that all nodes have to unblock.
     Unblocks = "unblocks", "the unblocked logins" { is_copied: false, is_rewritten: false }
+    /// When a node has last run, and the last time in which none has for too long.
+    Downtime = "downtime", "the last downtime" { is_copied: false }
     /// An item for each job, with its last run.
     JobRuns = "job-runs", "the runs of jobs" { is_copied: false, is_rewritten: false }
     /// An item for each domain whose DNS records are not known to be right.

@@ -76,6 +76,8 @@ events! {
     OUTBOUND_SENDER_HELD = "outbound.sender.held";
     /// The queue for other servers could not be read or changed; cassmail will try again.
     OUTBOUND_QUEUE_FAILED = "outbound.queue.failed";
+    /// No node has run for so long that waiting mail may have expired without a report.
+    OUTBOUND_QUEUE_EXPIRED = "outbound.queue.expired";
     /// A message to another server was not signed, or a signing key cannot be used.
     OUTBOUND_SIGNING_FAILED = "outbound.signing.failed";
     /// A domain says that it requires TLS, but does not show its policy (MTA-STS).

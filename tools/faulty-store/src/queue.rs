@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cassmail_mail::{EntryId, MessageId, UnixTime};
 use cassmail_store::{
     Attempt, BodyReader, DueEntry, DuePosition, EntryState, ErrorKind, NodeStatuses, OtherStatuses,
-    Queue, QueueEntry, Reason, StoreError, StoreFuture,
+    Queue, QueueEntry, QueueExpiry, Reason, StoreError, StoreFuture,
 };
 
 use super::{FaultyReader, FaultyStore, Verb};
@@ -76,6 +76,10 @@ impl Queue for FaultyStore {
 
     fn is_own(&self, id: EntryId) -> bool {
         self.inner.queue().is_some_and(|queue| queue.is_own(id))
+    }
+
+    fn expiry(&self) -> Option<QueueExpiry> {
+        self.inner.queue()?.expiry()
     }
 
     fn is_fenced(&self) -> bool {

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::UnixTime;
 use cassmail_outbound::{OutboundMode, QueueAction};
+use cassmail_service::Downtime;
 use cassmail_store::{Health, Queue, QueueEntry, Store as _};
 use cassmail_store_cassandra::scrub::Heal;
 
@@ -34,6 +36,9 @@ const MAX_DELIVERY_TIME: Duration = Duration::from_hours(7);
 
 /// The time after which all coordinators know that a cut has ended.
 const MAX_GOSSIP_DELAY: Duration = Duration::from_secs(35);
+
+/// The promise: waiting mail survives this time without any node.
+const MAX_DOWNTIME: Duration = Duration::from_hours(6 * 24);
 
 /// Cassandra warns of a read that passes more tombstones.
 const MAX_TOMBSTONES: u64 = 1000;
@@ -131,10 +136,29 @@ fn check_queues(world: &mut World, plan: &Plan) -> Verdict {
     // without a node, so each one gets a node now.
     start_a_node_in_each_data_center(world)?;
     poll_all(world, plan)?;
+    accept_expiry(world, &queues)?;
     let checker = world.run.checker();
     checker
         .outbound
         .check_queues(&queues, world.run.now(), &checker.disturbances)
+}
+
+/// Waiting mail may be gone only after a longer downtime than the manual allows, and only as far as
+/// the status says so.
+fn accept_expiry(world: &mut World, queues: &[QueueListing]) -> Verdict {
+    if world.longest_downtime <= MAX_DOWNTIME {
+        return Ok(());
+    }
+    let (server, now) = (world.servers().remove(0), world.run.timeline.wall());
+    let notice = world.call(&server, async move |it| {
+        Downtime::recent(&it.store, now).await
+    })?;
+    if let Some(notice) = notice.map_err(|error| command_failed(&error))? {
+        let age = now.since(UnixTime::from_secs(notice.expired_until));
+        let until = world.run.now().saturating_sub(age);
+        world.run.checker().outbound.expired(until, queues);
+    }
+    Ok(())
 }
 
 fn start_a_node_in_each_data_center(world: &mut World) -> Verdict {

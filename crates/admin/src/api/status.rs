@@ -114,6 +114,8 @@ pub enum AttentionKind {
     SelfSignedCertificates,
     /// The last check or scrub has found errors.
     StoreErrors,
+    /// No node has run for so long that waiting mail may have expired.
+    ExpiredMail,
     /// Incoming mail is not checked as configured.
     InboundChecks,
     /// Names: jobs.

@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
+use cassmail_mail::UnixTime;
 use cassmail_outbound::QueueView;
-use cassmail_service::Principal;
+use cassmail_service::{Downtime, Principal};
 use cassmail_store::{DomainAccess, Health, Scope};
 
 use super::claims::{self, Claim};
@@ -349,6 +350,10 @@ impl Attention<'_> {
         let Some(queue) = &self.api.queue else {
             return Ok(());
         };
+        let now = UnixTime::from_secs(self.api.now());
+        if let Some(downtime) = Downtime::recent(&*self.api.monitoring.store, now).await? {
+            self.add(Kind::ExpiredMail, downtime.to_string());
+        }
         let cancelled = queue.cancelled_entries().await?;
         let view = queue.recent_view().await?;
         let delayed = view.destinations.iter();

@@ -52,7 +52,7 @@ use std::sync::Arc;
 use cassmail_mail::{EntryId, MessageId, UnixTime};
 use cassmail_store::{
     Attempt, BodyReader, DueEntry, DuePosition, EntryState, NodeStatuses, Queue, QueueEntry,
-    StoreFuture,
+    QueueExpiry, StoreFuture,
 };
 
 use crate::Cassandra;
@@ -121,6 +121,10 @@ impl Queue for Cassandra {
 
     fn is_own(&self, id: EntryId) -> bool {
         self.core.queue.waiting.slot_of(id).is_some()
+    }
+
+    fn expiry(&self) -> Option<QueueExpiry> {
+        Some(renewal::EXPIRY)
     }
 
     fn is_fenced(&self) -> bool {

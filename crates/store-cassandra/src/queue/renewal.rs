@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{MessageId, UnixTime};
-use cassmail_store::{ErrorKind, StoreResult};
+use cassmail_store::{ErrorKind, QueueExpiry, StoreResult};
 
 use crate::cassandra::Core;
 use crate::cluster::membership::slot_of;
@@ -29,6 +29,12 @@ const DAY: i32 = 24 * 60 * 60;
 /// A message is renewed when it would expire within this many seconds. So all nodes may be down
 /// for six days.
 const RENEWAL_THRESHOLD_TTL: i32 = 7 * DAY;
+
+/// What follows from the threshold and from the TTL of a new row, each with a day to spare.
+pub(super) const EXPIRY: QueueExpiry = QueueExpiry {
+    downtime: Duration::from_hours(6 * 24),
+    age: Duration::from_hours(13 * 24),
+};
 
 /// The time to live of renewed rows, in seconds.
 const RENEWED_TTL: i32 = 10 * DAY;

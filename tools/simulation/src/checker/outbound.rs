@@ -179,6 +179,14 @@ impl OutboundLedger {
         )
     }
 
+    /// Nothing is owed for mail from before this time that no queue has.
+    pub(crate) fn expired(&mut self, until: Duration, queues: &[QueueListing]) {
+        for (address, recipient) in &mut self.recipients {
+            let is_queued = queues.iter().any(|it| it.recipients.contains(address));
+            recipient.is_accepted &= is_queued || recipient.offered_at > until;
+        }
+    }
+
     /// A recipient that has neither got its message, nor has its sender got a report.
     pub(crate) fn open_recipient(&self) -> Option<&str> {
         let mut recipients = self.recipients.iter();

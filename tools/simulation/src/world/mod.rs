@@ -48,6 +48,9 @@ pub(crate) struct World {
     accounts: Vec<AccountId>,
     /// Whether a process has ended while it knew of partitions to heal.
     pub(crate) needs_scrub_to_heal: bool,
+    /// When a process has last ended, and the longest time without any process.
+    last_end: Duration,
+    pub(crate) longest_downtime: Duration,
 }
 
 impl World {
@@ -65,6 +68,8 @@ impl World {
             armed: Vec::new(),
             accounts: Vec::new(),
             needs_scrub_to_heal: false,
+            last_end: Duration::ZERO,
+            longest_downtime: Duration::ZERO,
         }
     }
 
@@ -268,6 +273,10 @@ impl World {
 
     /// Starts a process on a machine that has none.
     pub(crate) fn start(&mut self, machine: usize) {
+        if self.machines.iter().all(|it| it.running.is_none()) {
+            let downtime = self.run.now().saturating_sub(self.last_end);
+            self.longest_downtime = self.longest_downtime.max(downtime);
+        }
         if self.machines[machine].running.is_none() {
             self.machines[machine].start(&self.run, self.settings);
             self.step(machine);
@@ -282,6 +291,7 @@ impl World {
         self.run
             .history
             .note(format_args!("{} has ended", running.launch.id));
+        self.last_end = self.run.now();
         let server = running.progress.server.get();
         self.needs_scrub_to_heal |= server.is_some_and(|server| server.is_degraded());
         if let Some(delay) = running.restart_after {

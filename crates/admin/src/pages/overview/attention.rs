@@ -106,7 +106,7 @@ fn details(user: &PageUser, kind: Kind) -> Option<String> {
         Kind::StoreErrors | Kind::FailedJobs => user.offer(&nodes::LIST, "/nodes#jobs"),
         Kind::FailedOrders => user.offer(&nodes::LIST, "/nodes#certificates"),
         Kind::MissingSecondFactors => user.offer(&administrators::LIST, "/administrators"),
-        Kind::NotChecked => None,
+        Kind::NotChecked | Kind::ExpiredMail => None,
         Kind::StorageAway
         | Kind::StorageFull
         | Kind::StorageDegraded

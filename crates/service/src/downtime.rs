@@ -1,0 +1,144 @@
+//! Tells the log, the status and the postmaster when waiting mail may have expired, since no node
+//! has run for too long. The start from an old snapshot looks the same.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_headers::date;
+use cassmail_mail::{TlsNeed, UnixTime};
+use cassmail_store::{ItemSet, QueueExpiry, Store, StoreResult};
+use cassmail_telemetry::event;
+use serde::{Deserialize, Serialize};
+
+use crate::smtp::{AutomaticMessage, SmtpService};
+
+/// The keys of the items: when a node has last run, in seconds since 1970, and a [`Downtime`].
+const LAST_RUN: &str = "last-run";
+const NOTICE: &str = "notice";
+
+/// Time between two looks at the wall clock, which also shows that the machine was suspended.
+const TICK_INTERVAL: Duration = Duration::from_mins(1);
+
+/// A node counts as having run after this many ticks: then it has taken over and renewed the queue.
+const MIN_TICKS: u32 = 5;
+
+/// Time between two records of a running node.
+const RECORD_INTERVAL: Duration = Duration::from_hours(1);
+
+/// How long the status shows a downtime.
+const NOTICE_TTL: Duration = Duration::from_hours(14 * 24);
+
+/// A time in which no node has run. All times are in seconds since 1970.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Downtime {
+    began_at: u64,
+    ended_at: u64,
+    /// Mail that was accepted after this time cannot have expired.
+    pub expired_until: u64,
+    is_mailed: bool,
+}
+
+impl fmt::Display for Downtime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "No node has run for {days} days. Mail for other servers that was accepted up to \
+             {until} and still waited may have expired, without a report to its sender.",
+            days = self.ended_at.saturating_sub(self.began_at) / (24 * 60 * 60),
+            until = date(UnixTime::from_secs(self.expired_until)),
+        )
+    }
+}
+
+impl Downtime {
+    /// The downtime of the last two weeks in which mail may have expired, if there was one.
+    pub async fn recent(store: &dyn Store, now: UnixTime) -> StoreResult<Option<Self>> {
+        let last: Option<Self> = ItemSet::Downtime.get(store, NOTICE).await?;
+        Ok(last.filter(|it| now.since(UnixTime::from_secs(it.ended_at)) < NOTICE_TTL))
+    }
+}
+
+impl SmtpService {
+    /// Looks for a downtime at the start and then each hour, and records that this node runs.
+    pub(crate) async fn watch_downtime(self: Arc<Self>, expiry: QueueExpiry) {
+        let mut recorded_at = 0;
+        for tick in 0..u32::MAX {
+            let now = self.clock.wall();
+            let is_due = now.as_secs().abs_diff(recorded_at) >= RECORD_INTERVAL.as_secs();
+            // Errors of the store are reported by those who need it for mail.
+            if is_due
+                && self.report_downtime(expiry, now).await.is_ok()
+                && tick >= MIN_TICKS
+                && ItemSet::Downtime
+                    .put(&*self.store, LAST_RUN, &now.as_secs())
+                    .await
+                    .is_ok()
+            {
+                recorded_at = now.as_secs();
+            }
+            self.clock.sleep(TICK_INTERVAL).await;
+        }
+    }
+
+    async fn report_downtime(&self, expiry: QueueExpiry, now: UnixTime) -> StoreResult<()> {
+        let (store, set) = (&*self.store, ItemSet::Downtime);
+        let last_run = self.last_run(now).await?;
+        let mut notice = Downtime::recent(store, now).await?;
+        let is_known =
+            notice.is_some_and(|it| now.since(UnixTime::from_secs(it.ended_at)) < RECORD_INTERVAL);
+        if now.since(last_run) > expiry.downtime && !is_known {
+            let downtime = Downtime {
+                began_at: last_run.as_secs(),
+                ended_at: now.as_secs(),
+                expired_until: now.before(expiry.age).as_secs(),
+                is_mailed: false,
+            };
+            tracing::error!(event = event::OUTBOUND_QUEUE_EXPIRED, "{downtime}");
+            set.put(store, NOTICE, &downtime).await?;
+            notice = Some(downtime);
+        }
+        if let Some(mut unmailed) = notice.filter(|it| !it.is_mailed)
+            && let Ok(true) = self.mail_to_postmaster(unmailed).await
+        {
+            unmailed.is_mailed = true;
+            set.put(store, NOTICE, &unmailed).await?;
+        }
+        Ok(())
+    }
+
+    /// The first start makes the record at once, since the node may not run for long.
+    async fn last_run(&self, now: UnixTime) -> StoreResult<UnixTime> {
+        if let Some(seconds) = ItemSet::Downtime.get(&*self.store, LAST_RUN).await? {
+            return Ok(UnixTime::from_secs(seconds));
+        }
+        ItemSet::Downtime
+            .put(&*self.store, LAST_RUN, &now.as_secs())
+            .await?;
+        Ok(now)
+    }
+
+    /// False if there is no postmaster.
+    async fn mail_to_postmaster(&self, downtime: Downtime) -> StoreResult<bool> {
+        let Some((to, destinations)) = self.directory.find_postmaster().await? else {
+            return Ok(false);
+        };
+        let (id, hostname, postmaster) = (self.mint(), &self.options.hostname, to.canonical());
+        let text = format!(
+            "Return-Path: <>\r\nDate: {date}\r\nFrom: Mail Delivery System <{postmaster}>\r\n\
+             To: <{postmaster}>\r\nSubject: Waiting mail may have expired\r\n\
+             Message-ID: <{id}@{hostname}>\r\nAuto-Submitted: auto-generated\r\n\r\n\
+             {downtime}\r\n\r\nAsk your users to check whether such mail has arrived.\r\n",
+            date = date(self.clock.wall()),
+        );
+        let message = AutomaticMessage {
+            id,
+            text: text.into(),
+            to: &to,
+            destinations,
+            signing_domain: postmaster.domain(),
+            tls: TlsNeed::Usual,
+        };
+        self.send_automatic(message).await
+    }
+}
