@@ -71,8 +71,8 @@ impl Core {
                 event = crate::MAINTAINED,
                 node = %last.node,
                 data_center = last.center,
-                "node of an older version runs after the upgrade was finished, stop it: it misses \
-                 held accounts and signing keys, and its changes of accounts wait for a scrub"
+                "node of an older version runs after the upgrade was finished, stop it: it can \
+                 miss and undo changes of settings; then run a scrub"
             );
         }
     }
