@@ -97,6 +97,7 @@ pub(super) fn on_six_nodes(runner: &TestRunner<'_>, programs: &Programs) -> Resu
         Step::tests(programs.test(SIMULATION, CLUSTER)?, &["--ignored"])?,
         Step::tests(programs.test(STORE, CLUSTER)?, &["--ignored"])?,
         Step::tests(clients, &["browser::attention::outages::"])?,
+        Step::tests(clients, &["cut::"])?,
     ];
     DISTURBED.test(runner, steps)
 }

@@ -443,3 +443,21 @@ async fn administrators_of_domains_see_only_their_part() {
         assert!(items.iter().all(|item| item["total"] == 1), "{items:?}");
     }
 }
+
+#[tokio::test]
+async fn the_status_says_up_to_when_waiting_mail_may_have_expired() {
+    let api = TestApi::with_remote_recipients();
+    let notice = json!({
+        "began_at": 1_699_000_000, "ended_at": 1_700_000_000,
+        "expired_until": 1_698_876_800, "is_mailed": true,
+    });
+    ItemSet::Downtime
+        .put(&*api.store, "notice", &notice)
+        .await
+        .unwrap();
+    let shown = api.get("/v1/attention").await.json().to_string();
+    assert!(
+        shown.contains("11 days") && shown.contains("1 Nov 2023"),
+        "{shown}"
+    );
+}

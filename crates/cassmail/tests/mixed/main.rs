@@ -3,11 +3,15 @@
 //! Fails unless `CASSMAIL_CASSANDRA` names a node, and `CASSMAIL_RELEASED_BINARY` the released
 //! program. It is one history with default times, which takes some minutes.
 
+mod administrator;
 mod cluster;
 mod owner;
 
+use std::time::Duration;
+
 use cassmail_e2e::{Server, settings};
 
+use crate::administrator::Administrator;
 use crate::cluster::{Cluster, OutgoingMail, deliver_and_fetch, signing_keys};
 use crate::owner::Owner;
 
@@ -21,6 +25,8 @@ fn mail_continues_through_a_rolling_upgrade() {
     cluster::add_user(&first);
     let mut owner = Owner::created_on(&first);
     owner.change(&first, &second);
+    let mut administrator = Administrator::beginning_on(&first);
+    administrator.change_all([&first, &second]);
     let keys = signing_keys(&first, "here.example");
     first.administer(&["queue", "pause", "early.example"], "");
     outgoing.send(&first);
@@ -35,6 +41,7 @@ fn mail_continues_through_a_rolling_upgrade() {
         outgoing.send(one);
         // The old node has the last word, and leaves the copy of the account outdated.
         owner.change(one, other);
+        administrator.change_all([one, other]);
         assert_eq!(signing_keys(one, "here.example"), keys);
     }
     changes_reach_the_other_version(&first, &second, "new");
@@ -49,6 +56,7 @@ fn mail_continues_through_a_rolling_upgrade() {
 
     // The way back is still open.
     first.restart_as(released.clone());
+    administrator.check(&first);
     deliver_and_fetch(&second, &first);
     outgoing.send(&first);
 
@@ -56,8 +64,16 @@ fn mail_continues_through_a_rolling_upgrade() {
         node.restart_as(current.clone());
         outgoing.send(node);
     }
-    let finished = cluster.run(&current, &["store", "migrate", "--finish"]);
-    finished.assert_success();
+    std::thread::scope(|scope| {
+        let finish = scope.spawn(|| cluster.run(&current, &["store", "migrate", "--finish"]));
+        // Each round adds two of at most 50 app passwords.
+        for _ in (0..18).take_while(|_| !finish.is_finished()) {
+            administrator.change_all([&first, &second]);
+            first.pause(Duration::from_secs(1));
+        }
+        finish.join().expect("a result").assert_success();
+    });
+    administrator.change_all([&first, &second]);
     let refused = cluster.run(&released, &["domain", "list"]);
     assert!(!refused.status.success());
     assert!(refused.stderr.contains("at most "), "{}", refused.stderr);
@@ -67,6 +83,7 @@ fn mail_continues_through_a_rolling_upgrade() {
     first.administer(&["scrub"], "");
     owner.check(&first);
     owner.check(&second);
+    administrator.check(&first);
     owner.change(&second, &first);
     deliver_and_fetch(&first, &second);
     assert_eq!(signing_keys(&first, "here.example"), keys);

@@ -8,6 +8,7 @@ mod browser;
 mod centers;
 mod commands;
 mod crash;
+mod cut;
 mod description;
 mod endpoint;
 mod fetchers;

@@ -3,8 +3,8 @@
 
 use cassmail_mail::{MessageId, ReversePath};
 use cassmail_store::{
-    AddressEntry, Credentials, DomainEntry, EventId, EventKind, MailboxCount, Profile, Record as _,
-    RefusedCommand, RejectReason, TraceEvent, UsageRecords, pack, unpack,
+    AddressEntry, Credentials, DomainEntry, Edit, EventId, EventKind, MailboxCount, Profile,
+    Record as _, RefusedCommand, RejectReason, TraceEvent, UsageRecords, pack, unpack,
 };
 
 use super::Target;
@@ -33,7 +33,9 @@ pub(super) const TARGET: Target = Target {
 };
 
 fn seeds() -> Vec<Vec<u8>> {
-    let texts: [&[u8]; 11] = [
+    let texts: [&[u8]; 13] = [
+        br#"[{"fields":{"name":"a","values":{"a.b":null,"g.h":2}}}]"#,
+        br#"[{"member":{"list":"a.b","id_field":"d","id":"e","value":null}}]"#,
         br#"{"name":"here.example","postmaster":"b@here.example","catch_all":"b@here.example"}"#,
         br#"{"name":"here.example"}"#,
         br#"{"name":"old.example","alias_of":"here.example"}"#,
@@ -78,6 +80,10 @@ fn run(data: &[u8]) {
         let pages = pack(&events);
         let again = pages.iter().filter_map(|page| unpack(&page.octets));
         assert_eq!(again.flatten().collect::<Vec<_>>(), events);
+    }
+    if let Ok(edits) = serde_json::from_slice::<Vec<Edit>>(data) {
+        let edited = Edit::apply_all(br#"{"a":{"b":["c",{"d":"e"}]},"f":1}"#, &edits);
+        assert!(edited.iter().all(|row| row.starts_with(b"{")));
     }
     if let Ok(entry) = DomainEntry::decode(data) {
         assert_eq!(DomainEntry::decode(&entry.encode()).ok(), Some(entry));

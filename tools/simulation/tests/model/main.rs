@@ -14,6 +14,8 @@
 //! | the copy of an account in its directory, and counts, during an upgrade | `account_copies` |
 //! | domains in the memory of a node | `domains` |
 //! | how much of the index a search of the trace reads | `traces` |
+//! | settings during an upgrade, and after weeks | `settings` |
+//! | the notice after a week without any node | `downtime` |
 //! | keys and stops during a cut | `item_sets` |
 //! | first attempts of senders, among several nodes | `seen` |
 //! | what administrators see of the cluster during a cut | `topology` |
@@ -21,6 +23,7 @@
 mod account_copies;
 mod crowd;
 mod domains;
+mod downtime;
 mod facts;
 mod failed_requests;
 mod item_sets;
@@ -31,6 +34,7 @@ mod replicas;
 mod requests;
 mod retirement;
 mod seen;
+mod settings;
 mod store;
 mod support;
 mod time;

@@ -99,3 +99,29 @@ async fn a_customer_cannot_deliver_to_another_one() {
     );
     assert!(!api.has("/v1/aliases/team@there.example").await);
 }
+
+#[tokio::test]
+async fn a_change_during_a_cut_names_the_data_center_that_does_not_know_it() {
+    let api = with_accounts().await;
+    let targets = json!({ "targets": ["bob@here.example"] });
+    assert_eq!(
+        api.put(TEAM, &targets)
+            .await
+            .header("cassmail-lagging-data-center"),
+        ""
+    );
+    api.script.set_lagging_data_center(Some("south"));
+    assert_eq!(
+        api.put(TEAM, &targets)
+            .await
+            .header("cassmail-lagging-data-center"),
+        "south"
+    );
+    let typed = [("targets", "carol@here.example")];
+    let page = api.alice().await.change(PAGE, "Save", &typed).await;
+    assert!(
+        page.to_string()
+            .contains("data center south may not know this change"),
+        "{page}"
+    );
+}

@@ -1,0 +1,140 @@
+//! A node as administrators, users and senders reach it.
+
+use std::io::{Read as _, Write as _};
+
+use cassmail_e2e::{
+    Configuration, Conversation, Maildrop, Port, ProgramResult, Server, Wire, ask_with,
+    free_offset, serve_names,
+};
+
+/// Both need no escapes in a form.
+pub(super) const OLD_PASSWORD: &str = "the-old-password";
+pub(super) const NEW_PASSWORD: &str = "the-new-password";
+
+pub(super) struct Node {
+    pub(super) server: Server,
+    web_port: u16,
+    token: String,
+}
+
+/// The text between two marks.
+fn between<'a>(text: &'a str, start: &str, end: char) -> &'a str {
+    let found = text
+        .split_once(start)
+        .and_then(|(_, rest)| rest.split_once(end));
+    found.unwrap_or_else(|| panic!("no {start} in {text}")).0
+}
+
+impl Node {
+    pub(super) fn in_two_centers() -> Option<[Self; 2]> {
+        let ports = [(); 2].map(|()| Port::Mx as u16 + free_offset());
+        let [near, far] = ports.map(|port| {
+            format!(
+                "[web]\nlisten = [\"127.0.0.1:{port}\"]\n[inbound]\nmode = \"mark\"\n\
+                 [dns]\nname_servers = [\"127.0.0.1:{}\"]\n",
+                serve_names(Vec::new())
+            )
+        });
+        let near = Server::configured_with(&Configuration::DEFAULT, &near);
+        let far = near.beside(&Configuration::DEFAULT, &far)?;
+        let token = near.answer(&["token", "add", "test"], "");
+        Some(
+            [(near, ports[0]), (far, ports[1])].map(|(server, web_port)| Self {
+                server,
+                web_port,
+                token: token.trim().to_owned(),
+            }),
+        )
+    }
+
+    /// Runs a command in which `#` stands for the domain. Its input is the new password.
+    pub(super) fn run(&self, domain: &str, command: &str) -> ProgramResult {
+        let command = command.replace('#', domain);
+        let words: Vec<_> = command.split(' ').collect();
+        self.server.command(&words, &format!("{NEW_PASSWORD}\n"))
+    }
+
+    /// Runs commands that have to succeed; returns their remarks.
+    pub(super) fn run_all(&self, domain: &str, commands: &[&str]) -> Vec<String> {
+        let ended = commands.iter().map(|command| self.run(domain, command));
+        ended
+            .map(ProgramResult::assert_success)
+            .map(|it| it.stderr)
+            .collect()
+    }
+
+    pub(super) fn shown(&self, domain: &str, command: &str) -> String {
+        let ended = self.run(domain, command).assert_success();
+        String::from_utf8_lossy(&ended.stdout).into_owned()
+    }
+
+    pub(super) fn add_accounts<const N: usize>(&self, addresses: [String; N]) {
+        let lines = addresses.map(|address| format!("{address},{OLD_PASSWORD}\n"));
+        self.server
+            .administer(&["account", "import", "-"], &lines.concat());
+    }
+
+    /// Makes a call of the API that has to succeed.
+    pub(super) fn call(&self, request: &str, body: &str) -> String {
+        let wire = Wire::connect(self.server.port(Port::ApiInClear)).expect("a connection");
+        let answer = ask_with(wire, request, &self.token, "", body);
+        assert!(answer.starts_with("HTTP/1.1 20"), "{request}: {answer}");
+        answer
+    }
+
+    pub(super) fn is_degraded(&self) -> bool {
+        self.call("GET /v1/store", "").contains("degraded")
+    }
+
+    /// None if the login is refused.
+    pub(super) fn log_in(&self, address: &str, password: &str) -> Option<Maildrop> {
+        let wire = Wire::connect(self.server.port(Port::Pop3)).expect("a connection");
+        let login = Maildrop::over(wire, address, password);
+        login
+            .inspect_err(|error| assert!(error.to_string().contains("[AUTH]"), "{error}"))
+            .ok()
+    }
+
+    /// Sends a message; returns the last reply.
+    pub(super) fn offer(&self, sender: &str, recipient: &str) -> String {
+        // No rule applies to mail from the loopback.
+        let (client, port) = ([192, 0, 2, 1].into(), self.server.port(Port::Proxied));
+        let mut conversation = Conversation::open_as_proxy_of(client, port).expect("a greeting");
+        let reply = conversation.hand_over(sender, recipient, b"Subject: hello\r\n\r\nhello\r\n");
+        reply.unwrap_or_else(|refusal| refusal.to_string())
+    }
+
+    /// Logs in to the users' page with the old password, and sends a form.
+    pub(super) fn submit_as_user(&self, address: &str, path: &str, fields: &str) {
+        let login = self.browse(
+            "POST /login",
+            "",
+            &format!("name={address}&password={OLD_PASSWORD}"),
+        );
+        let cookie = between(&login, "set-cookie: ", ';');
+        let page = self.browse(&format!("GET {path}"), cookie, "");
+        let token = between(&page, "name=\"form_token\" value=\"", '"');
+        let form = format!("form_token={token}&current_password={OLD_PASSWORD}&{fields}");
+        let answer = self.browse(&format!("POST {path}"), cookie, &form);
+        assert!(
+            ["200", "303"].contains(&between(&answer, " ", ' ')),
+            "{answer}"
+        );
+    }
+
+    fn browse(&self, request: &str, cookie: &str, form: &str) -> String {
+        let mut wire = Wire::connect(self.web_port)
+            .and_then(Wire::into_tls)
+            .expect("TLS");
+        let request = format!(
+            "{request} HTTP/1.1\r\nHost: here.example\r\nCookie: {cookie}\r\nConnection: close\r\n\
+             Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n{form}",
+            form.len()
+        );
+        wire.write_all(request.as_bytes()).expect("it listens");
+        let mut answer = Vec::new();
+        // Some connections end without `close_notify`.
+        let _ = wire.read_to_end(&mut answer);
+        String::from_utf8_lossy(&answer).into_owned()
+    }
+}

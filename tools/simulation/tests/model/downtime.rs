@@ -1,0 +1,53 @@
+//! The notice that waiting mail may have expired.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_mail::{Clock as _, IdMinter, NodeId};
+use cassmail_service::{Downtime, ServiceOptions, Services};
+use cassmail_simulation::cassandra::Layout;
+use cassmail_store::{DomainEntry, Records as _, Store as _};
+
+use crate::support::TestCluster;
+
+#[tokio::test]
+async fn only_more_than_six_days_without_a_node_are_reported_and_mailed_once() {
+    let cluster = TestCluster::new(1, Layout::SINGLE);
+    let first = cluster.server(0).await;
+    first
+        .store
+        .put_record(&DomainEntry::new("example.org".parse().unwrap()))
+        .await
+        .unwrap();
+    let postmaster = first.account("postmaster").await;
+    first.store.close().await.unwrap();
+    // Days without a node; minutes for which the next one runs; notices.
+    let starts = [
+        (0, 9, 0),
+        (5, 9, 0),
+        (5, 9, 0),
+        (7, 1, 1),
+        (0, 9, 1),
+        (5, 9, 1),
+    ];
+    for (node, (days, minutes, notices)) in (1..).zip(starts) {
+        cluster.pass(Duration::from_hours(24 * days)).await;
+        let server = cluster.server(0).await;
+        let (store, clock) = (
+            Arc::new(server.store.clone()),
+            Arc::new(cluster.clock.clone()),
+        );
+        let ids = Arc::new(IdMinter::new(NodeId::from_random(node)));
+        let options = ServiceOptions::for_tests(node);
+        let services = Services::new(store, ids, clock, &Arc::default(), options).unwrap();
+        let tasks = services.start_tasks();
+        cluster.pass(Duration::from_mins(minutes)).await;
+        let shown = Downtime::recent(&server.store, cluster.clock.wall())
+            .await
+            .unwrap();
+        assert_eq!(usize::from(shown.is_some()), notices, "start {node}");
+        assert_eq!(server.list(postmaster).await.unwrap().len(), notices);
+        tasks.finish(async {}).await;
+        server.store.close().await.unwrap();
+    }
+}

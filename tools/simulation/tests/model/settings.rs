@@ -1,0 +1,184 @@
+//! What the seeds do not reach of settings: older nodes, what stays in the tables, and weeks.
+
+use std::time::Duration;
+
+use cassmail_mail::{AccountId, Address, Clock as _, UnixTime};
+use cassmail_simulation::cassandra::{Cql, Layout};
+use cassmail_store::{
+    AccountState, Accounts as _, AddressEntry, Author, Change, Credentials, DomainEntry, ItemSet,
+    ItemSets as _, Items, Profile, ReadScope, Record as _, Records as _, Store as _,
+};
+use scylla::value::CqlValue;
+
+use crate::support::{TWO_BY_FOUR, TestCluster};
+
+const DAY: Duration = Duration::from_hours(24);
+
+fn address(name: &str) -> Address {
+    format!("{name}@example.org").parse().expect("an address")
+}
+
+fn now(cluster: &TestCluster) -> CqlValue {
+    CqlValue::BigInt(cluster.clock.wall().as_micros().cast_signed())
+}
+
+/// The first value that a statement finds.
+fn cell(cluster: &TestCluster, select: &str) -> Option<CqlValue> {
+    cluster.model.query(select, &[]).remove(0).remove(0)
+}
+
+fn text(cluster: &TestCluster, select: &str) -> String {
+    let blob = cell(cluster, select).and_then(CqlValue::into_blob);
+    String::from_utf8(blob.expect("a cell")).expect("JSON")
+}
+
+/// An older node keeps the fields that it does not know, and so the mark of a merged base.
+#[tokio::test]
+async fn an_older_node_reads_each_change_and_no_edit_hides_its_own() {
+    let cluster = TestCluster::upgrading(1, Layout::SINGLE);
+    let (store, name) = (cluster.server(0).await.store, address("a").domain().clone());
+    store
+        .put_record(&DomainEntry::new(name.clone()))
+        .await
+        .unwrap();
+    for is_finished in [false, true] {
+        store
+            .change_record(&name, DomainEntry::IS_DISABLED.set(true))
+            .await
+            .unwrap();
+        assert_eq!(
+            cell(&cluster, "SELECT edits FROM domain").is_some(),
+            is_finished
+        );
+        let base = text(&cluster, "SELECT entry FROM domain");
+        assert!(DomainEntry::decode(base.as_bytes()).unwrap().is_disabled);
+
+        cluster.pass(Duration::from_secs(1)).await;
+        let enabled = CqlValue::Blob(base.replace("true", "false").into());
+        let values = [CqlValue::Text(name.to_string()), enabled, now(&cluster)];
+        cluster.model.query(Cql::PutDomain.text(), &values);
+        assert!(!store.list_records::<DomainEntry>().await.unwrap()[0].is_disabled);
+        cluster.model.finish_upgrade();
+    }
+}
+
+#[tokio::test]
+async fn an_account_from_before_the_upgrade_keeps_the_changes_of_both_sides() {
+    let cluster = TestCluster::upgrading(2, TWO_BY_FOUR);
+    let servers = [cluster.server(0).await, cluster.server(1).await];
+    let ann = servers[0].account("ann").await;
+    cluster.model.finish_upgrade();
+    cluster.model.cut(1);
+    let changes = [
+        Profile::STATE.set(AccountState::Disabled),
+        Profile::AWAITS_IMPORT.set(true),
+    ];
+    for ((server, change), other) in servers.iter().zip(changes).zip(["dc2", "dc1"]) {
+        server.store.change_profile(ann, change).await.unwrap();
+        assert_eq!(server.store.lagging_data_centers().unwrap(), other);
+    }
+    cluster.model.calm();
+    cluster.pass(Duration::from_mins(2)).await;
+    for server in servers.iter().chain(&servers) {
+        let found = server.store.look_up(ann).await.unwrap().unwrap().profile;
+        assert!(found.awaits_import && !found.allows_logins());
+        assert_eq!(server.store.lagging_data_centers(), None);
+        server.store.settled().await;
+    }
+}
+
+#[tokio::test]
+async fn a_withdrawn_hash_stays_in_no_cell() {
+    let cluster = TestCluster::new(3, Layout::SINGLE);
+    let server = cluster.server(0).await;
+    let ann = server.account("ann").await;
+    let new = Change::set_password(Credentials::of_hash("new"), 1, UnixTime::from_micros(0));
+    server.store.change_credentials(ann, new).await.unwrap();
+    for table in ["account", "mbox_dir"] {
+        assert!(!text(&cluster, &format!("SELECT credentials FROM {table}")).contains("argon2id"));
+    }
+    server.store.remove_account(address("ann")).await.unwrap();
+    assert_eq!(cell(&cluster, "SELECT edits FROM mbox_dir"), None);
+}
+
+#[tokio::test]
+async fn a_removed_member_is_forgotten_after_ten_days_if_all_replicas_answer() {
+    let cluster = TestCluster::new(4, TWO_BY_FOUR);
+    let [team, ann, bob] = ["team", "ann", "bob"].map(address);
+    let store = cluster.server(0).await.store;
+    store
+        .put_alias(team.clone(), vec![ann.clone(), bob.clone()].into())
+        .await
+        .unwrap();
+    store
+        .change_alias(team.clone(), AddressEntry::TARGETS.remove([&bob]))
+        .await
+        .unwrap();
+    store.close().await.unwrap();
+    for (days, is_cut, edits) in [(9, false, 2), (2, true, 2), (1, false, 1)] {
+        cluster.pass(days * DAY).await;
+        let store = cluster.server(0).await.store;
+        if is_cut {
+            cluster.model.cut(1);
+        }
+        store
+            .change_alias(team.clone(), AddressEntry::TARGETS.add([&ann]))
+            .await
+            .unwrap();
+        cluster.pass(Duration::from_mins(1)).await;
+        assert!(
+            store
+                .resolve(team.clone())
+                .await
+                .unwrap()
+                .unwrap()
+                .is_alias_of(&ann)
+        );
+        store.close().await.unwrap();
+        cluster.model.calm();
+        let map = cell(&cluster, "SELECT edits FROM address").unwrap();
+        assert_eq!(map.as_map().unwrap().len(), edits);
+    }
+    let store = cluster.server(1).await.store;
+    let change = AddressEntry::TARGETS
+        .remove([&ann])
+        .and(AddressEntry::TARGETS.add([&bob]));
+    store.change_alias(team.clone(), change).await.unwrap();
+    assert!(
+        store
+            .resolve(team)
+            .await
+            .unwrap()
+            .unwrap()
+            .is_alias_of(&bob)
+    );
+}
+
+#[tokio::test]
+async fn a_user_sets_a_rule_again_that_an_older_version_has_removed() {
+    for days in [0, 2, 12] {
+        let cluster = TestCluster::new(5, Layout::SINGLE);
+        let set = ItemSet::AccountRules(AccountId::from_key([7; 16]));
+        let [name, key] = [set.name(), "vacation".to_owned()].map(CqlValue::Text);
+        let removal = [
+            name,
+            key,
+            CqlValue::Blob(Vec::new()),
+            now(&cluster),
+            CqlValue::Int(86_400),
+        ];
+        cluster.model.query(Cql::PutItem.text(), &removal);
+        cluster.pass(days * DAY).await;
+        let store = cluster.server(0).await.store;
+        let rule = Items::from([("vacation".to_owned(), b"away".to_vec())]);
+        store
+            .put_items_by(Author::User, set.clone(), rule.clone())
+            .await
+            .unwrap();
+        assert_eq!(
+            store.items(set, ReadScope::Local).await.unwrap(),
+            rule,
+            "{days}"
+        );
+    }
+}
