@@ -34,3 +34,25 @@ pub async fn put_domain_handover(
     let row = at.as_micros().to_string().into_bytes();
     store.put_row(KIND, name(domain), row).await
 }
+
+fn cut_name(domain: &Domain) -> String {
+    format!("domain-removed-in-cut/{}", domain.canonical())
+}
+
+/// Whether a domain was removed while another data center could still give it to administrators.
+pub async fn was_removed_in_cut(
+    store: &(impl RecordRows + ?Sized),
+    domain: &Domain,
+) -> StoreResult<bool> {
+    Ok(store.get_row(KIND, cut_name(domain)).await?.is_some())
+}
+
+/// Sets what [`was_removed_in_cut`] returns.
+pub async fn put_removed_in_cut(
+    store: &(impl RecordRows + ?Sized),
+    domain: &Domain,
+    is_so: bool,
+) -> StoreResult<()> {
+    let row = if is_so { "true" } else { "" };
+    store.put_row(KIND, cut_name(domain), row.into()).await
+}

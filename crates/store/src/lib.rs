@@ -88,7 +88,9 @@ pub use changes::{
     Author, Change, Changeable, Edit, MailboxSettings, Members, RowChange, Setting, StoredValue,
 };
 pub use delivered::{DeliveredBody, delivered_size, delivered_surrogate_size};
-pub use domain_handover::{domain_handover, put_domain_handover};
+pub use domain_handover::{
+    domain_handover, put_domain_handover, put_removed_in_cut, was_removed_in_cut,
+};
 pub use error::{ErrorKind, Reason, StoreError, StoreFuture, StoreResult};
 pub use features::Feature;
 pub use forwarding_keys::{ForwardingKey, forwarding_keys, put_forwarding_keys};

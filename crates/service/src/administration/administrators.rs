@@ -172,7 +172,8 @@ impl AdminAccounts {
         rights: Rights,
     ) -> AdminAccountsResult<()> {
         check_rights(by, &rights)?;
-        self.change(by, name, Administrator::RIGHTS.set(rights))
+        let seen = self.administrator(by, name).await?.rights;
+        self.change(by, name, Change::set_rights(&seen, rights))
             .await
     }
 

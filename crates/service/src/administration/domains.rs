@@ -47,7 +47,7 @@ impl Administration {
         let mut entry = DomainEntry::new(name);
         entry.postmaster = self.recipient_name(postmaster).await?;
         self.choose_mark_style().await?;
-        self.note_handover(&entry.name).await?;
+        self.begin_ownership(&entry.name).await?;
         self.put_new_domain(entry).await
     }
 
@@ -56,7 +56,7 @@ impl Administration {
         self.check_new_domain(&name).await?;
         self.check_all_nodes_know(NewerSetting::DomainAlias).await?;
         let entry = DomainEntry::alias(name, self.hosted(of).await?.name);
-        self.note_handover(&entry.name).await?;
+        self.begin_ownership(&entry.name).await?;
         self.put_new_domain(entry).await
     }
 
@@ -162,13 +162,8 @@ impl Administration {
         if let Some((address, _)) = left.into_iter().next() {
             return Err(AdministrationError::DomainInUse(name, address));
         }
-        // Otherwise they would administer the next customer with this domain.
-        self.change_domain_access(|domains| {
-            domains.retain(|domain| domain.canonical() != name.canonical());
-        })
-        .await?;
         self.forget_rules(owner.clone()).await?;
-        self.note_handover(&name).await?;
+        self.end_ownership(&name).await?;
         self.changed(self.store.remove_record::<DomainEntry>(&name).await)?;
         self.figures.retain(|domain| *domain != name);
         owner.clear_sets(&*self.store).await;

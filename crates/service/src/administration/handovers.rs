@@ -1,12 +1,15 @@
-//! Keeps the history of a domain from the next customer who gets it.
+//! Keeps the history and the administrators of a domain from the next customer who gets it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_mail::{Domain, UnixTime};
-use cassmail_store::{Store, StoreResult, domain_handover, put_domain_handover};
+use cassmail_store::{
+    Store, StoreResult, domain_handover, put_domain_handover, put_removed_in_cut,
+    was_removed_in_cut,
+};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::accounts::{Administration, MAX_CONCURRENT_READS};
+use super::accounts::{AdminResult, Administration, MAX_CONCURRENT_READS};
 
 /// Since when some domains belong to their present administrators.
 #[derive(Default)]
@@ -33,8 +36,28 @@ impl Handovers {
 }
 
 impl Administration {
-    /// Called before a domain is added or removed, so that a repetition makes up for a failure.
-    pub(super) async fn note_handover(&self, domain: &Domain) -> StoreResult<()> {
-        put_domain_handover(&*self.store, domain, self.clock.wall()).await
+    /// Called before a domain is added, so that a repetition makes up for a failure.
+    pub(super) async fn begin_ownership(&self, domain: &Domain) -> AdminResult<()> {
+        if was_removed_in_cut(&*self.store, domain).await? {
+            self.withdraw_from_logins(domain).await?;
+            put_removed_in_cut(&*self.store, domain, false).await?;
+        }
+        Ok(put_domain_handover(&*self.store, domain, self.clock.wall()).await?)
+    }
+
+    /// Called before a domain is removed, so that a repetition makes up for a failure.
+    pub(super) async fn end_ownership(&self, domain: &Domain) -> AdminResult<()> {
+        self.withdraw_from_logins(domain).await?;
+        put_domain_handover(&*self.store, domain, self.clock.wall()).await?;
+        if self.store.lagging_data_centers().is_some() {
+            put_removed_in_cut(&*self.store, domain, true).await?;
+        }
+        Ok(())
+    }
+
+    /// Otherwise administrators and tokens would administer the next customer with this domain.
+    async fn withdraw_from_logins(&self, domain: &Domain) -> AdminResult<()> {
+        self.change_domain_access(|all| all.retain(|it| it.canonical() != domain.canonical()))
+            .await
     }
 }

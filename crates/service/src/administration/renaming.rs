@@ -181,7 +181,7 @@ impl Administration {
                     // It may still have those from before it became an alias.
                     self.forget_rules(alias.into()).await?;
                 } else {
-                    self.note_handover(&name).await?;
+                    self.begin_ownership(&name).await?;
                 }
                 self.share_administrators(&old.name, &name).await?;
                 let entry = DomainEntry {

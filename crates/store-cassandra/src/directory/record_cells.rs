@@ -37,8 +37,8 @@ pub(crate) type RecordColumns = (Option<Vec<u8>>, Option<i64>, EditMap);
 struct StoredEdit {
     /// Its write time.
     time: i64,
-    /// When it was made, in microseconds since 1970; later than all edits that its node has read.
-    /// Of equal write times Cassandra keeps the greater value, so this decides next.
+    /// When it was made, in microseconds since 1970. Of equal write times Cassandra keeps the
+    /// greater value, so this decides next.
     made_at: u64,
     edit: Edit,
 }
@@ -111,8 +111,7 @@ impl RecordCells {
         let (seen, prefix) = (self.edits()?, self.prefix());
         let row = self.row_with(seen.values())?;
         let mut edits = change.edits(&row)?;
-        let after_seen = seen.values().map(|it| it.made_at.saturating_add(1));
-        let made_at = after_seen.fold(now.0.unsigned_abs(), u64::max);
+        let made_at = now.0.unsigned_abs();
         let mut put = BTreeMap::new();
         for edit in edits.iter().cloned() {
             let key = format!("{prefix}{}", edit.key());
@@ -186,7 +185,8 @@ impl RecordCells {
         if edits.is_empty() {
             return Ok(self.base.clone());
         }
-        edits.sort_by_key(|it| it.made_at);
+        // A list can be a part of a field.
+        edits.sort_by_key(|it| matches!(it.edit, Edit::Member { .. }));
         let edits: Vec<_> = edits.into_iter().map(|it| it.edit.clone()).collect();
         Edit::apply_all(&self.base, &edits)
     }

@@ -53,6 +53,14 @@ impl Edit {
         }
     }
 
+    /// An edit that does nothing, and takes the place of all earlier ones with this key.
+    pub(super) fn cancelled(&self) -> Self {
+        Self::Fields {
+            name: self.key(),
+            values: BTreeMap::new(),
+        }
+    }
+
     /// Whether it removes a member.
     pub fn is_removal(&self) -> bool {
         matches!(self, Self::Member { value, .. } if value.is_null())

@@ -3,6 +3,7 @@
 //! Values that are valid only together must be one setting: after a cut, a record can have any
 //! combination of the values that its settings have had.
 
+use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
 use cassmail_mail::{Address, Domain};
@@ -12,8 +13,8 @@ use super::edit::id_of;
 use super::{Change, Changeable, Edit};
 use crate::{
     AccountState, AddressEntry, AddressFilter, Administrator, AliasSenders, Bound, Credentials,
-    Deputy, DomainEntry, ErrorKind, Forwarding, FurtherSenders, Profile, Record as _, Rights,
-    SecondFactor, SelfService, StsSetting, Token,
+    Deputy, DomainAccess, DomainEntry, ErrorKind, Forwarding, FurtherSenders, Profile, Record as _,
+    Rights, SecondFactor, SelfService, StsSetting, Token,
 };
 
 /// A setting of a record `R`, whose value is a `T`.
@@ -77,14 +78,32 @@ settings!(Administrator {
     PASSWORD_HASH: Setting<String> = "password_hash";
     SECOND_FACTOR: Setting<Option<SecondFactor>> = "second_factor";
     USED_RECOVERY_CODES: Members<String> = "used_recovery_codes";
-    RIGHTS: Setting<Rights> = "rights";
-    // A part of `RIGHTS`, for domains that are removed or renamed. The later edit is applied last.
     DOMAINS: Members<Domain> = "rights.domains";
 });
 
 settings!(Token {
     DOMAINS: Members<Domain> = "rights.domains";
 });
+
+impl Change<Administrator> {
+    /// Replaces the permissions that the caller has seen. They are one setting, since the role of
+    /// one change with the domains of another could grant more than both. But a domain that is
+    /// withdrawn stays so until it is granted again, not merely kept.
+    pub fn set_rights(seen: &Rights, new: Rights) -> Self {
+        let [before, after] = [seen, &new].map(|rights| match &rights.domain_access {
+            DomainAccess::All => BTreeSet::new(),
+            DomainAccess::Domains(domains) => domains.clone(),
+        });
+        let domains = Administrator::DOMAINS;
+        let granted = after
+            .difference(&before)
+            .map(|it| domains.edit(it, Value::Null).cancelled());
+        Setting::at("rights")
+            .set(new)
+            .and(domains.remove(before.difference(&after)))
+            .and(granted.map(Self::of).collect())
+    }
+}
 
 /// The settings that both accounts and domains have.
 pub trait MailboxSettings: Changeable {
@@ -147,7 +166,7 @@ impl<R: Changeable, T: StoredValue + 'static> Members<R, T> {
     pub fn add<'a>(&self, members: impl IntoIterator<Item = &'a T>) -> Change<R> {
         members
             .into_iter()
-            .map(|it| self.edit(it, it.stored()))
+            .map(|it| Change::of(self.edit(it, it.stored())))
             .collect()
     }
 
@@ -155,7 +174,7 @@ impl<R: Changeable, T: StoredValue + 'static> Members<R, T> {
     pub fn remove<'a>(&self, members: impl IntoIterator<Item = &'a T>) -> Change<R> {
         members
             .into_iter()
-            .map(|it| self.edit(it, Value::Null))
+            .map(|it| Change::of(self.edit(it, Value::Null)))
             .collect()
     }
 
@@ -164,13 +183,13 @@ impl<R: Changeable, T: StoredValue + 'static> Members<R, T> {
         self.remove(seen).and(self.add(new))
     }
 
-    fn edit(&self, member: &T, value: Value) -> Change<R> {
-        Change::of(Edit::Member {
+    fn edit(&self, member: &T, value: Value) -> Edit {
+        Edit::Member {
             list: self.list.to_owned(),
             id_field: self.id_field.to_owned(),
             id: id_of(&member.stored(), self.id_field),
             value,
-        })
+        }
     }
 }
 

@@ -1,10 +1,9 @@
 //! The notice that waiting mail may have expired.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Clock as _, IdMinter, NodeId};
-use cassmail_service::{Downtime, ServiceOptions, Services};
+use cassmail_mail::Clock as _;
+use cassmail_service::Downtime;
 use cassmail_simulation::cassandra::Layout;
 use cassmail_store::{DomainEntry, Records as _, Store as _};
 
@@ -33,13 +32,7 @@ async fn only_more_than_six_days_without_a_node_are_reported_and_mailed_once() {
     for (node, (days, minutes, notices)) in (1..).zip(starts) {
         cluster.pass(Duration::from_hours(24 * days)).await;
         let server = cluster.server(0).await;
-        let (store, clock) = (
-            Arc::new(server.store.clone()),
-            Arc::new(cluster.clock.clone()),
-        );
-        let ids = Arc::new(IdMinter::new(NodeId::from_random(node)));
-        let options = ServiceOptions::for_tests(node);
-        let services = Services::new(store, ids, clock, &Arc::default(), options).unwrap();
+        let services = server.services();
         let tasks = services.start_tasks();
         cluster.pass(Duration::from_mins(minutes)).await;
         let shown = Downtime::recent(&server.store, cluster.clock.wall())

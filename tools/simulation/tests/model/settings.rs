@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, Clock as _, UnixTime};
+use cassmail_mail::{AccountId, Address, Clock as _, Domain, Secret, UnixTime};
+use cassmail_service::Principal;
 use cassmail_simulation::cassandra::{Cql, Layout};
 use cassmail_store::{
-    AccountState, Accounts as _, AddressEntry, Author, Change, Credentials, DomainEntry, ItemSet,
-    ItemSets as _, Items, Profile, ReadScope, Record as _, Records as _, Store as _,
+    AccountState, Accounts as _, AddressEntry, Author, Change, Credentials, DomainAccess,
+    DomainEntry, ItemSet, ItemSets as _, Items, Profile, ReadScope, Record as _, Records as _,
+    Rights, Role, Store as _,
 };
 use scylla::value::CqlValue;
 
@@ -180,5 +182,71 @@ async fn a_user_sets_a_rule_again_that_an_older_version_has_removed() {
             rule,
             "{days}"
         );
+    }
+}
+
+#[tokio::test]
+async fn no_login_keeps_a_domain_that_the_other_side_has_withdrawn_or_removed() {
+    let cluster = TestCluster::new(6, TWO_BY_FOUR);
+    let [here, there] = [cluster.server(0).await, cluster.server(1).await].map(|it| it.services());
+    let domain = |name: char| format!("{name}.example").parse::<Domain>().unwrap();
+    let rights = |role, names: &str| {
+        Rights::of_role(
+            role,
+            DomainAccess::Domains(names.chars().map(domain).collect()),
+        )
+    };
+    let (by, password) = (&Principal::owner(), || {
+        Secret::new("long enough".to_owned())
+    });
+    let (old, new) = (|| "old".parse().unwrap(), || "new".parse().unwrap());
+    here.administration
+        .add_domain(domain('c'), None)
+        .await
+        .unwrap();
+    here.admins
+        .add(by, old(), password(), rights(Role::ReadOnly, "abc"))
+        .await
+        .unwrap();
+
+    cluster.model.cut(1);
+    here.admins
+        .set_rights(by, &old(), rights(Role::ReadOnly, "ac"))
+        .await
+        .unwrap();
+    here.administration
+        .remove_domain(domain('c'))
+        .await
+        .unwrap();
+    there
+        .admins
+        .set_rights(by, &old(), rights(Role::HelpDesk, "abc"))
+        .await
+        .unwrap();
+    there
+        .admins
+        .add(by, new(), password(), rights(Role::HelpDesk, "ac"))
+        .await
+        .unwrap();
+    cluster.model.calm();
+    cluster.pass(Duration::from_mins(2)).await;
+
+    let found = async |name| there.admins.administrator(by, &name).await.unwrap().rights;
+    assert_eq!(found(old()).await, rights(Role::HelpDesk, "a"));
+    here.administration
+        .add_domain(domain('c'), None)
+        .await
+        .unwrap();
+    assert_eq!(found(new()).await, rights(Role::HelpDesk, "a"));
+    for granted in [
+        rights(Role::HelpDesk, "bc"),
+        Rights::all(),
+        rights(Role::HelpDesk, "ab"),
+    ] {
+        here.admins
+            .set_rights(by, &old(), granted.clone())
+            .await
+            .unwrap();
+        assert_eq!(found(old()).await, granted);
     }
 }

@@ -7,6 +7,8 @@ use bytes::Bytes;
 use cassmail_mail::{
     AccountId, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
 };
+use cassmail_outbound::CpuWork;
+use cassmail_service::{ServiceOptions, Services};
 use cassmail_simulation::cassandra::{Client, Cluster, Layout};
 use cassmail_store::{Accounts, Credentials, Maildrops, NewAccount, StoreResult, Timeout};
 use cassmail_store_cassandra::{Cassandra, Options, QueueDuty, QueueRole};
@@ -115,6 +117,14 @@ impl TestCluster {
 }
 
 impl TestServer {
+    pub(crate) fn services(&self) -> Services {
+        let (store, node) = (Arc::new(self.store.clone()), self.client.id() as u64);
+        let ids = Arc::new(IdMinter::new(NodeId::from_random(node << 8)));
+        let mut options = ServiceOptions::for_tests(node);
+        options.passwords.cpu_work = CpuWork::InPlace;
+        Services::new(store, ids, self.clock.clone(), &Arc::default(), options).expect("services")
+    }
+
     pub(crate) fn mint(&self) -> MessageId {
         self.minter.mint(self.clock.wall())
     }
