@@ -4,8 +4,8 @@
 
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_store::{
-    AccountState, Change, DomainEntry, Profile, StoreResult, StoredSession, put_user_page_items,
-    user_page_items,
+    AccountState, Author, Change, DomainEntry, Feature, Profile, StoreResult, StoredSession,
+    put_user_page_items, user_page_items,
 };
 
 use super::accounts::{AdminResult, Administration};
@@ -46,8 +46,12 @@ impl Administration {
     /// Ends all open sessions of an account, on all nodes. New logins stay possible.
     pub async fn end_sessions(&self, address: &Address) -> AdminResult<()> {
         let (id, profile, _) = self.account(address).await?;
-        self.change_credentials((id, &profile), Change::end_sessions(getrandom::u64()?))
-            .await
+        let mut change = Change::end_sessions(getrandom::u64()?);
+        if !self.store.all_nodes_know(Feature::SettingChanges).await? {
+            // The credentials are written whole, which must not undo a new password.
+            change = change.by(Author::User);
+        }
+        self.change_credentials((id, &profile), change).await
     }
 
     /// Changes an account, and ends the sessions that it no longer allows.

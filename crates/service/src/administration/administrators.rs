@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock, Secret, UnixTime, hex};
 use cassmail_store::{
-    AdminName, Administrator, Author, Change, ErrorKind, LoginNote, Records as _, Rights,
+    AdminName, Administrator, Author, Change, ErrorKind, Feature, LoginNote, Records as _, Rights,
     SealingError, Store, StoreError, Token, TokenId,
 };
 
@@ -227,8 +227,12 @@ impl AdminAccounts {
         by: &Principal,
         name: &AdminName,
     ) -> AdminAccountsResult<()> {
-        self.change(by, name, Administrator::SECOND_FACTOR.set(None))
-            .await?;
+        let has_one = self.administrator(by, name).await?.second_factor.is_some();
+        // Another data center may have one. But a record that is written whole can undo a removal.
+        if has_one || self.store.all_nodes_know(Feature::SettingChanges).await? {
+            self.change(by, name, Administrator::SECOND_FACTOR.set(None))
+                .await?;
+        }
         self.end_wait_for_code(name).await
     }
 

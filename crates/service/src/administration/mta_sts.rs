@@ -26,6 +26,7 @@ impl Administration {
             // A repetition must not begin the week of the withdrawal again.
             return match &entry.mta_sts {
                 Some(old) if old.mode != mode => self.put_mta_sts(&entry, mode, Vec::new()).await,
+                _ if !self.are_changes_merged().await? => Ok(()),
                 same => {
                     self.change_domain(&entry, DomainEntry::MTA_STS.set(same.clone()))
                         .await

@@ -250,3 +250,32 @@ async fn no_login_keeps_a_domain_that_the_other_side_has_withdrawn_or_removed() 
         assert_eq!(found(old()).await, granted);
     }
 }
+
+#[tokio::test]
+async fn ending_sessions_undoes_no_password_during_an_upgrade() {
+    let cluster = TestCluster::upgrading(7, TWO_BY_FOUR);
+    let (here, there) = (cluster.server(0).await, cluster.server(1).await);
+    let ann = here.account("ann").await;
+    cluster.model.cut(1);
+    let new = Change::set_password(Credentials::of_hash("new"), 1, UnixTime::from_micros(0));
+    here.store.change_credentials(ann, new).await.unwrap();
+    there
+        .services()
+        .administration
+        .end_sessions(&address("ann"))
+        .await
+        .unwrap();
+    cluster.model.calm();
+    cluster.pass(Duration::from_mins(2)).await;
+    assert_eq!(
+        there
+            .store
+            .account(ann)
+            .await
+            .unwrap()
+            .unwrap()
+            .1
+            .password_hash,
+        "new"
+    );
+}
