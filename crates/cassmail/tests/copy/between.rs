@@ -5,8 +5,8 @@ use std::sync::Arc;
 use cassmail_mail::{IdMinter, NodeId, UnixTime};
 use cassmail_store::copy::{CopyFault, MessageFault};
 use cassmail_store::{
-    AddressEntry, Administrator, DomainEntry, MemoryStore, Records as _, Rights, Store, Token,
-    TokenId,
+    AddressEntry, Administrator, DomainEntry, MemoryStore, Records as _, Rights, SetOwner, Store,
+    Token, TokenId,
 };
 use cassmail_store_embedded::{Embedded, Options};
 
@@ -273,4 +273,26 @@ async fn administrators_and_tokens_are_copied_and_those_of_the_target_are_kept()
     assert_eq!(faults, expected);
     assert!(target.list_records::<Administrator>().await.unwrap() == [administrator("other")]);
     assert!(target.list_records::<Token>().await.unwrap() == [token("there")]);
+}
+
+#[tokio::test]
+async fn each_set_of_a_domain_is_copied_into_the_generation_of_the_target() {
+    let domain = |generation| DomainEntry {
+        generation,
+        ..DomainEntry::new("x.example".parse().unwrap())
+    };
+    for there in [None, Some(domain(8))] {
+        let (source, target) = (memory(), memory());
+        source.put_record(&domain(7)).await.unwrap();
+        for set in SetOwner::from(&domain(7)).sets() {
+            set.put(&*source, "key", &true).await.unwrap();
+        }
+        if let Some(there) = &there {
+            target.put_record(there).await.unwrap();
+        }
+        assert_eq!(copied_to(&source, &target).await.unwrap().faults, []);
+        for set in SetOwner::from(&there.unwrap_or(domain(0))).sets() {
+            assert_eq!(set.get(&*target, "key").await.unwrap(), Some(true));
+        }
+    }
 }

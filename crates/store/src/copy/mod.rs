@@ -262,8 +262,8 @@ impl Copier<'_> {
 
     /// Adds the items that the target does not have. Most sets are empty, and the target is not
     /// asked.
-    async fn copy_items(&self, set: ItemSet) -> Result<(), CopyError> {
-        let items = self.source.items(set.clone(), ReadScope::Local).await;
+    async fn copy_items(&self, from: ItemSet, set: ItemSet) -> Result<(), CopyError> {
+        let items = self.source.items(from, ReadScope::Local).await;
         let mut items = items.map_err(CopyError::Source)?;
         if items.is_empty() {
             return Ok(());
@@ -276,18 +276,29 @@ impl Copier<'_> {
     }
 
     async fn copy_sets(&self, owner: SetOwner) -> Result<(), CopyError> {
-        for set in owner.sets() {
-            if set.kind().is_copied {
-                self.copy_items(set).await?;
+        self.copy_sets_to(&owner, &owner).await
+    }
+
+    async fn copy_sets_to(&self, from: &SetOwner, to: &SetOwner) -> Result<(), CopyError> {
+        for (from, to) in from.sets().into_iter().zip(to.sets()) {
+            if from.kind().is_copied {
+                self.copy_items(from, to).await?;
             }
         }
         Ok(())
     }
 
     async fn copy_domains(&mut self) -> Result<(), CopyError> {
-        for entry in self.listed_records::<DomainEntry>().await? {
+        for mut entry in self.listed_records::<DomainEntry>().await? {
             self.copied.domains += 1;
-            self.copy_sets(SetOwner::from(&entry)).await?;
+            let in_source = SetOwner::from(&entry);
+            // A generation has a meaning only in its own store.
+            let there = self.target.get_record::<DomainEntry>(&entry.name).await;
+            entry.generation = there
+                .map_err(CopyError::Target)?
+                .map_or(0, |it| it.generation);
+            self.copy_sets_to(&in_source, &SetOwner::from(&entry))
+                .await?;
             self.copy_listed(entry, CopyFault::Domain).await?;
         }
         Ok(())
