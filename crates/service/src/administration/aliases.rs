@@ -108,6 +108,12 @@ impl Administration {
             {
                 Err(AdministrationError::AliasExists(address))
             }
+            // A repeated import must not bring back what another data center has removed.
+            (_, Some(AddressEntry::Alias { .. })) if new.senders.is_none() => Ok(()),
+            (address, Some(AddressEntry::Alias { .. })) => {
+                let change = self.checked_senders(&address, new.senders).await?;
+                self.change_stored_alias(&address, change).await
+            }
             (address, there) => self.put_alias_over(address, there, new).await,
         }
     }
