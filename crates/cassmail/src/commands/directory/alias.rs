@@ -1,10 +1,10 @@
 //! `alias`: creates, changes, lists and removes aliases and catch-alls.
 
 use axum::Json;
-use cassmail_admin::Client;
-use cassmail_admin::api::aliases::{self, AliasChange, NewAlias};
+use cassmail_admin::api::aliases::{self, AliasChange, AliasTargets, NewAlias};
 use cassmail_admin::api::domains::{self, CatchAll};
-use cassmail_mail::Domain;
+use cassmail_admin::{Client, ClientError};
+use cassmail_mail::{Address, Domain};
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
 use serde_json::{Value, json};
@@ -97,12 +97,44 @@ async fn add_alias(client: &Client, new: NewAlias) -> Outcome {
 }
 
 async fn change_alias(client: &Client, address: &str, change: AliasChange) -> Outcome {
-    call(client, &aliases::CHANGE, [address], &Json(change)).await?;
+    let change = Json(change);
+    match client.call(&aliases::CHANGE, [address], &change).await {
+        Err(ClientError::Refused(problem)) if problem.status == 404 => {
+            replace_targets(client, address, change.0).await?;
+        }
+        changed => drop(changed.map_err(api::refused)?),
+    }
     if let Ok(alias) = call(client, &aliases::SHOW, [address], &()).await {
         print::remark(alias_line(&alias));
     }
     warnings::of_delivery(client, address, address).await;
     Ok(())
+}
+
+/// Changes an alias on a server up to 0.3.0, which can only replace all targets. If the alias or a
+/// target is missing, this fails as the call of newer servers does.
+async fn replace_targets(client: &Client, address: &str, change: AliasChange) -> Outcome {
+    let comparable = |text: &str| {
+        text.to_lowercase()
+            .parse()
+            .ok()
+            .map(|it: Address| it.canonical())
+    };
+    let alias = client.ask(&aliases::SHOW, [address], ()).await;
+    let (mut targets, senders) = (alias.map_err(api::refused)?.0.targets, change.senders);
+    for gone in change.remove {
+        let Some(place) = targets
+            .iter()
+            .position(|it| comparable(it) == comparable(&gone))
+        else {
+            let text = format!("{gone} is not a target of {address}; nothing was changed");
+            return Err(Failure::failed(anyhow::anyhow!(text)));
+        };
+        targets.remove(place);
+    }
+    targets.extend(change.add);
+    let new = Json(AliasTargets { targets, senders });
+    call(client, &aliases::PUT, [address], &new).await.map(drop)
 }
 
 async fn set_catch_all(client: &Client, domain: &str, target: Option<String>) -> Outcome {
