@@ -24,8 +24,11 @@ pub(crate) struct Change {
     pub(crate) subject: Subject,
     /// With [`Setting::Life`], the others are the first values of a new subject.
     pub(crate) values: Values,
-    /// Settings that it may reset besides, each with all its members.
+    /// Settings of which it may reset all members that its node has seen.
     pub(crate) may_reset: Vec<Setting>,
+    /// Whether it replaces the targets of the alias. Such a command has a second change, which adds
+    /// the alias, and happens only if that is missing.
+    pub(crate) is_replacement: bool,
     /// The password of the user's session.
     pub(crate) session: Option<String>,
 }
@@ -46,6 +49,12 @@ pub(crate) fn key(setting: Setting) -> Key {
 }
 
 impl Change {
+    fn is_removal(&self) -> bool {
+        self.values
+            .get(&key(Setting::Life))
+            .is_some_and(String::is_empty)
+    }
+
     /// Whether it adds or removes its subject.
     fn is_life(&self) -> bool {
         self.values.contains_key(&key(Setting::Life))
@@ -69,13 +78,18 @@ impl SettingsLedger {
 
     /// Ends the addition of an alias by a command that may have changed an existing one instead.
     pub(crate) fn may_have_added(&mut self, number: usize, command: Command) {
-        let has_not = self.is_in_cut(&command) || command.fate == Fate::Refused;
-        let fate = if has_not {
-            Fate::Refused
-        } else {
-            Fate::Uncertain
-        };
-        self.ended(number, Command { fate, ..command });
+        let is_in_cut = self.is_in_cut(&command);
+        self.ended(number, command);
+        let addition = &self.changes[number];
+        let mut lives = self.changes_with(addition.subject, &key(Setting::Life));
+        lives.retain(|it| !std::ptr::eq(*it, addition));
+        if is_in_cut
+            || lives
+                .iter()
+                .any(|it| !it.is_removal() && self.is_in(addition, it, &lives))
+        {
+            self.changes[number].command.fate = Fate::Refused;
+        }
     }
 
     /// Rule 5, for a command that gives out or ends the name of an account, or adds an alias.
@@ -109,15 +123,22 @@ impl SettingsLedger {
     /// Checks what a data center shows of a subject when it is healed.
     pub(crate) fn check(&self, subject: Subject, found: &Values) -> Verdict {
         let lives = self.changes_with(subject, &key(Setting::Life));
-        let last_lives = lives
-            .iter()
-            .filter(|life| !self.is_overridden(life, &lives, &lives));
+        let is_last = |life: &&&Change| {
+            let mut winners = lives.clone();
+            winners.retain(|it| !it.is_replacement);
+            !self.is_overridden(life, &winners, &lives)
+        };
+        let last_lives = lives.iter().filter(is_last);
         let mut candidates: Vec<_> = last_lives.map(|life| Some(*life)).collect();
         if lives.is_empty() {
             candidates.push(None);
         }
         let mut detail = format!("{subject:?}");
         for life in candidates {
+            // If this life is the last one, no later replacement has added the alias.
+            let is_later =
+                |it: &Change| life.is_some_and(|life| self.is_overridden(life, &[it], &lives));
+            let lives: Vec<_> = lives.iter().copied().filter(|it| !is_later(it)).collect();
             let Some(mismatch) = self.mismatch(subject, life, &lives, found) else {
                 return Ok(());
             };
@@ -147,7 +168,7 @@ impl SettingsLedger {
     ) -> Option<String> {
         let value_in = |values: &Values, key: &Key| values.get(key).cloned().unwrap_or_default();
         // Rule 2: a change counts only for the life that its node has read.
-        let is_removed = life.is_some_and(|life| life.values[&key(Setting::Life)].is_empty());
+        let is_removed = life.is_some_and(Change::is_removal);
         let may_count =
             |it: &&Change| !is_removed && life.is_none_or(|life| self.may_be_in(it, life, lives));
         let changes: Vec<_> = self.changes_of(subject).filter(may_count).collect();
@@ -156,19 +177,39 @@ impl SettingsLedger {
         for key in keys {
             let mut all = changes.clone();
             all.retain(|it| !it.is_life() && it.values.contains_key(key));
-            let mut certain = all.clone();
-            certain.retain(|it| it.command.is_acknowledged());
-            certain.retain(|it| life.is_none_or(|life| self.is_in(it, life, lives)));
+            let is_certain = |it: &&Change| {
+                it.command.is_acknowledged() && life.is_none_or(|life| self.is_in(it, life, lives))
+            };
+            let certain: Vec<_> = all.iter().copied().filter(is_certain).collect();
+            let sources = || {
+                all.iter()
+                    .copied()
+                    .chain(life)
+                    .filter(|it| it.values.contains_key(key))
+            };
+            let mut resets = changes.clone();
+            resets.retain(|it| it.may_reset.contains(&key.0) && !it.values.contains_key(key));
+            resets.retain(|it| {
+                sources().any(|from| self.cuts.may_have_seen(&it.command, &from.command))
+            });
+            // Rule 1: a new list removes what its node saw. An uncertain removal can hide a member.
+            let is_replaced = |source: &Change| {
+                let mut lists = resets
+                    .iter()
+                    .filter(|it| it.is_replacement && is_certain(it));
+                all.iter()
+                    .chain(&resets)
+                    .all(|it| it.command.is_acknowledged())
+                    && lists.any(|it| it.command.has_seen(&source.command))
+            };
             let mut allowed = BTreeSet::from([UNKNOWN.to_owned()]);
-            if certain.is_empty() {
+            if certain.is_empty() && !life.is_some_and(is_replaced) {
                 allowed.insert(life.map_or_else(String::new, |it| value_in(&it.values, key)));
             }
-            let resets = changes.iter().filter(|it| it.may_reset.contains(&key.0));
-            let rivals: Vec<_> = all.iter().chain(resets).copied().collect();
-            for change in rivals
-                .iter()
-                .filter(|it| !self.is_overridden(it, &certain, &rivals))
-            {
+            let rivals = [&all[..], &resets].concat();
+            let may_be_last =
+                |it: &&&Change| !self.is_overridden(it, &certain, &rivals) && !is_replaced(it);
+            for change in rivals.iter().filter(may_be_last) {
                 let (may_stay, may_be_void) = self.voiding(change, key, found);
                 allowed.extend(may_stay.then(|| value_in(&change.values, key)));
                 allowed.extend(may_be_void.then(String::new));

@@ -297,6 +297,7 @@ impl<'a> Draw<'a> {
         let (alias, to) = (address(ALIAS), target(self.member));
         let values = Values::from([((Setting::Target, to.to_string()), ON.to_owned())]);
         let mut change = Change::new(self.server, self.subject, values);
+        change.is_replacement = true;
         let mut addition = change.clone();
         addition.values.insert(key(Setting::Life), ON.to_owned());
         let addition = self.server.run().checker().settings.begun(addition);

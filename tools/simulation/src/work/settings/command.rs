@@ -51,6 +51,7 @@ impl Change {
             subject,
             values,
             may_reset: Vec::new(),
+            is_replacement: false,
             session: None,
         }
     }
