@@ -160,11 +160,13 @@ pub(super) async fn senders_form(user: PageUser, Path(address): Path<String>) ->
 
 pub(super) async fn set_senders(Path(address): Path<String>, sent: Submission) -> Outcome {
     let Json(present) = sent.user.get(&senders::SHOW, [&address], &()).await?;
-    let (add, mut remove) = (sent.form.words("add"), present.senders);
+    let (mut add, mut remove) = (sent.form.words("add"), present.senders.clone());
     remove.retain(|old| {
         !add.iter()
             .any(|new| readable_name(new).eq_ignore_ascii_case(&readable_name(old)))
     });
+    // What the form leaves as it was must not undo a removal in another data center.
+    add.retain(|new| !present.senders.contains(new));
     let new = Json(SendersChange { add, remove });
     let Json(now) = sent.change(&senders::CHANGE, [&address], &new).await?;
     let senders = count(now.senders.len(), "further sender address");

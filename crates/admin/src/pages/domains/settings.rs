@@ -7,7 +7,7 @@ use super::{page_of, read};
 use crate::api::caps::{self, RequestedCaps};
 use crate::api::domains::{self, CatchAll, OldServer, Postmaster};
 use crate::pages::frame::{Outcome, PageUser, Submission, go_to};
-use crate::pages::parts::{Field, Limit, Unit, domain_path, limit_sent, readable_name};
+use crate::pages::parts::{Field, Limit, Unit, domain_path, limit_changed, readable_name};
 
 pub(super) async fn postmaster_form(user: PageUser, Path(name): Path<String>) -> Outcome {
     user.needs(&domains::SET_POSTMASTER)?;
@@ -118,9 +118,9 @@ pub(super) async fn caps_form(user: PageUser, Path(name): Path<String>) -> Outco
 
 pub(super) async fn set_caps(Path(name): Path<String>, sent: Submission) -> Outcome {
     let new = Json(RequestedCaps {
-        accounts: limit_sent(&sent.form, "accounts")?,
-        aliases: limit_sent(&sent.form, "aliases")?,
-        octets: limit_sent(&sent.form, "octets")?,
+        accounts: limit_changed(&sent.form, "accounts")?,
+        aliases: limit_changed(&sent.form, "aliases")?,
+        octets: limit_changed(&sent.form, "octets")?,
     });
     sent.change(&caps::SET, [&name], &new).await?;
     go_to(

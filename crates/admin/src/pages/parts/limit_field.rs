@@ -93,12 +93,30 @@ impl Form<'_> {
                 (error)
             }
         };
-        self.with_field(shown)
+        let present = match limit.unit {
+            _ if chosen != "own" => chosen.to_owned(),
+            Unit::Bytes => format!("{amount} {unit}"),
+            Unit::Of(_) => amount.to_owned(),
+        };
+        self.hidden(&present_name(name), &present).with_field(shown)
     }
 }
 
 fn field_names(name: &str) -> [String; 3] {
     ["amount", "unit", "before"].map(|part| format!("{name}_{part}"))
+}
+
+fn present_name(name: &str) -> String {
+    format!("{name}_present")
+}
+
+/// The limit in such a field, unless it is still as the form has shown it: that value must not undo
+/// a change in another data center.
+pub(in crate::pages) fn limit_changed(
+    form: &Typed,
+    name: &str,
+) -> Result<Option<RequestedBound>, Problem> {
+    Ok(limit_sent(form, name)?.filter(|sent| sent.0 != form.text(&present_name(name))))
 }
 
 /// The limit in such a field; none if the form has no such field.

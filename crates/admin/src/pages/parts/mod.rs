@@ -21,7 +21,7 @@ pub(super) use blocks::{
 pub(super) use domain_choice::DomainChoice;
 pub(super) use fields::{Choice, Field};
 pub(super) use form::Form;
-pub(super) use limit_field::{Limit, Unit, limit_sent};
+pub(super) use limit_field::{Limit, Unit, limit_changed, limit_sent};
 pub(super) use links::{account_path, alias_path, domain_of, domain_path, link_if};
 pub(super) use lists::{Filters, ListQuery, PAGE_SIZE};
 pub(super) use selection::{ALL, Selection, Tick};

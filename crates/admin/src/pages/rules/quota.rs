@@ -7,7 +7,7 @@ use super::Owner;
 use crate::api::quota::{self, LimitsInfo, QuotaInfo, RequestedQuota};
 use crate::api::{domains, overviews};
 use crate::pages::frame::{Outcome, PageUser, Submission, Typed, go_to};
-use crate::pages::parts::{Limit, Unit, limit_sent};
+use crate::pages::parts::{Limit, Unit, limit_changed, limit_sent};
 use crate::problem::Problem;
 
 const MESSAGES: Unit = Unit::Of("message");
@@ -112,7 +112,11 @@ pub(super) async fn form(user: PageUser, Path(name): Path<String>) -> Outcome {
 }
 
 pub(super) async fn set(Path(name): Path<String>, sent: Submission) -> Outcome {
-    let (owner, new) = (Owner(&name), Json(quota_sent(&sent.form)?));
+    let owner = Owner(&name);
+    let new = Json(RequestedQuota {
+        octets: limit_changed(&sent.form, "octets")?,
+        messages: limit_changed(&sent.form, "messages")?,
+    });
     let limits = if owner.is_account() {
         sent.change(&quota::SET_OF_ACCOUNT, [&name], &new).await?;
         sent.user

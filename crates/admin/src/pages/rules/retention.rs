@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use super::Owner;
 use crate::api::retention::{self, Mode, RequestedRetention, RetentionInfo};
 use crate::pages::frame::{Outcome, PageUser, Submission, go_to};
-use crate::pages::parts::{Rows, Unit, caution, limit_sent, quiet};
+use crate::pages::parts::{Rows, Unit, caution, limit_changed, quiet};
 
 /// The name, the label and the unit of each limit, with its value.
 fn limits(rule: Option<&RetentionInfo>) -> [(&'static str, &'static str, Unit, Option<u64>); 3] {
@@ -107,9 +107,9 @@ pub(super) async fn form(user: PageUser, Path(name): Path<String>) -> Outcome {
 pub(super) async fn set(Path(name): Path<String>, sent: Submission) -> Outcome {
     let owner = Owner(&name);
     let new = Json(RequestedRetention {
-        days: limit_sent(&sent.form, "days")?,
-        messages: limit_sent(&sent.form, "messages")?,
-        octets: limit_sent(&sent.form, "octets")?,
+        days: limit_changed(&sent.form, "days")?,
+        messages: limit_changed(&sent.form, "messages")?,
+        octets: limit_changed(&sent.form, "octets")?,
     });
     if owner.is_account() {
         sent.change(&retention::SET_OF_ACCOUNT, [&name], &new)

@@ -8,7 +8,7 @@ use crate::api::sending_limits::{
     self, RequestedSendingLimits, SendingLimitsInfo, SendingLimitsReportInfo,
 };
 use crate::pages::frame::{Outcome, PageUser, Submission, go_to};
-use crate::pages::parts::{Rows, Unit, count, limit_sent};
+use crate::pages::parts::{Rows, Unit, count, limit_changed};
 use crate::problem::Problem;
 
 /// The name, the label, the noun and the period of each limit.
@@ -112,7 +112,7 @@ pub(super) async fn form(user: PageUser, Path(name): Path<String>) -> Outcome {
 
 pub(super) async fn set(Path(name): Path<String>, sent: Submission) -> Outcome {
     let owner = Owner(&name);
-    let [messages, recipients, remote] = LIMITS.map(|(name, ..)| limit_sent(&sent.form, name));
+    let [messages, recipients, remote] = LIMITS.map(|(name, ..)| limit_changed(&sent.form, name));
     let new = Json(RequestedSendingLimits {
         messages_per_hour: messages?,
         recipients_per_hour: recipients?,

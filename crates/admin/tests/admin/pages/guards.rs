@@ -109,6 +109,36 @@ async fn a_corrected_form_still_belongs_to_the_state_that_was_shown() {
     assert_eq!(api.shown(HERE).await["quota"], json!({ "messages": 7 }));
 }
 
+/// What it sent again would undo a change that another data center has made during a cut.
+#[tokio::test]
+async fn a_form_requests_only_what_was_changed_in_it() {
+    let api = with_accounts().await;
+    let mut browser = api.alice().await;
+    let requested = async || api.shown("/v1/audit?limit=1").await[0]["new"].take();
+    for (page, kept, changed) in [
+        ("quota", "octets", "messages"),
+        ("retention", "days", "messages"),
+        ("caps", "accounts", "aliases"),
+        ("sending-limits", "messages_per_hour", "recipients_per_hour"),
+    ] {
+        api.set(&format!("{HERE}/{page}"), json!({ kept: "1500" }))
+            .await;
+        let page = format!("/domains/here.example/{page}");
+        browser.change(&page, "Save", &[]).await;
+        let typed = [(changed, "own"), (&format!("{changed}_amount"), "7")];
+        browser.change(&page, "Save", &typed).await;
+        let mut limits = requested().await;
+        let fields = limits.as_object_mut().unwrap();
+        fields.retain(|_, limit| !limit.is_null());
+        assert_eq!(limits, json!({ changed: "7" }), "{page}");
+    }
+    for senders in ["a@far.example", "a@far.example\nb@far.example"] {
+        let page = "/accounts/bob@here.example/senders";
+        browser.change(page, "Save", &[("add", senders)]).await;
+    }
+    assert_eq!(requested().await["add"], json!(["b@far.example"]));
+}
+
 #[tokio::test]
 async fn the_form_of_something_that_was_removed_does_not_create_it_again() {
     let api = with_accounts().await;
