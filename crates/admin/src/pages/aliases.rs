@@ -177,13 +177,13 @@ async fn one(user: PageUser, Path(address): Path<String>) -> Outcome {
     let Json(delivery) = user.get(&addresses::SHOW, [&address], &()).await?;
     let dead = &delivery.dead_targets;
     let remove = user.offer(&aliases::REMOVE, alias_path(&address) + "/remove");
-    let form = user.own_form().tag(&tagged.tag);
-    let form = with_targets(
-        form,
-        &user,
-        &alias.targets.join("\n"),
-        alias.senders.is_some(),
-    );
+    let (targets, is_restricted) = (alias.targets.join("\n"), alias.senders.is_some());
+    let form = user
+        .own_form()
+        .tag(&tagged.tag)
+        .remember("shown", &alias.targets.join(" "))
+        .remember("was_restricted", &is_restricted.to_string());
+    let form = with_targets(form, &user, &targets, is_restricted);
     Page::new(Tab::Aliases, readable_name(&alias.address))
         .below(list_with(&address), "Aliases")
         .state(html! {
@@ -207,8 +207,8 @@ async fn one(user: PageUser, Path(address): Path<String>) -> Outcome {
 }
 
 async fn change(Path(address): Path<String>, sent: Submission) -> Outcome {
-    let Json(alias) = sent.user.get(&aliases::SHOW, [&address], &()).await?;
-    let (targets, senders) = (sent.form.words("targets"), senders_sent(&sent.form));
+    let [targets, shown] = ["targets", "shown"].map(|name| sent.form.words(name));
+    let was_restricted = sent.form.text("was_restricted") == "true";
     let without = |all: &[String], others: &[String]| {
         let others: BTreeSet<_> = others.iter().collect();
         all.iter()
@@ -216,11 +216,11 @@ async fn change(Path(address): Path<String>, sent: Submission) -> Outcome {
             .cloned()
             .collect()
     };
-    // What the form leaves as it was must not undo a change in another data center.
     let change = Json(aliases::AliasChange {
-        add: without(&targets, &alias.targets),
-        remove: without(&alias.targets, &targets),
-        senders: Some(senders).filter(|new| *new != alias.senders.unwrap_or_default()),
+        add: without(&targets, &shown),
+        remove: without(&shown, &targets),
+        senders: (sent.form.is_set("restricted") != was_restricted)
+            .then(|| senders_sent(&sent.form)),
     });
     let changed = sent.change(&aliases::CHANGE, [&address], &change).await;
     changed.map_err(|problem| match problem.detail.strip_prefix("add: ") {

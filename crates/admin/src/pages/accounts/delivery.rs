@@ -152,21 +152,24 @@ pub(super) async fn senders_form(user: PageUser, Path(address): Path<String>) ->
     let field = Field::of_kind("textarea", "add", "Addresses")
         .value(&present)
         .hint(hint);
-    let form = user.own_form().tag(&tagged.tag).field(field.optional());
+    let form = user
+        .own_form()
+        .tag(&tagged.tag)
+        .remember("shown", &present)
+        .field(field.optional());
     page_of(&address, "Further sender addresses")
         .state("It may write as these, and as every address that delivers to it.")
         .show(form.submit("Save", &account_path(&address)))
 }
 
 pub(super) async fn set_senders(Path(address): Path<String>, sent: Submission) -> Outcome {
-    let Json(present) = sent.user.get(&senders::SHOW, [&address], &()).await?;
-    let (mut add, mut remove) = (sent.form.words("add"), present.senders.clone());
+    let shown = sent.form.words("shown");
+    let (mut add, mut remove) = (sent.form.words("add"), shown.clone());
     remove.retain(|old| {
         !add.iter()
             .any(|new| readable_name(new).eq_ignore_ascii_case(&readable_name(old)))
     });
-    // What the form leaves as it was must not undo a removal in another data center.
-    add.retain(|new| !present.senders.contains(new));
+    add.retain(|new| !shown.contains(new));
     let new = Json(SendersChange { add, remove });
     let Json(now) = sent.change(&senders::CHANGE, [&address], &new).await?;
     let senders = count(now.senders.len(), "further sender address");

@@ -20,7 +20,7 @@ use crate::pages::PageState;
 use crate::problem::Problem;
 
 /// The largest form, and the largest one with a file, which may be in Base64, in bytes.
-const MAX_FORM_SIZE: usize = 256 * 1024;
+const MAX_FORM_SIZE: usize = 512 * 1024;
 const MAX_UPLOAD_SIZE: usize = 2 * MAX_FILE_SIZE;
 
 const FORM_TIMEOUT: Duration = Duration::from_secs(30);

@@ -58,6 +58,16 @@ impl<'a> Form<'a> {
         self.text(html! { input type="hidden" name=(name) value=(value); })
     }
 
+    /// A hidden copy of what the form has shown at first, to tell what the user has changed. A
+    /// value that is sent again unchanged would undo a change in another data center.
+    pub(in crate::pages) fn remember(self, name: &str, value: &str) -> Self {
+        let first = self
+            .typed()
+            .map_or(value, |typed| typed.text(name))
+            .to_owned();
+        self.hidden(name, &first)
+    }
+
     /// Adds something that is no field.
     pub(in crate::pages) fn text(mut self, markup: impl Render) -> Self {
         self.parts.push(markup.render());

@@ -75,7 +75,6 @@ impl Form<'_> {
                 }
                 div.choice {
                     (radio("own", if limit.inherited.is_some() { "Own:" } else { "At most:" }))
-                    input type="hidden" name=(before_name) value=(amount);
                     input type="text" inputmode="decimal" name=(amount_name)
                         value=(typed(&amount_name, amount)) aria-label={ (limit.label) ": amount" }
                         autocomplete="off" aria-invalid=[error.flag()]
@@ -98,7 +97,9 @@ impl Form<'_> {
             Unit::Bytes => format!("{amount} {unit}"),
             Unit::Of(_) => amount.to_owned(),
         };
-        self.hidden(&present_name(name), &present).with_field(shown)
+        self.remember(&before_name, amount)
+            .remember(&present_name(name), &present)
+            .with_field(shown)
     }
 }
 
@@ -110,8 +111,7 @@ fn present_name(name: &str) -> String {
     format!("{name}_present")
 }
 
-/// The limit in such a field, unless it is still as the form has shown it: that value must not undo
-/// a change in another data center.
+/// The limit in such a field, unless it is still as the form has shown it.
 pub(in crate::pages) fn limit_changed(
     form: &Typed,
     name: &str,

@@ -102,11 +102,14 @@ async fn a_corrected_form_still_belongs_to_the_state_that_was_shown() {
         .await;
     let typed = [("octets", "own"), ("octets_amount", "much")];
     let refused = browser.press(&old, "Save", &typed).await.expect(422);
-    browser
+    let stale = browser
         .press(&refused, "Save", &[("octets_amount", "1")])
         .await
         .expect(412);
     assert_eq!(api.shown(HERE).await["quota"], json!({ "messages": 7 }));
+    browser.press(&stale, "Save", &[]).await.done();
+    let both = json!({ "messages": 7, "octets": 1 << 30 });
+    assert_eq!(api.shown(HERE).await["quota"], both);
 }
 
 /// What it sent again would undo a change that another data center has made during a cut.
