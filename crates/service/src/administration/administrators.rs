@@ -173,7 +173,7 @@ impl AdminAccounts {
     ) -> AdminAccountsResult<()> {
         check_rights(by, &rights)?;
         let seen = self.administrator(by, name).await?.rights;
-        self.change(by, name, Change::set_rights(&seen, rights))
+        self.change(by, name, Change::set_rights(&seen, &rights))
             .await
     }
 

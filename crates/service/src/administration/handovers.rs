@@ -39,6 +39,9 @@ impl Administration {
     /// Called before a domain is added, so that a repetition makes up for a failure.
     pub(super) async fn begin_ownership(&self, domain: &Domain) -> AdminResult<()> {
         if was_removed_in_cut(&*self.store, domain).await? {
+            self.store
+                .check_data_centers("add the domain again")
+                .await?;
             self.withdraw_from_logins(domain).await?;
             put_removed_in_cut(&*self.store, domain, false).await?;
         }

@@ -86,22 +86,38 @@ settings!(Token {
 });
 
 impl Change<Administrator> {
-    /// Replaces the permissions that the caller has seen. They are one setting, since the role of
-    /// one change with the domains of another could grant more than both. But a domain that is
-    /// withdrawn stays so until it is granted again, not merely kept.
-    pub fn set_rights(seen: &Rights, new: Rights) -> Self {
-        let [before, after] = [seen, &new].map(|rights| match &rights.domain_access {
-            DomainAccess::All => BTreeSet::new(),
-            DomainAccess::Domains(domains) => domains.clone(),
-        });
-        let domains = Administrator::DOMAINS;
-        let granted = after
-            .difference(&before)
-            .map(|it| domains.edit(it, Value::Null).cancelled());
-        Setting::at("rights")
-            .set(new)
-            .and(domains.remove(before.difference(&after)))
-            .and(granted.map(Self::of).collect())
+    /// Replaces the permissions that the caller has seen. What it merely keeps does not undo a
+    /// change of the role, or the withdrawal of a domain, in another data center.
+    pub fn set_rights(seen: &Rights, new: &Rights) -> Self {
+        let (domains, none) = (Administrator::DOMAINS, BTreeSet::new());
+        let role = Self::of(role_edit(new));
+        let whole = Self::of(Edit::field("rights", new.stored()));
+        let cancel = |domain| Self::of(domains.edit(domain, Value::Null).cancelled());
+        let (before, after) = match (&seen.domain_access, &new.domain_access) {
+            (DomainAccess::All, DomainAccess::All) => return role,
+            // With the role: one that was meant for some domains must not apply to all.
+            (DomainAccess::Domains(before), DomainAccess::All) => {
+                return whole.and(role).and(before.iter().map(cancel).collect());
+            }
+            (DomainAccess::All, DomainAccess::Domains(after)) => (&none, after),
+            (DomainAccess::Domains(before), DomainAccess::Domains(after)) => (before, after),
+        };
+        let keeps_role = seen != new && role_edit(seen) == role_edit(new);
+        whole
+            .and(if keeps_role { Self::default() } else { role })
+            .and(domains.remove(before.difference(after)))
+            .and(after.difference(before).map(cancel).collect())
+    }
+}
+
+/// All of the permissions but the domains. Its key sorts after `rights`, so it is applied later.
+fn role_edit(rights: &Rights) -> Edit {
+    let stored = rights.stored();
+    let values = ["scopes", "has_all_scopes", "role", "foreign_senders"]
+        .map(|field| (format!("rights.{field}"), stored[field].clone()));
+    Edit::Fields {
+        name: "rights.role".to_owned(),
+        values: values.into(),
     }
 }
 

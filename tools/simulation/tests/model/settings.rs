@@ -185,17 +185,50 @@ async fn a_user_sets_a_rule_again_that_an_older_version_has_removed() {
     }
 }
 
+fn domain(letter: char) -> Domain {
+    format!("{letter}.example").parse().unwrap()
+}
+
+/// A role for the domains with these letters, or with `*` for all.
+fn rights(role: Role, letters: &str) -> Rights {
+    let access = match letters {
+        "*" => DomainAccess::All,
+        _ => DomainAccess::Domains(letters.chars().map(domain).collect()),
+    };
+    Rights::of_role(role, access)
+}
+
+#[tokio::test]
+async fn what_a_change_of_permissions_merely_keeps_undoes_nothing() {
+    let (low, high) = (Role::ReadOnly, Role::HelpDesk);
+    for history in [
+        [(low, "*"), (low, "a"), (high, "*"), (high, "a")],
+        [(high, "a"), (low, "a"), (high, "ab"), (low, "ab")],
+        [(low, "a"), (low, "*"), (high, "a"), (high, "a")],
+        [(low, "a"), (high, "a"), (low, "*"), (low, "*")],
+    ] {
+        let [before, first, second, healed] = history.map(|(role, letters)| rights(role, letters));
+        let cluster = TestCluster::new(7, TWO_BY_FOUR);
+        let servers = [cluster.server(0).await, cluster.server(1).await];
+        let [here, there] = servers.map(|it| it.services().admins);
+        let (by, name) = (&Principal::owner(), || "alice".parse().unwrap());
+        let password = Secret::new("long enough".to_owned());
+        here.add(by, name(), password, before).await.unwrap();
+        cluster.model.cut(1);
+        here.set_rights(by, &name(), first).await.unwrap();
+        there.set_rights(by, &name(), second).await.unwrap();
+        cluster.model.calm();
+        cluster.pass(Duration::from_mins(2)).await;
+        let found = here.administrator(by, &name()).await.unwrap().rights;
+        assert_eq!(found.role, healed.role, "{history:?}");
+        assert_eq!(found.domain_access, healed.domain_access, "{history:?}");
+    }
+}
+
 #[tokio::test]
 async fn no_login_keeps_a_domain_that_the_other_side_has_withdrawn_or_removed() {
     let cluster = TestCluster::new(6, TWO_BY_FOUR);
     let [here, there] = [cluster.server(0).await, cluster.server(1).await].map(|it| it.services());
-    let domain = |name: char| format!("{name}.example").parse::<Domain>().unwrap();
-    let rights = |role, names: &str| {
-        Rights::of_role(
-            role,
-            DomainAccess::Domains(names.chars().map(domain).collect()),
-        )
-    };
     let (by, password) = (&Principal::owner(), || {
         Secret::new("long enough".to_owned())
     });
@@ -228,6 +261,8 @@ async fn no_login_keeps_a_domain_that_the_other_side_has_withdrawn_or_removed() 
         .add(by, new(), password(), rights(Role::HelpDesk, "ac"))
         .await
         .unwrap();
+    let again = here.administration.add_domain(domain('c'), None).await;
+    assert!(again.is_err(), "the next customer would get their logins");
     cluster.model.calm();
     cluster.pass(Duration::from_mins(2)).await;
 
