@@ -397,11 +397,7 @@ impl Store for Cassandra {
     fn check_data_centers(&self, verb: Verb) -> StoreFuture<'_, ()> {
         Box::pin(async move {
             let _guard = self.core.session.enter(verb)?;
-            let key = row![self.core.session.probe_key()];
-            let read = self
-                .core
-                .read_everywhere::<scylla::value::Row>(verb, Cql::ReadWorker, key);
-            read.await.map(drop)
+            self.core.fetch_logins(verb).await
         })
     }
 

@@ -155,7 +155,8 @@ pub trait Accounts: Send + Sync {
     ///
     /// *Promise*: durable with the answer. *Retry*: a call with the same credentials returns the
     /// same account (their salt is unique to one call). *Crash*: all of it or nothing. *Errors*:
-    /// `Conflict` when the address is an account or an alias. *Cancel*: it may have happened.
+    /// `Conflict` when the address is an account or an alias; in a shared store `Missing` when its
+    /// domain was removed. *Cancel*: it may have happened.
     fn create_account(&self, new: NewAccount) -> StoreFuture<'_, AccountId>;
 
     /// Removes the account at an address. Its mail is removed in the background.

@@ -57,7 +57,8 @@ pub trait Store:
     }
 
     /// Fails with [`Reason::DataCenter`](crate::Reason::DataCenter) unless all data centers answer.
-    /// Work of several steps asks before the first one, with its own verb.
+    /// Work of several steps asks before the first one, with its own verb. Then the lists of
+    /// administrators and tokens have the changes of all data centers, also just after a cut.
     ///
     /// *Cancel*: harmless.
     fn check_data_centers(&self, _verb: &'static str) -> StoreFuture<'_, ()> {

@@ -229,6 +229,9 @@ impl Administration {
             (Err(error), _) if error.kind() == ErrorKind::Conflict => {
                 Err(AdministrationError::AddressInUse(address))
             }
+            (Err(error), _) if error.kind() == ErrorKind::Missing => {
+                Err(AdministrationError::NoSuchDomain(address.domain().clone()))
+            }
             (Err(error), _) => Err(error.into()),
         }
     }

@@ -210,7 +210,7 @@ impl Administration {
         }
     }
 
-    async fn check_has_no_alias(&self, name: &Domain) -> AdminResult<()> {
+    pub(super) async fn check_has_no_alias(&self, name: &Domain) -> AdminResult<()> {
         match self.domain_aliases(name).await?.into_iter().next() {
             Some(alias) => Err(AdministrationError::DomainHasAlias(
                 name.clone(),

@@ -26,7 +26,7 @@ pub enum AdministrationError {
     #[error("domain {1} is an alias of {0}; remove {1} first")]
     DomainHasAlias(Domain, Domain),
     /// A new domain that a data center may not know yet.
-    #[error("no address was renamed, since a data center may not know the new domain yet: {0}")]
+    #[error("no address was renamed, since a data center may lag behind ({0}); try again later")]
     NotEverywhere(String),
     /// Accounts cannot be removed during a cut; the text is the command that locks them.
     #[error("{0}; to lock it now: cassmail {1}")]

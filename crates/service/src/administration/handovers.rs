@@ -42,6 +42,7 @@ impl Administration {
             self.store
                 .check_data_centers("add the domain again")
                 .await?;
+            self.check_has_no_alias(domain).await?;
             self.withdraw_from_logins(domain).await?;
             put_removed_in_cut(&*self.store, domain, false).await?;
         }

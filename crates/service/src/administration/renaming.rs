@@ -109,11 +109,16 @@ impl Administration {
         let old = self.served(from).await?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
         self.store.check_data_centers("rename the domain").await?;
-        let (new, mut conflicts) = self.new_domain(&old, to).await?;
         // A data center without the new domain would refuse the mail of all accounts that move.
-        if let Health::Degraded(why) | Health::Unreachable(why) = self.store.health() {
-            return Err(AdministrationError::NotEverywhere(why));
-        }
+        let check_health = || match self.store.health() {
+            Health::Degraded(why) | Health::Unreachable(why) => {
+                Err(AdministrationError::NotEverywhere(why))
+            }
+            _ => Ok(()),
+        };
+        check_health()?;
+        let (new, mut conflicts) = self.new_domain(&old, to).await?;
+        check_health()?;
         if !self.inherit_rules(&old, &new).await? {
             conflicts.push("rules for incoming mail");
         }

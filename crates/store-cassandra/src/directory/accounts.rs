@@ -141,6 +141,15 @@ impl Core {
         )
     }
 
+    /// The same for an address that is given out. Just after a cut, the caller may not know yet
+    /// that its domain was removed.
+    async fn new_address_row(&self, verb: Verb, address: &Address) -> StoreResult<AddressRow> {
+        let domain = self.check_not_removed(verb, address.domain());
+        Ok(try_join(self.address_row_everywhere(verb, address), domain)
+            .await?
+            .0)
+    }
+
     async fn put_name(
         &self,
         verb: Verb,
@@ -256,7 +265,7 @@ impl Core {
     }
 
     async fn create(self: &Arc<Self>, verb: Verb, new: NewAccount) -> StoreResult<AccountId> {
-        let address_row = self.address_row_everywhere(verb, &new.address).await?;
+        let address_row = self.new_address_row(verb, &new.address).await?;
         match address_row.entry {
             Some(AddressEntry::Account { id, .. }) => {
                 return self.repeat_of(verb, id, &new.credentials).await;
@@ -375,7 +384,7 @@ impl Core {
     ) -> StoreResult<()> {
         let rows = try_join(
             self.address_row_everywhere(verb, from),
-            self.address_row_everywhere(verb, to),
+            self.new_address_row(verb, to),
         );
         let (old, new) = rows.await?;
         let renaming = Renaming::of((from, old.entry.as_ref()), (to, new.entry.as_ref()));
@@ -763,7 +772,7 @@ impl Accounts for Cassandra {
     fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()> {
         const VERB: Verb = "save the alias";
         self.core.carry_out(VERB, move |core| async move {
-            let address_row = core.address_row_everywhere(VERB, &address).await?;
+            let address_row = core.new_address_row(VERB, &address).await?;
             if let Some(AddressEntry::Account { .. }) = address_row.entry {
                 return Err(conflict(VERB));
             }

@@ -3,9 +3,11 @@
 //! An empty cell means that the record was removed: after a deletion, a write by a slow clock could
 //! be lost.
 
+use cassmail_mail::Domain;
 use cassmail_store::{
-    ListedKind, RecordKind, RecordRows, RowChange, StoreError, StoreFuture, StoreResult,
+    ErrorKind, ListedKind, RecordKind, RecordRows, RowChange, StoreError, StoreFuture, StoreResult,
 };
+use scylla::value::Row;
 
 use crate::Cassandra;
 use crate::cassandra::Core;
@@ -40,6 +42,28 @@ impl Core {
     ) -> StoreResult<RecordCells> {
         self.record_cells(Profile::Read, verb, &RecordLocation::of(kind, name))
             .await
+    }
+
+    /// Brings the administrators and tokens of all data centers to this one, by read repair.
+    pub(crate) async fn fetch_logins(&self, verb: Verb) -> StoreResult<()> {
+        for (list, key) in [ListedKind::Administrator, ListedKind::Token].map(list_statement) {
+            self.read_everywhere::<Row>(verb, list, key).await?;
+        }
+        Ok(())
+    }
+
+    /// Fails with `Missing` if any data center has removed the domain.
+    pub(super) async fn check_not_removed(&self, verb: Verb, domain: &Domain) -> StoreResult<()> {
+        let location = RecordLocation::of(ListedKind::Domain.into(), domain.as_str());
+        let mut found = self
+            .read_everywhere(verb, location.table.read, location.key)
+            .await?;
+        match found.pop().map(|columns| RecordCells::new("", columns)) {
+            Some(cells) if row_of(verb, &cells)?.is_none() => {
+                Err(StoreError::new(ErrorKind::Missing, verb))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Runs the write of a record. For a domain, the other nodes are told before and after it.

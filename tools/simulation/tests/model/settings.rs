@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Clock as _, Domain, Secret, UnixTime};
-use cassmail_service::Principal;
+use cassmail_service::{AdministrationError, NewPassword, Principal};
 use cassmail_simulation::cassandra::{Cql, Layout};
 use cassmail_store::{
     AccountState, Accounts as _, AddressEntry, Author, Change, Credentials, DomainAccess,
@@ -312,5 +312,57 @@ async fn ending_sessions_undoes_no_password_during_an_upgrade() {
             .1
             .password_hash,
         "new"
+    );
+}
+
+#[tokio::test]
+async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn() {
+    let cluster = TestCluster::new(8, TWO_BY_FOUR);
+    let [here, there] = [cluster.server(0).await, cluster.server(1).await].map(|it| it.services());
+    let (by, name) = (&Principal::owner(), || "alice".parse().unwrap());
+    for letter in ['a', 'c'] {
+        here.administration
+            .add_domain(domain(letter), None)
+            .await
+            .unwrap();
+    }
+    let password = Secret::new("long enough".to_owned());
+    here.admins
+        .add(by, name(), password.clone(), rights(Role::HelpDesk, "ab"))
+        .await
+        .unwrap();
+    cluster.pass(Duration::from_mins(2)).await;
+
+    cluster.model.cut(1);
+    let left = rights(Role::HelpDesk, "b");
+    there
+        .admins
+        .set_rights(by, &name(), left.clone())
+        .await
+        .unwrap();
+    there
+        .administration
+        .remove_domain(domain('c'))
+        .await
+        .unwrap();
+    cluster.model.calm();
+
+    let (address, password) = (
+        "new@c.example".parse().unwrap(),
+        NewPassword::Clear(password),
+    );
+    let added = here.administration.add_account(address, password).await;
+    assert!(
+        matches!(added, Err(AdministrationError::NoSuchDomain(_))),
+        "{added:?}"
+    );
+    here.administration
+        .rename_domain(&domain('a'), domain('z'))
+        .await
+        .unwrap();
+    cluster.pass(Duration::from_mins(2)).await;
+    assert_eq!(
+        here.admins.administrator(by, &name()).await.unwrap().rights,
+        left
     );
 }
