@@ -154,6 +154,8 @@ pub struct Administrator {
     /// SHA-256 of recovery codes that were used. Older versions know only the
     /// [`LoginNote`](crate::LoginNote), of which a cut can lose a part.
     pub used_recovery_codes: Vec<String>,
+    /// The IDs of their tokens that the last change of the password has seen.
+    pub kept_tokens: Vec<String>,
 }
 
 /// An API token, with which a program logs in. `Debug` does not show its digest.
@@ -174,19 +176,34 @@ pub struct Token {
     pub owner: Option<AdminName>,
     /// When its owner was created; none from older versions.
     pub owner_created_at: Option<UnixTime>,
+    /// The [`Administrator::password_epoch`] of its owner when it was created; none as long as
+    /// older versions could change the password.
+    pub password_epoch: Option<u64>,
     /// When it was created.
     pub created_at: UnixTime,
     /// The time from which on it is invalid.
     pub expires_at: Option<UnixTime>,
 }
 
+impl Administrator {
+    /// A number that differs for each password that was set.
+    pub fn password_epoch(&self) -> u64 {
+        xxhash_rust::xxh3::xxh3_64(self.password_hash.as_bytes())
+    }
+}
+
 impl Token {
-    /// Whether this administrator has created it, and not an earlier one of the same name.
+    /// Whether this administrator has created it: not an earlier one of the same name, and nobody
+    /// with a password that the other side of a cut has withdrawn.
     pub fn is_owned_by(&self, administrator: &Administrator) -> bool {
         self.owner.as_ref() == Some(&administrator.name)
             && self
                 .owner_created_at
                 .is_none_or(|at| at == administrator.created_at)
+            && self.password_epoch.is_none_or(|epoch| {
+                epoch == administrator.password_epoch()
+                    || administrator.kept_tokens.contains(&self.id.to_string())
+            })
     }
 }
 
@@ -391,6 +408,8 @@ mod json {
         pub(super) second_factor: Option<super::SecondFactor>,
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         pub(super) used_recovery_codes: Vec<String>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pub(super) kept_tokens: Vec<String>,
     }
 
     #[derive(Serialize, Deserialize)]
@@ -403,6 +422,8 @@ mod json {
         pub(super) owner: Option<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) owner_created_at: Option<u64>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub(super) password_epoch: Option<u64>,
         pub(super) created_at: u64,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) expires_at: Option<u64>,
@@ -474,6 +495,7 @@ impl Record for Administrator {
             created_at: self.created_at.as_micros(),
             second_factor: self.second_factor.clone(),
             used_recovery_codes: self.used_recovery_codes.clone(),
+            kept_tokens: self.kept_tokens.clone(),
         })
     }
 
@@ -487,6 +509,7 @@ impl Record for Administrator {
             created_at: UnixTime::from_micros(json.created_at),
             second_factor: json.second_factor,
             used_recovery_codes: json.used_recovery_codes,
+            kept_tokens: json.kept_tokens,
         })
     }
 }
@@ -508,6 +531,7 @@ impl Record for Token {
             rights: self.rights.to_json(),
             owner: self.owner.as_ref().map(ToString::to_string),
             owner_created_at: self.owner_created_at.map(UnixTime::as_micros),
+            password_epoch: self.password_epoch,
             created_at: self.created_at.as_micros(),
             expires_at: self.expires_at.map(UnixTime::as_micros),
         })
@@ -524,6 +548,7 @@ impl Record for Token {
             rights: Rights::read(WHAT, json.rights)?,
             owner,
             owner_created_at: json.owner_created_at.map(UnixTime::from_micros),
+            password_epoch: json.password_epoch,
             created_at: UnixTime::from_micros(json.created_at),
             expires_at: json.expires_at.map(UnixTime::from_micros),
         })
@@ -552,6 +577,7 @@ mod tests {
             created_at: UnixTime::from_micros(5),
             expires_at: Some(UnixTime::from_micros(9)),
             owner_created_at: None,
+            password_epoch: None,
         }
     }
 
@@ -561,6 +587,7 @@ mod tests {
             password_hash: "$argon2id$5ec2e7".to_owned(),
             rights: Rights::all(),
             used_recovery_codes: Vec::new(),
+            kept_tokens: Vec::new(),
             second_factor: Some(SecondFactor {
                 key: "5ec2e7".to_owned(),
                 recovery_codes: vec!["5ec2e7".to_owned()],

@@ -230,6 +230,7 @@ fn administrator(hash: &str) -> Administrator {
     Administrator {
         second_factor: None,
         used_recovery_codes: Vec::new(),
+        kept_tokens: Vec::new(),
         name: "alice".parse().unwrap(),
         password_hash: hash.to_owned(),
         rights: Rights::all(),
@@ -245,6 +246,7 @@ fn token(label: &str) -> Token {
         rights: Rights::all(),
         owner: None,
         owner_created_at: None,
+        password_epoch: None,
         created_at: UnixTime::from_micros(7),
         expires_at: None,
     }

@@ -135,7 +135,7 @@ const PASSWORD_CACHE_CAPACITY: usize = 1000;
 enum StoredLogin {
     Administrator(Administrator),
     /// With the administrator who owns it, if there still is one.
-    Token(Token, Option<Administrator>),
+    Token(Box<Token>, Option<Administrator>),
 }
 
 impl Principal {
@@ -308,7 +308,7 @@ impl AdminLogins {
                     None => None,
                     Some(name) => self.store.get_record(name).await?,
                 };
-                Ok(Some(StoredLogin::Token(token, owner)))
+                Ok(Some(StoredLogin::Token(Box::new(token), owner)))
             }
         }
     }
@@ -341,7 +341,7 @@ impl AdminLogins {
     ) -> Result<Principal, AdminLoginFailure> {
         match (login, found) {
             (AdminLoginAttempt::Token(text), Some(StoredLogin::Token(token, owner))) => {
-                self.verify_token(text, token, owner)
+                self.verify_token(text, *token, owner)
             }
             (AdminLoginAttempt::Password { .. }, Some(StoredLogin::Administrator(one)))
                 if one.second_factor.is_some() || self.second_factors.is_required() =>

@@ -160,6 +160,7 @@ impl AdminAccounts {
             created_at: self.clock.wall(),
             second_factor: None,
             used_recovery_codes: Vec::new(),
+            kept_tokens: Vec::new(),
         };
         Ok(self.store.put_record(&made).await?)
     }
@@ -203,7 +204,8 @@ impl AdminAccounts {
             })
     }
 
-    /// Changes an administrator's password.
+    /// Changes an administrator's password. Tokens and a second factor that this node does not
+    /// see are void: the old password may be stolen.
     pub async fn set_password(
         &self,
         by: &Principal,
@@ -211,7 +213,15 @@ impl AdminAccounts {
         password: Secret,
     ) -> AdminAccountsResult<()> {
         self.check_password(&password)?;
-        let change = Administrator::PASSWORD_HASH.set(self.passwords.hash(password).await?);
+        let hash = self.passwords.hash(password).await?;
+        let seen = self.administrator(by, name).await?;
+        let mut tokens = self.store.list_records::<Token>().await?;
+        tokens.retain(|token| token.is_owned_by(&seen));
+        let kept: Vec<_> = tokens.iter().map(|token| token.id.to_string()).collect();
+        let mut change = Change::set_password_hash(&hash, &kept);
+        if seen.second_factor.is_none() {
+            change = change.and(Administrator::SECOND_FACTOR.set(None));
+        }
         self.change(by, name, change).await?;
         self.end_wait_for_code(name).await
     }
@@ -325,17 +335,16 @@ impl AdminAccounts {
         if !fits {
             return Err(AdminAccountsError::BadLabel);
         }
-        if self.store.list_records::<Token>().await?.len() >= MAX_TOKENS {
+        if self.tokens(&Principal::owner()).await?.len() >= MAX_TOKENS {
             return Err(AdminAccountsError::TooManyTokens);
         }
-        let owner_created_at = match by.name() {
-            Some(name) => Some(
-                self.administrator(&Principal::owner(), name)
-                    .await?
-                    .created_at,
-            ),
+        let owner = match by.name() {
+            Some(name) => Some(self.administrator(&Principal::owner(), name).await?),
             None => None,
         };
+        // On a store of its own, an older version can come back and change the password.
+        let is_shared = self.store.address_ttl().is_some();
+        let has_epoch = is_shared && self.store.all_nodes_know(Feature::SettingChanges).await?;
         let id = draw_id()?;
         let secret = draw_secret()?;
         let created_at = self.clock.wall();
@@ -347,7 +356,10 @@ impl AdminAccounts {
             sha_256: token_digest(&secret),
             rights,
             owner: by.name().cloned(),
-            owner_created_at,
+            owner_created_at: owner.as_ref().map(|owner| owner.created_at),
+            password_epoch: owner
+                .filter(|_| has_epoch)
+                .map(|owner| owner.password_epoch()),
             created_at,
             expires_at: Some(expires_at),
         };

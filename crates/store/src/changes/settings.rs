@@ -75,7 +75,6 @@ settings!(FurtherSenders {
 });
 
 settings!(Administrator {
-    PASSWORD_HASH: Setting<String> = "password_hash";
     SECOND_FACTOR: Setting<Option<SecondFactor>> = "second_factor";
     USED_RECOVERY_CODES: Members<String> = "used_recovery_codes";
     DOMAINS: Members<Domain> = "rights.domains";
@@ -86,6 +85,19 @@ settings!(Token {
 });
 
 impl Change<Administrator> {
+    /// Sets the password, and the tokens of earlier ones that stay valid. They are one setting, so
+    /// that a password that loses keeps no token.
+    pub fn set_password_hash(hash: &str, kept_tokens: &[String]) -> Self {
+        let values = [
+            ("password_hash", json!(hash)),
+            ("kept_tokens", json!(kept_tokens)),
+        ];
+        Self::of(Edit::Fields {
+            name: "password_hash".to_owned(),
+            values: values.map(|(path, value)| (path.to_owned(), value)).into(),
+        })
+    }
+
     /// Replaces the permissions that the caller has seen. What it merely keeps does not undo a
     /// change of the role, or the withdrawal of a domain, in another data center.
     pub fn set_rights(seen: &Rights, new: &Rights) -> Self {

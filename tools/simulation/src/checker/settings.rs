@@ -24,7 +24,8 @@ pub(crate) struct Change {
     pub(crate) subject: Subject,
     /// With [`Setting::Life`], the others are the first values of a new subject.
     pub(crate) values: Values,
-    /// Settings of which it may reset all members that its node has seen.
+    /// Settings of which it may reset all members that its node has seen. A second factor may be
+    /// reset only if it has not seen it.
     pub(crate) may_reset: Vec<Setting>,
     /// Whether it replaces the targets of the alias. Such a command has a second change, which adds
     /// the alias, and happens only if that is missing.
@@ -190,7 +191,10 @@ impl SettingsLedger {
             let mut resets = changes.clone();
             resets.retain(|it| it.may_reset.contains(&key.0) && !it.values.contains_key(key));
             resets.retain(|it| {
-                sources().any(|from| self.cuts.may_have_seen(&it.command, &from.command))
+                sources().any(|from| match key.0 {
+                    Setting::SecondFactor => !it.command.has_seen(&from.command),
+                    _ => self.cuts.may_have_seen(&it.command, &from.command),
+                })
             });
             // Rule 1: a new list removes what its node saw. An uncertain removal can hide a member.
             let is_replaced = |source: &Change| {
@@ -239,9 +243,13 @@ impl SettingsLedger {
         change.command.has_seen(&life.command) && lives.iter().all(is_no_rival)
     }
 
-    /// Rule 4 for app passwords: whether the value of a change may stay, and whether a new password
-    /// may have made it void.
+    /// Rule 4 for app passwords and tokens: whether the value of a change may stay, and whether a
+    /// new password may have made it void.
     fn voiding(&self, change: &Change, changed: &Key, found: &Values) -> (bool, bool) {
+        let is_added = change.values.get(changed).is_some_and(|it| !it.is_empty());
+        if is_added && (change.subject, changed.0) == (Subject::Administrator, Setting::Token) {
+            return self.voiding_of_token(&change.command, found);
+        }
         let (Setting::AppPassword, Some(session)) = (changed.0, &change.session) else {
             return (true, false);
         };
@@ -258,6 +266,24 @@ impl SettingsLedger {
         (
             !passwords.iter().any(is_blind),
             passwords.iter().any(is_concurrent),
+        )
+    }
+
+    fn voiding_of_token(&self, made: &Command, found: &Values) -> (bool, bool) {
+        let password = key(Setting::Password);
+        let all = self.changes_with(Subject::Administrator, &password);
+        let may_keep = |it: &&Change| {
+            let is_last = it.values.get(&password) == found.get(&password);
+            is_last
+                && (self.cuts.may_have_seen(&it.command, made)
+                    || self.cuts.may_have_seen(made, &it.command))
+        };
+        let is_unknown = found.get(&password).is_some_and(|it| it == UNKNOWN);
+        let is_concurrent =
+            |it: &&Change| !it.command.has_seen(made) && !made.has_seen(&it.command);
+        (
+            is_unknown || all.iter().any(may_keep),
+            all.iter().any(is_concurrent),
         )
     }
 

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Clock as _, Domain, Secret, UnixTime};
-use cassmail_service::{AdministrationError, NewPassword, Principal};
+use cassmail_service::{AdminIdentity, AdministrationError, NewPassword, Principal};
 use cassmail_simulation::cassandra::{Cql, Layout};
 use cassmail_store::{
-    AccountState, Accounts as _, AddressEntry, Author, Change, Credentials, DomainAccess,
-    DomainEntry, ItemSet, ItemSets as _, Items, Profile, ReadScope, Record as _, Records as _,
-    Rights, Role, Store as _,
+    AccountState, Accounts as _, AddressEntry, Administrator, Author, Change, Credentials,
+    DomainAccess, DomainEntry, ItemSet, ItemSets as _, Items, Profile, ReadScope, Record as _,
+    Records as _, Rights, Role, SecondFactor, Store as _,
 };
 use scylla::value::CqlValue;
 
@@ -351,7 +351,7 @@ async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn
         "new@c.example".parse().unwrap(),
         NewPassword::Clear(password),
     );
-    let added = here.administration.add_account(address, password).await;
+    let added = here.administration.add_account(&address, password).await;
     assert!(
         matches!(added, Err(AdministrationError::NoSuchDomain(_))),
         "{added:?}"
@@ -365,4 +365,57 @@ async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn
         here.admins.administrator(by, &name()).await.unwrap().rights,
         left
     );
+}
+
+#[tokio::test]
+async fn the_withdrawn_password_of_an_administrator_leaves_no_token_and_no_second_factor() {
+    let cluster = TestCluster::new(9, TWO_BY_FOUR);
+    let [here, there] = [cluster.server(0).await, cluster.server(1).await].map(|it| it.services());
+    let (by, name) = (&Principal::owner(), || "alice".parse().unwrap());
+    let password = || Secret::new("long enough".to_owned());
+    here.admins
+        .add(by, name(), password(), Rights::all())
+        .await
+        .unwrap();
+    let alice = Principal {
+        identity: AdminIdentity::Administrator(name()),
+        ..Principal::owner()
+    };
+    let add_token = |label| {
+        there
+            .admins
+            .add_token(&alice, label, Rights::all(), Duration::from_hours(1))
+    };
+    add_token("seen").await.unwrap();
+    let store = cluster.server(1).await.store;
+
+    cluster.model.cut(1);
+    here.admins
+        .set_password(by, &name(), password())
+        .await
+        .unwrap();
+    add_token("stolen").await.unwrap();
+    there
+        .admins
+        .set_own_password(&alice, password())
+        .await
+        .unwrap();
+    let factor = SecondFactor {
+        key: "stolen".to_owned(),
+        recovery_codes: Vec::new(),
+    };
+    let change = Administrator::SECOND_FACTOR
+        .set(Some(factor))
+        .by(Author::User);
+    store.change_record(&name(), change).await.unwrap();
+    cluster.model.calm();
+    cluster.pass(Duration::from_mins(2)).await;
+
+    for admins in [&here.admins, &there.admins] {
+        let tokens = admins.tokens(by).await.unwrap();
+        assert!(tokens.iter().map(|it| &it.label).eq(["seen"]), "{tokens:?}");
+        let found = admins.administrator(by, &name()).await.unwrap();
+        assert!(found.second_factor.is_none());
+        admins.set_password(by, &name(), password()).await.unwrap();
+    }
 }

@@ -168,7 +168,10 @@ impl Draw<'_> {
                 change.make(self.server, admins.remove(by, &name)).await;
             }
             (Setting::Password, _) => {
-                self.set("", value, admins.set_password(by, &name, secret))
+                let mut change = self.change("", value);
+                change.may_reset = vec![Setting::SecondFactor];
+                change
+                    .make(self.server, admins.set_password(by, &name, secret))
                     .await;
             }
             (Setting::Rights, is_restricted) => {
