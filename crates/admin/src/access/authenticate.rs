@@ -172,6 +172,7 @@ fn login_problem(refused: LoginRefusal) -> RefusalAnswer {
 fn health_reader() -> Principal {
     Principal {
         identity: AdminIdentity::Anonymous,
+        password_epoch: None,
         rights: Rights::of_scopes([], DomainAccess::Domains(std::collections::BTreeSet::new())),
     }
 }

@@ -70,7 +70,9 @@ async fn confirm(api: Api, call: Call<(), Json<Confirmation>>) -> ApiResult<Json
     let name = own_name(&call.by)?;
     let key = SecondFactorKey::from_base32(&call.input.secret)?;
     let factors = api.admin_logins.second_factors();
-    let codes = factors.confirm(name, &key, &call.input.code).await?;
+    let codes = factors
+        .confirm(&call.by, name, &key, &call.input.code)
+        .await?;
     let recovery_codes = codes.iter().map(|code| code.expose().to_owned()).collect();
     Ok(Json(RecoveryCodes { recovery_codes }))
 }

@@ -32,6 +32,8 @@ pub struct Principal {
     pub identity: AdminIdentity,
     /// Its permissions.
     pub rights: Rights,
+    /// The [`Administrator::password_epoch`] at the login, also of the owner of a token.
+    pub password_epoch: Option<u64>,
 }
 
 /// The login behind a request.
@@ -145,7 +147,28 @@ impl Principal {
         Self {
             identity: AdminIdentity::Owner,
             rights: Rights::all(),
+            password_epoch: None,
         }
+    }
+
+    fn of(one: Administrator) -> Self {
+        Self {
+            password_epoch: Some(one.password_epoch()),
+            identity: AdminIdentity::Administrator(one.name),
+            rights: one.rights,
+        }
+    }
+
+    /// Whether it is this administrator, with a password that was replaced since the login. A
+    /// client can hold the body of its request back until then.
+    pub(super) fn has_old_password_of(&self, one: &Administrator) -> bool {
+        let is_kept = matches!(&self.identity, AdminIdentity::Token { id, .. }
+            if one.kept_tokens.contains(&id.to_string()));
+        self.name() == Some(&one.name)
+            && !is_kept
+            && self
+                .password_epoch
+                .is_some_and(|epoch| epoch != one.password_epoch())
     }
 
     /// The administrator who logged in or owns the token, if there is one.
@@ -268,10 +291,7 @@ impl AdminLogins {
         Ok(found.map(|one| AdminState {
             password: PasswordVersion::of(&one),
             has_second_factor: one.second_factor.is_some(),
-            principal: Principal {
-                identity: AdminIdentity::Administrator(one.name),
-                rights: one.rights,
-            },
+            principal: Principal::of(one),
         }))
     }
 
@@ -380,10 +400,7 @@ impl AdminLogins {
     ) -> Result<Principal, AdminLoginFailure> {
         let redeemed = self.second_factors.redeem(&one.name, code.expose()).await;
         match redeemed.map_err(AdminLoginFailure::SecondFactor)? {
-            CodeVerdict::Right => Ok(Principal {
-                identity: AdminIdentity::Administrator(one.name),
-                rights: one.rights,
-            }),
+            CodeVerdict::Right => Ok(Principal::of(one)),
             CodeVerdict::Wrong => Err(AdminLoginFailure::Wrong("wrong or used code")),
             CodeVerdict::TooEarly(wait) => Err(AdminLoginFailure::CodeTooEarly(wait)),
         }
@@ -404,10 +421,11 @@ impl AdminLogins {
         if token.expires_at.is_some_and(|end| end <= self.clock.wall()) {
             return wrong("the token has expired");
         }
+        let password_epoch = owner.as_ref().map(Administrator::password_epoch);
         let rights = match (&token.owner, owner.filter(|owner| token.is_owned_by(owner))) {
             (None, _) => token.rights,
             (Some(_), Some(owner)) => token.rights.and(&owner.rights),
-            (Some(_), None) => return wrong("the owner of the token no longer exists"),
+            (Some(_), None) => return wrong("the token is of a former owner or password"),
         };
         Ok(Principal {
             identity: AdminIdentity::Token {
@@ -416,6 +434,7 @@ impl AdminLogins {
                 owner: token.owner,
             },
             rights,
+            password_epoch,
         })
     }
 
@@ -442,10 +461,7 @@ impl AdminLogins {
             }
         }
         let one = found.ok_or(AdminLoginFailure::Wrong("no such administrator"))?;
-        Ok(Principal {
-            identity: AdminIdentity::Administrator(one.name),
-            rights: one.rights,
-        })
+        Ok(Principal::of(one))
     }
 }
 

@@ -192,7 +192,9 @@ impl AdminAccounts {
             Author::Administrator
         };
         let by = by.clone();
-        let change = change.by(author).only_if(move |one| may_change(&by, one));
+        let change = change
+            .by(author)
+            .only_if(move |one| may_change(&by, one) && !by.has_old_password_of(one));
         self.store
             .change_record(name, change)
             .await
@@ -342,6 +344,9 @@ impl AdminAccounts {
             Some(name) => Some(self.administrator(&Principal::owner(), name).await?),
             None => None,
         };
+        if let Some(one) = owner.as_ref().filter(|one| by.has_old_password_of(one)) {
+            return Err(AdminAccountsError::NoSuchAdministrator(one.name.clone()));
+        }
         // On a store of its own, an older version can come back and change the password.
         let is_shared = self.store.address_ttl().is_some();
         let has_epoch = is_shared && self.store.all_nodes_know(Feature::SettingChanges).await?;

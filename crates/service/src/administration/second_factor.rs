@@ -14,7 +14,7 @@ use subtle::ConstantTimeEq as _;
 use tokio::sync::Mutex;
 use totp_rs::Builder;
 
-use super::admin_login::token_digest;
+use super::admin_login::{Principal, token_digest};
 use super::administrators::AdminAccountsError;
 use super::wrong_codes::WrongCodes;
 
@@ -141,6 +141,7 @@ impl SecondFactors {
     /// Stores the key if the code fits it, and returns the recovery codes.
     pub async fn confirm(
         &self,
+        by: &Principal,
         name: &AdminName,
         key: &SecondFactorKey,
         code: &str,
@@ -160,9 +161,10 @@ impl SecondFactors {
             key: seal(self.options.secret?.as_ref(), &key_name(name), &key.0)?,
             recovery_codes: digests.collect(),
         }));
+        let by = by.clone();
         let change = change
             .by(Author::User)
-            .only_if(|one| one.second_factor.is_none());
+            .only_if(move |one| one.second_factor.is_none() && !by.has_old_password_of(one));
         match store.change_record(name, change).await {
             Ok(()) => Ok(codes),
             Err(error) => Err(match error.kind() {

@@ -109,6 +109,38 @@ async fn a_token_is_valid_until_it_expires() {
 }
 
 #[tokio::test]
+async fn a_request_from_before_a_reset_goes_on_only_with_a_token_that_is_kept() {
+    let test = AdminTest::open();
+    let (accounts, owner) = (&test.accounts, &Principal::owner());
+    let (alice, secret) = (
+        || "alice".parse().unwrap(),
+        || Secret::new(PASSWORD.to_owned()),
+    );
+    let made = accounts.add(owner, alice(), secret(), Rights::all());
+    made.await.unwrap();
+    let by_password = test.check(&password("alice", PASSWORD)).await.unwrap();
+    let mut logins = vec![(by_password.clone(), false)];
+    for is_kept in [false, true] {
+        let made = accounts.add_token(&by_password, "script", Rights::all(), DAY);
+        let token = made.await.unwrap();
+        let login = test.check(&AdminLoginAttempt::Token(token.text)).await;
+        logins.push((login.unwrap(), is_kept));
+        if !is_kept {
+            accounts.revoke(owner, &token.id).await.unwrap();
+        }
+    }
+    accounts
+        .set_password(owner, &alice(), secret())
+        .await
+        .unwrap();
+    for (by, is_kept) in logins {
+        let made = accounts.add_token(&by, "late", Rights::all(), DAY).await;
+        let set = accounts.set_password(&by, &alice(), secret()).await;
+        assert_eq!([made.is_ok(), set.is_ok()], [is_kept; 2], "{by:?}");
+    }
+}
+
+#[tokio::test]
 async fn every_refused_login_is_delayed() {
     let test = AdminTest::open();
     let owner = Principal::owner();
@@ -154,6 +186,7 @@ async fn no_login_can_grant_more_permissions_than_it_has() {
     let by = Principal {
         identity: AdminIdentity::Administrator("alice".parse().unwrap()),
         rights: some.clone(),
+        password_epoch: None,
     };
     let secret = || Secret::new(PASSWORD.to_owned());
     let (owner, alice) = (Principal::owner(), "alice".parse().unwrap());

@@ -377,8 +377,10 @@ async fn the_withdrawn_password_of_an_administrator_leaves_no_token_and_no_secon
         .add(by, name(), password(), Rights::all())
         .await
         .unwrap();
+    let first = here.admins.administrator(by, &name()).await.unwrap();
     let alice = Principal {
         identity: AdminIdentity::Administrator(name()),
+        password_epoch: Some(first.password_epoch()),
         ..Principal::owner()
     };
     let add_token = |label| {
@@ -411,7 +413,12 @@ async fn the_withdrawn_password_of_an_administrator_leaves_no_token_and_no_secon
     cluster.model.calm();
     cluster.pass(Duration::from_mins(2)).await;
 
+    assert!(add_token("held back").await.is_err());
     for admins in [&here.admins, &there.admins] {
+        admins
+            .set_own_password(&alice, password())
+            .await
+            .unwrap_err();
         let tokens = admins.tokens(by).await.unwrap();
         assert!(tokens.iter().map(|it| &it.label).eq(["seen"]), "{tokens:?}");
         let found = admins.administrator(by, &name()).await.unwrap();

@@ -148,6 +148,7 @@ impl User {
             principal: Principal {
                 identity: self.session.identity(),
                 rights: self.rights(),
+                password_epoch: None,
             },
             origin: Origin(self.client.address.to_string()),
         };

@@ -223,13 +223,13 @@ impl Draw<'_> {
         let code = app
             .generate(self.server.launch.clock.wall().as_secs())
             .to_string();
-        let name = parse(ADMINISTRATOR);
+        let (by, name) = (administrator(), parse(ADMINISTRATOR));
         let call = self
             .server
             .services
             .admin_logins
             .second_factors()
-            .confirm(&name, &key, &code);
+            .confirm(&by, &name, &key, &code);
         let (codes, _) = self.change("", text).make(self.server, call).await;
         let codes = codes.into_iter().flatten();
         let unused = codes.map(|it| {
