@@ -466,8 +466,14 @@ impl Rights {
                 DomainAccess::Domains(domains.collect::<Result<_, _>>()?)
             }
         };
-        let role = json.role.and_then(|name| name.parse().ok());
-        let role = role.unwrap_or(Role::Custom);
+        // The role may have been set for all domains, before these were narrowed.
+        let role = json.role.and_then(|name| name.parse::<Role>().ok());
+        let role = role
+            .filter(|role| role.fits(&domain_access))
+            .unwrap_or(Role::Custom);
+        for scope in role.scopes(&DomainAccess::All) {
+            scopes.remove(&scope);
+        }
         scopes.extend(role.scopes(&domain_access));
         Ok(Self {
             scopes,

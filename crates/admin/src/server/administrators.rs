@@ -92,9 +92,14 @@ async fn add(api: Api, call: Call<(), Json<NewAdministrator>>) -> ApiResult<()> 
 
 async fn set_rights(api: Api, call: Call<AdminName, Json<RightsChange>>) -> ApiResult<()> {
     let present = api.admins.administrator(&call.by, &call.at).await?.rights;
-    let rights = call.input.0.apply(&present, &call.by.rights)?;
-    let changed = api.admins.set_rights(&call.by, &call.at, rights);
-    Ok(changed.await?)
+    let Json(change) = call.input;
+    let names_role = change.role.is_some() || change.scopes.is_some() || change.extras.is_some();
+    let rights = change.apply(&present, &call.by.rights)?;
+    if names_role {
+        Ok(api.admins.set_rights(&call.by, &call.at, rights).await?)
+    } else {
+        Ok(api.admins.set_domains(&call.by, &call.at, rights).await?)
+    }
 }
 
 async fn set_password(api: Api, call: Call<AdminName, Json<NewAdminPassword>>) -> ApiResult<()> {

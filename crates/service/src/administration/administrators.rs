@@ -178,6 +178,19 @@ impl AdminAccounts {
             .await
     }
 
+    /// The same for permissions that follow from the present role and other domains.
+    pub async fn set_domains(
+        &self,
+        by: &Principal,
+        name: &AdminName,
+        rights: Rights,
+    ) -> AdminAccountsResult<()> {
+        check_rights(by, &rights)?;
+        let seen = self.administrator(by, name).await?.rights;
+        self.change(by, name, Change::set_domains(&seen, &rights))
+            .await
+    }
+
     /// Changes an administrator, if the caller may. What they change of themselves loses against
     /// the changes of others: their password may be stolen, or their permissions withdrawn.
     async fn change(

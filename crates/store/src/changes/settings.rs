@@ -98,25 +98,28 @@ impl Change<Administrator> {
         })
     }
 
-    /// Replaces the permissions that the caller has seen. What it merely keeps does not undo a
-    /// change of the role, or the withdrawal of a domain, in another data center.
+    /// Sets the role, and replaces the domains that the caller has seen.
     pub fn set_rights(seen: &Rights, new: &Rights) -> Self {
+        Self::set_domains(seen, new).and(Self::of(role_edit(new)))
+    }
+
+    /// Replaces the domains that the caller has seen. What it merely keeps does not undo a change
+    /// of the role, or the withdrawal of a domain, in another data center.
+    pub fn set_domains(seen: &Rights, new: &Rights) -> Self {
         let (domains, none) = (Administrator::DOMAINS, BTreeSet::new());
-        let role = Self::of(role_edit(new));
         let whole = Self::of(Edit::field("rights", new.stored()));
         let cancel = |domain| Self::of(domains.edit(domain, Value::Null).cancelled());
         let (before, after) = match (&seen.domain_access, &new.domain_access) {
-            (DomainAccess::All, DomainAccess::All) => return role,
+            (DomainAccess::All, DomainAccess::All) => return Self::default(),
             // With the role: one that was meant for some domains must not apply to all.
             (DomainAccess::Domains(before), DomainAccess::All) => {
+                let role = Self::of(role_edit(new));
                 return whole.and(role).and(before.iter().map(cancel).collect());
             }
             (DomainAccess::All, DomainAccess::Domains(after)) => (&none, after),
             (DomainAccess::Domains(before), DomainAccess::Domains(after)) => (before, after),
         };
-        let keeps_role = seen != new && role_edit(seen) == role_edit(new);
         whole
-            .and(if keeps_role { Self::default() } else { role })
             .and(domains.remove(before.difference(after)))
             .and(after.difference(before).map(cancel).collect())
     }

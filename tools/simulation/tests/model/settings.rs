@@ -201,11 +201,16 @@ fn rights(role: Role, letters: &str) -> Rights {
 #[tokio::test]
 async fn what_a_change_of_permissions_merely_keeps_undoes_nothing() {
     let (low, high) = (Role::ReadOnly, Role::HelpDesk);
-    for history in [
-        [(low, "*"), (low, "a"), (high, "*"), (high, "a")],
-        [(high, "a"), (low, "a"), (high, "ab"), (low, "ab")],
-        [(low, "a"), (low, "*"), (high, "a"), (high, "a")],
-        [(low, "a"), (high, "a"), (low, "*"), (low, "*")],
+    for (history, names_role) in [
+        ([(low, "*"), (low, "a"), (high, "*"), (high, "a")], true),
+        ([(low, "a"), (low, "*"), (high, "a"), (high, "a")], true),
+        ([(low, "a"), (high, "a"), (low, "ab"), (low, "ab")], true),
+        ([(high, "a"), (low, "a"), (high, "ab"), (low, "ab")], false),
+        ([(low, "a"), (high, "a"), (low, "*"), (low, "*")], false),
+        (
+            [(Role::Full, "*"), (low, "*"), (Role::Full, "a"), (low, "a")],
+            false,
+        ),
     ] {
         let [before, first, second, healed] = history.map(|(role, letters)| rights(role, letters));
         let cluster = TestCluster::new(7, TWO_BY_FOUR);
@@ -216,12 +221,15 @@ async fn what_a_change_of_permissions_merely_keeps_undoes_nothing() {
         here.add(by, name(), password, before).await.unwrap();
         cluster.model.cut(1);
         here.set_rights(by, &name(), first).await.unwrap();
-        there.set_rights(by, &name(), second).await.unwrap();
+        if names_role {
+            there.set_rights(by, &name(), second).await.unwrap();
+        } else {
+            there.set_domains(by, &name(), second).await.unwrap();
+        }
         cluster.model.calm();
         cluster.pass(Duration::from_mins(2)).await;
         let found = here.administrator(by, &name()).await.unwrap().rights;
-        assert_eq!(found.role, healed.role, "{history:?}");
-        assert_eq!(found.domain_access, healed.domain_access, "{history:?}");
+        assert_eq!(found, healed, "{history:?}");
     }
 }
 
