@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Clock, IdMinter, MessageId, NodeId, UnixTime};
+use cassmail_mail::{Address, Clock, IdMinter, MessageId, NodeId, UnixTime};
 use cassmail_store::{Feature, Health, Queue, Store, StoreError, StoreFuture, StoreResult};
 use parking_lot::Mutex;
 
@@ -397,7 +397,15 @@ impl Store for Cassandra {
     fn check_data_centers(&self, verb: Verb) -> StoreFuture<'_, ()> {
         Box::pin(async move {
             let _guard = self.core.session.enter(verb)?;
-            self.core.fetch_logins(verb).await
+            self.core.fetch_lists(verb).await
+        })
+    }
+
+    fn fetch_address(&self, address: Address) -> StoreFuture<'_, ()> {
+        const VERB: Verb = "read the address in all data centers";
+        Box::pin(async move {
+            let _guard = self.core.session.enter(VERB)?;
+            self.core.fetch_address(VERB, &address).await
         })
     }
 

@@ -4,7 +4,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::time::Duration;
 
-use cassmail_mail::UnixTime;
+use cassmail_mail::{Address, UnixTime};
 
 use crate::{
     Accounts, Audit, Feature, ItemSets, Maildrops, Queue, RecordRows, Seen, StoreError,
@@ -58,10 +58,17 @@ pub trait Store:
 
     /// Fails with [`Reason::DataCenter`](crate::Reason::DataCenter) unless all data centers answer.
     /// Work of several steps asks before the first one, with its own verb. Then the lists of
-    /// administrators and tokens have the changes of all data centers, also just after a cut.
+    /// domains and logins have the changes of all data centers, also just after a cut.
     ///
     /// *Cancel*: harmless.
     fn check_data_centers(&self, _verb: &'static str) -> StoreFuture<'_, ()> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// The same for one alias or account, whose settings are about to be copied.
+    ///
+    /// *Cancel*: harmless.
+    fn fetch_address(&self, _address: Address) -> StoreFuture<'_, ()> {
         Box::pin(std::future::ready(Ok(())))
     }
 

@@ -706,6 +706,10 @@ impl Store for FaultyStore {
         self.inner.check_data_centers(verb)
     }
 
+    fn fetch_address(&self, address: Address) -> StoreFuture<'_, ()> {
+        self.inner.fetch_address(address)
+    }
+
     fn lagging_data_centers(&self) -> Option<String> {
         let scripted = self.script.state().lagging_data_center.map(str::to_owned);
         scripted.or_else(|| self.inner.lagging_data_centers())

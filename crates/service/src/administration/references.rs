@@ -147,9 +147,8 @@ impl Administration {
             .collect();
         if !changes.is_empty() {
             // A target that another data center has removed would come back under its new name.
-            self.store
-                .check_data_centers("change the entries with the old name")
-                .await?;
+            let verb = "change the entries with the old name";
+            self.changed(self.store.check_data_centers(verb).await)?;
         }
         for (reference, new) in changes {
             self.replace_target(reference, &new).await?;
@@ -178,6 +177,7 @@ impl Administration {
                 .and(DomainEntry::CATCH_ALL.set_if_given(moved(entry.catch_all.as_ref())));
             return self.change_domain(&entry, change).await;
         }
+        self.store.fetch_address(holder.clone()).await?;
         match self.store.resolve(holder.clone()).await? {
             Some(AddressEntry::Alias { targets, .. }) if targets.contains(old) => {
                 let is_there = targets.iter().any(|it| it != old && self.is_same(it, new));

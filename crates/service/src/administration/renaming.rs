@@ -106,9 +106,9 @@ impl Administration {
     /// makes the domain an alias of it. After an error, or if an address is in use there, a
     /// repetition continues.
     pub async fn rename_domain(&self, from: &Domain, to: Domain) -> AdminResult<RenamedDomain> {
+        self.changed(self.store.check_data_centers("rename the domain").await)?;
         let old = self.served(from).await?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
-        self.store.check_data_centers("rename the domain").await?;
         // A data center without the new domain would refuse the mail of all accounts that move.
         let check_health = || match self.store.health() {
             Health::Degraded(why) | Health::Unreachable(why) => {
@@ -329,7 +329,7 @@ impl Administration {
         let aliases = self.addresses_of(from, AddressFilter::Aliases).await?;
         let moves = aliases
             .into_iter()
-            .map(|(address, entry)| self.move_alias(address, entry, to));
+            .map(|(address, _)| self.move_alias(address, to));
         let moves = stream::iter(moves).buffer_unordered(MAX_CONCURRENT_CHANGES);
         let aliases: Vec<bool> = moves.try_collect().await?;
         Ok(AddressCounts {
@@ -340,12 +340,11 @@ impl Administration {
 
     /// Moves an alias, and makes its old address an alias of it; returns whether it was still to be
     /// moved.
-    async fn move_alias(
-        &self,
-        from: Address,
-        entry: AddressEntry,
-        domain: &Domain,
-    ) -> AdminResult<bool> {
+    async fn move_alias(&self, from: Address, domain: &Domain) -> AdminResult<bool> {
+        self.store.fetch_address(from.clone()).await?;
+        let Some(entry) = self.store.resolve(from.clone()).await? else {
+            return Ok(false);
+        };
         let to = from.with_domain(domain.clone());
         let Some(targets) = moved_targets(&from, &entry, &to) else {
             return Ok(false);

@@ -150,6 +150,16 @@ impl Core {
             .0)
     }
 
+    /// Brings an alias or a profile of all data centers to this one, by read repair.
+    pub(crate) async fn fetch_address(&self, verb: Verb, address: &Address) -> StoreResult<()> {
+        let found = self.address_row_everywhere(verb, address).await?;
+        if let Some(AddressEntry::Account { id, .. }) = found.entry {
+            self.read_everywhere::<scylla::value::Row>(verb, PROFILES.read, row![id])
+                .await?;
+        }
+        Ok(())
+    }
+
     async fn put_name(
         &self,
         verb: Verb,

@@ -44,9 +44,14 @@ impl Core {
             .await
     }
 
-    /// Brings the administrators and tokens of all data centers to this one, by read repair.
-    pub(crate) async fn fetch_logins(&self, verb: Verb) -> StoreResult<()> {
-        for (list, key) in [ListedKind::Administrator, ListedKind::Token].map(list_statement) {
+    /// Brings the domains and logins of all data centers to this one, by read repair.
+    pub(crate) async fn fetch_lists(&self, verb: Verb) -> StoreResult<()> {
+        let kinds = [
+            ListedKind::Domain,
+            ListedKind::Administrator,
+            ListedKind::Token,
+        ];
+        for (list, key) in kinds.map(list_statement) {
             self.read_everywhere::<Row>(verb, list, key).await?;
         }
         Ok(())

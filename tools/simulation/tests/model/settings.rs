@@ -339,9 +339,18 @@ async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn
         .add(by, name(), password.clone(), rights(Role::HelpDesk, "ab"))
         .await
         .unwrap();
+    let far = cluster.server(1).await.store;
+    let team = |letter| address("team").with_domain(domain(letter));
+    let targets = vec![address("ann"), address("spy")];
+    far.put_alias(team('a'), targets.into()).await.unwrap();
     cluster.pass(Duration::from_mins(2)).await;
 
+    cluster.model.set_hints(false);
     cluster.model.cut(1);
+    let removal = AddressEntry::TARGETS.remove([&address("spy")]);
+    far.change_alias(team('a'), removal).await.unwrap();
+    let lock_out = DomainEntry::IS_DISABLED.set(true);
+    far.change_record(&domain('a'), lock_out).await.unwrap();
     let left = rights(Role::HelpDesk, "b");
     there
         .admins
@@ -354,6 +363,10 @@ async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn
         .await
         .unwrap();
     cluster.model.calm();
+    // A new process has nothing to heal.
+    let here = cluster.server(0).await.services();
+    let stale = here.administration.targets_of(&team('a')).await.unwrap();
+    assert_eq!(stale.len(), 2);
 
     let (address, password) = (
         "new@c.example".parse().unwrap(),
@@ -373,6 +386,10 @@ async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn
         here.admins.administrator(by, &name()).await.unwrap().rights,
         left
     );
+    let targets = here.administration.targets_of(&team('z')).await.unwrap();
+    assert_eq!(targets, stale[..1]);
+    let renamed = far.get_record::<DomainEntry>(&domain('z')).await.unwrap();
+    assert!(renamed.unwrap().is_disabled);
 }
 
 #[tokio::test]
