@@ -16,7 +16,7 @@ use crate::cassandra::Core;
 use crate::cluster::profiles;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::directory::accounts::Lifecycle;
-use crate::directory::record_cells::{EditMap, RecordCells};
+use crate::directory::record_cells::{EditMap, RecordCells, generation_of};
 use crate::directory::record_writes::{CREDENTIALS, PROFILES, RecordLocation};
 use crate::directory::small_records::row_of;
 use crate::error::{Verb, corrupt};
@@ -193,26 +193,30 @@ impl Core {
     }
 
     /// Replaces the account that was read, in both tables; with none, its cells are emptied.
+    /// Returns the generation of the credentials.
     pub(super) async fn put_account(
         &self,
         verb: Verb,
         id: AccountId,
         before: &AccountRow,
         account: Option<(&Profile, &Credentials)>,
-    ) -> StoreResult<()> {
+    ) -> StoreResult<u64> {
         let rows = account.map(|(profile, credentials)| (profile.encode(), credentials.encode()));
         let ((profile, credentials), now) = (rows.unwrap_or_default(), self.later_than(None));
+        let credentials = before.credentials.put(credentials, now);
+        let generation = generation_of(&credentials.base, credentials.at);
         let mut change = CqlChange::new();
         for (table, write) in [
             (PROFILES, before.profile.put(profile, now)),
-            (CREDENTIALS, before.credentials.put(credentials, now)),
+            (CREDENTIALS, credentials),
         ] {
             change.extend(RecordLocation::of_account(table, id).statements(write));
         }
         if self.all_nodes_know(Feature::AccountCopies) {
             change.extend(mark_as_copied(id));
         }
-        self.write_record(verb, change).await
+        self.write_record(verb, change).await?;
+        Ok(generation)
     }
 
     /// Compares the copy of an account with the original. Before the upgrade is finished, there is

@@ -291,8 +291,7 @@ impl Core {
         let id = AccountId::of(&new.address, generation);
         let account = (&new.profile(), &new.credentials);
         self.create_generation(verb, &new.address, &address_row, (id, generation), account)
-            .await?;
-        self.repeat_of(verb, id, &new.credentials).await
+            .await
     }
 
     /// Creates an account: the durable steps in their order.
@@ -303,16 +302,20 @@ impl Core {
         address_row: &AddressRow,
         (id, generation): (AccountId, u64),
         account: (&Profile, &Credentials),
-    ) -> StoreResult<()> {
+    ) -> StoreResult<AccountId> {
         let before = self.account_row(verb, id).await?;
         self.put_lifecycle(verb, id, Lifecycle::Born).await?;
-        let account = self.put_account(verb, id, &before, Some(account));
-        try_join(self.open_first_bucket(verb, id), account).await?;
+        let put = self.put_account(verb, id, &before, Some(account));
+        let ((), written) = try_join(self.open_first_bucket(verb, id), put).await?;
         let entry = (AddressEntry::Account { id, generation }, Fallback::Refused);
         self.change_address(verb, address, address_row, entry)
             .await?;
         let _ = self.put_lifecycle(verb, id, Lifecycle::Settled).await;
-        Ok(())
+        // Somebody may have changed the password already.
+        if self.account_row(verb, id).await?.credentials.generation() == written {
+            return Ok(id);
+        }
+        self.repeat_of(verb, id, account.1).await
     }
 
     /// Gives an address the state that it has in another store.
@@ -337,8 +340,8 @@ impl Core {
             ) => {
                 let account = (&profile, &credentials);
                 self.create_generation(verb, address, &address_row, (id, generation), account)
-                    .await?;
-                self.repeat_of(verb, id, &credentials).await.map(drop)
+                    .await
+                    .map(drop)
             }
             (
                 Adoption::Account {
@@ -353,6 +356,7 @@ impl Core {
                 let before = self.required_account(verb, id).await?;
                 self.put_account(verb, id, &before, Some((&profile, &credentials)))
                     .await
+                    .map(drop)
             }
             (_, Some(entry)) => {
                 let entry = (entry, Fallback::Refused);

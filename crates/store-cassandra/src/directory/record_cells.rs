@@ -66,6 +66,11 @@ pub(super) struct RecordWrite {
     pub(super) deleted: Vec<(String, Micros)>,
 }
 
+/// The generation that the write of a whole record begins.
+pub(super) fn generation_of(base: &[u8], written_at: Micros) -> u64 {
+    xxh3_64_with_seed(base, written_at.0.cast_unsigned())
+}
+
 impl RecordCells {
     pub(super) fn new(part: &'static str, (base, written_at, edits): RecordColumns) -> Self {
         let mut elements = edits.unwrap_or_default();
@@ -150,12 +155,12 @@ impl RecordCells {
         self.deletions(|key| old.contains(key), Micros(bigint(now.as_micros())))
     }
 
-    fn generation(&self) -> u64 {
+    pub(super) fn generation(&self) -> u64 {
         match serde_json::from_slice(&self.base) {
             Ok(MergeMark {
                 merged: (generation, at),
             }) if at == self.written_at => generation,
-            _ => xxh3_64_with_seed(&self.base, self.written_at.cast_unsigned()),
+            _ => generation_of(&self.base, Micros(self.written_at)),
         }
     }
 
