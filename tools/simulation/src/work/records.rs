@@ -29,6 +29,8 @@ pub(crate) async fn read(server: &Server) -> StoreResult<Vec<String>> {
     let pauses = stops
         .paused_providers
         .iter()
+        // Other providers are also resumed, and checked as settings.
+        .filter(|provider| provider.starts_with('p'))
         .map(|provider| name_of_pause(provider));
     let keys = keys
         .iter()
