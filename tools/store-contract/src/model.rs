@@ -257,6 +257,10 @@ impl History {
 
     /// Runs the operation on the model, which must return the same.
     async fn tell_model(&mut self, verb: Verb, found: Result<(), ErrorKind>) {
+        if found == Err(ErrorKind::Missing) && self.may_miss_domain(&verb).await {
+            // Such a refusal must have changed nothing.
+            return self.compare().await;
+        }
         let expected = ask(&self.model, verb.clone()).await;
         assert_eq!(found, expected, "the answer to {verb:?}");
         if let (Verb::Deliver(id, body, delivery), Ok(())) = (verb, found)
@@ -264,6 +268,20 @@ impl History {
         {
             self.sent.push(SentMessage { id, body, delivery });
         }
+    }
+
+    /// A shared store gives out no address in a removed domain, since its caller may not know of
+    /// the removal yet.
+    async fn may_miss_domain(&self, verb: &Verb) -> bool {
+        let (Verb::CreateAccount(NewAccount { address, .. })
+        | Verb::RenameAccount(_, address)
+        | Verb::PutAlias(address, _)) = verb
+        else {
+            return false;
+        };
+        let entry = self.model.get_record::<DomainEntry>(address.domain()).await;
+        let is_shared = self.fixture.store().address_ttl().is_some();
+        is_shared && entry.expect("a store in memory").is_none()
     }
 
     async fn crash(&mut self, amid_a_message: bool) {
