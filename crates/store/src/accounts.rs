@@ -208,14 +208,15 @@ pub trait Accounts: Send + Sync {
     /// *Promise*: durable with the answer; mail for `from` reaches the account at any time.
     /// *Retry*: harmless. *Crash*: mail for `from` still reaches the account; a repetition
     /// completes the rest. *Errors*: `Missing` when `from` is no account, unless it was renamed to
-    /// `to`; `Conflict` when `to` is in use in another way. *Cancel*: it may have happened, also in
-    /// part.
+    /// `to`; `Conflict` when `to` is in use in another way; in a shared store `Missing` when the
+    /// domain of `to` was removed. *Cancel*: it may have happened, also in part.
     fn rename_account(&self, from: Address, to: Address) -> StoreFuture<'_, ()>;
 
     /// Creates an alias. Nothing stays of another alias at the address, so this is not for changes.
     ///
     /// *Promise*: durable with the answer. *Retry*: harmless. *Errors*: `Conflict` when the address
-    /// is an account. *Cancel*: it may have happened.
+    /// is an account; in a shared store `Missing` when its domain was removed. *Cancel*: it may
+    /// have happened.
     fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()>;
 
     /// Changes an alias, with the promises of [`Accounts::change_profile`].

@@ -65,7 +65,8 @@ pub trait Store:
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// The same for one alias or account, whose settings are about to be copied.
+    /// Brings the changes that other data centers have made to an alias or account into this one,
+    /// before its settings are copied. Fails unless all data centers answer.
     ///
     /// *Cancel*: harmless.
     fn fetch_address(&self, _address: Address) -> StoreFuture<'_, ()> {

@@ -178,7 +178,7 @@ impl AdminAccounts {
             .await
     }
 
-    /// The same for permissions that follow from the present role and other domains.
+    /// Changes the domains of an administrator. `rights` has the present role with the new domains.
     pub async fn set_domains(
         &self,
         by: &Principal,

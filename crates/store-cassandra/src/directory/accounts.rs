@@ -141,8 +141,8 @@ impl Core {
         )
     }
 
-    /// The same for an address that is given out. Just after a cut, the caller may not know yet
-    /// that its domain was removed.
+    /// Reads the row of a new address in all data centers, and fails if its domain was removed.
+    /// Just after a cut, the caller may not know of that removal yet.
     async fn new_address_row(&self, verb: Verb, address: &Address) -> StoreResult<AddressRow> {
         let domain = self.check_not_removed(verb, address.domain());
         Ok(try_join(self.address_row_everywhere(verb, address), domain)
