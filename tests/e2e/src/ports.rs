@@ -72,6 +72,11 @@ const FIRST_SINGLE_PORT: u16 = 31_200;
 /// The number of single ports that are reserved for one test process.
 const SINGLE_PORTS_PER_PROCESS: u16 = 140;
 
+/// The ports in our range that browsers refuse: "bad ports" in the Fetch Standard.
+const BLOCKED_BY_BROWSERS: [u16; 15] = [
+    3659, 4045, 4190, 5060, 5061, 6000, 6566, 6665, 6666, 6667, 6668, 6669, 6679, 6697, 10080,
+];
+
 /// An offset for each [`Port`] whose ports are free.
 ///
 /// # Panics
@@ -146,7 +151,7 @@ fn lock(number: u16) -> Option<File> {
 }
 
 fn free(port: u16) -> bool {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+    !BLOCKED_BY_BROWSERS.contains(&port) && TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
 }
 
 #[cfg(test)]
