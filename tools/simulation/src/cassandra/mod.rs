@@ -193,6 +193,14 @@ impl Cluster {
         state.are_disks_full = false;
     }
 
+    /// Lets all nodes learn now which others they reach; otherwise that takes up to 30 s.
+    pub fn finish_gossip(&self) {
+        let state = &mut *self.state();
+        for node in state.layout.all_nodes() {
+            state.network.gossip(node, state.now);
+        }
+    }
+
     /// Sets whether coordinators keep hints from now on; they do by default.
     pub fn set_hints(&self, has_hints: bool) {
         self.state().has_hints = has_hints;

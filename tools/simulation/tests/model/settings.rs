@@ -363,6 +363,7 @@ async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn
         .await
         .unwrap();
     cluster.model.calm();
+    cluster.model.finish_gossip();
     // A new process has nothing to heal.
     let here = cluster.server(0).await.services();
     let stale = here.administration.targets_of(&team('a')).await.unwrap();
