@@ -177,6 +177,9 @@ impl Administration {
             Err(error) if error.kind() == ErrorKind::Conflict => {
                 Err(AdministrationError::AddressInUse(address))
             }
+            Err(error) if error.kind() == ErrorKind::Missing => {
+                Err(AdministrationError::NoSuchDomain(address.domain().clone()))
+            }
             Err(error) => Err(error.into()),
             Ok(()) => {
                 turn.commit();

@@ -41,11 +41,11 @@ impl Administration {
     ///
     /// The new address may be an alias of this account alone.
     pub async fn rename_account(&self, from: &Address, to: &Address) -> AdminResult<()> {
+        self.changed(self.store.check_data_centers("rename the account").await)?;
         let (from, _) = self.kept(from).await?;
         let (to, there) = self.kept_in_served_domain(to).await?;
         check_account_name(&to)?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
-        self.store.check_data_centers("rename the account").await?;
         let turns = self.admit_renaming(&from, &to).await?;
         if let Some(AddressEntry::Alias { targets, .. }) = there
             && let [only] = targets.as_slice()
@@ -118,6 +118,7 @@ impl Administration {
         };
         check_health()?;
         let (new, mut conflicts) = self.new_domain(&old, to).await?;
+        // The write of the domain may have reached this data center alone.
         check_health()?;
         if !self.inherit_rules(&old, &new).await? {
             conflicts.push("rules for incoming mail");

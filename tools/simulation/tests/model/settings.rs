@@ -452,3 +452,35 @@ async fn the_withdrawn_password_of_an_administrator_leaves_no_token_and_no_secon
         admins.set_password(by, &name(), password()).await.unwrap();
     }
 }
+
+#[tokio::test]
+async fn a_new_name_in_a_domain_that_the_other_side_has_removed_is_refused_for_that_reason() {
+    for is_alias in [false, true] {
+        let cluster = TestCluster::new(10, TWO_BY_FOUR);
+        let far = cluster.server(1).await;
+        let (ann, there) = (address("ann"), far.services().administration);
+        for name in [ann.domain().clone(), domain('c')] {
+            there.add_domain(name, None).await.unwrap();
+        }
+        far.account("ann").await;
+        cluster.pass(Duration::from_mins(2)).await;
+        cluster.model.set_hints(false);
+        cluster.model.cut(1);
+        there.remove_domain(domain('c')).await.unwrap();
+        far.store.close().await.unwrap();
+        cluster.model.calm();
+        cluster.model.finish_gossip();
+
+        let here = cluster.server(0).await.services().administration;
+        let new = ann.with_domain(domain('c'));
+        let refusal = if is_alias {
+            here.add_alias(&new, vec![ann]).await.unwrap_err()
+        } else {
+            here.rename_account(&ann, &new).await.unwrap_err()
+        };
+        assert!(
+            matches!(refusal, AdministrationError::NoSuchDomain(_)),
+            "{refusal:?}"
+        );
+    }
+}
