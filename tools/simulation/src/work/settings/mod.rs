@@ -119,6 +119,16 @@ fn target(member: usize) -> Address {
 
 /// The settings that one run changes: some of those of one or two subjects.
 pub(crate) fn choose(random: &mut Random) -> Vec<(Subject, Setting)> {
+    // Otherwise a user and an administrator would rarely have the last changes of one setting.
+    if random.clone().fork().percent(20) {
+        let shared = [
+            Setting::Forward,
+            Setting::Marked,
+            Setting::Vacation,
+            Setting::Entry,
+        ];
+        return shared.map(|setting| (Subject::Account, setting)).into();
+    }
     let mut chosen = Vec::new();
     for _ in 0..random.between(1, 2) {
         let any = random.pick(&Subject::ALL);
