@@ -34,6 +34,7 @@ use crate::mail::envelope::{Share, SpoolRecord};
 use crate::mail::first_use::IdUse;
 use crate::mail::frames::{self, FORMAT, MAX_CHUNK_SIZE, MAX_FRAME_SIZE};
 use crate::mail::listing::{Body, ListedMessage, MessageLocation};
+use crate::mail::row_time;
 use crate::queue::changes::queue_owner;
 use crate::queue::log::AcceptedMessage;
 use crate::rows::{Micros, bigint, octets, row};
@@ -372,6 +373,7 @@ impl IncomingBody {
         let mut share = self.share(owner, chosen, false);
         share.listed.location.body = Body::Inline;
         let recipient = share.listed.recipient.take();
+        let at = row_time::of_inline(self.id, &self.hash());
         let body = row![
             share.account,
             chosen.bucket,
@@ -379,9 +381,9 @@ impl IncomingBody {
             std::mem::take(&mut self.frames),
             self.hash(),
             recipient.as_ref().map(ToString::to_string),
-            Micros::of(self.id),
+            at,
         ];
-        let change = vec![row_of(&share), (Cql::PutInline, body)];
+        let change = vec![row_of(&share, at), (Cql::PutInline, body)];
         self.core.session.change(COMMIT, deadline, change).await
     }
 
@@ -471,7 +473,7 @@ fn accepted(error: StoreError) -> StoreError {
 }
 
 /// The statement that lists a message for one owner.
-pub(crate) fn row_of(share: &Share) -> (Cql, crate::rows::BoundRow) {
+fn row_of(share: &Share, at: Micros) -> (Cql, crate::rows::BoundRow) {
     let listed = &share.listed;
     let (blob, count, shared) = match listed.location.body {
         Body::Inline => (None, 0, false),
@@ -493,7 +495,7 @@ pub(crate) fn row_of(share: &Share) -> (Cql, crate::rows::BoundRow) {
         listed.recipient.as_ref().map(ToString::to_string),
         listed.uidl.as_ref().map(Uidl::as_str),
         listed.surrogate_size.map(|size| bigint(size.octets())),
-        Micros::of(listed.location.id),
+        at,
     ];
     (Cql::PutRow, row)
 }
@@ -513,7 +515,7 @@ impl Core {
         deadline: Deadline,
         share: &Share,
     ) -> StoreResult<()> {
-        let change = vec![row_of(share)];
+        let change = vec![row_of(share, row_time::of_chunks(share.listed.location))];
         self.session.change(verb, deadline, change).await
     }
 }

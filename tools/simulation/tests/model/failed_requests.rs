@@ -242,7 +242,7 @@ impl FaultScenario {
     }
 }
 
-fn for_ann(id: MessageId, owners: &[AccountId]) -> Delivery {
+pub(crate) fn for_ann(id: MessageId, owners: &[AccountId]) -> Delivery {
     let remote = RemoteDelivery {
         account: None,
         skipped: 0,

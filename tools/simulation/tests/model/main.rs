@@ -12,6 +12,7 @@
 //! | the retirement of empty buckets | `retirement` |
 //! | a bucket that only one data center knows | `one_sided` |
 //! | the copy of an account in its directory, and counts, during an upgrade | `account_copies` |
+//! | different messages under one ID | `two_texts` |
 //! | domains in the memory of a node | `domains` |
 //! | how much of the index a search of the trace reads | `traces` |
 //! | settings during an upgrade, and after weeks | `settings` |
@@ -40,4 +41,5 @@ mod support;
 mod time;
 mod topology;
 mod traces;
+mod two_texts;
 mod upgrade;

@@ -1,0 +1,50 @@
+//! Both sides of a cut store a report under the same ID, each with its own text.
+
+use std::time::Duration;
+
+use cassmail_mail::{Clock as _, MessageId};
+use cassmail_store::{Maildrops as _, Store as _};
+
+use crate::failed_requests::for_ann;
+use crate::support::{TWO_BY_FOUR, TestCluster};
+
+#[tokio::test]
+async fn one_of_the_texts_stays_whole_in_a_mailbox_and_in_the_queue() {
+    let inline = (0..8).map(|more| [1_000 + more, 1_100 - more]);
+    for sizes in inline.chain([[1_000, 40_000], [40_000, 140_000], [140_000, 40_000]]) {
+        let cluster = TestCluster::new(1, TWO_BY_FOUR);
+        let servers = [cluster.sender(0).await, cluster.sender(1).await];
+        let ann = servers[0].account("ann").await;
+        let [local, remote] =
+            [b"l", b"r"].map(|it| MessageId::of_origin(cluster.clock.wall(), &[it]));
+        cluster.model.cut(1);
+        cluster.pass(Duration::from_mins(1)).await;
+        for (server, size) in servers.iter().zip(sizes) {
+            server.try_deliver(local, &[ann], size).await.unwrap();
+            server
+                .commit(remote, for_ann(remote, &[]), size)
+                .await
+                .unwrap();
+        }
+        cluster.model.calm();
+        cluster.pass(Duration::from_mins(2)).await;
+
+        let reader = cluster.server(0).await;
+        let listed = reader.store.list(ann).await.unwrap();
+        let size = reader.read(ann, local).await.unwrap();
+        assert_eq!(
+            (listed.len(), listed[0].size),
+            (1, size as u64),
+            "{sizes:?}"
+        );
+        reader.remove(ann, vec![local]).await;
+        assert_eq!(servers[1].list(ann).await.unwrap(), []);
+
+        let queued = reader.store.queue().unwrap().open_queued(remote);
+        let (mut body, mut size) = (queued.await.unwrap(), 0);
+        while let Some(piece) = body.next().await.unwrap() {
+            size += piece.len();
+        }
+        assert!(sizes.contains(&size), "{sizes:?}: {size}");
+    }
+}
