@@ -62,7 +62,7 @@ impl<T: IntoValue> IntoValue for Option<T> {
 pub(crate) struct Micros(pub(crate) i64);
 
 impl Micros {
-    /// The time at which everything of a message or a bucket is written: that of its ID.
+    /// The time of an ID, from which all write times of its message or bucket are derived.
     pub(crate) fn of(id: MessageId) -> Self {
         Self(i64::try_from(id.minted_at().as_micros()).unwrap_or(i64::MAX / 2))
     }

@@ -160,7 +160,7 @@ statements! {
     PutRow: Write = "INSERT INTO mbox \
         (uid, bucket, id, size, nchunks, codec, blob, shared, rcpt, uidl, surrogate) \
         VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) USING TIMESTAMP ?";
-    /// One microsecond after the row was written: no replay of the row can win.
+    /// One microsecond after the time of the ID: no replay of the row can win.
     DropRow: Write =
         "DELETE FROM mbox USING TIMESTAMP ? WHERE uid = ? AND bucket = ? AND id = ?";
     /// In one batch with its row: one mutation.

@@ -96,7 +96,7 @@ impl Core {
             if let Some(inline) = self.inline(level, OPEN, account, location).await? {
                 let read_for = ReadFor::Mailbox(account, location);
                 let frames = Bytes::from(inline.octets);
-                let reader = FrameReader::new(self, read_for, frames, Some(inline.hash), None);
+                let reader = FrameReader::new(self, read_for, frames, inline.hash, None);
                 return Ok(as_delivered(reader, inline.recipient.as_ref()));
             }
             if level == Profile::Nearest {
@@ -173,15 +173,15 @@ impl Core {
         Ok(as_delivered(reader, listed.recipient.as_ref()))
     }
 
-    /// Reads a queued body whose frames are here. Their own checksums have to do: if two nodes
-    /// have queued a report under one ID, the hash in the log may be that of the other text.
+    /// Reads a queued body whose frames are here.
     pub(crate) fn queued_inline(
         self: &Arc<Self>,
         id: MessageId,
         frames: Bytes,
+        hash: Vec<u8>,
     ) -> Box<dyn BodyReader> {
         let read_for = ReadFor::Queue(id);
-        Box::new(FrameReader::new(self, read_for, frames, None, None))
+        Box::new(FrameReader::new(self, read_for, frames, hash, None))
     }
 
     /// Reads a queued body in chunks.
@@ -321,7 +321,7 @@ struct FrameReader {
     read_for: ReadFor,
     chunk: Bytes,
     further: Option<FurtherChunks>,
-    hash: Option<Vec<u8>>,
+    hash: Vec<u8>,
     so_far: Box<Xxh3>,
     /// The next frame: the last one is returned only if the hash of the whole body is right.
     waiting: Option<Bytes>,
@@ -341,7 +341,7 @@ impl FrameReader {
         core: &Arc<Core>,
         read_for: ReadFor,
         chunk: Bytes,
-        hash: Option<Vec<u8>>,
+        hash: Vec<u8>,
         further: Option<FurtherChunks>,
     ) -> Self {
         Self {
@@ -370,7 +370,7 @@ impl FrameReader {
             fetching: None,
         };
         let chunk = Bytes::from(head.octets);
-        let mut reader = Self::new(core, read_for, chunk, Some(head.hash), Some(further));
+        let mut reader = Self::new(core, read_for, chunk, head.hash, Some(further));
         reader.fetch_ahead();
         reader
     }
@@ -425,8 +425,7 @@ impl FrameReader {
         let next = self.next_frame().await?;
         if next.is_none() {
             self.has_ended = true;
-            let found = self.so_far.digest128().to_be_bytes();
-            if self.hash.as_ref().is_some_and(|hash| *hash != found) {
+            if self.so_far.digest128().to_be_bytes()[..] != self.hash[..] {
                 return Err(corrupt(READ, frames::Damaged));
             }
         }

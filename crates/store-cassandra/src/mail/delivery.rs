@@ -1,6 +1,6 @@
 //! Receives a message and stores it for its owners.
 //!
-//! The order of durable steps, each at the time of the message's id, so that each can be repeated:
+//! The order of durable steps, each at a fixed time (`row_time.rs`), so that it can be repeated:
 //!
 //! 1. one owner, at most 32 KiB as it is stored: row and body in one mutation, **the point of
 //!    acceptance**;

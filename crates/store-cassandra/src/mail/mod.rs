@@ -15,7 +15,7 @@ pub(crate) mod frames;
 pub(crate) mod listing;
 pub(crate) mod maildrops;
 pub(crate) mod message_lock;
-mod row_time;
+pub(crate) mod row_time;
 mod spool;
 pub(crate) mod spool_mark;
 pub(crate) mod spool_sweep;

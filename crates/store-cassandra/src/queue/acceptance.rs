@@ -16,6 +16,7 @@ use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
 use crate::error::{Verb, unexpected_answer};
 use crate::mail::delivery::{COMMIT, unlisted};
 use crate::mail::listing::Body;
+use crate::mail::row_time;
 use crate::queue::encoding::encode;
 use crate::queue::log::{AcceptedMessage, LogStep, MessageLog};
 use crate::queue::waiting::Term;
@@ -81,6 +82,7 @@ impl Core {
         let mut log = vec![(Cql::PutQueued, row![id, first, node, accepted, at])];
         // An empty body is written, too: a small body that has no row counts as lost.
         if matches!(message.body, Body::Inline) {
+            let at = row_time::of_queued(id, node);
             log.push((Cql::PutQueuedBody, row![id, first, frames, at]));
         }
         let mut written = self.session.change(COMMIT, deadline, log).await;

@@ -141,7 +141,7 @@ impl Core {
         let body = match message.body {
             Body::Inline => {
                 let frames = self.queued_frames(id, log.first).await?;
-                self.queued_inline(id, frames)
+                self.queued_inline(id, frames, message.hash.to_vec())
             }
             Body::Chunks { blob, count, .. } => self.queued_chunks(OPEN, id, blob, count).await?,
         };

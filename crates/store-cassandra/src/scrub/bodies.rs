@@ -251,7 +251,7 @@ impl Checker<'_> {
         Ok(first.map(|(_, _, _, count, _, _, owners)| (count, owners)))
     }
 
-    /// Looks quickly for the row: body and row are written at the time of the message's ID.
+    /// Looks quickly for the row: a body is written at the time of the message's ID.
     async fn owns(&self, account: AccountId, bucket: MessageId, chunk: Chunk) -> StoreResult<bool> {
         let Some((first, last)) = chunk.written_at.and_then(ids_of) else {
             return Ok(false);

@@ -23,7 +23,7 @@
 //!   what it would have shown is not known.
 //! * Before anything is deleted, the scrub checks whether a copy or another scrub has begun
 //!   (`job_lease.rs` of the crate).
-//! * Deletions have the timestamp of one microsecond after what they delete, as always, so they
+//! * Deletions have the timestamp of just after what they delete, as always, so they
 //!   cannot hit anything that is written later.
 //! * A dry run writes nothing at all, not even its position or what it suspects.
 //! * Mail is never deleted, except that of accounts whose removal was acknowledged. A message whose
