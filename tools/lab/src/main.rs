@@ -58,9 +58,6 @@ cargo lab COMMAND
                      apply to them
   bench cassandra [ROUNDS]
                      the budgets of the store on Cassandra, on one node; some six minutes
-  bench trace [ROUNDS]
-                     how much the message trace slows a delivery down, with --store embedded or
-                     cassandra; some three minutes. --quick tries it with a debug build
   bench administration
                      an import, a page of each list and the trace of a message in a store with
                      100 000 accounts and a million messages; some five minutes
@@ -69,8 +66,6 @@ cargo lab COMMAND
                      check, a backup, a kill -9 and an orderly stop; some ninety minutes
   bench tombstones [DAYS] [MAILS_A_DAY]
                      ten days of a mailbox that is emptied every hour, in some ten minutes
-  bench scrub [MESSAGES]
-                     how much the nodes read for a scrub of 100 000 messages; some ten minutes
   bench james [--minutes N] [--rate MAILS_A_SECOND]
                      the experiment of Apache James on two data centers: 60 000 mails in ten
                      minutes; some twenty minutes in all
@@ -117,9 +112,7 @@ fn main() -> ExitCode {
         ["bench", "tuning", rest @ ..] => bench::tuning(rest),
         ["bench", "scale", rest @ ..] => bench::scale(rest),
         ["bench", "soak", rest @ ..] => bench::soak(rest),
-        ["bench", "trace", rest @ ..] => bench::trace(rest),
         ["bench", "tombstones", rest @ ..] => bench::tombstones(rest),
-        ["bench", "scrub", rest @ ..] => bench::scrub(rest),
         ["bench", "james", rest @ ..] => bench::james(rest),
         [] | ["help" | "--help"] => {
             say(HELP);

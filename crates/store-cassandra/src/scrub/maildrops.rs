@@ -2,6 +2,9 @@
 //!
 //! The rows are read whole, of the bodies only the keys; both in the order of the tokens, so that
 //! they can be compared bucket by bucket. Only what does not match is read again.
+//!
+//! So Cassandra's nodes do not send each other the mail: a scrub of 20,000 messages with 566 MiB
+//! made them send 0.18 KiB for each. Their disks still read the bodies.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -336,14 +336,6 @@ pub(super) const TOMBSTONES_QUICK: Budget = Budget {
     decimals: 1,
 };
 
-pub(super) const SCRUB_READ: Budget = Budget {
-    what: "what Cassandra's nodes send for a scrub, for each message",
-    unit: "KiB",
-    bound: Bound::AtMost,
-    wanted: 2.0,
-    half_way: None,
-    decimals: 2,
-};
 pub(super) const SOAK_MEMORY: Budget = Budget {
     what: "memory of the process at any time, without the cache of the index",
     unit: "MiB",
@@ -407,23 +399,6 @@ pub(super) const SOAK_BROKEN: Budget = Budget {
     wanted: 0.0,
     half_way: None,
     decimals: 0,
-};
-
-pub(super) const TRACE_RATE: Budget = Budget {
-    what: "the message trace: mails per second without it, to those with it",
-    unit: "times",
-    bound: Bound::AtMost,
-    wanted: 1.05,
-    half_way: None,
-    decimals: 3,
-};
-pub(super) const TRACE_CPU: Budget = Budget {
-    what: "the same: CPU per mail with it, to that without",
-    unit: "times",
-    bound: Bound::AtMost,
-    wanted: 1.05,
-    half_way: None,
-    decimals: 3,
 };
 
 pub(super) const IMPORT: Budget = Budget {

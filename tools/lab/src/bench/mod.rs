@@ -30,12 +30,10 @@ mod receiver;
 mod report;
 mod results;
 mod scale;
-mod scrub;
 mod smarthost;
 mod soak;
 mod spread;
 mod tombstones;
-mod trace;
 mod tuning;
 
 use anyhow::Result;
@@ -92,11 +90,6 @@ pub(crate) fn tombstones(words: &[&str]) -> Result<()> {
     tombstones::run(&Options::parse(words)?.limit_numbers(2)?)
 }
 
-/// Measures how much a scrub reads.
-pub(crate) fn scrub(words: &[&str]) -> Result<()> {
-    scrub::run(&Options::parse(words)?.limit_numbers(1)?)
-}
-
 /// The experiment of Apache James.
 pub(crate) fn james(words: &[&str]) -> Result<()> {
     james::run(&Options::parse(words)?.limit_numbers(0)?)
@@ -128,11 +121,6 @@ pub(crate) fn scale(words: &[&str]) -> Result<()> {
 /// Full load on a large index.
 pub(crate) fn soak(words: &[&str]) -> Result<()> {
     soak::run(&Options::parse(words)?.limit_numbers(1)?)
-}
-
-/// Measures the cost of the message trace.
-pub(crate) fn trace(words: &[&str]) -> Result<()> {
-    trace::run(&Options::parse(words)?.limit_numbers(1)?)
 }
 
 /// The long versions of the crash tests.

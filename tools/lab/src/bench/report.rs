@@ -158,8 +158,6 @@ mod tests {
             "faults",
             "hostile",
             "soak",
-            "scrub",
-            "trace",
             "administration",
         ] {
             let document = std::fs::read_to_string(root().join(document_of(name))).unwrap();

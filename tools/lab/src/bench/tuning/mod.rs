@@ -1,10 +1,9 @@
 //! Measures for the design of cassmail: which settings of Cassandra matter under a load that mostly
-//! writes, how cost grows with mailboxes, and how much code a scalable store saves the mail server.
+//! writes, and how cost grows with mailboxes.
 
 mod cluster;
 mod figures;
 mod measure;
-mod parts;
 mod tables;
 mod variant;
 
@@ -60,11 +59,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
             place.in_new_folder(|it| bench.vary_mailboxes(it))
         })?;
     }
-    let sections = [
-        settings(&results),
-        mailboxes(&results, bench),
-        Some(parts()?),
-    ];
+    let sections = [settings(&results), mailboxes(&results, bench)];
     for section in sections.iter().flatten() {
         section.publish(options, &place)?;
     }
@@ -95,15 +90,6 @@ fn mailboxes(results: &Results, bench: Bench) -> Option<Section> {
         name: "mailboxes",
         plots: Vec::new(),
         text: format!("{}\n{}", table.text(), results.conditions()),
-        is_complete: true,
-    })
-}
-
-fn parts() -> Result<Section> {
-    Ok(Section {
-        name: "parts",
-        plots: Vec::new(),
-        text: parts::table()?.text(),
         is_complete: true,
     })
 }
