@@ -40,13 +40,13 @@ cargo lab COMMAND
                      count the requests of a mail, a poll and an idle node in simulated clusters,
                      at N sessions a second and node (100); --statements shows each statement
   bench embedded [PARTS] [ROUNDS] [--beside PROGRAM] [--accounts N]
-                     the budgets of the embedded store, with Postfix and Dovecot beside it where
+                     the embedded store, with Postfix and Dovecot beside it where
                      they can be installed. The parts: peak (open connections in clear), users
                      (TLS, real sizes), mailboxes (80 and 100 000), restart (the first polls of N
                      accounts). In users and mailboxes, PROGRAM is another build of cassmail that
                      takes turns with this one
   bench outbound [ROUNDS]
-                     the budgets of mail to other servers, with Postfix beside it where it can be
+                     mail to other servers, with Postfix beside it where it can be
                      installed; some ten minutes
   bench moving       a move from another server: accounts with their passwords, mailboxes from
                      files and from Dovecot, and deliveries meanwhile; some five minutes
@@ -57,7 +57,7 @@ cargo lab COMMAND
                      normal client; some six minutes. With --exempt, the limits per source do not
                      apply to them
   bench cassandra [ROUNDS]
-                     the budgets of the store on Cassandra, on one node; some six minutes
+                     the store on Cassandra, on one node; some six minutes
   bench administration
                      an import, a page of each list and the trace of a message in a store with
                      100 000 accounts and a million messages; some five minutes

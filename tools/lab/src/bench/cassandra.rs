@@ -1,4 +1,4 @@
-//! Measures the budgets of the store on Cassandra, on one node that syncs its commit log.
+//! Measures the store on Cassandra, on one node that syncs its commit log.
 
 use std::thread;
 use std::time::Duration;
@@ -7,7 +7,6 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use xtask::command::say;
 
-use super::budgets::{self, BudgetLine};
 use super::cassmail::RunningServer;
 use super::cluster::{Nodes, Ring, Site};
 use super::generator::Generator;
@@ -16,6 +15,37 @@ use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::Place;
 use super::report::{Table, median, write_json, write_section};
+use super::summary::{self, Figure, Quantity};
+
+const CLUSTER_ACCEPT_CPU: Quantity = Quantity::new(
+    "SMTP accept to 250, 10 KiB, 32 open connections, pipelined: CPU of cassmail per mail",
+    "ms",
+    3,
+);
+const CLUSTER_WHOLE_CPU: Quantity =
+    Quantity::new("the same with Cassandra's: CPU per mail", "ms", 3);
+const CLUSTER_ACCEPT_REQUESTS: Quantity =
+    Quantity::new("the same: requests to Cassandra per mail", "", 2);
+const CLUSTER_POLL_REQUESTS: Quantity = Quantity::new(
+    "POP3 poll of a new mailbox (connect, login, STAT, UIDL, QUIT): requests per session",
+    "",
+    2,
+);
+const CLUSTER_RETRIEVE_REQUESTS: Quantity =
+    Quantity::new("RETR of all, 10 KiB each: requests per message", "", 2);
+const CLUSTER_REMOVE_REQUESTS: Quantity =
+    Quantity::new("what DELE of all adds to that: requests per message", "", 2);
+const CLUSTER_MEMORY_IDLE: Quantity = Quantity::new(
+    "memory of cassmail, idle, with its connections to Cassandra",
+    "MiB",
+    1,
+);
+const CLUSTER_MEMORY_LOAD: Quantity = Quantity::new(
+    "memory of cassmail under all these loads, and while 1000 connections deliver",
+    "MiB",
+    1,
+)
+.at_most(summary::MAX_MEMORY_MIB);
 
 const FIVE_USERS: &str = "user{n}@example.org --users 5";
 /// Other accounts for polling: no real mailbox has received ten thousand mails in the last minute.
@@ -61,7 +91,7 @@ const QUICK: CassandraWorkload = CassandraWorkload {
     crowd: 2_000,
 };
 
-/// Measures, prints the tables, and fails if a budget is missed.
+/// Measures, prints the tables, and fails if memory is not bounded.
 pub(super) fn run(options: &Options) -> Result<()> {
     let mut workload = if options.quick { QUICK } else { WHOLE };
     workload.rounds = options.number(0, workload.rounds);
@@ -79,7 +109,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let json = json!({
         "quick": options.quick,
         "machine": machine.json(),
-        "budgets": lines.iter().map(BudgetLine::json).collect::<Vec<_>>(),
+        "summary": lines.iter().map(Figure::json).collect::<Vec<_>>(),
         "figures": figures.json(),
     });
     let beside = place.target.join("bench-cassandra.json");
@@ -87,7 +117,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     if options.write {
         write_section("cassandra", &text)?;
     }
-    budgets::judge(&lines)
+    summary::check(&lines)
 }
 
 /// One server on one node.
@@ -220,7 +250,7 @@ fn mebibytes(octets: u64) -> f64 {
 }
 
 impl CassandraResults {
-    fn lines(&self) -> Vec<BudgetLine> {
+    fn lines(&self) -> Vec<Figure> {
         let of = |figure: fn(&CassandraRound) -> f64| median(self.rounds.iter().map(figure));
         let peaks = self.rounds.iter().map(|round| round.peak);
         let remove = |round: &CassandraRound| {
@@ -228,33 +258,30 @@ impl CassandraResults {
         };
         let measured = [
             (
-                budgets::CLUSTER_ACCEPT_CPU,
+                CLUSTER_ACCEPT_CPU,
                 of(|round| round.accept.own_cpu("mails")),
             ),
             (
-                budgets::CLUSTER_WHOLE_CPU,
+                CLUSTER_WHOLE_CPU,
                 of(|round| round.accept.load.cpu_per("mails")),
             ),
             (
-                budgets::CLUSTER_ACCEPT_REQUESTS,
+                CLUSTER_ACCEPT_REQUESTS,
                 of(|round| round.accept.requests("mails")),
             ),
+            (CLUSTER_POLL_REQUESTS, Some(self.fresh.requests("sessions"))),
             (
-                budgets::CLUSTER_POLL_REQUESTS,
-                Some(self.fresh.requests("sessions")),
-            ),
-            (
-                budgets::CLUSTER_RETRIEVE_REQUESTS,
+                CLUSTER_RETRIEVE_REQUESTS,
                 of(|round| round.retrieve.requests("messages")),
             ),
-            (budgets::CLUSTER_REMOVE_REQUESTS, of(remove)),
-            (budgets::CLUSTER_MEMORY_IDLE, Some(self.idle)),
+            (CLUSTER_REMOVE_REQUESTS, of(remove)),
+            (CLUSTER_MEMORY_IDLE, Some(self.idle)),
             (
-                budgets::CLUSTER_MEMORY_LOAD,
+                CLUSTER_MEMORY_LOAD,
                 peaks.chain([self.crowd]).max_by(f64::total_cmp),
             ),
         ];
-        let line = |(budget, measured)| BudgetLine { budget, measured };
+        let line = |(quantity, measured)| Quantity::of(quantity, measured);
         measured.into_iter().map(line).collect()
     }
 
@@ -279,12 +306,12 @@ impl CassandraResults {
 }
 
 fn tables(
-    lines: &[BudgetLine],
+    lines: &[Figure],
     figures: &CassandraResults,
     machine: &MachineInfo,
     options: &Options,
 ) -> String {
-    let held = budgets::table(lines);
+    let held = summary::table(lines);
     let mut details = Table::new(&["what", "measured"]);
     for (what, decimals, figure) in DETAILS {
         let figure = median(figures.rounds.iter().map(figure)).unwrap_or_default();

@@ -11,7 +11,6 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use xtask::command::say;
 
-use super::budgets::{self, BudgetLine};
 use super::cassmail::Cassmail;
 use super::certificate::Certificate;
 use super::generator::{PASSWORD, USERS};
@@ -20,10 +19,43 @@ use super::options::Options;
 use super::place::{Place, free_ports};
 use super::process::Process;
 use super::report::{Table, write_json, write_section};
+use super::summary::{self, Figure, Quantity};
+
+const HOSTILE_SLOWEST: Quantity = Quantity::new(
+    "a delivery or poll of the neighbour, the slowest of all scenes",
+    "ms",
+    0,
+);
+const HOSTILE_FAILED: Quantity = Quantity::new(
+    "deliveries and polls of the neighbour that failed, most in a scene",
+    "",
+    0,
+)
+.at_most(0.0);
+const HOSTILE_IDLE_MEMORY: Quantity = Quantity::new(
+    "memory of the process with 5000 idle connections, 500 of them under TLS",
+    "MiB",
+    1,
+);
+const HOSTILE_MEMORY: Quantity =
+    Quantity::new("memory of the process, most of all scenes", "MiB", 1)
+        .at_most(summary::MAX_MEMORY_MIB);
+const HOSTILE_RETURN: Quantity = Quantity::new(
+    "memory after all scenes, to that before the first",
+    "times",
+    2,
+)
+.at_most(1.2);
+const HOSTILE_LEFT: Quantity = Quantity::new(
+    "scenes after which sockets or sessions were left (0: none, 1: some)",
+    "",
+    0,
+)
+.at_most(0.0);
 
 const ATTACK_TIMEOUT: Duration = Duration::from_mins(20);
 
-/// Runs all attacks, prints the tables, and fails if a budget is missed.
+/// Runs all attacks, prints the tables, and fails if the neighbour is refused or memory grows.
 pub(super) fn run(options: &Options, exempt: Exempt) -> Result<()> {
     let place = Place::prepare(&options.folder)?;
     let machine = MachineInfo::look(place.path())?;
@@ -35,13 +67,13 @@ pub(super) fn run(options: &Options, exempt: Exempt) -> Result<()> {
         seconds,
         if options.quick { 10 } else { 100 },
     )?;
-    let verdicts = verdicts(&report);
-    let text = tables(&verdicts, &report, &machine);
+    let main_figures = main_figures(&report);
+    let text = tables(&main_figures, &report, &machine);
     say(&format!("\n{text}"));
     let json = json!({
         "quick": options.quick,
         "machine": machine.json(),
-        "budgets": verdicts.iter().map(BudgetLine::json).collect::<Vec<_>>(),
+        "summary": main_figures.iter().map(Figure::json).collect::<Vec<_>>(),
         "report": report,
     });
     let beside = place.target.join("bench-hostile.json");
@@ -49,7 +81,7 @@ pub(super) fn run(options: &Options, exempt: Exempt) -> Result<()> {
     if options.write {
         write_section("hostile", &text)?;
     }
-    budgets::judge(&verdicts)
+    summary::check(&main_figures)
 }
 
 /// Whether limits per source hold for the attackers.
@@ -57,7 +89,7 @@ pub(super) fn run(options: &Options, exempt: Exempt) -> Result<()> {
 pub(super) enum Exempt {
     /// As by default.
     None,
-    /// All attackers are exempt from all limits but the budgets of the process.
+    /// All attackers are exempt from all limits but those of the process.
     All,
 }
 
@@ -102,7 +134,7 @@ fn scenes(report: &Value) -> &[Value] {
     report["scenes"].as_array().map_or(&[], Vec::as_slice)
 }
 
-fn verdicts(report: &Value) -> Vec<BudgetLine> {
+fn main_figures(report: &Value) -> Vec<Figure> {
     let max_of = |figure: &dyn Fn(&Value) -> Option<f64>| {
         let figures = scenes(report).iter().map(figure);
         figures
@@ -116,44 +148,25 @@ fn verdicts(report: &Value) -> Vec<BudgetLine> {
             .is_some_and(|name| name.contains("idle"))
     };
     let idle = scenes(report).iter().find(is_idle);
-    let line = |budget, measured| BudgetLine { budget, measured };
     vec![
-        line(
-            budgets::HOSTILE_SLOWEST,
-            max_of(&|scene| scene["neighbour"]["slowest_ms"].as_f64()),
-        ),
-        line(
-            budgets::HOSTILE_FAILED,
-            max_of(&|scene| scene["neighbour"]["failures"].as_f64()),
-        ),
-        line(
-            budgets::HOSTILE_IDLE_MEMORY,
-            idle.and_then(|scene| scene["peak"]["memory_mib"].as_f64()),
-        ),
-        line(
-            budgets::HOSTILE_MEMORY,
-            max_of(&|scene| scene["peak"]["memory_mib"].as_f64()),
-        ),
-        line(
-            budgets::HOSTILE_RETURN,
-            report["end"]["memory_mib"]
-                .as_f64()
-                .zip(start)
-                .map(|(end, start)| end / start),
-        ),
-        line(
-            budgets::HOSTILE_LEFT,
-            max_of(&|scene| {
-                scene["settled"]
-                    .as_bool()
-                    .map(|settled| f64::from(!settled))
-            }),
-        ),
+        HOSTILE_SLOWEST.of(max_of(&|scene| scene["neighbour"]["slowest_ms"].as_f64())),
+        HOSTILE_FAILED.of(max_of(&|scene| scene["neighbour"]["failures"].as_f64())),
+        HOSTILE_IDLE_MEMORY.of(idle.and_then(|scene| scene["peak"]["memory_mib"].as_f64())),
+        HOSTILE_MEMORY.of(max_of(&|scene| scene["peak"]["memory_mib"].as_f64())),
+        HOSTILE_RETURN.of(report["end"]["memory_mib"]
+            .as_f64()
+            .zip(start)
+            .map(|(end, start)| end / start)),
+        HOSTILE_LEFT.of(max_of(&|scene| {
+            scene["settled"]
+                .as_bool()
+                .map(|settled| f64::from(!settled))
+        })),
     ]
 }
 
-fn tables(verdicts: &[BudgetLine], report: &Value, machine: &MachineInfo) -> String {
-    let held = budgets::table(verdicts);
+fn tables(main_figures: &[Figure], report: &Value, machine: &MachineInfo) -> String {
+    let held = summary::table(main_figures);
     let mut table = Table::new(&[
         "scene",
         "attackers",

@@ -1,7 +1,6 @@
 //! Benchmarks and long crash tests; each prints its result.
 
 mod administration;
-mod budgets;
 mod cassandra;
 mod cassmail;
 mod certificate;
@@ -33,6 +32,7 @@ mod scale;
 mod smarthost;
 mod soak;
 mod spread;
+mod summary;
 mod tombstones;
 mod tuning;
 
@@ -41,14 +41,14 @@ use anyhow::Result;
 use options::Options;
 pub(crate) use report::{Table, write_section, write_section_of};
 
-/// Measures the budgets of the embedded store.
+/// Measures the embedded store.
 pub(crate) fn embedded(words: &[&str]) -> Result<()> {
     let (parts, others): (Vec<&str>, Vec<&str>) =
         words.iter().partition(|word| embedded::is_part(word));
     embedded::run(&Options::parse(&others)?.limit_numbers(1)?, &parts)
 }
 
-/// Measures the budgets of the store on Cassandra.
+/// Measures the store on Cassandra.
 pub(crate) fn cassandra(words: &[&str]) -> Result<()> {
     cassandra::run(&Options::parse(words)?.limit_numbers(1)?)
 }

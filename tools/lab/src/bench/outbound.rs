@@ -8,7 +8,6 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use xtask::command::say;
 
-use super::budgets::{self, BudgetLine};
 use super::cassmail::{Cassmail, Installation, Ports, RunningServer};
 use super::certificate::Certificate;
 use super::generator::{DELIVERY, Generator, Load, MeasuredPort, RunningLoad, USERS};
@@ -19,6 +18,32 @@ use super::place::{Place, free_ports};
 use super::receiver::{Arrivals, Manners, Receiver};
 use super::report::{Table, median, write_json, write_section};
 use super::smarthost::{self, Smarthost};
+use super::summary::{self, Figure, Quantity};
+
+const RELAY_CPU: Quantity = Quantity::new(
+    "mail of 10 KiB to another server, from MAIL to the recorded result: CPU per mail",
+    "ms",
+    3,
+);
+const RELAY_TO_POSTFIX: Quantity = Quantity::new("the same, to that of Postfix", "times", 2);
+const RELAY_ONWARD: Quantity =
+    Quantity::new("from 250 here to MAIL there, empty queue: median", "ms", 1);
+const RELAY_WAITING: Quantity = Quantity::new(
+    "local delivery with a full queue: CPU per mail, to that with an empty one",
+    "times",
+    3,
+);
+const RELAY_ALL_DUE: Quantity = Quantity::new(
+    "after a start with an empty queue: mails per second, to those with a full one",
+    "times",
+    3,
+);
+const RELAY_MEMORY: Quantity = Quantity::new(
+    "memory with a full queue, in addition to that with an empty one",
+    "MiB",
+    1,
+)
+.at_most(summary::MAX_MEMORY_MIB);
 
 const RUN_TIMEOUT: Duration = Duration::from_mins(10);
 const FIVE_USERS: &str = "user{n}@example.org --users 5";
@@ -102,7 +127,7 @@ struct OutboundResults {
     local: LocalResults,
 }
 
-/// Measures, prints the tables, and fails if a budget is missed.
+/// Measures, prints the tables, and fails if memory is not bounded.
 pub(super) fn run(options: &Options) -> Result<()> {
     let mut workload = if options.quick { QUICK } else { WHOLE };
     workload.rounds = options.number(0, workload.rounds);
@@ -145,7 +170,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         "quick": options.quick,
         "machine": machine.json(),
         "peer": version,
-        "budgets": lines.iter().map(BudgetLine::json).collect::<Vec<_>>(),
+        "summary": lines.iter().map(Figure::json).collect::<Vec<_>>(),
         "loads": figures.json(),
     });
     let beside = place.target.join("bench-outbound.json");
@@ -153,7 +178,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     if options.write {
         write_section("outbound", &text)?;
     }
-    budgets::judge(&lines)
+    summary::check(&lines)
 }
 
 impl RelayInstallation {
@@ -388,7 +413,7 @@ impl LocalResults {
 }
 
 impl OutboundResults {
-    fn lines(&self) -> Vec<BudgetLine> {
+    fn lines(&self) -> Vec<Figure> {
         let cpu = |round: &RelayRound| round.many.cpu_per("mails");
         let pairs = self.cassmail.iter().zip(&self.postfix);
         let to_postfix = pairs.map(|(ours, theirs)| cpu(ours) / cpu(theirs).max(1e-9));
@@ -398,23 +423,19 @@ impl OutboundResults {
         let started = self.local.started.iter();
         let started =
             started.map(|round| round.empty.rate("mails") / round.waiting.rate("mails").max(1e-9));
-        let line = |budget, measured| BudgetLine { budget, measured };
         vec![
-            line(budgets::RELAY_CPU, median(self.cassmail.iter().map(cpu))),
-            line(budgets::RELAY_TO_POSTFIX, median(to_postfix)),
-            line(
-                budgets::RELAY_ONWARD,
-                median(self.cassmail.iter().map(|round| round.onward)),
-            ),
-            line(budgets::RELAY_WAITING, median(waiting)),
-            line(budgets::RELAY_ALL_DUE, median(started)),
-            line(budgets::RELAY_MEMORY, Some(self.local.memory)),
+            RELAY_CPU.of(median(self.cassmail.iter().map(cpu))),
+            RELAY_TO_POSTFIX.of(median(to_postfix)),
+            RELAY_ONWARD.of(median(self.cassmail.iter().map(|round| round.onward))),
+            RELAY_WAITING.of(median(waiting)),
+            RELAY_ALL_DUE.of(median(started)),
+            RELAY_MEMORY.of(self.local.memory),
         ]
     }
 
     fn text(
         &self,
-        lines: &[BudgetLine],
+        lines: &[Figure],
         workload: &RelayWorkload,
         machine: &MachineInfo,
         peer: Option<&str>,
@@ -437,7 +458,7 @@ impl OutboundResults {
             options.doubt(),
             workload.many,
             workload.waiting,
-            budgets::table(lines).text(),
+            summary::table(lines).text(),
             relayed.text(),
             self.local.table().text(),
             here.text(),

@@ -9,17 +9,25 @@ use anyhow::{Context as _, Result, bail};
 use serde_json::{Value, json};
 use xtask::command::say;
 
-use super::budgets::{self, BudgetLine, Verdict};
 use super::cluster::Ring;
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::{Build, Place};
 use super::process::Process;
 use super::report::{Table, write_json, write_section};
+use super::summary::{self, Figure, Quantity};
+
+const TOMBSTONES_READ: Quantity =
+    Quantity::new("tombstones read by a listing, at most in all days", "", 0).at_most(1000.0);
+const TOMBSTONES_TIME: Quantity = Quantity::new(
+    "a listing at the end, to that of a new mailbox with as many mails",
+    "times",
+    2,
+);
 
 const RUN_TIMEOUT: Duration = Duration::from_hours(1);
 
-/// Runs the days, prints the tables, and fails if a budget is missed.
+/// Runs the days, prints the tables, and fails if tombstones pile up.
 pub(super) fn run(options: &Options) -> Result<()> {
     let (days, mails) = if options.quick {
         (options.number(0, 1), options.number(1, 2_000))
@@ -35,14 +43,14 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let lines = live(&place, &ring, days, mails)?;
     let (end, of_days) = lines.split_last().context("nothing was measured")?;
 
-    let verdicts = verdicts(end, of_days);
-    let text = tables(&verdicts, end, of_days, &machine);
+    let main_figures = main_figures(end, of_days);
+    let text = tables(&main_figures, end, of_days, &machine);
     say(&format!("\n{text}"));
     let json = json!({
         "quick": options.quick,
         "machine": machine.json(),
         "mails_a_day": mails,
-        "budgets": verdicts.iter().map(BudgetLine::json).collect::<Vec<_>>(),
+        "summary": main_figures.iter().map(Figure::json).collect::<Vec<_>>(),
         "days": of_days,
         "end": end,
     });
@@ -51,7 +59,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     if options.write {
         write_section("tombstones", &text)?;
     }
-    budgets::judge(&verdicts)
+    summary::check(&main_figures)
 }
 
 /// The reports of the program after each day and at the end.
@@ -78,32 +86,19 @@ fn live(place: &Place, ring: &Ring, days: u32, mails: u32) -> Result<Vec<Value>>
     lines.collect()
 }
 
-fn verdicts(end: &Value, days: &[Value]) -> Vec<BudgetLine> {
+fn main_figures(end: &Value, days: &[Value]) -> Vec<Figure> {
     let read = days
         .iter()
         .filter_map(|day| day["tombstones_most"].as_f64());
-    let read = BudgetLine {
-        budget: budgets::TOMBSTONES_READ,
-        measured: read.max_by(f64::total_cmp),
-    };
     let (used, fresh) = (end["used_ms"].as_f64(), end["fresh_ms"].as_f64());
-    let quick = BudgetLine {
-        budget: budgets::TOMBSTONES_QUICK,
-        measured: used,
-    };
-    if quick.verdict() == Verdict::Met {
-        return vec![read, quick];
-    }
-    let ratio = used.zip(fresh).map(|(used, fresh)| used / fresh);
-    let ratio = BudgetLine {
-        budget: budgets::TOMBSTONES_TIME,
-        measured: ratio,
-    };
-    vec![read, ratio]
+    vec![
+        TOMBSTONES_READ.of(read.max_by(f64::total_cmp)),
+        TOMBSTONES_TIME.of(used.zip(fresh).map(|(used, fresh)| used / fresh)),
+    ]
 }
 
-fn tables(verdicts: &[BudgetLine], end: &Value, days: &[Value], machine: &MachineInfo) -> String {
-    let held = budgets::table(verdicts);
+fn tables(main_figures: &[Figure], end: &Value, days: &[Value], machine: &MachineInfo) -> String {
+    let held = summary::table(main_figures);
     let mut table = Table::new(&[
         "day",
         "read, most",
@@ -149,24 +144,14 @@ fn tables(verdicts: &[BudgetLine], end: &Value, days: &[Value], machine: &Machin
 mod tests {
     use serde_json::json;
 
-    use super::{Verdict, verdicts};
+    use super::{main_figures, summary};
 
     #[test]
-    fn a_listing_passes_if_it_is_fast_or_as_fast_as_a_new_one() {
-        let days = [
-            json!({ "tombstones_most": 900 }),
-            json!({ "tombstones_most": 1001 }),
-        ];
-        let of = |used: f64, fresh: f64| {
-            let end = json!({ "used_ms": used, "fresh_ms": fresh });
-            let lines = verdicts(&end, &days);
-            lines
-                .iter()
-                .map(super::BudgetLine::verdict)
-                .collect::<Vec<_>>()
-        };
-        assert_eq!(of(4.9, 1.0), [Verdict::Missed, Verdict::Met]);
-        assert_eq!(of(9.0, 5.0), [Verdict::Missed, Verdict::Met]);
-        assert_eq!(of(11.0, 5.0), [Verdict::Missed, Verdict::Missed]);
+    fn a_slow_listing_passes_but_tombstones_that_pile_up_fail() {
+        let end = json!({ "used_ms": 50, "fresh_ms": 1 });
+        let check =
+            |read| summary::check(&main_figures(&end, &[json!({ "tombstones_most": read })]));
+        assert!(check(900).is_ok());
+        assert!(check(1001).is_err());
     }
 }

@@ -43,7 +43,7 @@ pub(crate) enum Style {
     Markers,
     /// A line alone, for a time series.
     Line,
-    /// A dashed gray line, for a goal or an ideal.
+    /// A dashed gray line, for a limit or an ideal.
     Reference,
 }
 

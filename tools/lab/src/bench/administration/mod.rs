@@ -10,7 +10,6 @@ use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use xtask::command::{output, say};
 
-use super::budgets::{self, BudgetLine};
 use super::cassmail::{Cassmail, Installation, Ports, RunningServer};
 use super::clock;
 use super::generator::{DELIVERY, Generator, Load};
@@ -19,7 +18,32 @@ use super::options::Options;
 use super::people::{address, write_import};
 use super::place::{Place, free_ports};
 use super::report::{Table, write_json, write_section};
+use super::summary::{self, Figure, Quantity};
 use http::{HttpApi, PageTimes};
+
+const IMPORT: Quantity = Quantity::new(
+    "10 000 accounts with hashes imported into an empty store",
+    "s",
+    2,
+);
+const LIST: Quantity = Quantity::new(
+    "a page of a list, the slowest of all lists: median",
+    "ms",
+    1,
+);
+const TRACE_LOOKUP: Quantity = Quantity::new("the trace of a message, by its id: median", "ms", 1);
+const WEB_PAGE: Quantity = Quantity::new("a web page, the slowest of all: median", "ms", 1);
+const WEB_SEARCH: Quantity = Quantity::new(
+    "a search on the web pages, the slowest of all: median",
+    "ms",
+    0,
+);
+const WEB_PAGE_SIZE: Quantity = Quantity::new("the largest web page", "kB", 0);
+const FULL_CPU: Quantity = Quantity::new(
+    "CPU per mail with all messages there, to that with none",
+    "times",
+    2,
+);
 
 const RUN_TIMEOUT: Duration = Duration::from_mins(30);
 
@@ -100,7 +124,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         "store": options.store,
         "quick": options.quick,
         "machine": machine.json(),
-        "budgets": lines.iter().map(BudgetLine::json).collect::<Vec<_>>(),
+        "summary": lines.iter().map(Figure::json).collect::<Vec<_>>(),
         "pages": pages.collect::<Vec<_>>(),
         "deliveries": [figures.before.0, figures.after.0],
     });
@@ -109,7 +133,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     if options.write {
         write_section("administration", &text)?;
     }
-    budgets::judge(&lines)
+    summary::check(&lines)
 }
 
 fn measure(
@@ -231,11 +255,7 @@ fn fullest(api: &HttpApi, size: StoreSize) -> Result<FullMailbox> {
     Ok(fullest.context("there is no mail")?.1)
 }
 
-fn lines(figures: &AdministrationResults) -> Vec<BudgetLine> {
-    let line = |budget, measured| BudgetLine {
-        budget,
-        measured: Some(measured),
-    };
+fn lines(figures: &AdministrationResults) -> Vec<Figure> {
     let slowest = |all: &[PageTimes]| all.iter().map(PageTimes::median).fold(0.0, f64::max);
     let sizes = figures
         .web_pages
@@ -245,24 +265,18 @@ fn lines(figures: &AdministrationResults) -> Vec<BudgetLine> {
     let largest = sizes.max().and_then(|octets| u32::try_from(octets).ok());
     let cpu = |load: &Load| load.cpu_per("mails");
     vec![
-        line(budgets::IMPORT, figures.import.as_secs_f64()),
-        line(budgets::LIST, slowest(&figures.lists)),
-        line(budgets::TRACE_LOOKUP, figures.trace.median()),
-        line(budgets::WEB_PAGE, slowest(&figures.web_pages)),
-        line(budgets::WEB_SEARCH, slowest(&figures.searches)),
-        line(
-            budgets::WEB_PAGE_SIZE,
-            f64::from(largest.unwrap_or(u32::MAX)) / 1000.0,
-        ),
-        line(
-            budgets::FULL_CPU,
-            cpu(&figures.after) / cpu(&figures.before).max(1e-9),
-        ),
+        IMPORT.of(figures.import.as_secs_f64()),
+        LIST.of(slowest(&figures.lists)),
+        TRACE_LOOKUP.of(figures.trace.median()),
+        WEB_PAGE.of(slowest(&figures.web_pages)),
+        WEB_SEARCH.of(slowest(&figures.searches)),
+        WEB_PAGE_SIZE.of(f64::from(largest.unwrap_or(u32::MAX)) / 1000.0),
+        FULL_CPU.of(cpu(&figures.after) / cpu(&figures.before).max(1e-9)),
     ]
 }
 
 fn text(
-    lines: &[BudgetLine],
+    lines: &[Figure],
     figures: &AdministrationResults,
     (machine, options, size): (&MachineInfo, &Options, StoreSize),
 ) -> String {
@@ -291,7 +305,7 @@ fn text(
         size.accounts,
         size.aliases,
         size.messages,
-        budgets::table(lines).text(),
+        summary::table(lines).text(),
         pages.text(),
         deliveries.text(),
         machine.table().text(),

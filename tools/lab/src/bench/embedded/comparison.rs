@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::bench::budgets::{Budget, BudgetLine};
 use crate::bench::generator::Load;
 use crate::bench::report::{Table, median};
+use crate::bench::summary::{Figure, Quantity};
 
 /// A server of a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,10 +95,10 @@ impl Comparison {
         }
     }
 
-    /// A budget for the CPU time of one side, as a multiple of that of another.
-    pub(super) fn line(&self, budget: Budget, case: Case, of: Side, to: Side) -> BudgetLine {
+    /// The CPU time of one side, as a multiple of that of another.
+    pub(super) fn line(&self, quantity: Quantity, case: Case, of: Side, to: Side) -> Figure {
         let measured = self.ratio(case, of, to);
-        BudgetLine { budget, measured }
+        quantity.of(measured)
     }
 
     /// The median of the ratios of each round; none if a side was not measured.

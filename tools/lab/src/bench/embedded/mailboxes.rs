@@ -7,10 +7,26 @@ use xtask::command::say;
 use super::comparison::{Case, Comparison, Side};
 use super::servers::{Accounts, Instance, Setup};
 use super::{Bench, PartReport};
-use crate::bench::budgets;
 use crate::bench::generator::{Floor, Load, MeasuredPort};
 use crate::bench::measure::{RUN_TIMEOUT, expect};
 use crate::bench::place::Place;
+use crate::bench::summary::Quantity;
+
+const FLOOR_POLL_FEW: Quantity = Quantity::new(
+    "poll in clear, 80 mailboxes: CPU, to that of the floor",
+    "times",
+    2,
+);
+const FLOOR_POLL_MANY: Quantity = Quantity::new(
+    "poll in clear, 100 000 mailboxes: CPU, to that of the floor",
+    "times",
+    2,
+);
+const FLOOR_DRAIN: Quantity = Quantity::new(
+    "drain in clear, pipelined: CPU, to that of the floor",
+    "times",
+    2,
+);
 
 /// Default hashes would take an hour to create and to check. After the first login of an account,
 /// its hash makes no difference.
@@ -56,14 +72,14 @@ pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
     let mut comparison = Comparison::default();
     run.with_few(drained, &mut comparison)?;
     run.with_many(drained.next(many), &mut comparison)?;
-    let budgets = [
-        (budgets::FLOOR_POLL_FEW, POLL_FEW),
-        (budgets::FLOOR_POLL_MANY, POLL_MANY),
-        (budgets::FLOOR_DRAIN, DRAIN),
+    let ratios = [
+        (FLOOR_POLL_FEW, POLL_FEW),
+        (FLOOR_POLL_MANY, POLL_MANY),
+        (FLOOR_DRAIN, DRAIN),
     ];
-    let line = |(budget, case)| comparison.line(budget, case, Side::Cassmail, Side::Floor);
+    let line = |(quantity, case)| comparison.line(quantity, case, Side::Cassmail, Side::Floor);
     Ok(PartReport {
-        lines: budgets.map(line).into(),
+        lines: ratios.map(line).into(),
         details: comparison.table(),
         loads: comparison.json(),
         peers: None,

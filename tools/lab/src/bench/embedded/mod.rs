@@ -1,4 +1,4 @@
-//! Measures the budgets of the embedded store, in parts that each have their own servers.
+//! Measures the embedded store, in parts that each have their own servers.
 
 mod comparison;
 mod mailboxes;
@@ -11,12 +11,12 @@ use anyhow::Result;
 use serde_json::{Value, json};
 use xtask::command::say;
 
-use super::budgets::{self, BudgetLine};
 use super::generator::Generator;
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::Place;
 use super::report::{Table, write_json, write_section};
+use super::summary::{self, Figure};
 
 /// A part of the benchmark.
 struct Part {
@@ -61,7 +61,7 @@ struct Bench<'o> {
 
 /// The results of a part.
 struct PartReport {
-    lines: Vec<BudgetLine>,
+    lines: Vec<Figure>,
     details: Table,
     /// The reports of the load generator.
     loads: Value,
@@ -74,8 +74,8 @@ pub(super) fn is_part(word: &str) -> bool {
     PARTS.iter().any(|part| part.name == word)
 }
 
-/// Measures the parts with these names, or all; prints their tables, and fails if a figure does not
-/// reach its half-way mark.
+/// Measures the parts with these names, or all; prints their tables, and fails if polls are refused
+/// or memory is not bounded.
 pub(super) fn run(options: &Options, names: &[&str]) -> Result<()> {
     let bench = Bench::prepare(options)?;
     let machine = MachineInfo::look(bench.place.path())?;
@@ -100,7 +100,7 @@ pub(super) fn run(options: &Options, names: &[&str]) -> Result<()> {
         }
         lines.extend(report.lines);
     }
-    budgets::judge(&lines)
+    summary::check(&lines)
 }
 
 impl<'o> Bench<'o> {
@@ -122,10 +122,7 @@ impl<'o> Bench<'o> {
 
 impl PartReport {
     fn text(&self, machine: &MachineInfo, bench: &Bench) -> String {
-        let mut verdicts = Table::new(&["what", "budget", "half-way", "measured", "verdict"]);
-        for line in &self.lines {
-            verdicts.row(line.cells());
-        }
+        let main_figures = summary::table(&self.lines);
         let options = bench.options;
         let mut here = machine.table();
         here.row(vec![
@@ -135,20 +132,20 @@ impl PartReport {
         let peers = self.peers.as_deref().unwrap_or("none");
         here.row(vec!["peers".into(), peers.to_owned()]);
         here.row(vec!["rounds".into(), bench.rounds.to_string()]);
-        // The budgets name the amounts of a whole run.
+        // The rows name the amounts of a whole run.
         let note = if options.quick {
             "A quick run: a small part of the work, which proves nothing.\n\n"
         } else {
             ""
         };
-        let [verdicts, details, here] = [&verdicts, &self.details, &here].map(Table::text);
-        format!("{verdicts}\n{note}{details}\n{here}")
+        let [main_figures, details, here] = [&main_figures, &self.details, &here].map(Table::text);
+        format!("{main_figures}\n{note}{details}\n{here}")
     }
 
     fn json(&self) -> Value {
         json!({
             "peers": self.peers,
-            "budgets": self.lines.iter().map(BudgetLine::json).collect::<Vec<_>>(),
+            "summary": self.lines.iter().map(Figure::json).collect::<Vec<_>>(),
             "loads": self.loads,
         })
     }

@@ -8,12 +8,53 @@ use serde_json::json;
 use xtask::command::say;
 
 use super::{Bench, PartReport};
-use crate::bench::budgets::{self, BudgetLine};
 use crate::bench::cassmail::{Cassmail, RunningServer};
 use crate::bench::generator::{Generator, Load, USERS};
 use crate::bench::measure::{self, CassmailOnly, ComparisonWorkload, LARGE, ServerRound};
 use crate::bench::peers::Peers;
 use crate::bench::report::{Table, median};
+use crate::bench::spread::Spread;
+use crate::bench::summary::{self, Figure, Quantity};
+
+const ACCEPT_CPU: Quantity = Quantity::new(
+    "SMTP accept to synced 250, 10 KiB, 32 open connections, pipelined: CPU per mail",
+    "ms",
+    3,
+);
+const ACCEPT_CPU_OF_POSTFIX: Quantity =
+    Quantity::new("the same: CPU of Postfix, to that of cassmail", "times", 1);
+const ACCEPT_RATE: Quantity = Quantity::new(
+    "the same: mails per second, to Postfix writing Maildir",
+    "times",
+    1,
+);
+const POLL_CPU: Quantity = Quantity::new(
+    "POP3 poll (connect, login, STAT, UIDL, QUIT), 100 messages: CPU per session",
+    "ms",
+    3,
+);
+const POLL_RATE: Quantity = Quantity::new("the same: sessions per second, to Dovecot", "times", 1);
+const DRAIN_CPU: Quantity = Quantity::new(
+    "drain (RETR and DELE of all, QUIT): CPU per message, to Dovecot",
+    "times",
+    2,
+);
+const STAT: Quantity = Quantity::new(
+    "mailbox of 100 000 messages, warm: login to the answer to STAT",
+    "ms",
+    1,
+);
+const MEMORY_IDLE: Quantity = Quantity::new("memory of the process, idle", "MiB", 1);
+const MEMORY_CROWD: Quantity = Quantity::new("memory while 1000 connections deliver", "MiB", 1)
+    .at_most(summary::MAX_MEMORY_MIB);
+const MEMORY_LARGE: Quantity =
+    Quantity::new("memory while receiving 32 mails of 25 MB at once", "MiB", 1)
+        .at_most(summary::MAX_MEMORY_MIB);
+const START: Quantity = Quantity::new(
+    "start of the process to the first 220, with 100 000 messages",
+    "ms",
+    1,
+);
 
 /// All measured figures.
 struct EmbeddedResults {
@@ -77,7 +118,7 @@ fn measure_all(
 }
 
 impl EmbeddedResults {
-    fn lines(&self) -> Vec<BudgetLine> {
+    fn lines(&self) -> Vec<Figure> {
         let cassmail_only = &self.cassmail_only;
         let starts: Vec<f64> = cassmail_only
             .starts
@@ -92,25 +133,25 @@ impl EmbeddedResults {
         let drain = |it: &ServerRound| it.drain.cpu_per("messages");
         let accept = |it: &ServerRound| it.accept.cpu_per("mails");
         let measured = [
-            (budgets::ACCEPT_CPU, ours(accept)),
+            (ACCEPT_CPU, ours(accept)),
             (
-                budgets::ACCEPT_CPU_OF_POSTFIX,
+                ACCEPT_CPU_OF_POSTFIX,
                 self.ratio(accept, accept).map(f64::recip),
             ),
-            (budgets::ACCEPT_RATE, to_postfix),
-            (budgets::POLL_CPU, ours(|us| us.poll.cpu_per("sessions"))),
-            (budgets::POLL_RATE, to_dovecot),
-            (budgets::DRAIN_CPU, self.ratio(drain, drain)),
+            (ACCEPT_RATE, to_postfix),
+            (POLL_CPU, ours(|us| us.poll.cpu_per("sessions"))),
+            (POLL_RATE, to_dovecot),
+            (DRAIN_CPU, self.ratio(drain, drain)),
             (
-                budgets::STAT,
+                STAT,
                 Some(cassmail_only.large.latency("login to STAT", "p50")),
             ),
-            (budgets::MEMORY_IDLE, Some(cassmail_only.idle)),
-            (budgets::MEMORY_CROWD, Some(cassmail_only.crowd)),
-            (budgets::MEMORY_LARGE, Some(cassmail_only.receiving)),
-            (budgets::START, median(starts.into_iter())),
+            (MEMORY_IDLE, Some(cassmail_only.idle)),
+            (MEMORY_CROWD, Some(cassmail_only.crowd)),
+            (MEMORY_LARGE, Some(cassmail_only.receiving)),
+            (START, median(starts.into_iter())),
         ];
-        let line = |(budget, measured)| BudgetLine { budget, measured };
+        let line = |(quantity, measured)| Quantity::of(quantity, measured);
         measured.into_iter().map(line).collect()
     }
 
@@ -127,9 +168,9 @@ impl EmbeddedResults {
     fn details(&self) -> Table {
         let mut sides = Table::new(&["what", "cassmail", "peer"]);
         for (what, decimals, figure) in DETAILS {
-            let of = |rounds: &[ServerRound]| {
-                let figure = median(rounds.iter().map(figure));
-                figure.map_or_else(|| "-".to_owned(), |figure| format!("{figure:.decimals$}"))
+            let of = |rounds: &[ServerRound]| match rounds {
+                [] => "-".to_owned(),
+                _ => Spread::of(rounds.iter().map(figure)).cell(decimals),
             };
             sides.row(vec![what.to_owned(), of(&self.ours), of(&self.peers)]);
         }

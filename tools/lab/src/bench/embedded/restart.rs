@@ -8,11 +8,19 @@ use xtask::command::say;
 use super::comparison::Side;
 use super::servers::{Accounts, Instance, Setup};
 use super::{Bench, PartReport};
-use crate::bench::budgets::{self, BudgetLine};
 use crate::bench::certificate::Certificate;
 use crate::bench::generator::Load;
 use crate::bench::measure::RUN_TIMEOUT;
 use crate::bench::report::Table;
+use crate::bench::summary::{Figure, Quantity};
+
+const RESTART_REFUSED: Quantity = Quantity::new(
+    "the first poll of each account after a start, 167 a second: polls not served",
+    "",
+    0,
+)
+.at_most(0.0);
+const RESTART_LATENCY: Quantity = Quantity::new("the same: time of a served poll, p99", "ms", 0);
 
 /// Polls per second: those of 10,000 clients that poll once a minute.
 const RATE: u32 = 167;
@@ -49,19 +57,13 @@ pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
     })
 }
 
-fn lines(load: &Load, accounts: u32) -> Vec<BudgetLine> {
+fn lines(load: &Load, accounts: u32) -> Vec<Figure> {
     let served = u32::try_from(load.number("succeeded")).unwrap_or(u32::MAX);
     let measured = [
-        (
-            budgets::RESTART_REFUSED,
-            accounts.saturating_sub(served).into(),
-        ),
-        (budgets::RESTART_LATENCY, load.latency("session", "p99")),
+        (RESTART_REFUSED, accounts.saturating_sub(served).into()),
+        (RESTART_LATENCY, load.latency("session", "p99")),
     ];
-    let line = |(budget, measured)| BudgetLine {
-        budget,
-        measured: Some(measured),
-    };
+    let line = |(quantity, measured)| Quantity::of(quantity, measured);
     measured.map(line).into()
 }
 
@@ -86,6 +88,7 @@ fn details(load: &Load, accounts: u32) -> Table {
 
 #[cfg(test)]
 mod tests {
+    use crate::bench::summary;
     use serde_json::json;
 
     use super::*;
@@ -93,7 +96,7 @@ mod tests {
     #[test]
     fn one_poll_that_is_not_served_fails_the_benchmark() {
         let load = Load(json!({ "succeeded": 2999, "latency_ms": { "session": { "p99": 20.0 } } }));
-        assert!(budgets::judge(&lines(&load, 2999)).is_ok());
-        assert!(budgets::judge(&lines(&load, 3000)).is_err());
+        assert!(summary::check(&lines(&load, 2999)).is_ok());
+        assert!(summary::check(&lines(&load, 3000)).is_err());
     }
 }

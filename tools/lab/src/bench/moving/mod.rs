@@ -11,7 +11,6 @@ use anyhow::Result;
 use serde_json::json;
 use xtask::command::say;
 
-use super::budgets::{self, BudgetLine};
 use super::cassmail::{Cassmail, RunningServer};
 use super::clock;
 use super::generator::{DELIVERY, Generator, Load, PASSWORD};
@@ -21,8 +20,44 @@ use super::peers::OldServerPeer;
 use super::people::write_passwords;
 use super::place::Place;
 use super::report::{Table, write_json, write_section};
+use super::summary::{self, Figure, Quantity};
 use import_run::{COLUMNS, ExpectedMail, ImportRun};
 use old_mailboxes::OldMailboxes;
+
+const MOVE_FILES: Quantity = Quantity::new(
+    "messages of 10 KiB imported from Maildirs, per second",
+    "",
+    0,
+);
+const MOVE_FROM_SERVER: Quantity = Quantity::new(
+    "the same by POP3 from Dovecot, eight mailboxes at a time",
+    "",
+    0,
+);
+const MOVE_MEMORY: Quantity = Quantity::new("memory of the command, most of all imports", "MiB", 1)
+    .at_most(summary::MAX_MEMORY_MIB);
+const MOVE_REPEATED_IMPORT: Quantity = Quantity::new(
+    "an import that finds nothing new: mailboxes per minute, from the slower source",
+    "",
+    0,
+);
+const MOVE_DELIVERIES: Quantity = Quantity::new(
+    "deliveries during an import, p99, to that without one",
+    "times",
+    1,
+);
+const MOVE_EXPORT: Quantity = Quantity::new(
+    "messages of 1 KiB exported to a thousand Maildirs, per second",
+    "",
+    0,
+);
+const MOVE_ACCOUNTS: Quantity =
+    Quantity::new("10 000 accounts with SHA-512 hashes imported", "s", 2);
+const MOVE_LOGIN: Quantity = Quantity::new(
+    "the first login with such a hash, longer than later ones by",
+    "ms",
+    1,
+);
 
 const RUN_TIMEOUT: Duration = Duration::from_mins(10);
 
@@ -102,7 +137,7 @@ struct LoginTimes {
     later: f64,
 }
 
-/// Measures, prints the tables, and fails if a budget is missed.
+/// Measures, prints the tables, and fails if memory is not bounded.
 pub(super) fn run(options: &Options) -> Result<()> {
     let size = if options.quick { SMALL } else { LARGE };
     let place = Place::prepare_built(&options.folder, options.build())?;
@@ -143,7 +178,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         "quick": options.quick,
         "machine": machine.json(),
         "old_server": version,
-        "budgets": lines.iter().map(BudgetLine::json).collect::<Vec<_>>(),
+        "summary": lines.iter().map(Figure::json).collect::<Vec<_>>(),
         "imports": figures.imports().map(ImportRun::json).collect::<Vec<_>>(),
         "deliveries": figures.deliveries.each_ref().map(|load| load.0.clone()),
     });
@@ -152,7 +187,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     if options.write {
         write_section("moving", &text)?;
     }
-    budgets::judge(&lines)
+    summary::check(&lines)
 }
 
 /// What all measurements of imports and exports share.
@@ -366,39 +401,26 @@ impl MoveResults {
         first.chain(&self.during).chain(&self.again)
     }
 
-    fn lines(&self) -> Vec<BudgetLine> {
-        let line = |budget, measured| BudgetLine { budget, measured };
+    fn lines(&self) -> Vec<Figure> {
         let from_server = self.from_server.as_ref();
         let again = self.again.iter().map(ImportRun::mailboxes_per_minute);
         let [without, during] = &self.deliveries;
         let p99 = |load: &Load| load.latency("mail", "p99");
         vec![
-            line(budgets::MOVE_FILES, Some(self.files.messages_per_second())),
-            line(
-                budgets::MOVE_FROM_SERVER,
-                from_server.map(ImportRun::messages_per_second),
-            ),
-            line(
-                budgets::MOVE_MEMORY,
-                self.imports().map(ImportRun::memory).reduce(f64::max),
-            ),
-            line(budgets::MOVE_REPEATED_IMPORT, again.reduce(f64::min)),
-            line(
-                budgets::MOVE_DELIVERIES,
-                Some(p99(during) / p99(without).max(1e-3)),
-            ),
-            line(budgets::MOVE_EXPORT, Some(self.exported_per_second)),
-            line(budgets::MOVE_ACCOUNTS, Some(self.accounts.as_secs_f64())),
-            line(
-                budgets::MOVE_LOGIN,
-                Some(self.logins.first - self.logins.later),
-            ),
+            MOVE_FILES.of(self.files.messages_per_second()),
+            MOVE_FROM_SERVER.of(from_server.map(ImportRun::messages_per_second)),
+            MOVE_MEMORY.of(self.imports().map(ImportRun::memory).reduce(f64::max)),
+            MOVE_REPEATED_IMPORT.of(again.reduce(f64::min)),
+            MOVE_DELIVERIES.of(p99(during) / p99(without).max(1e-3)),
+            MOVE_EXPORT.of(self.exported_per_second),
+            MOVE_ACCOUNTS.of(self.accounts.as_secs_f64()),
+            MOVE_LOGIN.of(Some(self.logins.first - self.logins.later)),
         ]
     }
 
     fn text(
         &self,
-        lines: &[BudgetLine],
+        lines: &[Figure],
         (machine, options, size): (&MachineInfo, &Options, MoveSize),
         old_server: Option<&str>,
     ) -> String {
@@ -430,7 +452,7 @@ impl MoveResults {
             options.store,
             options.doubt(),
             size.accounts,
-            budgets::table(lines).text(),
+            summary::table(lines).text(),
             imports.text(),
             deliveries.text(),
             here.text(),

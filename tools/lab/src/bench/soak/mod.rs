@@ -18,7 +18,6 @@ use anyhow::{Context as _, Result, bail};
 use serde_json::json;
 use xtask::command::say;
 
-use super::budgets::{self, BudgetLine};
 use super::cassmail::{Cassmail, Installation, Ports, RunningServer};
 use super::clock;
 use super::generator::{Generator, Load};
@@ -27,6 +26,7 @@ use super::options::Options;
 use super::place::{Place, free_ports};
 use super::process::complete;
 use super::report::{write_json, write_section};
+use super::summary::{self, Figure};
 use results::{SoakPart, SoakResults, lines, text};
 use watch::watch;
 
@@ -91,7 +91,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         "quick": options.quick,
         "machine": machine.json(),
         "messages": workload.messages,
-        "budgets": lines.iter().map(BudgetLine::json).collect::<Vec<_>>(),
+        "summary": lines.iter().map(Figure::json).collect::<Vec<_>>(),
         "parts": figures.parts().map(SoakPart::json),
         "verified": figures.verified.0,
     });
@@ -100,7 +100,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     if options.write {
         write_section("soak", &text)?;
     }
-    budgets::judge(&lines)
+    summary::check(&lines)
 }
 
 struct SoakSetup {

@@ -1,4 +1,4 @@
-//! The figures of a soak, their budgets and their tables.
+//! The figures of a soak and their tables.
 
 use std::time::Duration;
 
@@ -6,11 +6,36 @@ use serde_json::{Value, json};
 
 use super::watch::PeakValues;
 use super::{SoakWorkload, USER_COUNT};
-use crate::bench::budgets::{self, BudgetLine};
 use crate::bench::generator::{BROKEN, Load};
 use crate::bench::machine::MachineInfo;
 use crate::bench::options::Options;
 use crate::bench::report::Table;
+use crate::bench::summary::{self, Figure, Quantity};
+
+const SOAK_MEMORY: Quantity = Quantity::new(
+    "memory of the process at any time, without the cache of the index",
+    "MiB",
+    0,
+)
+.at_most(summary::MAX_MEMORY_MIB);
+const SOAK_JOURNAL: Quantity =
+    Quantity::new("journal of the index at any time", "MB", 0).at_most(128.0);
+const SOAK_MAX_LATENCY: Quantity = Quantity::new("the longest that a delivery took", "s", 2);
+const SOAK_UPKEEP_MEMORY: Quantity =
+    Quantity::new("a check and a backup at half load: more memory", "MiB", 0);
+const SOAK_UPKEEP_RATE: Quantity = Quantity::new("the same: fewer mails per second", "%", 1);
+const SOAK_STOP: Quantity = Quantity::new("an orderly stop, at once after the load", "s", 2);
+const SOAK_START: Quantity = Quantity::new(
+    "start of the process to the first 220, after kill -9 under load",
+    "s",
+    2,
+);
+const SOAK_BROKEN: Quantity = Quantity::new(
+    "messages lost, duplicated, damaged, or back after they were removed",
+    "",
+    0,
+)
+.at_most(0.0);
 
 /// Bytes of its tables that the index may keep in memory: `index_cache` of the embedded store.
 const INDEX_CACHE_SIZE: u64 = 8 * 1024 * 1024;
@@ -111,34 +136,28 @@ fn broken(verified: &Load) -> f64 {
     BROKEN.iter().map(|what| verified.number(what)).sum::<u64>() as f64
 }
 
-pub(super) fn lines(figures: &SoakResults) -> Vec<BudgetLine> {
+pub(super) fn lines(figures: &SoakResults) -> Vec<Figure> {
     let max_of =
         |figure: fn(&SoakPart) -> f64| figures.parts().into_iter().map(figure).fold(0.0, f64::max);
     let measured = [
         (
-            budgets::SOAK_MEMORY,
+            SOAK_MEMORY,
             max_of(|part| mebibytes(part.seen.memory.saturating_sub(INDEX_CACHE_SIZE))),
         ),
-        (
-            budgets::SOAK_JOURNAL,
-            max_of(|part| megabytes(part.seen.journal)),
-        ),
-        (budgets::SOAK_MAX_LATENCY, max_of(SoakPart::pause)),
-        (budgets::SOAK_UPKEEP_MEMORY, figures.upkeep_memory()),
-        (budgets::SOAK_UPKEEP_RATE, figures.upkeep_deliveries()),
-        (budgets::SOAK_STOP, figures.stopped_in.as_secs_f64()),
-        (budgets::SOAK_START, figures.started_in.as_secs_f64()),
-        (budgets::SOAK_BROKEN, broken(&figures.verified)),
+        (SOAK_JOURNAL, max_of(|part| megabytes(part.seen.journal))),
+        (SOAK_MAX_LATENCY, max_of(SoakPart::pause)),
+        (SOAK_UPKEEP_MEMORY, figures.upkeep_memory()),
+        (SOAK_UPKEEP_RATE, figures.upkeep_deliveries()),
+        (SOAK_STOP, figures.stopped_in.as_secs_f64()),
+        (SOAK_START, figures.started_in.as_secs_f64()),
+        (SOAK_BROKEN, broken(&figures.verified)),
     ];
-    let line = |(budget, measured)| BudgetLine {
-        budget,
-        measured: Some(measured),
-    };
+    let line = |(quantity, measured)| Quantity::of(quantity, measured);
     measured.into_iter().map(line).collect()
 }
 
 pub(super) fn text(
-    lines: &[BudgetLine],
+    lines: &[Figure],
     figures: &SoakResults,
     (machine, options, workload): (&MachineInfo, &Options, &SoakWorkload),
 ) -> String {
@@ -156,7 +175,7 @@ pub(super) fn text(
         workload.messages,
         figures.verified.number("acknowledged"),
         figures.verified.number("removed"),
-        budgets::table(lines).text(),
+        summary::table(lines).text(),
         parts.text(),
         machine.table().text(),
     )
