@@ -7,14 +7,36 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use anyhow::{Context as _, Result, bail};
+use clap::{Args, Subcommand};
 use xtask::command::{binary, cargo, output, root, run as run_command, say};
 
 use crate::bench::write_section;
 
-/// Runs each target for a while with random input; the arguments are those of `cassmail-fuzz`.
-pub(crate) fn run(arguments: &[&str]) -> Result<()> {
+/// Send random bytes to every parser and session, ten seconds each.
+#[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    mode: Option<Mode>,
+    /// For cassmail-fuzz: targets, --seconds N, --seed S, --at-once N; --list; --replay TARGET FILE
+    #[arg(allow_hyphen_values = true)]
+    words: Vec<String>,
+}
+
+#[derive(Subcommand)]
+enum Mode {
+    /// Fuzz guided by coverage: libFuzzer on nightly Rust, with the address sanitizer.
+    Guided(GuidedRun),
+}
+
+pub(crate) fn run(arguments: Arguments) -> Result<()> {
     build_driver()?;
-    run_command(driver(arguments)?)
+    if let Some(Mode::Guided(wanted)) = arguments.mode {
+        return guided(wanted);
+    }
+    let mut command = driver(&[])?;
+    command.args(arguments.words);
+    run_command(command)
 }
 
 /// Builds the whole workspace, so that nothing is built twice.
@@ -39,22 +61,27 @@ const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-leve
 const PLATFORM: &str = "x86_64-unknown-linux-gnu";
 
 /// The options of a guided run.
-struct GuidedRun<'a> {
-    targets: Vec<&'a str>,
-    seconds: &'a str,
+#[derive(Args)]
+struct GuidedRun {
+    /// By default all.
+    targets: Vec<String>,
+    /// The time for each target.
+    #[arg(long, default_value_t = 600)]
+    seconds: u32,
     /// Targets that run at the same time.
+    #[arg(long = "at-once", default_value_t = 1)]
     concurrency: usize,
+    /// Write the table to its page in docs/engineering.
+    #[arg(long)]
     write: bool,
 }
 
 /// Runs targets with libFuzzer, in their order.
-pub(crate) fn guided(arguments: &[&str]) -> Result<()> {
-    let mut wanted = wanted(arguments)?;
-    build_driver()?;
+fn guided(mut wanted: GuidedRun) -> Result<()> {
     let listed = output(driver(&["--list"])?)?;
     if wanted.targets.is_empty() {
         let names = listed.lines().filter_map(|line| line.split(' ').next());
-        wanted.targets = names.collect();
+        wanted.targets = names.map(str::to_owned).collect();
     }
     run_command(build())?;
     let mut rows = String::from(HEAD);
@@ -62,7 +89,7 @@ pub(crate) fn guided(arguments: &[&str]) -> Result<()> {
     for (name, outcome) in wanted.targets.iter().zip(guide_all(&wanted)?) {
         rows += &outcome.row(name);
         if !outcome.is_clean {
-            found.push(*name);
+            found.push(name.as_str());
         }
     }
     say(&rows);
@@ -73,29 +100,6 @@ pub(crate) fn guided(arguments: &[&str]) -> Result<()> {
         bail!("something was found with {}", found.join(", "));
     }
     Ok(())
-}
-
-fn wanted<'a>(arguments: &[&'a str]) -> Result<GuidedRun<'a>> {
-    let mut wanted = GuidedRun {
-        targets: Vec::new(),
-        seconds: "600",
-        concurrency: 1,
-        write: false,
-    };
-    let mut words = arguments.iter();
-    while let Some(&word) = words.next() {
-        match word {
-            "--seconds" => wanted.seconds = words.next().context("--seconds needs a number")?,
-            "--at-once" => {
-                let number = words.next().context("--at-once needs a number")?;
-                wanted.concurrency = number.parse().context("--at-once needs a number")?;
-            }
-            "--write" => wanted.write = true,
-            option if option.starts_with('-') => bail!("there is no option {option}"),
-            name => wanted.targets.push(name),
-        }
-    }
-    Ok(wanted)
 }
 
 fn place() -> PathBuf {
@@ -144,7 +148,7 @@ const HEAD: &str = "\
 ";
 
 /// Runs all targets; returns their results in the same order.
-fn guide_all(wanted: &GuidedRun<'_>) -> Result<Vec<GuidedRunResult>> {
+fn guide_all(wanted: &GuidedRun) -> Result<Vec<GuidedRunResult>> {
     let next = AtomicUsize::new(0);
     let guide_some = || {
         let mut outcomes = Vec::new();
@@ -170,7 +174,7 @@ fn guide_all(wanted: &GuidedRun<'_>) -> Result<Vec<GuidedRunResult>> {
     Ok(outcomes.into_iter().map(|(_, outcome)| outcome).collect())
 }
 
-fn guide(name: &str, seconds: &str) -> Result<GuidedRunResult> {
+fn guide(name: &str, seconds: u32) -> Result<GuidedRunResult> {
     let folder = place().join(name);
     let shown = folder.display().to_string();
     run_command(driver(&["--prepare", name, &shown])?)?;

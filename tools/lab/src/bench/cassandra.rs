@@ -94,8 +94,8 @@ const QUICK: CassandraWorkload = CassandraWorkload {
 /// Measures, prints the tables, and fails if memory is not bounded.
 pub(super) fn run(options: &Options) -> Result<()> {
     let mut workload = if options.quick { QUICK } else { WHOLE };
-    workload.rounds = options.number(0, workload.rounds);
-    let place = Place::prepare(&options.folder)?;
+    workload.rounds = options.rounds.unwrap_or(workload.rounds);
+    let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     machine.say_doubts();
     let started = [&["--jit", "full"], &THREADS[..]].concat();

@@ -42,13 +42,13 @@ const COUNTED: [&str; 5] = [
 ];
 
 /// Kills, verifies and simulates; fails if acknowledged mail was lost or removed mail came back.
-pub(super) fn run(options: &Options) -> Result<()> {
+pub(super) fn run(options: &Options, histories: Option<u32>) -> Result<()> {
     let (rounds, histories) = if options.quick {
-        (options.number(0, 3), options.number(1, 100))
+        (options.rounds.unwrap_or(3), histories.unwrap_or(100))
     } else {
-        (options.number(0, 200), options.number(1, 10_000))
+        (options.rounds.unwrap_or(200), histories.unwrap_or(10_000))
     };
-    let place = Place::prepare(&options.folder)?;
+    let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     let mut setup = CrashSetup::new(&place, &options.store)?;
     for number in 1..=rounds {

@@ -56,11 +56,11 @@ const HOSTILE_LEFT: Quantity = Quantity::new(
 const ATTACK_TIMEOUT: Duration = Duration::from_mins(20);
 
 /// Runs all attacks, prints the tables, and fails if the neighbour is refused or memory grows.
-pub(super) fn run(options: &Options, exempt: Exempt) -> Result<()> {
-    let place = Place::prepare(&options.folder)?;
+pub(super) fn run(options: &Options, seconds: Option<u32>, exempt: Exempt) -> Result<()> {
+    let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     machine.say_doubts();
-    let seconds = options.number(0, if options.quick { 2 } else { 20 });
+    let seconds = seconds.unwrap_or(if options.quick { 2 } else { 20 });
     let report = play(
         &place,
         exempt,

@@ -50,7 +50,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let mut workload = if options.quick { QUICK } else { WHOLE };
     workload.minutes = options.minutes.unwrap_or(workload.minutes);
     workload.rate = options.rate.unwrap_or(workload.rate);
-    let place = Place::prepare_built(&options.folder, options.build())?;
+    let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     machine.say_doubts();
     let ring = Ring::start(options.net, "2x3", &["--jit", "full"])?;

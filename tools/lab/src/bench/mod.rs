@@ -37,93 +37,106 @@ mod tombstones;
 mod tuning;
 
 use anyhow::Result;
+use clap::{Args, Subcommand};
 
+use hostile::Exempt;
 use options::Options;
 pub(crate) use report::{Table, write_section, write_section_of};
 
-/// Measures the embedded store.
-pub(crate) fn embedded(words: &[&str]) -> Result<()> {
-    let (parts, others): (Vec<&str>, Vec<&str>) =
-        words.iter().partition(|word| embedded::is_part(word));
-    embedded::run(&Options::parse(&others)?.limit_numbers(1)?, &parts)
+/// Run a benchmark or a long crash test.
+#[derive(Args)]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    benchmark: Benchmark,
+    #[command(flatten)]
+    options: Options,
 }
 
-/// Measures the store on Cassandra.
-pub(crate) fn cassandra(words: &[&str]) -> Result<()> {
-    cassandra::run(&Options::parse(words)?.limit_numbers(1)?)
+#[derive(Subcommand)]
+enum Benchmark {
+    /// The embedded store, next to Postfix and Dovecot where they can be installed.
+    Embedded {
+        /// By default all.
+        #[arg(value_parser = embedded::part_names())]
+        parts: Vec<String>,
+    },
+    /// Mail to other servers, next to Postfix; some ten minutes.
+    Outbound,
+    /// A move from another server, and deliveries meanwhile; some five minutes.
+    Moving,
+    /// 200 rounds of kill -9, and simulated power cuts.
+    Crash {
+        /// The number of power cuts (10 000).
+        histories: Option<u32>,
+    },
+    /// Attackers on the loopback, next to a normal client; some six minutes.
+    Hostile {
+        /// The duration of each scene (20).
+        seconds: Option<u32>,
+        /// Exempt the attackers from the limits per source.
+        #[arg(long)]
+        exempt: bool,
+    },
+    /// The store on Cassandra, on one node; some six minutes.
+    Cassandra,
+    /// Lists and pages with 100 000 accounts and a million messages; some five minutes.
+    Administration,
+    /// Full load with a check, a backup, a kill -9 and a stop; some ninety minutes.
+    Soak {
+        /// Messages in the index before the load (five million).
+        messages: Option<u32>,
+    },
+    /// Ten days of a mailbox that is emptied every hour, in some ten minutes.
+    Tombstones {
+        days: Option<u32>,
+        mails_a_day: Option<u32>,
+    },
+    /// The experiment of Apache James on two data centers; some twenty minutes.
+    James,
+    /// Eight settings of Cassandra, and the number of mailboxes; up to ninety minutes.
+    ///
+    /// Needs 16 GB of memory, and ten nets from --net on.
+    ///
+    /// Results are saved in target/bench-tuning.json, and the next run continues.
+    Tuning,
+    /// Mails and polls against the number of machines; needs root and eighty minutes or more.
+    ///
+    /// Results are saved in target/bench-scale.json, and the next run continues.
+    Scale {
+        /// Measure these again: 1/1 2/1 3/1 6/1 3/3 6/3 (machines/replicas), 3/separate
+        /// 6/separate (a cluster for each machine), failure, growth (needs no root).
+        #[arg(verbatim_doc_comment)]
+        #[arg(value_parser = |word: &str| scale::Part::parse(word).ok_or("no such part"))]
+        parts: Vec<scale::Part>,
+        /// Use only the first JIT compiler, which warms up faster.
+        #[arg(long)]
+        c1: bool,
+    },
+    /// Two data centers that lose nodes, links and disks under load; up to an hour.
+    Faults {
+        /// By default all.
+        names: Vec<String>,
+    },
 }
 
-/// Measures mail to other servers.
-pub(crate) fn outbound(words: &[&str]) -> Result<()> {
-    outbound::run(&Options::parse(words)?.limit_numbers(1)?)
-}
-
-/// Measures a move from another server.
-pub(crate) fn moving(words: &[&str]) -> Result<()> {
-    moving::run(&Options::parse(words)?.limit_numbers(0)?)
-}
-
-/// Attacks a server.
-pub(crate) fn hostile(words: &[&str]) -> Result<()> {
-    let exempt = if words.contains(&"--exempt") {
-        hostile::Exempt::All
-    } else {
-        hostile::Exempt::None
-    };
-    let others: Vec<&str> = words
-        .iter()
-        .filter(|word| **word != "--exempt")
-        .copied()
-        .collect();
-    hostile::run(&Options::parse(&others)?.limit_numbers(1)?, exempt)
-}
-
-/// Tests a cluster under faults.
-pub(crate) fn faults(words: &[&str]) -> Result<()> {
-    let (names, others): (Vec<&str>, Vec<&str>) =
-        words.iter().partition(|word| faults::is_name(word));
-    faults::run(&Options::parse(&others)?.limit_numbers(0)?, &names)
-}
-
-/// Ten days of a mailbox that is emptied every hour.
-pub(crate) fn tombstones(words: &[&str]) -> Result<()> {
-    tombstones::run(&Options::parse(words)?.limit_numbers(2)?)
-}
-
-/// The experiment of Apache James.
-pub(crate) fn james(words: &[&str]) -> Result<()> {
-    james::run(&Options::parse(words)?.limit_numbers(0)?)
-}
-
-/// Measures how long an administrator waits in a large store.
-pub(crate) fn administration(words: &[&str]) -> Result<()> {
-    administration::run(&Options::parse(words)?.limit_numbers(0)?)
-}
-
-/// Measures which settings of Cassandra matter, how cost grows, and how little code the store
-/// needs.
-pub(crate) fn tuning(words: &[&str]) -> Result<()> {
-    tuning::run(&Options::parse(words)?.limit_numbers(0)?)
-}
-
-/// Measures how throughput grows with machines, and tests a failure and growth under load.
-pub(crate) fn scale(words: &[&str]) -> Result<()> {
-    let parts: Vec<_> = words
-        .iter()
-        .filter_map(|word| scale::Part::parse(word))
-        .collect();
-    let is_option = |word: &&str| *word != "--c1" && scale::Part::parse(word).is_none();
-    let others: Vec<&str> = words.iter().copied().filter(is_option).collect();
-    let options = Options::parse(&others)?.limit_numbers(0)?;
-    scale::run(&options, &parts, words.contains(&"--c1"))
-}
-
-/// Full load on a large index.
-pub(crate) fn soak(words: &[&str]) -> Result<()> {
-    soak::run(&Options::parse(words)?.limit_numbers(1)?)
-}
-
-/// The long versions of the crash tests.
-pub(crate) fn crash(words: &[&str]) -> Result<()> {
-    crash::run(&Options::parse(words)?.limit_numbers(2)?)
+pub(crate) fn run(arguments: Arguments) -> Result<()> {
+    let options = &arguments.options;
+    match arguments.benchmark {
+        Benchmark::Embedded { parts } => embedded::run(options, &parts),
+        Benchmark::Outbound => outbound::run(options),
+        Benchmark::Moving => moving::run(options),
+        Benchmark::Crash { histories } => crash::run(options, histories),
+        Benchmark::Hostile { seconds, exempt } => {
+            let exempt = if exempt { Exempt::All } else { Exempt::None };
+            hostile::run(options, seconds, exempt)
+        }
+        Benchmark::Cassandra => cassandra::run(options),
+        Benchmark::Administration => administration::run(options),
+        Benchmark::Soak { messages } => soak::run(options, messages),
+        Benchmark::Tombstones { days, mails_a_day } => tombstones::run(options, days, mails_a_day),
+        Benchmark::James => james::run(options),
+        Benchmark::Tuning => tuning::run(options),
+        Benchmark::Scale { parts, c1 } => scale::run(options, &parts, c1),
+        Benchmark::Faults { names } => faults::run(options, &names),
+    }
 }

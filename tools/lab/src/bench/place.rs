@@ -11,6 +11,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 use xtask::command::{cargo, output, run, say};
 
+use super::options::Options;
+
 /// How to build the programs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Build {
@@ -31,17 +33,15 @@ pub(super) struct Place {
     /// The folder with cargo's output.
     pub(super) target: PathBuf,
     build: Build,
+    /// A cassmail that is used instead of the one in `target`.
+    cassmail: Option<PathBuf>,
 }
 
 impl Place {
-    /// Builds server and generator as for users, and creates the folder.
-    pub(super) fn prepare(parent: &Path) -> Result<Self> {
-        Self::prepare_built(parent, Build::Dist)
-    }
-
-    /// Builds the programs, and creates the folder.
-    pub(super) fn prepare_built(parent: &Path, build: Build) -> Result<Self> {
-        let what: &[&str] = match build {
+    /// Builds server and generator, and creates the folder.
+    pub(super) fn prepare(options: &Options) -> Result<Self> {
+        let what: &[&str] = match options.build() {
+            _ if options.program.is_some() => &["--package", "cassmail-bench"],
             Build::Dist | Build::Release => {
                 &["--package", "cassmail", "--package", "cassmail-bench"]
             }
@@ -49,7 +49,9 @@ impl Place {
             // which the tests have built already.
             Build::Debug | Build::Ready => &["--workspace"],
         };
-        Self::prepare_for(parent, build, what)
+        let mut place = Self::prepare_for(&options.folder, options.build(), what)?;
+        place.cassmail.clone_from(&options.program);
+        Ok(place)
     }
 
     /// Builds the programs with these arguments for cargo, and prepares a place for them.
@@ -76,6 +78,7 @@ impl Place {
             folder,
             target,
             build,
+            cassmail: None,
         };
         // Postfix and Dovecot drop their privileges and still have to reach their files.
         open_to_all(place.path())?;
@@ -85,7 +88,9 @@ impl Place {
     /// A place beside this one, with the same programs, for servers that need an empty folder.
     pub(super) fn another(&self) -> Result<Self> {
         let parent = self.path().parent().context("the folder has no parent")?;
-        Self::create(parent, self.target.clone(), self.build)
+        let mut place = Self::create(parent, self.target.clone(), self.build)?;
+        place.cassmail.clone_from(&self.cassmail);
+        Ok(place)
     }
 
     /// Runs `work` in [another](Self::another) place, which is kept if it fails.
@@ -118,6 +123,9 @@ impl Place {
     }
 
     pub(super) fn program(&self, name: &str) -> PathBuf {
+        if let ("cassmail", Some(program)) = (name, &self.cassmail) {
+            return program.clone();
+        }
         let folder = match self.build {
             Build::Dist => "dist",
             Build::Release => "release",

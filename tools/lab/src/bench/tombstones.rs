@@ -28,11 +28,11 @@ const TOMBSTONES_TIME: Quantity = Quantity::new(
 const RUN_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Runs the days, prints the tables, and fails if tombstones pile up.
-pub(super) fn run(options: &Options) -> Result<()> {
+pub(super) fn run(options: &Options, days: Option<u32>, mails: Option<u32>) -> Result<()> {
     let (days, mails) = if options.quick {
-        (options.number(0, 1), options.number(1, 2_000))
+        (days.unwrap_or(1), mails.unwrap_or(2_000))
     } else {
-        (options.number(0, 10), options.number(1, 10_000))
+        (days.unwrap_or(10), mails.unwrap_or(10_000))
     };
     let words = "--package cassmail-store-cassandra --example tombstones";
     let words: Vec<&str> = words.split(' ').collect();

@@ -1,223 +1,153 @@
 //! Parses the arguments of `cargo lab cassandra`.
 
-use anyhow::{Context as _, Result, bail};
+use std::path::PathBuf;
 
-use super::layout::{Layout, Net};
+use anyhow::{Context as _, Result};
+use clap::{Args, Parser, Subcommand};
+
+use super::layout::Layout;
 use super::process::Process;
 use super::settings::{Encryption, Jit, Settings, Sync};
-use super::status::OutputFormat;
+use super::{cql, keeper};
 
-/// A parsed command.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct ParsedCommand {
-    pub(super) net: Net,
-    pub(super) format: OutputFormat,
+const NOTES: &str = "\
+NODES is 2, or 1,3, or dc2. Node N serves CQL at 127.0.NET.N:9042.
+
+The nodes have the settings of docs/manual/cassandra.md. Clients log in as cassmail with the
+password cassmail; cql has all permissions. add and decommission need a start with
+--jvm -Dcassandra.ring_delay_ms=30000.
+
+The jars are in CASSANDRA_HOME, by default target/cassandra.
+The exit code is 77 when Java or Maven is missing.";
+
+/// Run real Cassandra clusters of one to six nodes.
+#[derive(Debug, Parser)]
+#[command(after_help = NOTES)]
+pub(crate) struct Arguments {
+    /// Select one of several clusters (0 to 247).
+    #[arg(long, global = true, default_value_t = 0)]
+    pub(super) net: u8,
+    #[command(subcommand)]
     pub(super) verb: Verb,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, Subcommand)]
 pub(super) enum Verb {
+    /// Download Cassandra 5.0 with Maven; start does this, too.
     Install,
-    Start {
-        settings: Settings,
-        /// The cluster ends with this process.
-        owner: Option<Process>,
-    },
+    /// Start a cluster; data of an earlier start are kept.
+    Start(StartOptions),
+    /// End the nodes, and keep the data.
     Stop,
+    /// End the nodes, and remove the data.
     Wipe,
-    Status,
-    Kill(String),
-    Pause(String),
-    Resume(String),
-    Up(String),
-    Replace(String),
-    /// The number of the data center.
-    Add(usize),
-    Decommission(String),
-    Cut(String),
+    /// Show contact points, data centers, processes and states.
+    Status {
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// End nodes with SIGKILL.
+    Kill { nodes: String },
+    /// Send SIGSTOP to nodes.
+    Pause { nodes: String },
+    /// Send SIGCONT to nodes.
+    Resume { nodes: String },
+    /// Start nodes again, and wait for them.
+    Up { nodes: String },
+    /// Remove all data of a node, and replace it by a new one.
+    Replace { node: String },
+    /// Add a node to a cluster 1xN, and wait; in dc2 it has no replicas yet.
+    Add {
+        #[arg(value_parser = ["dc1", "dc2"])]
+        center: String,
+    },
+    /// Let a node hand its data over, and remove it.
+    Decommission { node: String },
+    /// Separate nodes of a cluster 2xN from the others; both sides keep running.
+    Cut { nodes: String },
+    /// End a cut.
     Heal,
+    /// Run nodetool for a node.
     Nodetool {
         node: String,
+        #[arg(allow_hyphen_values = true)]
         words: Vec<String>,
     },
+    /// Run CQL on a node.
     Cql {
         node: String,
+        /// The level of consistency.
+        #[arg(long, default_value = "LOCAL_QUORUM", value_parser = cql::LEVELS)]
         level: String,
-        text: String,
+        /// Read the statements from this file.
+        #[arg(long, conflicts_with = "statements")]
+        file: Option<PathBuf>,
+        #[arg(required_unless_present = "file")]
+        statements: Vec<String>,
     },
-    Selftest(Vec<Layout>),
+    /// Test these commands on real clusters; some minutes.
+    Selftest {
+        #[arg(value_parser = Layout::parse, default_values = ["1x1", "2x3"])]
+        layouts: Vec<Layout>,
+    },
     /// How this program starts its keeper.
+    #[command(name = keeper::VERB, hide = true)]
     Keep {
+        #[arg(value_parser = Layout::parse)]
         layout: Layout,
         owner: u32,
     },
 }
 
-impl ParsedCommand {
-    pub(super) fn parse(words: &[&str]) -> Result<Self> {
-        let (verb, rest) = words.split_first().context("no command")?;
-        let mut options = Options::default();
-        let words = options.take(rest, *verb == "nodetool")?;
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        options.check(verb)?;
-        Ok(Self {
-            net: Net(options.net),
-            format: options.format(),
-            verb: options.verb(verb, &words)?,
-        })
-    }
+#[derive(Debug, PartialEq, Eq, Args)]
+#[command(args_override_self = true)]
+pub(super) struct StartOptions {
+    /// 1x1 to 1x6, or 2x1 to 2x3.
+    #[arg(value_parser = Layout::parse)]
+    layout: Layout,
+    /// The mode of the commit log: batch, group or periodic.
+    #[arg(long, default_value = "batch", value_parser = Sync::parse)]
+    sync: Sync,
+    /// c1 for tests, or full for measurements after a warm-up.
+    #[arg(long, default_value = "c1", value_parser = Jit::parse)]
+    jit: Jit,
+    /// Offer TLS with client certificates, which are in target/cassandra/net-NET/encryption.
+    #[arg(long)]
+    tls: bool,
+    /// End the cluster with this process.
+    #[arg(long = "for", value_name = "PID", value_parser = parse_owner)]
+    pub(super) owner: Option<Process>,
+    /// The heap of each node.
+    #[arg(long, value_name = "MIB", default_value_t = 512)]
+    heap: u32,
+    /// A line for cassandra.yaml; may be repeated.
+    #[arg(long, value_name = "LINE")]
+    yaml: Vec<String>,
+    /// An option for java; may be repeated.
+    #[arg(long, value_name = "OPTION", allow_hyphen_values = true)]
+    jvm: Vec<String>,
+    /// Print the status as JSON when the cluster is ready.
+    #[arg(long)]
+    pub(super) json: bool,
 }
 
-/// The options, which begin with two dashes.
-#[derive(Default)]
-struct Options {
-    net: u8,
-    level: Option<String>,
-    json: bool,
-    /// Options of `start`, as they were given.
-    start: Vec<(String, String)>,
-    file: Option<String>,
-}
-
-impl Options {
-    /// Takes the options out of the words. Those behind the first word of nodetool belong to
-    /// nodetool.
-    fn take(&mut self, words: &[&str], is_nodetool: bool) -> Result<Vec<String>> {
-        let mut others: Vec<String> = Vec::new();
-        let mut words = words.iter();
-        while let Some(word) = words.next() {
-            let is_for_nodetool = is_nodetool && !others.is_empty();
-            if is_for_nodetool || !word.starts_with("--") {
-                others.push((*word).to_owned());
-                continue;
-            }
-            if !self.take_alone(word) {
-                let value = words
-                    .next()
-                    .with_context(|| format!("{word} wants a value"))?;
-                self.take_pair(word, value)?;
-            }
-        }
-        Ok(others)
-    }
-
-    fn take_alone(&mut self, option: &str) -> bool {
-        match option {
-            "--json" => self.json = true,
-            "--tls" => self.start.push((option.to_owned(), String::new())),
-            _ => return false,
-        }
-        true
-    }
-
-    fn take_pair(&mut self, option: &str, value: &str) -> Result<()> {
-        let value = value.to_owned();
-        match option {
-            "--net" => self.net = value.parse().context("--net is a number up to 255")?,
-            "--level" => self.level = Some(value),
-            "--file" => self.file = Some(value),
-            "--sync" | "--jit" | "--heap" | "--for" | "--yaml" | "--jvm" => {
-                self.start.push((option.to_owned(), value));
-            }
-            _ => bail!("unknown option: {option}"),
-        }
-        Ok(())
-    }
-
-    /// Refuses options that have no effect.
-    fn check(&self, verb: &str) -> Result<()> {
-        let is_cql = self.level.is_some() || self.file.is_some();
-        if !self.start.is_empty() && verb != "start" {
-            bail!("{} belongs to start", self.start[0].0);
-        }
-        if is_cql && verb != "cql" {
-            bail!("--level and --file belong to cql");
-        }
-        if self.json && !["start", "status"].contains(&verb) {
-            bail!("--json belongs to start and status");
-        }
-        Ok(())
-    }
-
-    fn format(&self) -> OutputFormat {
-        if self.json {
-            OutputFormat::Json
-        } else {
-            OutputFormat::Text
-        }
-    }
-
-    fn verb(self, verb: &str, words: &[&str]) -> Result<Verb> {
-        Ok(match (verb, words) {
-            ("install", []) => Verb::Install,
-            ("start", [layout]) => self.start(Layout::parse(layout)?)?,
-            ("stop", []) => Verb::Stop,
-            ("wipe", []) => Verb::Wipe,
-            ("status", []) => Verb::Status,
-            ("kill", [nodes]) => Verb::Kill((*nodes).to_owned()),
-            ("pause", [nodes]) => Verb::Pause((*nodes).to_owned()),
-            ("resume", [nodes]) => Verb::Resume((*nodes).to_owned()),
-            ("up", [nodes]) => Verb::Up((*nodes).to_owned()),
-            ("replace", [node]) => Verb::Replace((*node).to_owned()),
-            ("add", ["dc1"]) => Verb::Add(1),
-            ("add", ["dc2"]) => Verb::Add(2),
-            ("decommission", [node]) => Verb::Decommission((*node).to_owned()),
-            ("cut", [nodes]) => Verb::Cut((*nodes).to_owned()),
-            ("heal", []) => Verb::Heal,
-            ("nodetool", [node, words @ ..]) => Verb::Nodetool {
-                node: (*node).to_owned(),
-                words: words.iter().map(|word| (*word).to_owned()).collect(),
+impl StartOptions {
+    pub(super) fn settings(&self) -> Settings {
+        Settings {
+            layout: self.layout,
+            sync: self.sync,
+            jit: self.jit,
+            encryption: if self.tls {
+                Encryption::Offered
+            } else {
+                Encryption::Off
             },
-            ("cql", [node, words @ ..]) => self.cql(node, words)?,
-            ("selftest", layouts) => Verb::Selftest(parse_layouts(layouts)?),
-            (super::keeper::VERB, [layout, owner]) => Verb::Keep {
-                layout: Layout::parse(layout)?,
-                owner: owner.parse()?,
-            },
-            _ => bail!("not understood: cassandra {verb} {}", words.join(" ")),
-        })
-    }
-
-    fn start(&self, layout: Layout) -> Result<Verb> {
-        let mut settings = Settings::new(layout);
-        let mut owner = None;
-        for (option, value) in &self.start {
-            match option.as_str() {
-                "--sync" => settings.sync = Sync::parse(value)?,
-                "--jit" => settings.jit = Jit::parse(value)?,
-                "--heap" => settings.heap_mib = value.parse().context("--heap is in MiB")?,
-                "--yaml" => settings.yaml.push(value.clone()),
-                "--jvm" => settings.jvm.push(value.clone()),
-                "--for" => owner = Some(parse_owner(value)?),
-                _ => settings.encryption = Encryption::Offered,
-            }
+            heap_mib: self.heap,
+            yaml: self.yaml.clone(),
+            jvm: self.jvm.clone(),
         }
-        Ok(Verb::Start { settings, owner })
     }
-
-    fn cql(self, node: &str, words: &[&str]) -> Result<Verb> {
-        let level = self.level.unwrap_or_else(|| "LOCAL_QUORUM".to_owned());
-        if !super::cql::LEVELS.contains(&level.as_str()) {
-            bail!("no such level of consistency: {level}");
-        }
-        let text = match (self.file, words) {
-            (Some(file), []) => std::fs::read_to_string(&file).context(file)?,
-            (None, [_, ..]) => words.join(" "),
-            _ => bail!("cql wants statements, or a --file of them"),
-        };
-        Ok(Verb::Cql {
-            node: node.to_owned(),
-            level,
-            text,
-        })
-    }
-}
-
-fn parse_layouts(words: &[&str]) -> Result<Vec<Layout>> {
-    if words.is_empty() {
-        return Ok(vec![Layout::SINGLE, Layout::TWO_CENTERS]);
-    }
-    words.iter().map(|word| Layout::parse(word)).collect()
 }
 
 fn parse_owner(word: &str) -> Result<Process> {
@@ -231,29 +161,30 @@ fn parse_owner(word: &str) -> Result<Process> {
 mod tests {
     use super::*;
 
-    fn parse(line: &str) -> Result<ParsedCommand> {
-        ParsedCommand::parse(&line.split(' ').collect::<Vec<_>>())
+    fn parse(line: &str) -> Result<Arguments, clap::Error> {
+        Arguments::try_parse_from(format!("cassandra {line}").split(' '))
+    }
+
+    fn start(line: &str) -> StartOptions {
+        match parse(line).unwrap().verb {
+            Verb::Start(options) => options,
+            verb => panic!("{verb:?}"),
+        }
     }
 
     #[test]
     fn a_start_has_modes() {
-        let line = "start 2x3 --sync periodic --jit full --tls --net 7 --json --heap 400";
-        let parsed = parse(line).unwrap();
-        let Verb::Start { settings, owner } = parsed.verb else {
-            panic!("no start");
-        };
-        assert_eq!((parsed.net, parsed.format), (Net(7), OutputFormat::Json));
+        let line = "start 2x3 --sync periodic --jvm -Da --jit full --tls --jvm -Db --heap 400";
+        let settings = start(line).settings();
         assert_eq!((settings.sync, settings.jit), (Sync::Periodic, Jit::Full));
         assert_eq!(settings.encryption, Encryption::Offered);
         assert_eq!(settings.heap_mib, 400);
-        assert_eq!(owner, None);
+        assert_eq!(settings.jvm, ["-Da", "-Db"]);
     }
 
     #[test]
     fn a_start_without_modes_is_durable_and_quick() {
-        let Verb::Start { settings, .. } = parse("start 1x1").unwrap().verb else {
-            panic!("no start");
-        };
+        let settings = start("start 1x1").settings();
         assert_eq!(settings, Settings::new(Layout::SINGLE));
         assert_eq!((settings.sync, settings.jit), (Sync::Batch, Jit::C1));
     }
@@ -261,32 +192,23 @@ mod tests {
     #[test]
     fn a_cluster_can_be_started_for_a_process_that_runs() {
         let own = std::process::id();
-        let Verb::Start { owner, .. } = parse(&format!("start 1x1 --for {own}")).unwrap().verb
-        else {
-            panic!("no start");
-        };
-        assert_eq!(owner, Process::find(own));
+        let options = start(&format!("start 1x1 --for {own}"));
+        assert_eq!(options.owner, Process::find(own));
         assert!(parse("start 1x1 --for 4194305").is_err());
     }
 
     #[test]
     fn nodetool_gets_its_options_untouched() {
-        let parsed = parse("nodetool --net 3 2 status --json").unwrap();
-        assert_eq!(parsed.net, Net(3));
-        let words = vec!["status".to_owned(), "--json".to_owned()];
+        let parsed = parse("nodetool --net 3 2 rebuild --json -- dc1").unwrap();
+        assert_eq!(parsed.net, 3);
+        let words = ["rebuild", "--json", "--", "dc1"].map(str::to_owned).into();
         let node = "2".to_owned();
         assert_eq!(parsed.verb, Verb::Nodetool { node, words });
     }
 
     #[test]
     fn a_statement_has_a_level() {
-        let parsed = parse("cql 1 --level EACH_QUORUM SELECT 1").unwrap();
-        let expected = Verb::Cql {
-            node: "1".to_owned(),
-            level: "EACH_QUORUM".to_owned(),
-            text: "SELECT 1".to_owned(),
-        };
-        assert_eq!(parsed.verb, expected);
+        assert!(parse("cql 1 --level EACH_QUORUM SELECT 1").is_ok());
         assert!(parse("cql 1 --level MOST SELECT 1").is_err());
         assert!(parse("cql 1").is_err());
     }

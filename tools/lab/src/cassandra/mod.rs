@@ -35,19 +35,19 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use clap::Parser as _;
 use rustix::process::Signal;
 use xtask::command::say;
 
-use arguments::{ParsedCommand, Verb};
+use arguments::{StartOptions, Verb};
 use cluster::Cluster;
 use cql::{Connection, Rows};
 use deadline::Stopwatch;
-use keeper::Owner;
 use layout::Net;
 use place::Place;
-use settings::Settings;
 use status::OutputFormat;
 
+pub(crate) use arguments::Arguments;
 pub(crate) use cluster::tail;
 pub(crate) use deadline::{Attempt, wait};
 pub(crate) use java::MissingProgram;
@@ -59,57 +59,31 @@ pub(crate) const ROLE: &str = "cassmail";
 /// Time limit for statements that people type; some take long.
 const STATEMENT_TIMEOUT: Duration = Duration::from_mins(2);
 
-pub(crate) const HELP: &str = "\
-cargo lab cassandra COMMAND
-
-  install            download Cassandra 5.0 with Maven; start does this, too
-  start LAYOUT       start a cluster (1x1 to 1x6, or 2x1 to 2x3); data of an earlier start are kept
-    --sync MODE      commit log: batch (the default), group, periodic
-    --jit WHICH      c1 (the default: for tests) or full (for measurements, after a warm-up)
-    --tls            clients may use TLS with a client certificate; the files are in the folder
-                     target/cassandra/net-NET/encryption (authority.pem, client.pem, client.key)
-    --for PID        the cluster ends with this process
-    --heap MIB       of each node (512)
-    --yaml LINE      for cassandra.yaml, --jvm OPTION for java; both may be repeated
-    --json           print the status as JSON when the cluster is ready
-  status [--json]    contact points, data centers, processes, states
-  stop               end the nodes, keep the data
-  wipe               end the nodes, remove the data
-  kill|up NODES      end nodes with SIGKILL; start them again and wait; NODES is 2, or 1,3, or dc2
-  replace NODE       remove all data of a node, and replace it by a new one in its place
-  add dc1|dc2        add a node to a cluster 1xN, and wait; in dc2 it has no replicas yet
-  decommission NODE  let a node hand its data over, and remove it; both need a start with
-                     --jvm -Dcassandra.ring_delay_ms=30000
-  pause|resume NODES SIGSTOP and SIGCONT
-  cut NODES | heal   separate nodes from the others, both sides alive; join them (2x1, 2x3)
-  nodetool N ARGS    run nodetool for a node
-  cql N STATEMENTS   run CQL on a node, with --level LEVEL (LOCAL_QUORUM); or --file FILE
-  selftest [LAYOUTS] test all of these commands on real clusters (1x1 and 2x3); some minutes
-
-The nodes have the settings of docs/manual/cassandra.md. Clients log in as cassmail with the
-password cassmail; cql has all permissions.
-
-Node N serves CQL at 127.0.NET.N:9042. --net NET (0 to 247, default 0) selects one of several
-clusters. The jars are in CASSANDRA_HOME, by default target/cassandra.
-The exit code is 77 when Java or Maven is missing.
-";
-
-/// Runs a command.
+/// Runs a command, given as the words after `cargo lab cassandra`.
 pub(crate) fn run(words: &[&str]) -> Result<()> {
-    if let [] | ["help" | "--help"] = words {
-        say(HELP);
-        return Ok(());
-    }
-    let parsed = ParsedCommand::parse(words)?;
-    let place = Place::of(parsed.net);
-    match parsed.verb {
+    execute(Arguments::try_parse_from(
+        ["cassandra"].iter().chain(words),
+    )?)
+}
+
+pub(crate) fn execute(arguments: Arguments) -> Result<()> {
+    let place = Place::of(Net(arguments.net));
+    match arguments.verb {
         Verb::Keep { layout, owner } => keeper::keep(&place, layout, owner),
-        Verb::Selftest(layouts) => selftest::run(&layouts),
+        Verb::Selftest { layouts } => selftest::run(&layouts),
         Verb::Install => install::ensure(&place),
-        Verb::Status => show(&place, parsed.format),
+        Verb::Status { json } => show(&place, OutputFormat::of(json)),
         Verb::Nodetool { node, words } => nodetool(&place, &node, &words),
-        Verb::Cql { node, level, text } => type_cql(&place, &node, &level, &text),
-        verb => change(&place, verb, parsed.format),
+        Verb::Cql {
+            node,
+            level,
+            file,
+            statements,
+        } => {
+            let text = file.map_or_else(|| Ok(statements.join(" ")), std::fs::read_to_string);
+            type_cql(&place, &node, &level, &text.context("cannot read --file")?)
+        }
+        verb => change(&place, verb),
     }
 }
 
@@ -151,10 +125,10 @@ pub(crate) fn nodes(net: u8) -> Result<Vec<Node>> {
 }
 
 /// Runs a command that changes the cluster, one at a time.
-fn change(place: &Place, verb: Verb, format: OutputFormat) -> Result<()> {
+fn change(place: &Place, verb: Verb) -> Result<()> {
     let _lock = cluster::lock(place)?;
     match verb {
-        Verb::Start { settings, owner } => start(place, settings, owner, format),
+        Verb::Start(options) => start(place, &options),
         Verb::Stop => {
             say(&format!("stopped {} nodes", cluster::stop(place)?));
             Ok(())
@@ -174,23 +148,24 @@ fn change_nodes(cluster: &mut Cluster, verb: &Verb) -> Result<()> {
     let layout = cluster.settings.layout;
     let select = |nodes: &str| layout.select(nodes);
     match verb {
-        Verb::Kill(nodes) => cluster.kill(&select(nodes)?),
-        Verb::Pause(nodes) => cluster.signal(&select(nodes)?, Signal::STOP),
-        Verb::Resume(nodes) => cluster.signal(&select(nodes)?, Signal::CONT),
-        Verb::Up(nodes) => cluster.up(&select(nodes)?),
-        Verb::Replace(node) => cluster.replace(layout.select_one(node)?),
-        Verb::Add(center) => resize::add(cluster, *center),
-        Verb::Decommission(node) => resize::decommission(cluster, layout.select_one(node)?),
-        Verb::Cut(nodes) => cluster.cut(&select(nodes)?),
+        Verb::Kill { nodes } => cluster.kill(&select(nodes)?),
+        Verb::Pause { nodes } => cluster.signal(&select(nodes)?, Signal::STOP),
+        Verb::Resume { nodes } => cluster.signal(&select(nodes)?, Signal::CONT),
+        Verb::Up { nodes } => cluster.up(&select(nodes)?),
+        Verb::Replace { node } => cluster.replace(layout.select_one(node)?),
+        Verb::Add { center } => resize::add(cluster, if center == "dc1" { 1 } else { 2 }),
+        Verb::Decommission { node } => resize::decommission(cluster, layout.select_one(node)?),
+        Verb::Cut { nodes } => cluster.cut(&select(nodes)?),
         Verb::Heal => cluster.cut(&[]),
         _ => bail!("not a command for nodes"),
     }
 }
 
-fn start(place: &Place, settings: Settings, owner: Owner, format: OutputFormat) -> Result<()> {
+fn start(place: &Place, options: &StartOptions) -> Result<()> {
+    let format = OutputFormat::of(options.json);
     install::ensure(place)?;
     let watch = Stopwatch::start();
-    let cluster = Cluster::create(place.clone(), settings, owner)?;
+    let cluster = Cluster::create(place.clone(), options.settings(), options.owner)?;
     cluster.start()?;
     if format == OutputFormat::Text {
         say(&format!("ready after {}", watch.shown()));

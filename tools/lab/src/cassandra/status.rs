@@ -16,6 +16,12 @@ pub(super) enum OutputFormat {
     Json,
 }
 
+impl OutputFormat {
+    pub(super) fn of(is_json: bool) -> Self {
+        if is_json { Self::Json } else { Self::Text }
+    }
+}
+
 /// Prints the status.
 pub(super) fn show(cluster: &Cluster, format: OutputFormat) {
     let status = read(cluster);

@@ -129,7 +129,7 @@ pub(super) fn command(program: &Path) -> Command {
 
 /// Continues as `program`, which is killed when `parent` ends. A child has to ask for that itself,
 /// and doing so between fork and exec would need unsafe code.
-pub(super) fn exec(parent: u32, program: &str, arguments: &[&str]) -> Result<()> {
+pub(super) fn exec(parent: u32, program: &str, arguments: &[String]) -> Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
     let is_orphan = std::os::unix::process::parent_id() != parent;
     ensure!(!is_orphan, "the demo has ended");

@@ -149,7 +149,7 @@ fn is_hit(target: Target, number: usize, node: &Node) -> bool {
 }
 
 fn start_cassandra(options: &Options, folder: &Path) -> Result<()> {
-    let layout = format!("2x{}", options.replicas);
+    let layout = format!("2x{}", options.replicas());
     let owner = std::process::id().to_string();
     let no_dns = write_hosts(folder)?;
     let words = ["start", &layout, "--for", &owner, "--jvm", &no_dns];

@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn the_readme_has_the_lines_that_the_demo_prints() {
         let readme = std::fs::read_to_string(root().join("README.md")).unwrap();
-        let net = Options::parse(&[]).unwrap().net;
+        let net = crate::demo::options::DEFAULT_NET;
         assert!(readme.contains(&send_line(Addresses::of(net, 1))));
         assert!(readme.contains(&fetch_line(Addresses::of(net, 2))));
     }

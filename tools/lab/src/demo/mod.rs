@@ -20,22 +20,21 @@ use crate::cassandra;
 use cleanup::Cleaner;
 use cluster::Cluster;
 use command::Command;
-use options::Options;
+use options::ChildCommand;
+pub(crate) use options::Options;
 
 const PROMPT: &str = "demo> ";
 
 /// Runs the demo until its user ends it, or one of its helper processes.
-pub(crate) fn run(words: &[&str]) -> Result<()> {
-    match words {
-        ["help" | "--help"] => {
-            say(options::HELP);
-            Ok(())
-        }
-        [cleanup::CLEAN, net, folder] => cleanup::clean(net.parse()?, folder.as_ref()),
-        [cleanup::EXEC, parent, program, arguments @ ..] => {
-            cleanup::exec(parent.parse()?, program, arguments)
-        }
-        _ => demonstrate(&Options::parse(words)?),
+pub(crate) fn run(options: &Options) -> Result<()> {
+    match &options.child {
+        Some(ChildCommand::Clean { net, folder }) => cleanup::clean(*net, folder),
+        Some(ChildCommand::Exec {
+            parent,
+            program,
+            arguments,
+        }) => cleanup::exec(*parent, program, arguments),
+        None => demonstrate(options),
     }
 }
 

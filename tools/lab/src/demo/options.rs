@@ -2,84 +2,51 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, bail};
+use clap::{Args, Subcommand, value_parser};
 
-pub(super) const HELP: &str = "\
-cargo lab demo [OPTIONS]
+use super::cleanup;
 
-Starts two data centers on the loopback, each with Cassandra and cassmail, prints how to send and
-fetch mail, and takes commands to cut, kill and heal. It needs Java 17, Maven and 4 GB of memory.
-
-  --large            three Cassandra nodes in each data center instead of one; needs 8 GB
-  --net NET          use the addresses 127.0.NET.* (0 to 247, default 25)
-  --program FILE     use this cassmail instead of building one
-";
-
-const DEFAULT_NET: u8 = 25;
+pub(super) const DEFAULT_NET: u8 = 25;
 
 /// Higher nets are those of the tests and of the installation of Cassandra.
-const MAX_NET: u8 = 247;
+const MAX_NET: i64 = 247;
 
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Options {
-    /// The third byte of all addresses.
+/// Start two data centers on the loopback, to send mail through, and to cut, kill and heal.
+///
+/// Each has Cassandra and cassmail. The demo needs Java 17, Maven and 4 GB of memory.
+#[derive(Debug, Args)]
+#[command(disable_help_subcommand = true)]
+pub(crate) struct Options {
+    /// Use the addresses 127.0.NET.* (0 to 247).
+    #[arg(long, default_value_t = DEFAULT_NET, value_parser = value_parser!(u8).range(..=MAX_NET))]
     pub(super) net: u8,
-    /// The number of Cassandra nodes in each data center; each has all mail.
-    pub(super) replicas: usize,
-    /// A cassmail that is built already.
+    /// Start three Cassandra nodes in each data center instead of one; needs 8 GB.
+    #[arg(long)]
+    large: bool,
+    /// Use this cassmail instead of building one.
+    #[arg(long, value_name = "FILE", value_parser = |path: &str| std::path::absolute(path))]
     pub(super) program: Option<PathBuf>,
+    #[command(subcommand)]
+    pub(super) child: Option<ChildCommand>,
+}
+
+/// The commands with which the demo starts its own processes.
+#[derive(Debug, Subcommand)]
+pub(super) enum ChildCommand {
+    #[command(name = cleanup::CLEAN, hide = true)]
+    Clean { net: u8, folder: PathBuf },
+    #[command(name = cleanup::EXEC, hide = true)]
+    Exec {
+        parent: u32,
+        program: String,
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
 }
 
 impl Options {
-    pub(super) fn parse(words: &[&str]) -> Result<Self> {
-        let mut options = Self {
-            net: DEFAULT_NET,
-            replicas: 1,
-            program: None,
-        };
-        let mut words = words.iter();
-        while let Some(word) = words.next() {
-            let mut value = || {
-                words
-                    .next()
-                    .with_context(|| format!("{word} needs a value"))
-            };
-            match *word {
-                "--large" => options.replicas = 3,
-                "--net" => options.net = parse_net(value()?)?,
-                "--program" => options.program = Some(std::path::absolute(value()?)?),
-                _ => bail!("unknown option: {word}; see: cargo lab demo --help"),
-            }
-        }
-        Ok(options)
-    }
-}
-
-fn parse_net(word: &str) -> Result<u8> {
-    let net = word.parse().ok().filter(|net| *net <= MAX_NET);
-    net.with_context(|| format!("--net: expected a number from 0 to {MAX_NET}, got {word}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn options_choose_size_addresses_and_program() {
-        let words = ["--large", "--net", "7", "--program", "/bin/cassmail"];
-        let expected = Options {
-            net: 7,
-            replicas: 3,
-            program: Some("/bin/cassmail".into()),
-        };
-        assert_eq!(Options::parse(&words).unwrap(), expected);
-    }
-
-    #[test]
-    fn a_wrong_option_is_named() {
-        for words in [&["--net"][..], &["--net", "248"], &["--small"]] {
-            let error = Options::parse(words).unwrap_err().to_string();
-            assert!(words.iter().all(|word| error.contains(word)), "{error}");
-        }
+    /// The number of Cassandra nodes in each data center; each has all mail.
+    pub(super) fn replicas(&self) -> usize {
+        if self.large { 3 } else { 1 }
     }
 }

@@ -85,7 +85,7 @@ impl Server {
         let password = server.folder.join("cassandra-password");
         fs::write(&password, ROLE)?;
         fs::set_permissions(password, fs::Permissions::from_mode(0o600))?;
-        let text = server.configuration(&cassandra::nodes(options.net)?, options.replicas);
+        let text = server.configuration(&cassandra::nodes(options.net)?, options.replicas());
         fs::write(server.folder.join("cassmail.toml"), text)?;
         Ok(server)
     }

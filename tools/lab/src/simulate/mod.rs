@@ -9,6 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
+use clap::Args;
 use xtask::command::{cargo, root, run as run_command};
 
 const PROGRAM: &str = "cassmail-simulation";
@@ -21,27 +22,52 @@ enum Build {
     Optimized,
 }
 
-pub(crate) fn run(arguments: &[&str]) -> Result<()> {
-    let is_many = arguments
-        .iter()
-        .any(|word| ["--seeds", "--minutes", "--planted", "--cost"].contains(word));
-    let build = if is_many && !arguments.contains(&"--quick") {
+/// Run a cluster on virtual time, with the work and the faults of a seed.
+#[derive(Args)]
+pub(crate) struct Arguments {
+    /// Use the debug build also for many seeds.
+    #[arg(long)]
+    quick: bool,
+    /// Plant each fault of tools/simulation/planted, and print the first seed that finds it.
+    #[arg(long, num_args = 0.., value_name = "NAMES", conflicts_with_all = ["cost", "words"])]
+    planted: Option<Vec<String>>,
+    /// Count the requests of a mail, a poll and an idle node in simulated clusters.
+    #[arg(long, conflicts_with = "words")]
+    cost: bool,
+    #[command(flatten)]
+    cost_options: cost::Options,
+    /// For the simulation:
+    ///   --seed N                   print a history; also takes --without FAULTS and --requests
+    ///   --seeds A..B, --minutes N  run many seeds on all processors, and reduce those that fail
+    ///   --check                    run the seeds of CI
+    #[arg(allow_hyphen_values = true, verbatim_doc_comment)]
+    words: Vec<String>,
+}
+
+pub(crate) fn run(arguments: Arguments) -> Result<()> {
+    let Arguments {
+        quick,
+        planted,
+        cost,
+        cost_options,
+        words,
+    } = arguments;
+    let has = |option: &str| words.iter().any(|word| word == option);
+    let is_many = cost || planted.is_some() || has("--seeds") || has("--minutes");
+    // After the first word for the simulation, clap leaves all others to it.
+    let build = if is_many && !quick && !has("--quick") {
         Build::Optimized
     } else {
         Build::Debug
     };
-    let arguments: Vec<_> = arguments
-        .iter()
-        .copied()
-        .filter(|&word| word != "--quick")
-        .collect();
-    if let ["--planted", names @ ..] = &arguments[..] {
-        return planted::run(names, build);
+    if let Some(names) = planted {
+        return planted::run(&names, build);
     }
-    if arguments.contains(&"--cost") {
-        return cost::run(&arguments, build);
+    if cost {
+        return cost::run(&cost_options, build);
     }
-    let status = build.program_of(&root())?.args(arguments).status()?;
+    let words = words.iter().filter(|word| *word != "--quick");
+    let status = build.program_of(&root())?.args(words).status()?;
     ensure!(status.success(), "the simulation has failed");
     Ok(())
 }

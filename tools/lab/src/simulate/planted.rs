@@ -14,7 +14,7 @@ use super::patch::Patch;
 const SEEDS: &str = "0..200";
 
 /// Tries the patches whose names begin with one of `names`; without names, all.
-pub(super) fn run(names: &[&str], build: Build) -> Result<()> {
+pub(super) fn run(names: &[String], build: Build) -> Result<()> {
     let mut patches = Patch::all()?;
     patches
         .retain(|patch| names.is_empty() || names.iter().any(|name| patch.name.starts_with(name)));

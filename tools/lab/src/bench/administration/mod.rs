@@ -95,7 +95,7 @@ impl AdministrationResults {
 /// Measures, prints the table, and fails if a request takes too long.
 pub(super) fn run(options: &Options) -> Result<()> {
     let size = if options.quick { SMALL } else { LARGE };
-    let place = Place::prepare_built(&options.folder, options.build())?;
+    let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     machine.say_doubts();
     let generator = Generator::new(&place)?;

@@ -69,14 +69,13 @@ struct PartReport {
     peers: Option<String>,
 }
 
-/// Whether a word of the command line is the name of a part.
-pub(super) fn is_part(word: &str) -> bool {
-    PARTS.iter().any(|part| part.name == word)
+pub(super) fn part_names() -> [&'static str; PARTS.len()] {
+    PARTS.map(|part| part.name)
 }
 
 /// Measures the parts with these names, or all; prints their tables, and fails if polls are refused
 /// or memory is not bounded.
-pub(super) fn run(options: &Options, names: &[&str]) -> Result<()> {
+pub(super) fn run(options: &Options, names: &[String]) -> Result<()> {
     let bench = Bench::prepare(options)?;
     let machine = MachineInfo::look(bench.place.path())?;
     machine.say_doubts();
@@ -87,7 +86,7 @@ pub(super) fn run(options: &Options, names: &[&str]) -> Result<()> {
         "machine": machine.json(),
     });
     let mut lines = Vec::new();
-    let is_chosen = |part: &&Part| names.is_empty() || names.contains(&part.name);
+    let is_chosen = |part: &&Part| names.is_empty() || names.iter().any(|name| name == part.name);
     for part in PARTS.iter().filter(is_chosen) {
         say(&format!("part: {}", part.name));
         let report = (part.measure)(&bench)?;
@@ -105,12 +104,12 @@ pub(super) fn run(options: &Options, names: &[&str]) -> Result<()> {
 
 impl<'o> Bench<'o> {
     fn prepare(options: &'o Options) -> Result<Self> {
-        let place = Place::prepare_built(&options.folder, options.build())?;
+        let place = Place::prepare(options)?;
         Ok(Self {
             options,
             generator: Generator::new(&place)?,
             place,
-            rounds: options.number(0, if options.quick { 1 } else { 3 }),
+            rounds: options.rounds.unwrap_or(if options.quick { 1 } else { 3 }),
         })
     }
 

@@ -29,9 +29,9 @@ const NET: u8 = 246;
 
 /// Runs all faults, or the named ones; fails if acknowledged mail was lost or removed mail came
 /// back.
-pub(super) fn run(options: &Options, names: &[&str]) -> Result<()> {
+pub(super) fn run(options: &Options, names: &[String]) -> Result<()> {
     let faults = chosen(names)?;
-    let place = Place::prepare_built(&options.folder, options.build())?;
+    let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     let mut outcomes = Vec::new();
     let mut setup = FaultSetup::new(&place, ring(options)?)?;
@@ -76,13 +76,7 @@ fn ring(options: &Options) -> Result<Ring> {
     Ok(ring)
 }
 
-/// Whether an argument is meant as the name of a fault, and not as an option or a path.
-pub(super) fn is_name(word: &str) -> bool {
-    let has_dash = word.contains('-') && !word.starts_with("--");
-    word == "cut" || has_dash && !word.contains('/')
-}
-
-fn chosen(names: &[&str]) -> Result<Vec<ClusterFault>> {
+fn chosen(names: &[String]) -> Result<Vec<ClusterFault>> {
     if names.is_empty() {
         return Ok(fault::ALL.into());
     }
@@ -115,19 +109,4 @@ fn table(outcomes: &[FaultResult], machine: &MachineInfo) -> String {
         faults.row(outcome.cells());
     }
     format!("{}\n{}", faults.text(), machine.table().text())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_name;
-
-    #[test]
-    fn names_of_faults_are_told_from_options_and_paths() {
-        for name in ["cut", "node-killed", "an-unknown-one"] {
-            assert!(is_name(name), "{name}");
-        }
-        for other in ["--quick", "--dir", "/var/a-folder", "246"] {
-            assert!(!is_name(other), "{other}");
-        }
-    }
 }

@@ -140,7 +140,7 @@ struct LoginTimes {
 /// Measures, prints the tables, and fails if memory is not bounded.
 pub(super) fn run(options: &Options) -> Result<()> {
     let size = if options.quick { SMALL } else { LARGE };
-    let place = Place::prepare_built(&options.folder, options.build())?;
+    let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     machine.say_doubts();
     say("mailboxes of the old server");

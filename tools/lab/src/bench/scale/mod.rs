@@ -181,7 +181,7 @@ impl Part {
 /// Measures the named parts, or else all that have no result yet, and prints all results. Fails if
 /// mail was lost. With `is_c1`, the JVMs use only their first compiler, and are warm much sooner.
 pub(super) fn run(options: &Options, named: &[Part], is_c1: bool) -> Result<()> {
-    let place = Place::prepare_built(&options.folder, options.build())?;
+    let place = Place::prepare(options)?;
     let is_c1 = is_c1 || options.quick;
     let experiment = Experiment {
         net: options.net,

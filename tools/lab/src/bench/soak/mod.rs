@@ -50,7 +50,7 @@ struct SoakWorkload {
 }
 
 /// Measures, prints the table, and fails if something grew too large or took too long.
-pub(super) fn run(options: &Options) -> Result<()> {
+pub(super) fn run(options: &Options, count: Option<u32>) -> Result<()> {
     let (messages, half) = if options.quick {
         (20_000, Duration::from_secs(10))
     } else {
@@ -60,10 +60,10 @@ pub(super) fn run(options: &Options) -> Result<()> {
         .minutes
         .map(|minutes| Duration::from_mins(minutes.into()));
     let workload = SoakWorkload {
-        messages: options.number(0, messages),
+        messages: count.unwrap_or(messages),
         half: minutes.map_or(half, |minutes| minutes / 2),
     };
-    let place = Place::prepare_built(&options.folder, options.build())?;
+    let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     machine.say_doubts();
     let [smtp, pop3] = free_ports()?;

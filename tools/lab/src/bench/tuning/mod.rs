@@ -40,7 +40,7 @@ const QUICK: TuningWorkload = TuningWorkload {
 
 /// Measures what has no result yet, as long as there is time, and prints the tables.
 pub(super) fn run(options: &Options) -> Result<()> {
-    let place = Place::prepare_built(&options.folder, options.build())?;
+    let place = Place::prepare(options)?;
     let mut results = Results::of("tuning", options, &place, "")?;
     let bench = Bench {
         net: options.net,

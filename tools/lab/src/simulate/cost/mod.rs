@@ -6,10 +6,11 @@
 mod report;
 
 use std::ffi::OsStr;
-use std::num::{NonZeroU16, NonZeroUsize};
+use std::num::NonZeroUsize;
 use std::process::{Child, Command, Stdio};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, value_parser};
 use serde_json::Value;
 use xtask::command::{root, say};
 
@@ -21,16 +22,21 @@ const DOCUMENT: &str = "docs/engineering/evaluation.md";
 /// The name of the section in [`DOCUMENT`], and of the plot.
 const SECTION: &str = "cost";
 
-const DEFAULT_NODES: [u16; 4] = [1, 10, 50, 200];
-
-/// Sessions that begin on each node in a second.
-const DEFAULT_RATE: u16 = 100;
-
-#[derive(Debug, PartialEq, Eq)]
-struct Options {
+#[derive(Debug, Args)]
+#[group(requires = "cost")]
+pub(super) struct Options {
+    /// With --cost: the sizes of the clusters.
+    #[arg(long, default_value = "1,10,50,200", value_delimiter = ',')]
+    #[arg(value_parser = value_parser!(u16).range(1..))]
     nodes: Vec<u16>,
+    /// With --cost: sessions that begin on each node in a second.
+    #[arg(long, default_value_t = 100, value_parser = value_parser!(u16).range(1..))]
     rate: u16,
+    /// With --cost: show each statement.
+    #[arg(long = "statements")]
     shows_statements: bool,
+    /// With --cost: write the figures to their page in docs/engineering.
+    #[arg(long = "write")]
     writes: bool,
 }
 
@@ -51,8 +57,7 @@ struct Measurement {
     costs: Vec<Value>,
 }
 
-pub(super) fn run(words: &[&str], build: Build) -> Result<()> {
-    let options = Options::parse(words)?;
+pub(super) fn run(options: &Options, build: Build) -> Result<()> {
     let simulation = build.program_of(&root())?;
     let measure = |&nodes| Measurement::take(simulation.get_program(), nodes, options.rate);
     let all: Vec<_> = options.nodes.iter().map(measure).collect::<Result<_>>()?;
@@ -68,41 +73,6 @@ pub(super) fn run(words: &[&str], build: Build) -> Result<()> {
         write_section_of(DOCUMENT, SECTION, &format!("{picture}\n{summary}"))?;
     }
     Ok(())
-}
-
-impl Options {
-    fn parse(words: &[&str]) -> Result<Self> {
-        let mut options = Self {
-            nodes: DEFAULT_NODES.to_vec(),
-            rate: DEFAULT_RATE,
-            shows_statements: false,
-            writes: false,
-        };
-        let mut words = words.iter().copied();
-        while let Some(word) = words.next() {
-            let mut value = || {
-                words
-                    .next()
-                    .with_context(|| format!("{word} needs a value"))
-            };
-            match word {
-                "--cost" => {}
-                "--nodes" => {
-                    options.nodes = value()?.split(',').map(positive).collect::<Result<_>>()?;
-                }
-                "--rate" => options.rate = positive(value()?)?,
-                "--statements" => options.shows_statements = true,
-                "--write" => options.writes = true,
-                _ => bail!("{word}: expected --nodes, --rate, --statements, --quick or --write"),
-            }
-        }
-        Ok(options)
-    }
-}
-
-fn positive(word: &str) -> Result<u16> {
-    let number = word.parse().ok().map(NonZeroU16::get);
-    number.with_context(|| format!("{word}: expected a number from 1 to 65535"))
 }
 
 impl Work {
@@ -184,19 +154,6 @@ fn cost_of(simulation: Child) -> Result<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn options_replace_the_sizes_and_the_rate() {
-        let options = Options::parse(&["--nodes", "1,3", "--cost", "--rate", "20"]).unwrap();
-        assert_eq!((options.nodes, options.rate), (vec![1, 3], 20));
-    }
-
-    #[test]
-    fn a_wrong_option_is_refused_before_anything_is_built() {
-        for words in [&["--nodes", "1,0"][..], &["--rate"], &["--seed", "1"]] {
-            assert!(Options::parse(words).is_err(), "{words:?}");
-        }
-    }
 
     #[test]
     fn the_document_has_a_place_for_the_figures() {
