@@ -155,7 +155,9 @@ choice! {
 
 choice! {
     /// How bodies are compressed.
-    Codec, "\"lz4\" or \"none\"" {
+    Codec, "\"zstd\", \"lz4\" or \"none\"" {
+        /// Zstandard.
+        Zstd = "zstd",
         /// LZ4.
         Lz4 = "lz4",
         /// Bodies are not compressed.

@@ -69,7 +69,7 @@ fn chunk(octets: &[u8]) -> Option<Decoded> {
     }
     let mut encoded = Vec::new();
     for frame in &read {
-        frames::put(&mut encoded, frame);
+        frames::put(&mut encoded, frame, frames::Codec::Zstd);
     }
     let text = format!("{read:?}");
     let encoded = Some(encoded);
@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn valid_records_are_described_and_other_bytes_are_rejected() {
         let mut octets = Vec::new();
-        frames::put(&mut octets, b"to be");
+        frames::put(&mut octets, b"to be", frames::Codec::Zstd);
         let chunk = describe(StoredFormat::Chunk, &octets).unwrap();
         assert_eq!(chunk.encoded.as_deref(), Some(&octets[..]));
         assert!(chunk.text.contains("to be"), "{}", chunk.text);

@@ -88,7 +88,8 @@ impl IncomingMessage {
         };
         let plain = std::mem::replace(&mut self.plain, Vec::with_capacity(self.shared.chunk));
         let mut fields = chunk.encode();
-        let body = encode_piece(&mut fields, plain.into(), self.shared.codec);
+        let codec = self.shared.usable_codec(WRITE).await?;
+        let body = encode_piece(&mut fields, plain.into(), codec);
         let record = Record::new(Kind::Chunk, self.id, fields, body);
         let length = record.payload_size();
         let (answer, placed) = oneshot::channel();
@@ -131,7 +132,7 @@ impl IncomingMessage {
         };
         let mut fields = head.encode();
         let body = if placed.is_empty() {
-            encode_piece(&mut fields, plain.into(), shared.codec)
+            encode_piece(&mut fields, plain.into(), shared.usable_codec(COMMIT).await?)
         } else {
             drop(plain);
             Bytes::new()

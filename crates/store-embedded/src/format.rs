@@ -4,6 +4,7 @@
 //! |---|---|
 //! | 1 | the beginning |
 //! | 2 | the first message was queued for another server |
+//! | 3 | the first message was compressed with zstd |
 //!
 //! A program opens all formats up to its own. The number rises late, just before the first row that
 //! an older program would misread: until then, an older program can be installed again.
@@ -24,17 +25,20 @@ pub(crate) enum Format {
     Mailboxes,
     /// There may be queue entries. An older program would never send them.
     Queue,
+    /// There may be bodies in zstd. An older program would take them for damaged.
+    Zstd,
 }
 
 impl Format {
     /// The last one that this version supports.
-    pub(crate) const NEWEST: Self = Self::Queue;
+    pub(crate) const NEWEST: Self = Self::Zstd;
 
     /// The format's number in the file `FORMAT`.
     pub(crate) fn number(self) -> u32 {
         match self {
             Self::Mailboxes => 1,
             Self::Queue => 2,
+            Self::Zstd => 3,
         }
     }
 
@@ -43,12 +47,13 @@ impl Format {
         match self {
             Self::Mailboxes => "every version",
             Self::Queue => "versions from 0.2.0 on",
+            Self::Zstd => "versions from 0.4.0 on",
         }
     }
 
     /// The format with this number; none if only a later version knows it.
     pub(crate) fn numbered(number: u32) -> Option<Self> {
-        let mut all = [Self::Mailboxes, Self::Queue].into_iter();
+        let mut all = [Self::Mailboxes, Self::Queue, Self::Zstd].into_iter();
         all.find(|format| format.number() == number)
     }
 }

@@ -39,6 +39,8 @@ pub enum Codec {
     Plain,
     /// LZ4, each piece by itself; pieces that do not get smaller are stored uncompressed.
     Lz4,
+    /// zstd, each piece by itself. The first message raises the format of the store to 3.
+    Zstd,
 }
 
 /// The pauses between steps of maintenance: cleaning, emptying the maildrops of removed accounts,

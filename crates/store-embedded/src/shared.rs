@@ -33,7 +33,7 @@ pub(crate) struct Shared {
     pub(crate) usage_table: UsageTable,
     pub(crate) format_file: FormatFile,
     pub(crate) read_ahead: ReadAhead,
-    pub(crate) codec: Codec,
+    codec: Codec,
     /// Bytes of a large message that go into one record.
     pub(crate) chunk: usize,
     pub(crate) disk: Arc<dyn Disk>,
@@ -253,6 +253,14 @@ impl Shared {
         };
         let raised = in_background("raise the format of the store", raising).await;
         raised.map_err(|error| engine(verb, error))
+    }
+
+    /// Returns the codec for new bodies, once the format of the store allows it.
+    pub(crate) async fn usable_codec(self: &Arc<Self>, verb: Verb) -> StoreResult<Codec> {
+        if self.codec == Codec::Zstd {
+            self.raise_format(verb, Format::Zstd).await?;
+        }
+        Ok(self.codec)
     }
 
     /// Lets the writer do a step and returns when its result is safe on disk.

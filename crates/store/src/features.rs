@@ -17,6 +17,8 @@ pub enum Feature {
     PublicPort = 16,
     /// Changes of single settings, and generations of domains.
     SettingChanges = 17,
+    /// Bodies that are compressed with zstd.
+    Zstd = 18,
 }
 
 impl Feature {

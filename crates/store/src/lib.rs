@@ -75,6 +75,7 @@ mod traces;
 mod usage_records;
 mod usages;
 mod user_page;
+pub mod zstd;
 
 pub use accounts::{Accounts, AddressName, AddressNames, NewAccount, NewAlias};
 pub use administrators::{

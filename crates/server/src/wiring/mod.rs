@@ -153,6 +153,7 @@ fn embedded_options(settings: &Settings) -> EmbeddedOptions {
         low_water: embedded.low_water.0,
         codec: match embedded.codec {
             cassmail_config::Codec::Lz4 => cassmail_store_embedded::Codec::Lz4,
+            cassmail_config::Codec::Zstd => cassmail_store_embedded::Codec::Zstd,
             cassmail_config::Codec::None => cassmail_store_embedded::Codec::Plain,
         },
         listing_cache: embedded.listing_cache.0,

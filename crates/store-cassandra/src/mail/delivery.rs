@@ -136,7 +136,12 @@ impl IncomingBody {
         self.hash.update(&self.plain);
         self.size += octets(self.plain.len());
         let mut frame = Vec::new();
-        frames::put(&mut frame, &self.plain);
+        let codec = if self.core.all_nodes_know(cassmail_store::Feature::Zstd) {
+            frames::Codec::Zstd
+        } else {
+            frames::Codec::Lz4
+        };
+        frames::put(&mut frame, &self.plain, codec);
         self.plain.clear();
         self.stored_size += octets(frame.len());
         if self.frames.len() + frame.len() > MAX_CHUNK_SIZE {

@@ -4,12 +4,9 @@
 //! begins with its codec (1 byte), its plain length (4), the xxh3 sum of the plain bytes (8) and
 //! its stored length (4). So a reader returns only what was checked, one frame at a time, and keeps
 //! no state over chunks.
-//!
-//! LZ4, since it is a dependency already, is plain Rust, and costs a tenth of what zstd does: most
-//! bytes of mail are encoded attachments, where the better ratio of zstd gains little. The codec
-//! byte leaves room for another choice.
 
 use bytes::Bytes;
+use cassmail_store::zstd;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// At most this many bytes of a body are in one frame.
@@ -23,16 +20,27 @@ pub(crate) const FORMAT: i8 = 1;
 
 const PLAIN: u8 = 0;
 const LZ4: u8 = 1;
+const ZSTD: u8 = 2;
 /// Bytes before the data of a frame.
 const PREAMBLE_SIZE: usize = 17;
 
+/// How a new frame is compressed.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Codec {
+    /// For as long as programs before schema 18 may read the frame.
+    Lz4,
+    Zstd,
+}
+
 /// Appends a frame.
-pub(crate) fn put(out: &mut Vec<u8>, plain: &[u8]) {
-    let packed = lz4_flex::block::compress(plain);
-    let (codec, data) = if packed.len() < plain.len() {
-        (LZ4, &packed[..])
-    } else {
-        (PLAIN, plain)
+pub(crate) fn put(out: &mut Vec<u8>, plain: &[u8], codec: Codec) {
+    let (codec, packed) = match codec {
+        Codec::Lz4 => (LZ4, Some(lz4_flex::block::compress(plain))),
+        Codec::Zstd => (ZSTD, zstd::compress(plain)),
+    };
+    let (codec, data) = match &packed {
+        Some(packed) if packed.len() < plain.len() => (codec, &packed[..]),
+        _ => (PLAIN, plain),
     };
     let length = u32::try_from(plain.len()).unwrap_or(u32::MAX);
     out.reserve(PREAMBLE_SIZE + data.len());
@@ -66,6 +74,7 @@ pub(crate) fn take(chunk: &mut Bytes) -> Result<Option<Bytes>, Damaged> {
     let plain = match codec {
         PLAIN => data,
         LZ4 => Bytes::from(lz4_flex::block::decompress(&data, length).map_err(|_| Damaged)?),
+        ZSTD => Bytes::from(zstd::decompress(&data, length).ok_or(Damaged)?),
         _ => return Err(Damaged),
     };
     if plain.len() != length || xxh3_64(&plain) != sum {
@@ -89,27 +98,32 @@ fn size(length: u32) -> Result<usize, Damaged> {
 mod tests {
     use super::*;
 
-    fn chunk() -> Vec<u8> {
-        let mut chunk = Vec::new();
-        put(&mut chunk, b"to be, or not to be, to be, or not to be");
-        put(&mut chunk, b"x");
-        chunk
+    const TEXT: &str = "to be, or not to be, to be, or not to be, to be, or not to be";
+
+    /// A frame of each codec.
+    fn frames() -> [Vec<u8>; 3] {
+        [(TEXT, Codec::Lz4), (TEXT, Codec::Zstd), ("x", Codec::Zstd)].map(|(text, codec)| {
+            let mut frame = Vec::new();
+            put(&mut frame, text.as_bytes(), codec);
+            frame
+        })
     }
 
     #[test]
     fn frames_are_decoded_one_by_one() {
-        let mut rest = Bytes::from(chunk());
-        let first = take(&mut rest).unwrap().unwrap();
-        assert!(first.starts_with(b"to be"));
-        assert_eq!(take(&mut rest).unwrap().unwrap(), "x");
+        assert_eq!(frames().map(|frame| frame[0]), [LZ4, ZSTD, PLAIN]);
+        let mut rest = Bytes::from(frames().concat());
+        for text in [TEXT, TEXT, "x"] {
+            assert_eq!(take(&mut rest).unwrap().unwrap(), text);
+        }
         assert_eq!(take(&mut rest), Ok(None));
     }
 
     /// Compressed bytes can say the same in two ways; only the result counts.
     #[test]
     fn a_flipped_bit_is_detected_or_changes_nothing() {
-        let whole = chunk();
-        let written = "to be, or not to be, to be, or not to bex";
+        let whole = frames().concat();
+        let written = [TEXT, TEXT, "x"].concat();
         for at in 0..whole.len() {
             for bit in 0..8 {
                 let mut flipped = whole.clone();
@@ -129,15 +143,11 @@ mod tests {
     }
 
     #[test]
-    fn a_truncated_chunk_is_damaged() {
-        let whole = Bytes::from(chunk());
-        let mut rest = whole.clone();
-        take(&mut rest).unwrap();
-        let first = whole.len() - rest.len();
-        for end in (1..whole.len()).filter(|&end| end != first) {
-            let mut cut = whole.slice(..end);
-            while let Ok(Some(_)) = take(&mut cut) {}
-            assert!(take(&mut cut).is_err(), "{end}");
+    fn a_truncated_frame_is_damaged() {
+        for whole in frames().map(Bytes::from) {
+            for end in 1..whole.len() {
+                assert!(take(&mut whole.slice(..end)).is_err(), "{end}");
+            }
         }
     }
 
@@ -147,8 +157,8 @@ mod tests {
             .map(|n| xxh3_64(&n.to_be_bytes()).to_be_bytes()[0])
             .collect();
         let mut chunk = Vec::new();
-        put(&mut chunk, &noise);
-        put(&mut chunk, &noise);
+        put(&mut chunk, &noise, Codec::Zstd);
+        put(&mut chunk, &noise, Codec::Zstd);
         assert!(chunk.len() <= MAX_CHUNK_SIZE);
     }
 }

@@ -42,7 +42,7 @@ pub(crate) struct SchemaFile {
 }
 
 /// All files, in the order in which they are applied; their number is the version.
-pub(crate) const FILES: [SchemaFile; 17] = [
+pub(crate) const FILES: [SchemaFile; 18] = [
     SchemaFile {
         name: "0001_accounts.cql",
         text: include_str!("0001_accounts.cql"),
@@ -110,6 +110,10 @@ pub(crate) const FILES: [SchemaFile; 17] = [
     SchemaFile {
         name: "0017_edits.cql",
         text: include_str!("0017_edits.cql"),
+    },
+    SchemaFile {
+        name: "0018_zstd.cql",
+        text: include_str!("0018_zstd.cql"),
     },
 ];
 

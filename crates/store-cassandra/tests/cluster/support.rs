@@ -120,7 +120,7 @@ pub(crate) const TABLES: [&str; 27] = [
 const DELETED_BY_THE_CLOCK: [&str; 3] = ["address_by_domain", "scrub_run", "scrub_suspect"];
 
 /// The version of the schema.
-pub(crate) const SCHEMA: usize = 17;
+pub(crate) const SCHEMA: usize = 18;
 
 pub(crate) fn version_row(key: &str, version: usize) -> String {
     format!("INSERT INTO meta (k, v) VALUES ('{key}', '{version}') USING TIMESTAMP {version}")

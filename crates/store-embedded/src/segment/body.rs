@@ -1,12 +1,14 @@
 //! Encodes a body in pieces, each compressed by itself, so that memory stays bounded.
 
 use bytes::Bytes;
+use cassmail_store::zstd;
 
 use crate::Codec;
 use crate::decode::Decoder;
 
 const PLAIN: u8 = 0;
 const LZ4: u8 = 1;
+const ZSTD: u8 = 2;
 
 /// Bytes before a piece: its codec and its length.
 const PIECE_HEADER_SIZE: usize = 5;
@@ -23,39 +25,21 @@ struct Piece<'a> {
 /// If compression does not help, the piece stays uncompressed, and is returned without a copy.
 #[must_use]
 pub(crate) fn encode_piece(out: &mut Vec<u8>, plain: Bytes, codec: Codec) -> Bytes {
-    let start = out.len();
     let length = u32::try_from(plain.len()).unwrap_or(u32::MAX);
-    out.push(LZ4);
-    out.extend_from_slice(&length.to_be_bytes());
-    if codec == Codec::Lz4 && compress(out, &plain) {
-        return Bytes::new();
-    }
-    out.truncate(start);
-    out.push(PLAIN);
-    out.extend_from_slice(&length.to_be_bytes());
-    if codec == Codec::Lz4 {
-        // Frees the room for the compressed piece.
-        out.shrink_to_fit();
-    }
-    plain
-}
-
-/// Returns whether the piece got smaller by at least a sixteenth: less is not worth the time to
-/// decompress.
-fn compress(out: &mut Vec<u8>, plain: &[u8]) -> bool {
-    let start = out.len();
+    let (codec, packed) = match codec {
+        Codec::Plain => (PLAIN, None),
+        Codec::Lz4 => (LZ4, Some(lz4_flex::block::compress(&plain))),
+        Codec::Zstd => (ZSTD, zstd::compress(&plain)),
+    };
+    // To save less than a sixteenth is not worth the time to decompress.
     let worth = plain.len().saturating_sub(plain.len() / 16);
-    let max_size = lz4_flex::block::get_maximum_output_size(plain.len());
-    out.resize(start.saturating_add(max_size), 0);
-    let room = out.get_mut(start..).unwrap_or_default();
-    let written = lz4_flex::block::compress_into(plain, room);
-    match written {
-        Ok(written) if written < worth => {
-            out.truncate(start.saturating_add(written));
-            true
-        }
-        _ => false,
-    }
+    let (codec, rest) = match packed {
+        Some(packed) if packed.len() < worth => (codec, packed.into_boxed_slice().into()),
+        _ => (PLAIN, plain),
+    };
+    out.push(codec);
+    out.extend_from_slice(&length.to_be_bytes());
+    rest
 }
 
 impl<'a> Piece<'a> {
@@ -83,6 +67,7 @@ pub(crate) fn decode_piece(bytes: &Bytes, max_size: usize) -> Option<Bytes> {
             let plain = lz4_flex::block::decompress(piece.bytes, piece.length).ok()?;
             (plain.len() == piece.length).then(|| plain.into())
         }
+        ZSTD => zstd::decompress(piece.bytes, piece.length).map(Bytes::from),
         _ => None,
     }
 }
@@ -110,7 +95,7 @@ mod tests {
     #[test]
     fn a_piece_is_decoded_unchanged_with_every_codec() {
         for plain in [&b""[..], b"a", &[b'x'; 5000]] {
-            for codec in [Codec::Plain, Codec::Lz4] {
+            for codec in [Codec::Plain, Codec::Lz4, Codec::Zstd] {
                 let piece = decode_piece(&kept(plain, codec), 5000);
                 assert_eq!(piece.as_deref(), Some(plain));
             }

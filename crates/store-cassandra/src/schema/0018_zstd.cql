@@ -1,0 +1,1 @@
+-- No table changes. Programs of this version read frames of bodies that are compressed with zstd.
