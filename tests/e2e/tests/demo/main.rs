@@ -43,6 +43,13 @@ fn mail_sent_during_a_cut_or_an_outage_is_fetched_on_the_other_side_after_healin
     demo.heal();
     assert_eq!(demo.shell(list).lines().count(), 2);
 
+    demo.enter("slow 30 20");
+    demo.shell(&send);
+    assert_eq!(demo.shell(list).lines().count(), 3);
+    assert!(demo.enter("status").contains("The link is slow: 30 ms"));
+    demo.heal();
+    assert!(demo.enter("status").contains("The link is up."));
+
     demo.assert_nothing_was_sent_outside();
     demo.type_line("quit");
     assert!(demo.wait().success());

@@ -8,6 +8,7 @@ use clap::{Args, Parser, Subcommand};
 use super::layout::Layout;
 use super::process::Process;
 use super::settings::{Encryption, Jit, Settings, Sync};
+use super::shaper::Shape;
 use super::{cql, keeper};
 
 const NOTES: &str = "\
@@ -41,7 +42,7 @@ pub(super) enum Verb {
     Stop,
     /// End the nodes, and remove the data.
     Wipe,
-    /// Show contact points, data centers, processes and states.
+    /// Show contact points, data centers, processes, and the bytes that crossed the link.
     Status {
         /// Print JSON.
         #[arg(long)]
@@ -68,6 +69,8 @@ pub(super) enum Verb {
     Cut { nodes: String },
     /// End a cut.
     Heal,
+    /// Set the delay and the rate between two data centers; without options, remove both.
+    Slow(Shape),
     /// Run nodetool for a node.
     Nodetool {
         node: String,
@@ -226,6 +229,7 @@ mod tests {
             "stop --json",
             "kill",
             "heal dc2",
+            "slow --rate 0",
             "add dc3",
             "status --verbose yes",
             "keep 1x1",

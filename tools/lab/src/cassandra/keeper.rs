@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use serde::{Deserialize, Serialize};
 
 use super::cluster;
 use super::deadline::{Attempt, wait};
@@ -21,6 +22,7 @@ use super::layout::Layout;
 use super::link::{self, Link};
 use super::place::Place;
 use super::process::Process;
+use super::shaper::Shape;
 
 /// The command with which this program starts itself as a keeper.
 pub(super) const VERB: &str = "keep";
@@ -36,6 +38,23 @@ const OWNER_POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The process for which a cluster runs, if there is one.
 pub(super) type Owner = Option<Process>;
+
+#[derive(Serialize, Deserialize)]
+enum Request {
+    State,
+    Cut(Vec<usize>),
+    Slow(Shape),
+}
+
+/// The answer to each request.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct LinkState {
+    /// The nodes that are cut off.
+    pub(super) away: Vec<usize>,
+    pub(super) shape: Shape,
+    /// Bytes between the data centers since the start, in both directions.
+    pub(super) bytes: u64,
+}
 
 /// Starts the keeper, and waits until it answers.
 pub(super) fn start(place: &Place, layout: Layout, owner: Owner) -> Result<()> {
@@ -67,7 +86,7 @@ fn look(place: &Place, keeper: Process) -> Result<Attempt> {
     if !keeper.is_alive() {
         bail!("{}", ended(place));
     }
-    Ok(match ask(place, "away") {
+    Ok(match state(place) {
         Ok(_) => Attempt::Done,
         Err(error) => Attempt::NotYet(error.to_string()),
     })
@@ -85,27 +104,32 @@ pub(super) fn find(place: &Place) -> Option<Process> {
 
 /// The nodes that are cut off.
 pub(super) fn away(place: &Place) -> Result<Vec<usize>> {
-    parse_nodes(&ask(place, "away")?)
+    Ok(state(place)?.away)
+}
+
+pub(super) fn state(place: &Place) -> Result<LinkState> {
+    ask(place, &Request::State)
+}
+
+/// Sets the delay and the rate between the data centers.
+pub(super) fn slow(place: &Place, shape: Shape) -> Result<()> {
+    ask(place, &Request::Slow(shape)).map(drop)
 }
 
 /// Cuts these nodes off from the others; without nodes, ends the cut.
 pub(super) fn cut(place: &Place, nodes: &[usize]) -> Result<()> {
-    ask(place, &format!("cut {}", show_nodes(nodes)))?;
-    Ok(())
+    ask(place, &Request::Cut(nodes.to_vec())).map(drop)
 }
 
-/// Sends one line to the keeper; returns the line that it answers.
-fn ask(place: &Place, question: &str) -> Result<String> {
+/// Sends one line of JSON to the keeper, and reads its answer.
+fn ask(place: &Place, request: &Request) -> Result<LinkState> {
     let (_folder, path) = socket(place)?;
     let mut stream = UnixStream::connect(path).context("no keeper answers")?;
     stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
-    writeln!(stream, "{question}")?;
+    writeln!(stream, "{}", serde_json::to_string(request)?)?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
-    match answer.trim_end().split_once(' ') {
-        Some(("ok", rest)) => Ok(rest.to_owned()),
-        _ => bail!("the keeper answers: {answer}"),
-    }
+    serde_json::from_str(&answer).with_context(|| format!("the keeper answers: {answer}"))
 }
 
 /// The path of the socket through its open folder. The name of a socket has at most 107 bytes, and
@@ -121,9 +145,9 @@ fn socket(place: &Place) -> Result<(std::fs::File, PathBuf)> {
 pub(super) fn keep(place: &Place, layout: Layout, owner: u32) -> Result<()> {
     let owner = (owner != 0).then(|| Process::find(owner).context("the owner has ended"));
     let owner = owner.transpose()?;
-    let link = Arc::new(Link::default());
+    let link = Arc::new(Link::new(layout));
     if layout.is_linked() {
-        link::listen(&link, layout, place.net)?;
+        link::listen(&link, place.net)?;
     }
     let (_folder, path) = socket(place)?;
     drop(std::fs::remove_file(&path));
@@ -146,33 +170,17 @@ fn answer_one(link: &Link, mut stream: UnixStream) -> Result<()> {
     stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
     let mut line = String::new();
     BufReader::new(&stream).read_line(&mut line)?;
-    if let Some(nodes) = line.strip_prefix("cut ") {
-        link.cut(&parse_nodes(nodes)?);
+    match serde_json::from_str(&line)? {
+        Request::State => (),
+        Request::Cut(nodes) => link.cut(&nodes),
+        Request::Slow(shape) => link.shaper().shape = shape,
     }
-    writeln!(stream, "ok {}", show_nodes(&link.away()))?;
-    Ok(())
-}
-
-fn show_nodes(nodes: &[usize]) -> String {
-    let nodes: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-    format!("[{}]", nodes.join(","))
-}
-
-fn parse_nodes(text: &str) -> Result<Vec<usize>> {
-    let inner = text.trim().trim_matches(['[', ']']);
-    let nodes = inner.split(',').filter(|node| !node.is_empty());
-    let parse = |node: &str| node.parse().with_context(|| format!("no node: {node}"));
-    nodes.map(parse).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_keeper_reads_the_nodes_it_was_given() {
-        for nodes in [&[][..], &[4], &[4, 5, 6]] {
-            assert_eq!(parse_nodes(&show_nodes(nodes)).unwrap(), nodes);
-        }
-    }
+    let (away, shaper) = (link.away(), link.shaper());
+    let state = LinkState {
+        away,
+        shape: shaper.shape,
+        bytes: shaper.bytes,
+    };
+    drop(shaper);
+    Ok(writeln!(stream, "{}", serde_json::to_string(&state)?)?)
 }

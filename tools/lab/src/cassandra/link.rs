@@ -1,4 +1,4 @@
-//! Carries the connections between nodes, and can cut them.
+//! Carries the connections between nodes, and can cut them or slow them down.
 //!
 //! A node of a cluster with two data centers connects to other nodes at their broadcast address.
 //! The link listens there, identifies the calling node, and forwards the bytes to the address on
@@ -10,23 +10,34 @@
 //! no answer. Not even the end of a connection is passed on. What waited arrives after the cut, as
 //! with TCP. Bytes that are being delivered at the moment of the cut still arrive.
 //!
+//! Connections between the data centers also have the delay and share the rate of `shaper.rs`.
+//!
 //! `docs/adr/0011-a-cut-between-data-centers.md` explains this design and the alternatives.
 
 use std::collections::BTreeSet;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
+use rustix::net::sockopt::set_socket_recv_buffer_size;
 
 use super::layout::{Layout, Net, STORAGE_PORT};
+use super::shaper::{MAX_PIECE_SIZE, Shaper, now};
 
-/// Bytes that are forwarded at once.
+/// Bytes that are forwarded at once within a data center.
 const BUFFER_SIZE: usize = 16 << 10;
 
-/// Stack size of the two threads of each connection, which only copy.
+/// Maximum number of pieces of a connection that are under way: 128 MiB when it is busy, which is
+/// more than a node sends within any realistic delay.
+const MAX_PIECES_IN_FLIGHT: usize = 2048;
+
+/// Bytes that the kernel accepts for a connection before its sender has to wait.
+const RECEIVE_BUFFER_SIZE: usize = 128 << 10;
+
+/// Stack size of the threads of each connection, which only copy.
 const STACK_SIZE: usize = 128 << 10;
 
 /// Time limit for the calling node to identify itself.
@@ -42,18 +53,38 @@ const MAGIC: [u8; 4] = 0xca55_2dfa_u32.to_be_bytes();
 /// address (`HandshakeProtocol.Initiate` in Cassandra 4 and later).
 const GREETING_SIZE: usize = 4 + 4 + 1 + 4;
 
-/// The nodes that are cut off from the others.
-#[derive(Default)]
+/// The nodes that are cut off from the others, and the shape between the data centers.
 pub(super) struct Link {
+    layout: Layout,
+    shaper: Mutex<Shaper>,
     away: Mutex<BTreeSet<usize>>,
     changed: Condvar,
 }
 
-/// The calling and the called node.
+/// The sending and the receiving node.
 #[derive(Clone, Copy)]
 struct NodePair(usize, usize);
 
 impl Link {
+    pub(super) fn new(layout: Layout) -> Self {
+        Self {
+            layout,
+            shaper: Mutex::default(),
+            away: Mutex::default(),
+            changed: Condvar::new(),
+        }
+    }
+
+    pub(super) fn shaper(&self) -> MutexGuard<'_, Shaper> {
+        lock(&self.shaper)
+    }
+
+    /// The direction for the shaper; none within a data center.
+    fn direction(&self, NodePair(from, to): NodePair) -> Option<usize> {
+        let center = self.layout.center_of(from);
+        (center != self.layout.center_of(to)).then_some(center - 1)
+    }
+
     /// Cuts off exactly these nodes; nodes that were cut off before and are not named are reachable
     /// again.
     pub(super) fn cut(&self, nodes: &[usize]) {
@@ -66,7 +97,7 @@ impl Link {
     }
 
     fn locked(&self) -> MutexGuard<'_, BTreeSet<usize>> {
-        self.away.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.away)
     }
 
     /// Whether the two are on different sides of the cut.
@@ -92,11 +123,12 @@ impl Link {
 }
 
 /// Listens for connections to all nodes of a cluster.
-pub(super) fn listen(link: &Arc<Link>, layout: Layout, net: Net) -> Result<()> {
-    for node in layout.nodes() {
+pub(super) fn listen(link: &Arc<Link>, net: Net) -> Result<()> {
+    for node in link.layout.nodes() {
         let address = (net.outer(node), STORAGE_PORT);
         let listener = TcpListener::bind(address);
         let listener = listener.with_context(|| format!("failed to listen on {address:?}"))?;
+        set_socket_recv_buffer_size(&listener, RECEIVE_BUFFER_SIZE)?;
         let link = Arc::clone(link);
         let accept = move || accept(&link, &listener, net, node);
         thread::Builder::new()
@@ -128,11 +160,11 @@ fn carry(link: &Arc<Link>, mut caller: TcpStream, net: Net, called: usize) -> Re
     caller.set_read_timeout(None)?;
     let back = (node.try_clone()?, caller.try_clone()?);
     let link_back = Arc::clone(link);
-    let answers = move || copy(&link_back, back.0, back.1, pair);
+    let answers = move || copy(&link_back, &back.0, &back.1, NodePair(pair.1, pair.0));
     thread::Builder::new()
         .stack_size(STACK_SIZE)
         .spawn(answers)?;
-    copy(link, caller, node, pair);
+    copy(link, &caller, &node, pair);
     Ok(())
 }
 
@@ -180,25 +212,87 @@ fn has_left(caller: &TcpStream) -> bool {
 }
 
 /// Forwards one direction, and then its end.
-fn copy(link: &Link, mut from: TcpStream, mut to: TcpStream, pair: NodePair) {
-    let mut piece = vec![0; BUFFER_SIZE];
-    loop {
-        let count = from.read(&mut piece).unwrap_or_default();
-        link.pass(pair);
-        let Some(read @ [_, ..]) = piece.get(..count) else {
-            break;
-        };
-        if to.write_all(read).is_err() {
-            break;
-        }
+fn copy(link: &Link, from: &TcpStream, to: &TcpStream, pair: NodePair) {
+    match link.direction(pair) {
+        Some(direction) => copy_shaped(link, from, to, pair, direction),
+        None => copy_directly(link, from, to, pair),
     }
+    link.pass(pair);
     // Nodes close both directions together. If this fails, the connection is closed already.
     drop(to.shutdown(Shutdown::Both));
     drop(from.shutdown(Shutdown::Both));
 }
 
+fn copy_directly(link: &Link, mut from: &TcpStream, mut to: &TcpStream, pair: NodePair) {
+    let mut buffer = vec![0; BUFFER_SIZE];
+    while let Ok(count @ 1..) = from.read(&mut buffer) {
+        link.pass(pair);
+        if to.write_all(&buffer[..count]).is_err() {
+            break;
+        }
+    }
+}
+
+/// Reads pieces at the rate of the link. A second thread writes those that arrive later.
+fn copy_shaped(
+    link: &Link,
+    mut from: &TcpStream,
+    to: &TcpStream,
+    pair: NodePair,
+    direction: usize,
+) {
+    // Locked during each write, so that a cut or a slow receiver also stops the reading.
+    let pieces_in_flight = Mutex::new(0_usize);
+    let write = |piece: &[u8]| {
+        let mut to = to;
+        link.pass(pair);
+        if to.write_all(piece).is_err() {
+            // The other direction notices this, and closes the connection.
+            drop(to.shutdown(Shutdown::Both));
+        }
+    };
+    thread::scope(|scope| {
+        let (queue, queued) = mpsc::sync_channel::<(Instant, Vec<u8>)>(MAX_PIECES_IN_FLIGHT);
+        scope.spawn(|| {
+            for (arrival, piece) in queued {
+                sleep_until(arrival);
+                let mut in_flight = lock(&pieces_in_flight);
+                write(&piece);
+                *in_flight -= 1;
+            }
+        });
+        let mut buffer = vec![0; MAX_PIECE_SIZE];
+        while let Ok(count @ 1..) = from.read(&mut buffer) {
+            let size = link.shaper().shape.piece_size();
+            for piece in buffer[..count].chunks(size) {
+                link.pass(pair);
+                let mut in_flight = lock(&pieces_in_flight);
+                let slot = link.shaper().reserve(direction, piece.len() as u64, now());
+                if *in_flight == 0 && slot.arrival <= now() {
+                    write(piece);
+                    continue;
+                }
+                *in_flight += 1;
+                drop(in_flight);
+                let sent = queue.send((slot.arrival, piece.to_vec()));
+                sent.expect("the writer ends only with the queue");
+                sleep_until(slot.departure);
+            }
+        }
+    });
+}
+
+fn sleep_until(time: Instant) {
+    thread::sleep(time.saturating_duration_since(now()));
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 #[cfg(test)]
 mod tests {
+    use super::super::shaper::Shape;
     use super::*;
 
     #[test]
@@ -228,8 +322,8 @@ mod tests {
 
     impl LinkTest {
         fn set(net: Net) -> Self {
-            let link = Arc::new(Link::default());
-            listen(&link, Layout::TWO_CENTERS, net).unwrap();
+            let link = Arc::new(Link::new(Layout::TWO_CENTERS));
+            listen(&link, net).unwrap();
             let node = TcpListener::bind((net.inner(4), STORAGE_PORT)).unwrap();
             Self { link, node, net }
         }
@@ -273,6 +367,34 @@ mod tests {
         called.read_exact(&mut there).unwrap();
         caller.read_exact(&mut back).unwrap();
         assert_eq!((&there, &back), (b"there", b"back"));
+    }
+
+    #[test]
+    fn only_connections_between_data_centers_are_shaped() {
+        let link = Link::new(Layout::TWO_CENTERS);
+        let pairs = [NodePair(1, 3), NodePair(3, 4), NodePair(4, 3)];
+        assert_eq!(pairs.map(|it| link.direction(it)), [None, Some(0), Some(1)]);
+    }
+
+    #[test]
+    fn bytes_keep_their_order_and_are_counted_while_the_shape_changes() {
+        let link_test = LinkTest::set(Net(255));
+        let mut caller = link_test.call();
+        let mut called = link_test.answer();
+        let mut sent = Vec::new();
+        for (byte, shape) in (0..).zip([Shape::new(200, 1), Shape::default(), Shape::new(20, 0)]) {
+            link_test.link.shaper().shape = shape;
+            caller.write_all(&[byte; 2000]).unwrap();
+            sent.extend([byte; 2000]);
+            while link_test.link.shaper().bytes < (b"rest".len() + sent.len()) as u64 {
+                thread::yield_now();
+            }
+        }
+        drop(caller);
+        let mut received = Vec::new();
+        called.read_to_end(&mut received).unwrap();
+        assert_eq!(received, sent);
+        assert_eq!(link_test.link.shaper().bytes, 6004);
     }
 
     #[test]

@@ -28,6 +28,7 @@ mod ready;
 mod resize;
 mod selftest;
 mod settings;
+mod shaper;
 mod status;
 
 use std::net::SocketAddr;
@@ -52,6 +53,7 @@ pub(crate) use cluster::tail;
 pub(crate) use deadline::{Attempt, wait};
 pub(crate) use java::MissingProgram;
 pub(crate) use resize::RING_DELAY;
+pub(crate) use shaper::Shape;
 
 /// The name of cassmail's role, which is also its password.
 pub(crate) const ROLE: &str = "cassmail";
@@ -124,6 +126,11 @@ pub(crate) fn nodes(net: u8) -> Result<Vec<Node>> {
     Ok(layout.nodes().into_iter().map(node).collect())
 }
 
+/// Sets the delay and the rate between the data centers of a cluster.
+pub(crate) fn slow(net: u8, shape: Shape) -> Result<()> {
+    change(&Place::of(Net(net)), Verb::Slow(shape))
+}
+
 /// Runs a command that changes the cluster, one at a time.
 fn change(place: &Place, verb: Verb) -> Result<()> {
     let _lock = cluster::lock(place)?;
@@ -156,6 +163,8 @@ fn change_nodes(cluster: &mut Cluster, verb: &Verb) -> Result<()> {
         Verb::Add { center } => resize::add(cluster, if center == "dc1" { 1 } else { 2 }),
         Verb::Decommission { node } => resize::decommission(cluster, layout.select_one(node)?),
         Verb::Cut { nodes } => cluster.cut(&select(nodes)?),
+        Verb::Slow(shape) if layout.is_linked() => keeper::slow(&cluster.place, *shape),
+        Verb::Slow(_) => bail!("only a cluster of two data centers has a link"),
         Verb::Heal => cluster.cut(&[]),
         _ => bail!("not a command for nodes"),
     }

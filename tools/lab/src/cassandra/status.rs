@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use xtask::command::say;
 
 use super::cluster::Cluster;
-use super::keeper;
+use super::keeper::{self, LinkState};
 use super::layout::Net;
 use super::process::Process;
 
@@ -43,9 +43,11 @@ pub(super) fn show_none(net: Net, format: OutputFormat) {
 /// The settings and the current state.
 fn read(cluster: &Cluster) -> Value {
     let settings = &cluster.settings;
-    let away = keeper::away(&cluster.place).unwrap_or_default();
+    let link = keeper::state(&cluster.place).unwrap_or_default();
     let nodes = settings.layout.nodes().into_iter();
-    let nodes: Vec<Value> = nodes.map(|node| read_node(cluster, node, &away)).collect();
+    let nodes: Vec<Value> = nodes
+        .map(|node| read_node(cluster, node, &link.away))
+        .collect();
     let running = nodes.iter().filter(|node| node["state"] == "running");
     let contact_points: Vec<&Value> = running.map(|node| &node["address"]).collect();
     json!({
@@ -56,6 +58,7 @@ fn read(cluster: &Cluster) -> Value {
         "keeper": keeper::find(&cluster.place).map(|keeper| keeper.id),
         "contact_points": contact_points,
         "nodes": nodes,
+        "link": settings.layout.is_linked().then_some(link),
     })
 }
 
@@ -92,6 +95,9 @@ fn text(status: &Value) -> String {
     )];
     let nodes = status["nodes"].as_array().into_iter().flatten();
     lines.extend(nodes.map(line));
+    if let Ok(LinkState { shape, bytes, .. }) = serde_json::from_value(status["link"].clone()) {
+        lines.push(format!("link: {shape}; {bytes} bytes have crossed"));
+    }
     lines.join("\n")
 }
 

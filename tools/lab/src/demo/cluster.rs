@@ -10,7 +10,7 @@ use xtask::command::say;
 use super::command::Target;
 use super::options::Options;
 use super::server::{DOMAIN, PASSWORD, Server, USERS};
-use crate::cassandra::{self, Attempt, Node, wait};
+use crate::cassandra::{self, Attempt, Node, Shape, wait};
 
 /// Time limit until the cassmail nodes have found both data centers again and have healed them.
 const HEALING_TIMEOUT: Duration = Duration::from_mins(5);
@@ -20,6 +20,7 @@ pub(super) struct Cluster {
     net: u8,
     servers: [Server; 2],
     is_cut: bool,
+    shape: Shape,
     /// A server was restarted, and has forgotten what it had to heal.
     needs_scrub: bool,
 }
@@ -40,6 +41,7 @@ impl Cluster {
             net: options.net,
             servers,
             is_cut: false,
+            shape: Shape::default(),
             needs_scrub: false,
         })
     }
@@ -51,6 +53,12 @@ impl Cluster {
                       continues without\nthe other data center. There it is missing until \
                       you heal.";
         Ok(answer.to_owned())
+    }
+
+    pub(super) fn slow(&mut self, shape: Shape) -> Result<String> {
+        cassandra::slow(self.net, shape)?;
+        self.shape = shape;
+        Ok(format!("Until you heal, the link has {shape}."))
     }
 
     pub(super) fn kill(&mut self, target: Target) -> Result<String> {
@@ -80,6 +88,7 @@ impl Cluster {
         say("Healing.");
         run_cassandra(self.net, &["heal"])?;
         self.is_cut = false;
+        self.slow(Shape::default())?;
         self.restart_cassandra()?;
         self.restart_servers()?;
         wait("healing", HEALING_TIMEOUT, || {
@@ -129,7 +138,13 @@ impl Cluster {
             lines.push(format!("{}  cassandra{number}  {state}", node.center));
         }
         lines.sort();
-        let link = if self.is_cut { "cut" } else { "up" };
+        let link = if self.is_cut {
+            "cut"
+        } else if self.shape == Shape::default() {
+            "up"
+        } else {
+            &format!("slow: {}", self.shape)
+        };
         Ok(format!("{}\nThe link is {link}.", lines.join("\n")))
     }
 

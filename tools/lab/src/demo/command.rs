@@ -2,9 +2,17 @@
 
 use anyhow::{Context as _, Result, bail};
 
+use crate::cassandra::Shape;
+
+/// Slow enough to notice with one message.
+const DEFAULT_SHAPE: Shape = Shape::new(200, 20);
+
+const SLOW_EXPECTED: &str = "slow takes a round trip in ms and Mbit/s, such as: slow 30 20";
+
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Command {
     Cut,
+    Slow(Shape),
     Kill(Target),
     Heal,
     Status,
@@ -27,17 +35,22 @@ impl Command {
     /// Parses a line; none if it is empty.
     pub(super) fn parse(line: &str) -> Result<Option<Self>> {
         let words: Vec<&str> = line.split_whitespace().collect();
+        let number = |word: &str| word.parse().ok().context(SLOW_EXPECTED);
         Ok(Some(match words[..] {
             [] => return Ok(None),
             ["cut"] => Self::Cut,
             ["kill", name] => Self::Kill(Target::parse(name).context(Target::EXPECTED)?),
             ["kill", ..] => bail!(Target::EXPECTED),
+            ["slow"] => Self::Slow(DEFAULT_SHAPE),
+            ["slow", delay] => Self::Slow(Shape::new(number(delay)?, 0)),
+            ["slow", delay, rate] => Self::Slow(Shape::new(number(delay)?, number(rate)?)),
+            ["slow", ..] => bail!(SLOW_EXPECTED),
             ["heal"] => Self::Heal,
             ["status"] => Self::Status,
             ["help"] => Self::Help,
             ["quit" | "exit"] => Self::Quit,
             ["curl" | "printf", ..] => bail!("type this line in another terminal"),
-            _ => bail!("unknown command; there are cut, kill, heal, status, help and quit"),
+            _ => bail!("unknown command; there are cut, slow, kill, heal, status, help and quit"),
         }))
     }
 }
@@ -84,6 +97,7 @@ mod tests {
             ("kill 2", "such as dc2"),
             ("kill dc", "such as dc2"),
             ("kill dc1 dc2", "such as dc2"),
+            ("slow 30ms", "slow 30 20"),
             ("cut dc2", "there are cut"),
             ("curl pop3://127.0.25.102:2110", "another terminal"),
         ] {

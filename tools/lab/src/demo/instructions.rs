@@ -27,6 +27,7 @@ Fetch message 1 in dc2; without the 1, curl lists the mailbox:
 Commands here:
 
   cut          cut the link between the data centers; both continue
+  slow MS MBIT give the link a round trip in ms and a rate in Mbit/s; alone: slow 200 20
   kill NAME    kill a data center (dc2) or one process (cassmail1, cassandra2) with SIGKILL
   heal         repair the link, restart what was killed, and wait until both sides have all mail
   status       show all processes

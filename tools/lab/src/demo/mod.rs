@@ -75,6 +75,7 @@ fn converse(cluster: &mut Cluster, options: &Options, cleaner: &Cleaner) -> Resu
             Ok(Some(Command::Help)) => Ok(instructions::text(options, cleaner.folder())),
             Ok(Some(Command::Status)) => cluster.status(),
             Ok(Some(Command::Cut)) => cluster.cut(),
+            Ok(Some(Command::Slow(shape))) => cluster.slow(shape),
             Ok(Some(Command::Kill(target))) => cluster.kill(target),
             Ok(Some(Command::Heal)) => cluster.heal(),
             Err(error) => Err(error),
