@@ -9,7 +9,8 @@
 //! 4. The whole simulation, next to the other tests on one node.
 //! 5. The tests with real clients or as root, those of the tools, and short fuzzing.
 //! 6. With `--full`: other mail servers, the long tests in browsers, the package and the demo,
-//!    released versions, six nodes. The [`Journal`] lets such a run continue after an interruption.
+//!    released versions, six nodes, benchmarks, planted faults. The [`Journal`] lets such a run
+//!    continue after an interruption.
 //!
 //! In each step, a test that hangs is a failure: see `watchdog.rs`.
 
@@ -17,6 +18,7 @@ mod budget;
 mod clusters;
 mod contract;
 mod journal;
+mod laboratory;
 mod local;
 mod process;
 mod product;
@@ -64,7 +66,7 @@ pub(crate) fn run(extent: Extent) -> Result<()> {
     if extent == Extent::Ordinary {
         say(
             "not run without --full: six nodes, other mail servers, the package, the demo, mixed \
-             versions, the long tests in browsers",
+             versions, the long tests in browsers, benchmarks, planted faults",
         );
     }
     conclude(&runner, done)?;
@@ -96,6 +98,7 @@ fn run_steps(runner: &TestRunner<'_>, extent: Extent) -> Result<()> {
     if extent == Extent::Full {
         clusters::with_released_versions(runner, &programs)?;
         clusters::on_six_nodes(runner, &programs)?;
+        laboratory::run(runner)?;
     }
     Ok(())
 }

@@ -66,7 +66,11 @@ impl<'a> TestRunner<'a> {
             self.report(&name, tally, Duration::ZERO, &[]);
             return Ok(tally);
         }
-        let (ended, hang) = self.watch(step.command, step.is_core)?;
+        let (ended, hang) = self.watch(
+            step.command,
+            step.is_core,
+            self.hang_timeout + step.build_time,
+        )?;
         let mut tally = if step.has_harness {
             Tally::of(&ended.output)
         } else {
@@ -104,8 +108,13 @@ impl<'a> TestRunner<'a> {
     }
 
     /// Runs a program under a watchdog. If it hangs, also returns a text that names the tests.
-    fn watch(&self, command: Command, is_core: bool) -> Result<(ProgramResult, Option<String>)> {
-        let (mut watchdog, mut stop) = (Watchdog::new(self.hang_timeout), None);
+    fn watch(
+        &self,
+        command: Command,
+        is_core: bool,
+        timeout: Duration,
+    ) -> Result<(ProgramResult, Option<String>)> {
+        let (mut watchdog, mut stop) = (Watchdog::new(timeout), None);
         let ended = process::run(command, |output, elapsed| {
             stop = watchdog.check(output, elapsed, !is_core && self.budget.is_over());
             stop.is_some()
@@ -119,7 +128,7 @@ impl<'a> TestRunner<'a> {
                 .and_then(|line| finished_test(line))
                 .map(str::to_owned),
         );
-        let minutes = self.hang_timeout.as_secs() / 60;
+        let minutes = timeout.as_secs() / 60;
         tests.insert(0, format!("no result for {minutes} minutes"));
         Ok((ended, Some(tests.join(": "))))
     }

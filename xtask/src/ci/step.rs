@@ -1,6 +1,7 @@
 //! One run of a test program, or of a program that is one test as a whole.
 
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::Result;
 use xtask::command::show;
@@ -22,6 +23,8 @@ pub(super) struct Step {
     pub(super) test_count: usize,
     /// Whether it also runs when the budget is spent.
     pub(super) is_core: bool,
+    /// How much longer than other steps it may show no progress.
+    pub(super) build_time: Duration,
 }
 
 impl Step {
@@ -40,6 +43,7 @@ impl Step {
             has_harness: true,
             test_count: program.names(filters)?.len(),
             is_core: false,
+            build_time: Duration::ZERO,
         })
     }
 
@@ -51,12 +55,19 @@ impl Step {
             has_harness: false,
             test_count: 1,
             is_core: false,
+            build_time: Duration::ZERO,
         }
     }
 
     /// Makes the step a part of the core.
     pub(super) fn in_core(mut self) -> Self {
         self.is_core = true;
+        self
+    }
+
+    /// Gives the step time for an optimized build of its own.
+    pub(super) fn compiling(mut self) -> Self {
+        self.build_time = Duration::from_hours(1);
         self
     }
 
