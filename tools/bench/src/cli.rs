@@ -1,5 +1,6 @@
 //! The command line.
 
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -111,10 +112,10 @@ pub(crate) struct SmtpArgs {
     /// The order in which recipients are used.
     #[arg(long, value_enum, default_value = "round-robin")]
     pub(crate) pick: MailboxChoice,
-    /// Recipients of a mail: a number, or `spec` for the distribution of SPECmail2001.
+    /// Recipients of a mail: a number, `spec` (SPECmail2001), or `mix` (a fifth has 2 to 50).
     #[arg(long, default_value = "1")]
     pub(crate) recipients: Recipients,
-    /// Size of a mail: such as 10KiB, or `spec` for the distribution of SPECmail2001.
+    /// Size of a mail: such as 10KiB, `spec` (SPECmail2001), or `mix` (mean 47 KiB).
     #[arg(long, default_value = "10KiB")]
     pub(crate) size: Sizes,
     /// What bodies are made of.
@@ -138,6 +139,9 @@ pub(crate) struct SmtpArgs {
     /// Log in with AUTH PLAIN.
     #[arg(long, value_name = "USER:PASS", value_parser = parse_login)]
     pub(crate) auth: Option<(String, String)>,
+    /// Begin each connection with a header of the PROXY protocol that names this client.
+    #[arg(long, value_name = "IPV4")]
+    pub(crate) proxy_for: Option<Ipv4Addr>,
     /// The name in EHLO.
     #[arg(long, default_value = "bench.invalid")]
     pub(crate) helo: String,

@@ -1,5 +1,7 @@
 //! The names of mailboxes and the order in which they are used.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
@@ -10,6 +12,8 @@ use crate::random::Random;
 pub(crate) enum MailboxChoice {
     /// One after the other.
     RoundRobin,
+    /// The one that was not used for the longest time, also for additional recipients.
+    Coldest,
     /// All with the same probability.
     Random,
     /// The n-th with a probability of 1 / n^1.3.
@@ -23,6 +27,8 @@ pub(crate) struct Mailboxes {
     pick: MailboxChoice,
     /// For the Zipf distribution: the probability of this mailbox or one before it.
     cumulative: Vec<f64>,
+    /// How often the coldest mailbox was chosen.
+    choices: AtomicU64,
 }
 
 const ZIPF_EXPONENT: f64 = 1.3;
@@ -62,6 +68,7 @@ impl Mailboxes {
             names,
             pick,
             cumulative,
+            choices: AtomicU64::new(0),
         })
     }
 
@@ -78,6 +85,10 @@ impl Mailboxes {
         let len = u64::try_from(self.len()).unwrap_or(u64::MAX);
         let chosen = match self.pick {
             MailboxChoice::RoundRobin => number.checked_rem(len).unwrap_or(0),
+            MailboxChoice::Coldest => {
+                let choice = self.choices.fetch_add(1, Ordering::Relaxed);
+                choice.checked_rem(len).unwrap_or(0)
+            }
             MailboxChoice::Random => random.below(len),
             MailboxChoice::Zipf => {
                 let point = random.unit();
@@ -97,13 +108,14 @@ impl Mailboxes {
         chosen: &mut Vec<usize>,
     ) {
         chosen.clear();
-        let mut candidate = self.choose(number, random);
+        let mut number = number;
         for _ in 0..wanted.min(self.len()) {
+            let mut candidate = self.choose(number, random);
             while chosen.contains(&candidate) {
                 candidate = (candidate + 1).checked_rem(self.len()).unwrap_or(0);
             }
             chosen.push(candidate);
-            candidate = self.choose(random.next() >> 1, random);
+            number = random.next() >> 1;
         }
     }
 }
@@ -166,5 +178,15 @@ mod tests {
             .filter(|n| mailboxes.choose(*n, &mut random) == 0)
             .count();
         assert!((2_600..3_300).contains(&firsts), "{firsts}");
+    }
+
+    #[test]
+    fn the_coldest_mailbox_is_used_again_only_after_all_others() {
+        let mailboxes = Mailboxes::new("u{n}", 1, 5, MailboxChoice::Coldest).unwrap();
+        let mut chosen = Vec::new();
+        for expected in [[0, 1], [2, 3], [4, 0]] {
+            mailboxes.choose_several(0, 2, &mut Random::seeded(1), &mut chosen);
+            assert_eq!(chosen, expected);
+        }
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! `spec` means the published distributions of SPECmail2001: sizes with a mean of 24.5 KiB, half of
 //! them below 4 KiB; and two recipients on average, where 86 % of the messages have one.
+//!
+//! `mix` is a model of mail with more attachments, not a published measurement: sizes with a median
+//! of 8 KiB and a mean of 47 KiB; a fifth of the messages have 2 to 50 recipients.
 
 use std::str::FromStr;
 
@@ -14,6 +17,8 @@ pub(crate) enum Sizes {
     Fixed(usize),
     /// SPECmail2001.
     Spec,
+    /// The mix with attachments and lists.
+    Mix,
 }
 
 /// The distribution of the number of recipients.
@@ -23,6 +28,8 @@ pub(crate) enum Recipients {
     Fixed(usize),
     /// SPECmail2001.
     Spec,
+    /// The mix with attachments and lists.
+    Mix,
 }
 
 /// Size in KiB and how many of 10 000 messages have it.
@@ -44,10 +51,34 @@ const SPEC_RECIPIENTS: [u64; 20] = [
     8573, 166, 149, 134, 120, 108, 97, 88, 79, 71, 64, 58, 52, 47, 42, 38, 34, 31, 28, 21,
 ];
 
+/// Size in KiB and how many of 10 000 messages of the mix have it.
+const MIX_SIZES: [(usize, u64); 9] = [
+    (2, 1500),
+    (4, 2500),
+    (8, 2000),
+    (16, 1500),
+    (32, 1000),
+    (64, 860),
+    (256, 500),
+    (1024, 120),
+    (4096, 20),
+];
+
+/// A number of recipients and how many of 10 000 messages of the mix have it.
+const MIX_RECIPIENTS: [(usize, u64); 6] = [
+    (1, 8000),
+    (2, 1100),
+    (3, 450),
+    (5, 280),
+    (10, 120),
+    (50, 50),
+];
+
 impl Sizes {
     pub(crate) fn draw(self, random: &mut Random) -> usize {
         match self {
             Self::Fixed(octets) => octets,
+            Self::Mix => weighted(MIX_SIZES.into_iter(), random).saturating_mul(1024),
             Self::Spec => weighted(SPEC_SIZES.into_iter(), random).saturating_mul(1024),
         }
     }
@@ -57,6 +88,7 @@ impl Recipients {
     pub(crate) fn draw(self, random: &mut Random) -> usize {
         match self {
             Self::Fixed(number) => number,
+            Self::Mix => weighted(MIX_RECIPIENTS.into_iter(), random),
             Self::Spec => weighted((1..).zip(SPEC_RECIPIENTS), random),
         }
     }
@@ -81,6 +113,7 @@ impl FromStr for Sizes {
     fn from_str(text: &str) -> Result<Self, String> {
         match text {
             "spec" => Ok(Self::Spec),
+            "mix" => Ok(Self::Mix),
             octets => parse_octets(octets).map(Self::Fixed),
         }
     }
@@ -92,9 +125,10 @@ impl FromStr for Recipients {
     fn from_str(text: &str) -> Result<Self, String> {
         match text.parse() {
             _ if text == "spec" => Ok(Self::Spec),
+            _ if text == "mix" => Ok(Self::Mix),
             Ok(number) if number > 0 => Ok(Self::Fixed(number)),
             _ => Err(format!(
-                "expected a number from 1 or `spec`, found `{text}`"
+                "expected a number from 1, `spec` or `mix`, found `{text}`"
             )),
         }
     }
@@ -102,7 +136,7 @@ impl FromStr for Recipients {
 
 /// Reads `1500`, `10KiB`, `10k` (both 1024), `10kB` (1000), `2MiB` and so on.
 pub(crate) fn parse_octets(text: &str) -> Result<usize, String> {
-    let wrong = || format!("expected a size such as 10KiB or `spec`, found `{text}`");
+    let wrong = || format!("expected a size such as 10KiB, `spec` or `mix`, found `{text}`");
     let digits = text
         .find(|c: char| !c.is_ascii_digit())
         .unwrap_or(text.len());
@@ -146,6 +180,17 @@ mod tests {
             .map(|_| Recipients::Spec.draw(&mut random))
             .sum();
         assert!((195_000..205_000).contains(&copies), "{copies}");
+    }
+
+    #[test]
+    fn the_mix_has_its_median_its_mean_and_its_share_of_several_recipients() {
+        let mut random = Random::seeded(1);
+        let mut sizes: Vec<_> = (0..200_000).map(|_| Sizes::Mix.draw(&mut random)).collect();
+        sizes.sort_unstable();
+        assert_eq!(sizes.get(100_000), Some(&8192));
+        assert!((46..49).contains(&(sizes.iter().sum::<usize>() / 200_000 / 1024)));
+        let several = (0..100_000).filter(|_| Recipients::Mix.draw(&mut random) > 1);
+        assert!((19_500..20_500).contains(&several.count()));
     }
 
     #[test]

@@ -37,6 +37,11 @@ pub(crate) async fn open(
         takes_size: false,
         extensions: Extensions::default(),
     };
+    if let Some(source) = args.proxy_for {
+        let header = format!("PROXY TCP4 {source} 127.0.0.1 1024 25");
+        client.wire.command(&[&header]);
+        client.wire.flush().await.map_err(at("PROXY"))?;
+    }
     if args.tls == SmtpTls::Implicit {
         client
             .wire
