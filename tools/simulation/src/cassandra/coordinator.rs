@@ -13,6 +13,7 @@ use scylla::statement::Consistency;
 
 use super::error::Refusal;
 use super::fault::Failure;
+use super::meter::Volume;
 use super::mutation::Mutation;
 use super::network::NodeState;
 use super::query::Query;
@@ -146,11 +147,20 @@ impl State {
         let coordinator = self.coordinator(route, replicas)?;
         let quorums = self.quorums(route, coordinator, replicas)?;
         let mut acknowledgements = Vec::new();
+        // A write crosses each link once; a replica forwards it within its data center.
+        let mut crossings = BTreeMap::new();
         for replica in replicas {
-            match self.write_latency(coordinator, replica) {
-                Some(latency) => {
-                    self.deliver(replica, mutation, route.delay() + latency);
-                    acknowledgements.push((latency * 2, replica));
+            let direction = [coordinator, replica].map(|node| self.layout.data_center_of(node));
+            let way = self
+                .write_latency(coordinator, replica)
+                .and_then(|latency| {
+                    let cross = || self.cross_link(direction.into(), mutation);
+                    Some(latency).zip(*crossings.entry(direction).or_insert_with(cross))
+                });
+            match way {
+                Some((latency, queued)) => {
+                    self.deliver(replica, mutation, route.delay() + queued + latency);
+                    acknowledgements.push((queued + latency * 2, replica));
                 }
                 None => self.hint(coordinator, replica, mutation),
             }
@@ -169,6 +179,17 @@ impl State {
                 Err(Refusal::WriteTimeout)
             }
         }
+    }
+
+    /// How long the rate of the link holds a write up; `None` if it expires meanwhile.
+    fn cross_link(&mut self, (from, to): (usize, usize), mutation: &Mutation) -> Option<Duration> {
+        let Some(rate) = self.network.link.rate.filter(|_| from != to) else {
+            return Some(Duration::ZERO);
+        };
+        let bytes = u32::try_from(Volume::of_write(mutation).bytes).unwrap_or(u32::MAX);
+        self.counters.link_bytes += u64::from(bytes);
+        let lifetime = self.now..self.now + WRITE_TIMEOUT;
+        self.link_queues.send((from, to), bytes, rate, lifetime)
     }
 
     /// `None` if the write is not sent to this replica, does not arrive, or is dropped there.

@@ -29,6 +29,20 @@ pub(crate) struct Volume {
     pub(crate) bytes: usize,
 }
 
+impl Volume {
+    pub(super) fn of_write(mutation: &Mutation) -> Self {
+        let rows = mutation.updates.iter();
+        let rows = rows.flat_map(|update| update.head.iter().chain(&update.row));
+        let cells = rows.clone().flat_map(|row| row.value_cells());
+        let values = cells.filter_map(|cell| cell.value.as_ref());
+        Self {
+            requests: 1,
+            rows: rows.count(),
+            bytes: values.map(Bytes::len).sum(),
+        }
+    }
+}
+
 /// The requests that began with one statement.
 pub(crate) struct StatementVolume {
     pub(crate) statement: Cql,
@@ -45,13 +59,10 @@ impl Meter {
     }
 
     pub(super) fn count_write(&mut self, statement: Cql, mutation: &Mutation) {
-        let rows = mutation.updates.iter();
-        let rows = rows.flat_map(|update| update.head.iter().chain(&update.row));
-        let cells = rows.clone().flat_map(|row| row.value_cells());
-        let values = cells.filter_map(|cell| cell.value.as_ref());
+        let written = Volume::of_write(mutation);
         let volume = self.count_request(statement, &mutation.key_columns);
-        volume.rows += rows.count();
-        volume.bytes += values.map(Bytes::len).sum::<usize>();
+        volume.rows += written.rows;
+        volume.bytes += written.bytes;
     }
 
     /// `page` is `None` if the read has failed.

@@ -16,6 +16,7 @@
 //! | replicas that differ, compaction, repair | `storage.rs` |
 //! | data centers with more nodes than replicas; consistency levels | `ring.rs` |
 //! | nodes that are down, slow or cut off, and believed alive for a while | `network.rs` |
+//! | distance and rate between data centers | `link.rs` |
 //! | `Unavailable`, timeouts, writes that arrive after their timeout | `coordinator.rs` |
 //! | hints: their window, expiry, and loss with the coordinator | `state.rs` |
 //! | requests of one client that are lost, late or refused | `fault.rs` |
@@ -27,7 +28,8 @@
 //! Left out: changes of the ring and the schema, racks, logins, the driver's pools and its second
 //! attempt at a slow read, wrong clocks and lost disks of Cassandra nodes, a periodic commit log,
 //! links that fail in one direction only, a failed read that has repaired some rows, and all limits
-//! of throughput. The nodes always answer the question whether their disks are full.
+//! of throughput but that of writes on a link, which hints and repairs pass for free. The nodes
+//! always answer the question whether their disks are full.
 //!
 //! Tests keep it honest. `tests/cluster` sends the same random statements to the model and to a
 //! real node, and checks facts about replicas on both. `tests/model` runs the contract of a store
@@ -38,6 +40,7 @@ mod coordinator;
 mod error;
 mod fault;
 mod key;
+mod link;
 mod meter;
 mod mutation;
 mod network;
@@ -64,6 +67,7 @@ pub use client::{Client, Request};
 pub use error::Outcome;
 use fault::Faults;
 pub use fault::{Failure, Fault};
+pub use link::Link;
 pub(crate) use meter::{Meter, Volume};
 use mutation::Mutation;
 pub use network::NodeState;
@@ -180,7 +184,12 @@ impl Cluster {
         self.state().set_cut(data_center, false);
     }
 
-    /// Ends all faults of nodes, data centers and clients, and frees the disks.
+    /// Changes the links between all data centers.
+    pub fn set_link(&self, link: Link) {
+        self.state().network.link = link;
+    }
+
+    /// Ends all faults of nodes, data centers, links and clients, and frees the disks.
     pub fn calm(&self) {
         let mut state = self.state();
         for node in self.layout().all_nodes() {
@@ -189,6 +198,7 @@ impl Cluster {
         for data_center in 0..self.layout().data_centers {
             state.set_cut(data_center, false);
         }
+        state.network.link = Link::default();
         state.faults = Faults::default();
         state.are_disks_full = false;
     }

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use super::link::Link;
 use super::ring::{Layout, NodeSet};
 use super::time::Moment;
 use crate::random::Random;
@@ -49,6 +50,7 @@ pub(super) struct Network {
     /// The nodes that are down or cut off by themselves.
     isolated: NodeSet,
     slow: NodeSet,
+    pub(super) link: Link,
 }
 
 impl Network {
@@ -65,6 +67,7 @@ impl Network {
             cut: NodeSet::default(),
             isolated: NodeSet::default(),
             slow: NodeSet::default(),
+            link: Link::default(),
         }
     }
 
@@ -161,11 +164,11 @@ impl Network {
             return None;
         }
         let is_near = self.layout.data_center_of(from) == self.layout.data_center_of(to);
-        let mut latency = random.duration(if is_near {
-            LOCAL_LATENCY
+        let mut latency = if is_near {
+            random.duration(LOCAL_LATENCY)
         } else {
-            REMOTE_LATENCY
-        });
+            random.duration(REMOTE_LATENCY) + self.link.round_trip / 2
+        };
         if from != to && random.percent(HICCUP_PERCENT) {
             latency += random.duration(HICCUP_DELAY);
         }

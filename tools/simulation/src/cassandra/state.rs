@@ -11,6 +11,7 @@ use std::time::Duration;
 use cassmail_store_cassandra::connection::Cql;
 
 use super::fault::Faults;
+use super::link::LinkQueues;
 use super::meter::Meter;
 use super::mutation::Mutation;
 use super::network::{Network, NodeState};
@@ -45,6 +46,8 @@ const REPAIR_INTERVAL: Duration = Duration::from_hours(7 * 24);
 pub struct Counters {
     /// Writes that timed out, and reached a replica all the same.
     pub late_writes: u64,
+    /// Bytes of writes that were offered to links with a limited rate.
+    pub link_bytes: u64,
     /// Hints that were sent to their replica.
     pub replayed_hints: u64,
     /// Rows that a read has repaired.
@@ -83,6 +86,7 @@ pub(super) struct State {
     pub(super) random: Random,
     pub(super) ring: Ring,
     pub(super) network: Network,
+    pub(super) link_queues: LinkQueues,
     pub(super) storage: Storage,
     pub(super) faults: Faults,
     pub(super) counters: Counters,
@@ -109,6 +113,7 @@ impl State {
             ring: Ring::new(layout, &mut random),
             random,
             network: Network::new(layout, now),
+            link_queues: LinkQueues::default(),
             storage: Storage::new(),
             faults: Faults::default(),
             counters: Counters::default(),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use cassmail_outbound::OutboundMode;
 
 use super::{Length, Plan, any_mode, clock_error};
-use crate::cassandra::{Cql, Failure, NodeState};
+use crate::cassandra::{Cql, Failure, Link, NodeState};
 use crate::random::Random;
 
 /// Seconds near which something changes: beats, time limits, the fence, the silence of the dead.
@@ -39,6 +39,7 @@ const TABLES: &[&str] = &[
     "mbox",
     "mbox",
     "mbox_dir",
+    "blob",
     "spool",
     "node",
     "outbound",
@@ -90,6 +91,8 @@ pub(crate) enum FaultKind {
     },
     /// The data center of the machine is cut off from the others.
     Cut { lasting: Duration },
+    /// The links between data centers are long and thin.
+    SlowLink { link: Link, lasting: Duration },
     /// Requests of the process fail.
     Requests {
         scope: RequestScope,
@@ -118,7 +121,7 @@ type Pattern = fn(&mut FaultDraw<'_>);
 
 /// The faults of a plan, in the order of their times.
 pub(super) fn draw(plan: &Plan, random: &mut Random) -> Vec<PlannedFault> {
-    let all: [Pattern; 15] = [
+    let all: [Pattern; 16] = [
         |draw| draw.end_process(true),
         |draw| draw.end_process(false),
         |draw| draw.restart_in_turns(),
@@ -129,6 +132,7 @@ pub(super) fn draw(plan: &Plan, random: &mut Random) -> Vec<PlannedFault> {
         |draw| draw.fail_replicas(),
         |draw| draw.cut(),
         |draw| draw.cut(),
+        |draw| draw.slow_link(),
         |draw| draw.fail_requests(),
         |draw| draw.fail_requests(),
         |draw| draw.overload(),
@@ -277,6 +281,16 @@ impl FaultDraw<'_> {
         self.push_anywhere(FaultKind::Cut { lasting });
     }
 
+    /// The rates are near the little mail of a run, so that it fills them.
+    fn slow_link(&mut self) {
+        let link = Link {
+            round_trip: Duration::from_millis(self.random.pick(&[0, 30, 200, 1200])),
+            rate: Some(self.random.pick(&[3_000, 10_000, 30_000, 100_000])),
+        };
+        let lasting = self.random.near(&[20, 90, 200, 300]);
+        self.push_anywhere(FaultKind::SlowLink { link, lasting });
+    }
+
     fn fail_requests(&mut self) {
         let table = self.random.pick(TABLES);
         let mailbox = self.random.below(self.plan.mailboxes);
@@ -339,7 +353,12 @@ impl FaultDraw<'_> {
     fn kill_during_outage(&mut self) {
         let (machine, lasting) = (self.any_machine(), self.random.near(&[75, 110, 200]));
         let kind = FaultKind::Requests {
-            scope: RequestScope::WritesTo(self.random.pick(&["mbox", "outbound", "outbound_due"])),
+            scope: RequestScope::WritesTo(self.random.pick(&[
+                "mbox",
+                "blob",
+                "outbound",
+                "outbound_due",
+            ])),
             failure: Failure::Unavailable,
             percent: 100,
             lasting,

@@ -20,7 +20,7 @@ use crate::server::{HOSTNAME, Server};
 
 /// Bytes of a body that is stored next to its row, in one chunk, and in several.
 const SMALL_BODY_SIZE: usize = 100;
-const LARGE_BODY_SIZE: usize = 36_000;
+const LARGE_BODY_SIZE: usize = 46_000;
 const HUGE_BODY_SIZE: usize = 280_000;
 
 /// Another server delivers a message to one or two mailboxes.
@@ -88,7 +88,7 @@ fn any_size(random: &mut Random) -> usize {
     ])
 }
 
-/// A message with a subject of its own, and a body that cannot be compressed.
+/// A message with a subject of its own, and a body like an attachment.
 fn compose(run: &Run, size: usize, random: &mut Random) -> Message {
     let subject = format!("m{}", run.next_number());
     let mut text = format!("Subject: {subject}\r\n\r\n");

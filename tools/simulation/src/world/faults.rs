@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::machine::Machine;
 use super::{Action, World};
-use crate::cassandra::{Failure, Fault, NodeState};
+use crate::cassandra::{Failure, Fault, Link, NodeState};
 use crate::plan::{FaultKind, MachinePlan, PlannedFault, RequestScope};
 use crate::process::{ProcessId, machine_name};
 
@@ -14,6 +14,7 @@ pub(super) enum Recovery {
     Resume(ProcessId),
     ReplicasUp(Vec<usize>),
     Reconnect(usize),
+    FastLink,
 }
 
 impl World {
@@ -66,6 +67,10 @@ impl World {
                 self.run.checker().disturbances.cut(now..=now + lasting);
                 self.schedule(lasting, Action::Recovery(Recovery::Reconnect(data_center)));
             }
+            FaultKind::SlowLink { link, lasting } => {
+                self.run.cluster.set_link(link);
+                self.schedule(lasting, Action::Recovery(Recovery::FastLink));
+            }
             FaultKind::Requests {
                 scope,
                 failure,
@@ -92,6 +97,10 @@ impl World {
                 for node in nodes {
                     self.run.cluster.set_node(node, NodeState::Up);
                 }
+            }
+            Recovery::FastLink => {
+                self.run.history.note(format_args!("the links are fast"));
+                self.run.cluster.set_link(Link::default());
             }
             Recovery::Reconnect(data_center) => {
                 self.run
