@@ -49,6 +49,10 @@ pub struct StoreFigures {
     pub acknowledged_by_fewer: u64,
     /// Partitions that a data center has missed and that are not healed yet.
     pub waiting_for_healing: usize,
+    /// How long a write waits for the other data centers; `None` if it does not.
+    pub link_wait: Option<Duration>,
+    /// Whether writes continue as in a cut, since the link to another data center is full.
+    pub is_link_full: bool,
     /// Nodes that acknowledge a write before it is on their disk.
     pub periodic_commit_logs: usize,
     /// Nodes that refuse to say whether they do.
@@ -133,10 +137,13 @@ impl Cassandra {
         let session = &self.core.session;
         let findings = &self.core.queue.findings;
         let (last_pass, now) = (*findings.last_pass(), self.core.clock().wall());
+        let wait = session.window.wait(session.clock.now());
         StoreFigures {
             requests: self.requests_sent(),
             acknowledged_by_fewer: self.delivered_without_all(),
             waiting_for_healing: session.breaker.queue_length(),
+            link_wait: wait.filter(|_| session.has_other_centers()),
+            is_link_full: session.breaker.is_link_full(),
             periodic_commit_logs: session.unsynced_nodes(),
             unknown_commit_logs: session.commit_logs.hidden(),
             is_fenced: self.core.membership.cannot_beat(),
@@ -373,6 +380,10 @@ impl Store for Cassandra {
         if self.core.membership.cannot_beat() {
             let how = "heartbeats cannot be written, so no mail is sent to other servers";
             return Health::Degraded(how.to_owned());
+        }
+        if self.core.session.breaker.is_link_full() {
+            let others = self.core.absent_data_centers();
+            return Health::Degraded(format!("the link to {others} is full"));
         }
         match self.core.session.breaker.report() {
             Some(report) => Health::Degraded(report),

@@ -21,8 +21,9 @@
 //! | what is written before a 250? | the order at the top of `mail/delivery.rs` |
 //! | in which partition is a message? | `mail/buckets.rs`, `mail/bucket_rotation.rs` |
 //! | when is a bucket closed permanently? | `mail/bucket_retirement.rs` |
-//! | how is a body stored? | `mail/frames.rs`, `mail/bodies.rs` |
+//! | how is a body stored? | `mail/frames.rs`, `mail/body_writer.rs`, `mail/bodies.rs` |
 //! | when is new mail deferred? | `mail/deferral.rs` |
+//! | what if the link between data centers is full? | `link/` |
 //! | what if a data center is away? | `heal/` |
 //! | is a cluster fit for mail? | `check/` |
 //! | what does a scrub do? | `scrub/` |
@@ -51,6 +52,7 @@ mod heal;
 pub mod inspect;
 mod item_sets;
 mod job_lease;
+mod link;
 mod mail;
 mod options;
 mod queue;

@@ -57,6 +57,15 @@ impl<T: IntoValue> IntoValue for Option<T> {
     }
 }
 
+/// The bytes in the blobs of a row; its other values are small.
+pub(crate) fn blob_bytes(row: &BoundRow) -> usize {
+    let sizes = row.iter().map(|value| match value {
+        MaybeUnset::Set(CqlValue::Blob(bytes)) => bytes.len(),
+        _ => 0,
+    });
+    sizes.sum()
+}
+
 /// A write timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Micros(pub(crate) i64);

@@ -30,30 +30,31 @@ pub async fn a_crash_while_a_message_is_received_leaves_nothing(mut fixture: Fix
     assert_eq!(fixture.read(alice, id).await, hello());
 }
 
-/// MessageWriter::commit, Crash: before the receipt, it is listed for all or for none.
-pub async fn a_crash_during_a_commit_lists_it_for_all_or_for_none(mut fixture: Fixture) {
+/// MessageWriter::commit, Crash: before the receipt, each owner has it whole or not at all.
+pub async fn a_retry_completes_what_a_crash_has_left_for_several_owners(mut fixture: Fixture) {
     let accounts = fixture.accounts(3).await;
     for body in [hello(), noise(300_000, 1)] {
         for polls in 0..6 {
             let id = fixture.mint();
             let mut writer = fixture.store().begin(id).await.unwrap();
             writer.write(body.clone()).await.unwrap();
-            let owners = accounts.iter().map(|&account| owner(account)).collect();
-            let commit = writer.commit(delivery(id, owners), STORE_TIMEOUT);
+            let owners: Vec<_> = accounts.iter().map(|&account| owner(account)).collect();
+            let commit = writer.commit(delivery(id, owners.clone()), STORE_TIMEOUT);
             let committed = cancelled_after(polls, commit).await;
             fixture.crash().await;
-            let mut listing = Vec::new();
             for &account in &accounts {
-                listing.push(fixture.ids(account).await.contains(&id));
+                if fixture.ids(account).await.contains(&id) {
+                    assert_same_octets(&fixture.read(account, id).await, &body);
+                } else {
+                    assert!(!matches!(committed, Some(Ok(_))), "acknowledged, and lost");
+                }
             }
-            assert!(
-                listing.iter().all(|listed| *listed == listing[0]),
-                "{listing:?}"
-            );
-            if listing[0] {
-                assert_same_octets(&fixture.read(accounts[1], id).await, &body);
-            } else {
-                assert!(!matches!(committed, Some(Ok(_))), "acknowledged, and lost");
+            let again = submit(&*fixture.store(), id, std::slice::from_ref(&body), owners).await;
+            assert_eq!(again.unwrap(), id);
+            for &account in &accounts {
+                let listed = fixture.ids(account).await;
+                assert_eq!(listed.iter().filter(|&&listed| listed == id).count(), 1);
+                assert_same_octets(&fixture.read(account, id).await, &body);
             }
         }
     }

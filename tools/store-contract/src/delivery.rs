@@ -436,7 +436,7 @@ pub async fn a_message_whose_write_was_cancelled_cannot_be_committed(fixture: Fi
     }
 }
 
-/// MessageWriter::commit, Cancel: as a crash, listed for all or for none.
+/// MessageWriter::commit, Cancel: a commit that has begun is finished for all owners.
 pub async fn a_cancelled_commit_is_listed_for_all_or_for_none(mut fixture: Fixture) {
     let accounts = fixture.accounts(3).await;
     let mut ids = Vec::new();

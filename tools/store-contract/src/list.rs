@@ -214,7 +214,6 @@ macro_rules! for_all_tests {
             a_repeated_commit_may_have_other_pieces,
             a_commit_of_another_body_is_a_conflict,
             a_repeated_commit_does_not_restore_a_removed_message,
-            a_repeated_commit_does_not_add_owners,
             a_commit_can_be_repeated_after_reopening,
             a_cancelled_commit_can_be_repeated,
             two_commits_of_one_message_at_once_list_it_once,
@@ -272,7 +271,7 @@ macro_rules! for_all_tests {
         ]);
         $crate::$each!(run, crash: [
             a_crash_while_a_message_is_received_leaves_nothing,
-            a_crash_during_a_commit_lists_it_for_all_or_for_none,
+            a_retry_completes_what_a_crash_has_left_for_several_owners,
             a_commit_is_repeated_after_a_crash,
             a_crash_during_a_removal_leaves_the_rest_complete,
             a_crash_during_account_creation_leaves_all_or_nothing,

@@ -101,7 +101,7 @@ pub async fn a_message_is_listed_and_queued_in_one_step(mut fixture: Fixture) {
     }
 }
 
-/// MessageWriter::commit, Crash: before the receipt, it is there for all of them or for none.
+/// MessageWriter::commit, Crash: if it is queued, all owners get it.
 pub async fn a_crash_during_a_commit_lists_and_queues_it_or_neither(mut fixture: Fixture) {
     let alice = fixture.account("alice").await;
     for body in [hello(), noise(300_000, 1)] {

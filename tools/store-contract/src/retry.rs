@@ -70,18 +70,6 @@ pub async fn a_repeated_commit_does_not_restore_a_removed_message(mut fixture: F
     }
 }
 
-/// MessageWriter::commit, Retry: nothing changes, even if other owners are given.
-pub async fn a_repeated_commit_does_not_add_owners(fixture: Fixture) {
-    let alice = fixture.account("alice").await;
-    let bob = fixture.account("bob").await;
-    let id = fixture.deliver(alice, hello()).await;
-    let owners = vec![owner(alice), owner(bob)];
-    let again = submit(&*fixture.store(), id, &[hello()], owners).await;
-    assert_eq!(again.unwrap(), id);
-    assert_eq!(fixture.ids(alice).await, [id]);
-    assert!(fixture.list(bob).await.is_empty());
-}
-
 /// MessageWriter::commit, Retry: also after a restart.
 pub async fn a_commit_can_be_repeated_after_reopening(mut fixture: Fixture) {
     let alice = fixture.account("alice").await;

@@ -7,6 +7,7 @@ use cassmail_outbound::{HeaderCopy, OutgoingText, TextScan};
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, SmtpDetails, Store, StoreError, StoreResult, Timeout,
 };
+use futures_util::future::try_join_all;
 
 use crate::smtp::header_end::HeaderEnd;
 use crate::smtp::outgoing_copy::{OutgoingCopy, OutgoingTexts};
@@ -168,10 +169,15 @@ impl IncomingMessage {
             header.feed(&piece);
         }
         self.kept += piece.len() as u64;
-        for writer in &mut self.writers {
-            writer.write(piece.clone()).await?;
+        if let [only] = &mut self.writers[..] {
+            return only.write(piece).await;
         }
-        Ok(())
+        // Together, so that the store sees how long the sender waits for all copies.
+        let writes = self
+            .writers
+            .iter_mut()
+            .map(|writer| writer.write(piece.clone()));
+        try_join_all(writes).await.map(drop)
     }
 
     fn keep_error(&mut self, result: StoreResult<()>) {

@@ -32,6 +32,7 @@ use crate::error::{
     AttemptError, OpenError, Verb, Verdict, closing, failed_read, unexpected_answer,
 };
 use crate::heal::breaker::Breaker;
+use crate::link::window::Window;
 use crate::rows::{BoundRow, row};
 use crate::statements::Cql;
 
@@ -68,6 +69,7 @@ pub(crate) struct CqlSession {
     /// Requests sent, one counter for each statement.
     sent: Vec<AtomicU64>,
     pub(crate) breaker: Breaker,
+    pub(crate) window: Arc<Window>,
     pub(crate) commit_logs: CommitLogs,
 }
 
@@ -94,6 +96,7 @@ impl CqlSession {
             in_flight: Arc::default(),
             sent: Cql::ALL.iter().map(|_| AtomicU64::new(0)).collect(),
             breaker: Breaker::default(),
+            window: Arc::default(),
             commit_logs: CommitLogs::new(options),
         };
         let session = Arc::new(session);

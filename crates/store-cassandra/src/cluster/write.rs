@@ -12,6 +12,8 @@ use crate::cluster::profiles::Profile;
 use crate::cluster::session::{CqlChange, CqlSession, Deadline, backoff};
 use crate::error::{AttemptError, Verb, Verdict};
 use crate::heal::breaker::{Fallback, MIN_FAILURES, Reach};
+use crate::link::congestion::{WriteOutcome, WriteSample};
+use crate::rows::blob_bytes;
 
 /// A change to send, and how.
 #[derive(Clone)]
@@ -88,7 +90,7 @@ impl CqlSession {
             let FailedAttempt {
                 failure,
                 may_have_happened,
-            } = match self.try_once(&request, &mut attempts).await {
+            } = match self.try_and_measure(&request, &mut attempts).await {
                 Ok(Ok(reach)) => return Ok(reach),
                 Ok(Err(failed)) => failed,
                 Err(error) => return Err(attempts.end_by(error)),
@@ -108,6 +110,32 @@ impl CqlSession {
         let needs_all = request.level == Profile::Write && !request.can_fall_back;
         let is_away = matches!(failure.verdict(), Verdict::TooFew | Verdict::Late);
         needs_all && is_away && self.breaker.is_degraded()
+    }
+
+    /// Makes an attempt, and tells the window how long it took.
+    async fn try_and_measure(
+        self: &Arc<Self>,
+        request: &WriteRequest,
+        attempts: &mut Attempts,
+    ) -> StoreResult<Result<Reach, FailedAttempt>> {
+        let (sent_at, in_flight) = (self.clock.now(), self.window.in_flight());
+        let done = self.try_once(request, attempts).await?;
+        let outcome = match &done {
+            _ if request.level != Profile::Write => return Ok(done),
+            Ok(Reach::Here) if self.data_centers().len() <= 2 => WriteOutcome::Local,
+            Ok(_) => WriteOutcome::Acknowledged,
+            Err(failed) if failed.failure.verdict() == Verdict::Late => WriteOutcome::TimedOut,
+            Err(_) => return Ok(done),
+        };
+        let now = self.clock.now();
+        let sample = WriteSample {
+            bytes: request.change.iter().map(|(_, row)| blob_bytes(row)).sum(),
+            in_flight,
+            latency: now.since(sent_at),
+            outcome,
+        };
+        self.window.observe(sample, now);
+        Ok(done)
     }
 
     async fn try_once(

@@ -8,6 +8,9 @@
 //! out* after two seconds; so after some of these in a row the breaker opens and all changes fall
 //! back, while probes check whether all data centers are back. A change whose own partition has no
 //! quorum in one data center, while others succeed, falls back alone after as many timeouts.
+//!
+//! The breaker also opens when the link is full (`link/transfer.rs`). Then it closes only after
+//! several probes have shown that the link can carry the load (`probe.rs`).
 
 use std::time::Duration;
 
@@ -28,6 +31,11 @@ const MIN_FAILURE_DURATION: Duration = Duration::from_secs(2);
 /// First delay between two probes. It doubles up to [`MAX_PROBE_DELAY`].
 const MIN_PROBE_DELAY: Duration = Duration::from_millis(50);
 const MAX_PROBE_DELAY: Duration = Duration::from_secs(20);
+
+/// After a full link, the breaker closes when this many more probes have passed than failed.
+const FULL_LINK_PROBES: u8 = 3;
+/// Time between those probes. Each has a second's load, so they add a tenth to it.
+const FULL_LINK_PROBE_DELAY: Duration = Duration::from_secs(10);
 
 /// At most this many partitions are read back in one step.
 const MAX_PARTITIONS_PER_STEP: usize = 64;
@@ -58,6 +66,10 @@ struct State {
     failures: u32,
     since: Option<Moment>,
     is_open: bool,
+    /// Whether it is open because the link is full, as far as the last probe could tell.
+    is_link_full: bool,
+    /// Probes of the link's capacity that have yet to pass; zero if the link was not full.
+    probes_needed: u8,
     queue: HealQueue,
     /// A task probes and heals.
     is_healing: bool,
@@ -84,6 +96,8 @@ impl Default for State {
             failures: 0,
             since: None,
             is_open: false,
+            is_link_full: false,
+            probes_needed: 0,
             queue: HealQueue::default(),
             is_healing: false,
             backoff: probe_backoff(),
@@ -136,6 +150,36 @@ impl Breaker {
         }
     }
 
+    pub(crate) fn is_link_full(&self) -> bool {
+        self.with(|state| state.is_link_full)
+    }
+
+    /// Whether the link was found full since the breaker has opened.
+    pub(super) fn was_link_full(&self) -> bool {
+        self.with(|state| state.probes_needed > 0)
+    }
+
+    /// A message has waited too long, or a probe was too much for the link.
+    pub(crate) fn open_for_full_link(&self) {
+        let was_full = self.with(|state| {
+            state.is_open = true;
+            state.probes_needed = match state.probes_needed {
+                0 => FULL_LINK_PROBES,
+                needed => FULL_LINK_PROBES.min(needed + 1),
+            };
+            std::mem::replace(&mut state.is_link_full, true)
+        });
+        if !was_full {
+            let text = "link to another data center is full, writing without waiting for it";
+            tracing::warn!(event = crate::REACH, "{text}");
+        }
+    }
+
+    /// Cassandra says that replicas are down, so a full link is not the reason now.
+    pub(super) fn probe_refused(&self) {
+        self.with(|state| state.is_link_full = false);
+    }
+
     /// A change was acknowledged without a data center.
     /// `now` is the wall clock in microseconds.
     pub(crate) fn acknowledged_here(&self, now: u64, change: &CqlChange) {
@@ -178,7 +222,10 @@ impl Breaker {
 
     /// How long to wait before the next step.
     pub(crate) fn next_pause(&self) -> Duration {
-        self.with(|state| state.backoff.next())
+        self.with(|state| match state.probes_needed {
+            0 => state.backoff.next(),
+            _ => FULL_LINK_PROBE_DELAY,
+        })
     }
 
     /// The next step: healing begins when a probe has succeeded.
@@ -199,9 +246,14 @@ impl Breaker {
         })
     }
 
-    /// All data centers are back.
-    pub(crate) fn close(&self) {
+    /// Closes the breaker, unless more probes are needed.
+    pub(super) fn probe_passed(&self) {
         let closes = self.with(|state| {
+            state.probes_needed = state.probes_needed.saturating_sub(1);
+            if state.probes_needed > 0 {
+                return false;
+            }
+            state.is_link_full = false;
             state.failures = 0;
             state.since = None;
             state.backoff = probe_backoff();
@@ -334,7 +386,7 @@ mod tests {
         assert!(breaker.begin_healing());
         assert!(!breaker.begin_healing(), "one task heals");
         assert!(matches!(breaker.next_step(), HealingStep::Probe));
-        breaker.close();
+        breaker.probe_passed();
         let HealingStep::Heal(partitions) = breaker.next_step() else {
             panic!("two domains wait");
         };
@@ -346,6 +398,19 @@ mod tests {
         assert!(matches!(breaker.next_step(), HealingStep::Done));
         assert_eq!(breaker.report(), None);
         assert_eq!(breaker.changes_here(), 3);
+    }
+
+    #[test]
+    fn after_a_full_link_single_lucky_probes_do_not_close_it() {
+        let breaker = Breaker::default();
+        for _ in 0..9 {
+            breaker.open_for_full_link();
+            breaker.probe_passed();
+        }
+        breaker.probe_passed();
+        assert!(breaker.is_open() && breaker.is_link_full());
+        breaker.probe_passed();
+        assert!(!breaker.is_open() && !breaker.is_link_full());
     }
 
     #[test]

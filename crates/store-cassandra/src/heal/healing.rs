@@ -1,22 +1,22 @@
 //! Probes data centers that are away and heals what they have missed, in the background.
 //!
-//! A probe is a change at the full level without any meaning. When it succeeds, the breaker closes,
-//! and the partitions that wait are read back at a quorum in every data center, which repairs them
-//! there; one that cannot be read yet goes behind the others.
+//! When the breaker has closed (`probe.rs`), the partitions that wait are read back at a quorum in
+//! every data center, which repairs them there; one that cannot be read yet goes behind the others.
 
 use std::sync::Arc;
 
 use crate::cluster::profiles::Profile;
-use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange, CqlSession};
+use crate::cluster::session::{CHANGE_TIMEOUT, CqlSession};
 use crate::concurrency::run_all;
 use crate::error::Verb;
 use crate::heal::breaker::HealingStep;
 use crate::heal::heal_queue::DuePartition;
-use crate::rows::{Micros, bigint, row};
+use crate::link::transfer::{Priority, Transfer};
+use crate::mail::frames::MAX_CHUNK_SIZE;
+use crate::rows::row;
 use crate::scrub;
 use crate::statements::Cql;
 
-const PROBE: Verb = "probe the data centers";
 const HEAL: Verb = "heal a partition";
 
 /// At most this many partitions are read back at once.
@@ -46,19 +46,6 @@ impl CqlSession {
         });
     }
 
-    /// Always a new change. One that had failed could put mail back that was removed since: its
-    /// tombstone may be gone before a cut of some days has ended.
-    async fn probe(self: &Arc<Self>) {
-        const LEVEL: Profile = Profile::Write;
-        let now = Micros(bigint(self.clock.wall().as_micros()));
-        let change: CqlChange = vec![(Cql::PutWorker, row![self.probe_key(), Vec::new(), now])];
-        let deadline = self.deadline(CHANGE_TIMEOUT);
-        let send = move |session: Arc<Self>| async move { session.send(LEVEL, &change).await };
-        if let Ok(Ok(())) = self.attempt(LEVEL, PROBE, deadline, send).await {
-            self.breaker.close();
-        }
-    }
-
     /// Ends early when nothing can be healed yet, or when the store closes.
     async fn heal(self: &Arc<Self>, mut due: Vec<DuePartition>) {
         while !due.is_empty() && self.in_flight.is_open() {
@@ -86,6 +73,17 @@ impl CqlSession {
 
     async fn heal_one(self: &Arc<Self>, due: DuePartition) -> bool {
         let (read, key) = (due.read, due.key.clone());
+        let mut transfer = Transfer::new(self, Priority::Background);
+        // How much a read repairs is not known, so each read of bodies counts as a chunk.
+        let permit = match read {
+            Cql::ReadChunk | Cql::HealInlines | Cql::ReadQueuedBody => {
+                transfer.admit_chunk(MAX_CHUNK_SIZE).await.map(Some)
+            }
+            _ => Ok(None),
+        };
+        let Ok(_permit) = permit else {
+            return false;
+        };
         let deadline = self.deadline(CHANGE_TIMEOUT);
         let send = move |session: Arc<Self>| async move { session.read_back(read, &key).await };
         let sent = self.attempt(Profile::Heal, HEAL, deadline, send).await;

@@ -5,3 +5,4 @@
 pub(crate) mod breaker;
 mod heal_queue;
 mod healing;
+mod probe;

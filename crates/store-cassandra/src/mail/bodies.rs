@@ -14,11 +14,12 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::cassandra::Core;
 use crate::cluster::profiles::Profile;
+use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::concurrency::try_run_all;
 use crate::error::{Verb, closing, corrupt};
 use crate::mail::frames;
 use crate::mail::listing::{Body, MessageLocation};
-use crate::rows::row;
+use crate::rows::{Micros, row};
 use crate::statements::Cql;
 
 const OPEN: Verb = "open the message";
@@ -262,10 +263,8 @@ impl Core {
         numbers: std::ops::Range<i16>,
     ) -> StoreResult<()> {
         self.pins.until_free(blob, &self.session.in_flight).await;
-        let at = crate::rows::Micros::of(id).plus(1);
-        let deadline = self
-            .session
-            .deadline(crate::cluster::session::CHANGE_TIMEOUT);
+        let at = Micros::of(id).plus(1);
+        let deadline = self.session.deadline(CHANGE_TIMEOUT);
         let mut drops = Vec::with_capacity(numbers.len());
         for n in numbers {
             let change = vec![(Cql::DropChunk, row![at, blob, n])];
@@ -285,10 +284,8 @@ impl Core {
         count: i16,
     ) -> StoreResult<()> {
         type OwnerCells = (Option<uuid::Uuid>, Option<i32>);
-        let at = crate::rows::Micros::of(id);
-        let deadline = self
-            .session
-            .deadline(crate::cluster::session::CHANGE_TIMEOUT);
+        let at = Micros::of(id);
+        let deadline = self.session.deadline(CHANGE_TIMEOUT);
         let own = vec![(Cql::DropRef, row![at.plus(1), blob, account])];
         self.session.change(verb, deadline, own).await?;
         let refs = self
@@ -301,8 +298,20 @@ impl Core {
         if !is_known || !is_empty {
             return Ok(());
         }
+        self.drop_chunks_and_refs(verb, id, blob, count).await
+    }
+
+    /// Deletes a body with its set of owners.
+    pub(super) async fn drop_chunks_and_refs(
+        &self,
+        verb: Verb,
+        id: MessageId,
+        blob: MessageId,
+        count: i16,
+    ) -> StoreResult<()> {
         self.drop_chunks(verb, id, blob, 0..count).await?;
-        let all = vec![(Cql::DropRefs, row![at.plus(2), blob])];
+        let all = vec![(Cql::DropRefs, row![Micros::of(id).plus(2), blob])];
+        let deadline = self.session.deadline(CHANGE_TIMEOUT);
         self.session.change(verb, deadline, all).await
     }
 }

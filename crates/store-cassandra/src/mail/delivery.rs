@@ -1,265 +1,261 @@
 //! Receives a message and stores it for its owners.
 //!
-//! The order of durable steps, each at a fixed time (`row_time.rs`), so that it can be repeated:
+//! Each durable step has a fixed time (`row_time.rs`), so that it can be repeated. All writes of a
+//! step travel together, so a step costs one round trip between data centers.
 //!
-//! 1. one owner, at most 32 KiB as it is stored: row and body in one mutation, **the point of
-//!    acceptance**;
-//! 2. larger, one owner: the chunks, the first one last; then the row, **the point of acceptance**;
-//! 3. several owners: the chunks; the set of owners; the spool record, **the point of acceptance**;
-//!    then the rows, which a sweep puts if this process cannot (see `spool.rs`);
-//! 4. only recipients at other servers: the chunks of a large body; the due row; then the log of
-//!    the message, with a small body in the same mutation, **the point of acceptance** (see
-//!    `queue/acceptance.rs`). If there are owners here, too, the queue is one of several owners.
+//! | message | steps; the last one is **the point of acceptance** |
+//! |---|---|
+//! | small, for few mailboxes | for each, its row and a copy of the body in one mutation |
+//! | otherwise, for mailboxes | the body (chunks, head, set of owners); the rows |
+//! | for other servers | the body if it is large; the due row; the log (`queue/acceptance.rs`) |
+//! | for both | the body; the spool record, after which rows and log are certain (`spool.rs`) |
 //!
-//! A crash before the point leaves chunks that no row lists, for a scrub. From it on the message is
-//! listed for all. A step that is uncertain to the end is reported as such and never undone.
+//! One unavailable mailbox must not defer the mail of the others. So those of several owners whose
+//! rows fail get a shared body and a spool record instead.
+//!
+//! A crash before the point of acceptance leaves chunks that no row lists, for a scrub. A crash
+//! within it may leave the message listed for some owners; the sender has no reply, and repeats it.
+//! A step that is uncertain to the end is reported as such and never undone.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Delivery, MessageId, Owner, Stored, Uidl};
+use cassmail_mail::{AccountId, Delivery, MessageId, Moment, Owner, Stored, Uidl};
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, StoreError, StoreFuture, StoreResult, Timeout,
     delivered_size, delivered_surrogate_size,
 };
-use tokio::task::JoinSet;
-use xxhash_rust::xxh3::Xxh3;
+use futures_util::{StreamExt, stream};
 
 use crate::cassandra::Core;
-use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
+use crate::cluster::session::{CqlChange, Deadline};
 use crate::concurrency::try_run_all;
 use crate::error::{Verb, unexpected_answer};
+use crate::link::transfer::send_small;
+use crate::mail::body_writer::{BodyOwner, BodyWriter, WRITE};
 use crate::mail::buckets::ChosenBucket;
 use crate::mail::envelope::{Share, SpoolRecord};
 use crate::mail::first_use::IdUse;
-use crate::mail::frames::{self, FORMAT, MAX_CHUNK_SIZE, MAX_FRAME_SIZE};
+use crate::mail::frames::FORMAT;
 use crate::mail::listing::{Body, ListedMessage, MessageLocation};
 use crate::mail::row_time;
 use crate::queue::changes::queue_owner;
 use crate::queue::log::AcceptedMessage;
-use crate::rows::{Micros, bigint, octets, row};
+use crate::rows::{Micros, bigint, row};
 use crate::statements::Cql;
 
-const WRITE: Verb = "write a part of the message";
 pub(crate) const COMMIT: Verb = "commit the message";
 
-/// Maximum stored size of a body that is kept next to its row, in bytes.
-const MAX_INLINE_SIZE: usize = 32 * 1024;
-
-/// At most this many chunks of one message are written at once.
-const MAX_CONCURRENT_CHUNK_WRITES: usize = 4;
+/// Maximum size of all inline copies of a message together, in bytes. Copies need fewer requests
+/// than a shared body, but each takes disk space and crosses the link.
+const MAX_COPIES_SIZE: usize = 128 * 1024;
 
 /// At most this many owners are looked up at once.
 pub(crate) const MAX_CONCURRENT_OWNERS: usize = 16;
 
-pub(crate) struct IncomingMessage {
-    body: IncomingBody,
-    /// A piece is missing, since its write failed or was dropped.
-    has_hole: bool,
-}
+/// At most this many rows of a message are written at once: the recipients that RFC 5321 4.5.3.1.8
+/// requires a server to accept.
+pub(super) const MAX_CONCURRENT_ROWS: usize = 100;
 
-/// The body as far as it has arrived.
-struct IncomingBody {
+pub(crate) struct IncomingMessage {
     core: Arc<Core>,
     id: MessageId,
     used: IdUse,
-    /// The ID of the chunks: the message's own, or another one if that may have some.
-    blob: MessageId,
-    /// Bytes that are in no frame yet.
-    plain: Vec<u8>,
-    /// Frames that are in no chunk yet.
-    frames: Vec<u8>,
-    /// The first chunk: it is written last, since it describes the whole body.
-    first: Option<Vec<u8>>,
-    /// The number of the next chunk.
-    next: i16,
-    under_way: JoinSet<StoreResult<()>>,
-    hash: Box<Xxh3>,
-    size: u64,
-    /// Of the surrogate of the body; known with the delivery.
-    surrogate_size: Option<u64>,
-    stored_size: u64,
-    /// The chunks have no owner yet.
-    is_orphan: bool,
-    /// The number of the first row in the queue: not zero if the ID was used before.
-    queue_row: i32,
+    body: BodyWriter,
+    /// A piece is missing, since its write failed or was dropped.
+    has_hole: bool,
 }
 
 impl IncomingMessage {
     pub(crate) fn new(core: &Arc<Core>, id: MessageId) -> Self {
         let used = core.first_use.record(id);
-        let blob = match used {
-            IdUse::First => id,
-            IdUse::Perhaps => core.mint(),
-        };
         Self {
-            body: IncomingBody {
-                core: Arc::clone(core),
-                id,
-                used,
-                blob,
-                plain: Vec::new(),
-                frames: Vec::new(),
-                first: None,
-                next: 1,
-                under_way: JoinSet::new(),
-                hash: Box::new(Xxh3::new()),
-                size: 0,
-                surrogate_size: None,
-                stored_size: 0,
-                is_orphan: true,
-                queue_row: 0,
-            },
+            core: Arc::clone(core),
+            id,
+            used,
+            body: BodyWriter::new(core, id, used),
             has_hole: false,
         }
     }
 }
 
-impl IncomingBody {
-    async fn feed(&mut self, mut piece: &[u8]) -> StoreResult<()> {
-        while !piece.is_empty() {
-            let room = MAX_FRAME_SIZE - self.plain.len();
-            let (now, later) = piece.split_at(room.min(piece.len()));
-            self.plain.extend_from_slice(now);
-            piece = later;
-            if self.plain.len() == MAX_FRAME_SIZE {
-                self.end_frame().await?;
-            }
-        }
-        Ok(())
-    }
+/// A complete message on its way to the point of acceptance.
+struct Commit {
+    core: Arc<Core>,
+    id: MessageId,
+    body: BodyWriter,
+    /// When the peer's time is over, unless the body waits for the window again.
+    ends_at: Moment,
+    waited_before: Duration,
+    /// The number of the first row in the queue: not zero if the ID was used before.
+    queue_row: i32,
+}
 
-    async fn end_frame(&mut self) -> StoreResult<()> {
-        if self.plain.is_empty() {
-            return Ok(());
-        }
-        self.hash.update(&self.plain);
-        self.size += octets(self.plain.len());
-        let mut frame = Vec::new();
-        let codec = if self.core.all_nodes_know(cassmail_store::Feature::Zstd) {
-            frames::Codec::Zstd
-        } else {
-            frames::Codec::Lz4
-        };
-        frames::put(&mut frame, &self.plain, codec);
-        self.plain.clear();
-        self.stored_size += octets(frame.len());
-        if self.frames.len() + frame.len() > MAX_CHUNK_SIZE {
-            self.end_chunk().await?;
-        }
-        self.frames.append(&mut frame);
-        Ok(())
-    }
-
-    async fn end_chunk(&mut self) -> StoreResult<()> {
-        let chunk = std::mem::take(&mut self.frames);
-        if self.first.is_none() {
-            self.first = Some(chunk);
-            return Ok(());
-        }
-        while self.under_way.len() >= MAX_CONCURRENT_CHUNK_WRITES {
-            self.wait_for_chunk().await?;
-        }
-        let n = self.next;
-        let too_large = || StoreError::new(ErrorKind::Unavailable(Reason::Full), WRITE);
-        self.next = n.checked_add(1).ok_or_else(too_large)?;
-        let (core, id, blob) = (Arc::clone(&self.core), self.id, self.blob);
-        self.under_way.spawn(async move {
-            let change = vec![(Cql::PutChunk, row![blob, n, chunk, Micros::of(id)])];
-            let deadline = core.session.deadline(CHANGE_TIMEOUT);
-            core.session.change(WRITE, deadline, change).await
-        });
-        Ok(())
-    }
-
-    /// Waits for a chunk. If its write is uncertain, the message has failed, and is not uncertain
-    /// itself: no row lists it.
-    async fn wait_for_chunk(&mut self) -> StoreResult<()> {
-        match self.under_way.join_next().await {
-            None | Some(Ok(Ok(()))) => Ok(()),
-            Some(Ok(Err(error))) => Err(unlisted(error)),
-            Some(Err(error)) => Err(unexpected_answer(WRITE, error)),
-        }
-    }
-
-    fn hash(&self) -> Vec<u8> {
-        self.hash.digest128().to_be_bytes().to_vec()
+impl Commit {
+    fn deadline(&self) -> Deadline {
+        let waited = self
+            .body
+            .transfer
+            .waited()
+            .saturating_sub(self.waited_before);
+        Deadline(self.ends_at.after(waited))
     }
 
     /// Accepts the message for those of its owners that exist, and for other servers.
-    async fn commit(mut self, mut delivery: Delivery, deadline: Deadline) -> StoreResult<Stored> {
-        self.end_frame().await?;
-        self.surrogate_size = delivery.surrogate_size;
+    async fn run(mut self, mut delivery: Delivery, used: IdUse) -> StoreResult<()> {
+        self.body.finish().await?;
         let core = Arc::clone(&self.core);
-        let _lock = match self.used {
+        let _lock = match used {
             // A check of the queue may find the message before it is listed there.
             IdUse::First if delivery.remote.is_none() => None,
             IdUse::First | IdUse::Perhaps => Some(core.message_locks.wait_for(self.id).await),
         };
-        let owners = distinct(std::mem::take(&mut delivery.owners));
+        let mut owners = distinct(std::mem::take(&mut delivery.owners));
         delivery.remote = delivery.remote.filter(|remote| !remote.parts.is_empty());
         let is_queued = delivery.remote.is_some();
-        if self.used == IdUse::Perhaps
-            && (self.is_there(&owners).await? || (is_queued && self.is_in_queue().await?))
-        {
-            return Ok(Stored::asserted_durable(self.id));
+        let is_listed = used == IdUse::Perhaps && self.skip_served(&mut owners).await?;
+        if used == IdUse::Perhaps && is_queued && (is_listed || self.is_in_queue().await?) {
+            return Ok(());
         }
-        let owners = self.choose(owners, deadline).await?;
-        match &owners[..] {
-            [] if is_queued => self.enqueue(delivery, deadline).await?,
-            [] => return Err(StoreError::new(ErrorKind::Missing, COMMIT)),
-            [(owner, chosen)] if self.is_small() && !is_queued => {
-                self.put_inline(owner, *chosen, deadline).await?;
-            }
-            [(owner, chosen)] if !is_queued => {
-                self.end_chunks().await?;
-                let share = self.share(owner, *chosen, false);
-                self.put_head(&owners_of(std::slice::from_ref(&share)), deadline)
-                    .await?;
-                core.put_row(COMMIT, deadline, &share).await?;
-            }
-            several => {
-                self.end_chunks().await?;
-                let mut shares = Vec::with_capacity(several.len());
-                for (owner, chosen) in several {
-                    shares.push(self.share(owner, *chosen, true));
-                }
-                let queued = is_queued.then(|| self.accepted(delivery, self.chunks(true)));
-                let mut keys = owners_of(&shares);
-                if is_queued {
-                    keys.extend(owner_key(queue_owner(), self.id));
-                }
-                self.put_head(&keys, deadline).await?;
-                let record = SpoolRecord {
-                    blob: self.blob,
-                    count: self.next,
-                    shares,
-                    queued,
-                };
-                core.put_shared(self.id, record, deadline).await?;
-            }
+        let copy_size = self.body.inline().map(<[u8]>::len);
+        let copy_size =
+            copy_size.filter(|size| !is_queued && size * owners.len() <= MAX_COPIES_SIZE);
+        let owners = self.choose(owners, copy_size.unwrap_or(0)).await?;
+        let body = self.body.chunks(is_queued || owners.len() > 1);
+        let share = |(owner, chosen): &_| self.share(owner, *chosen, body, delivery.surrogate_size);
+        let shares: Vec<_> = owners.iter().map(share).collect();
+        match (shares.is_empty(), copy_size) {
+            (true, _) if is_queued => self.enqueue(delivery).await?,
+            (true, _) if is_listed => {}
+            (true, _) => return Err(StoreError::new(ErrorKind::Missing, COMMIT)),
+            (false, _) if is_queued => self.list_and_enqueue(shares, delivery).await?,
+            (false, Some(size)) => self.list_copies(&shares, size).await?,
+            (false, None) => self.list_chunks(&shares).await?,
         }
         for (owner, chosen) in owners {
-            let listed = core.list_again_if_late(COMMIT, deadline, owner.account, chosen);
+            let listed = core.list_again_if_late(COMMIT, self.deadline(), owner.account, chosen);
             listed.await.map_err(accepted)?;
         }
-        Ok(Stored::asserted_durable(self.id))
+        Ok(())
+    }
+
+    /// Gives each owner an inline copy of `size` bytes.
+    async fn list_copies(&mut self, shares: &[Share], size: usize) -> StoreResult<()> {
+        let permit = self.body.transfer.admit_small(size * shares.len()).await?;
+        let rows = self.put_rows(shares, Self::inline_copy);
+        let Some(failed) = send_small(self.core.clock(), permit, rows).await? else {
+            return Ok(());
+        };
+        let sharers: Vec<_> = failed.shares.iter().map(|share| share.account).collect();
+        let shared = self.put_body(&owners_of(shares), &sharers).await;
+        shared.map_err(|error| failed.qualify(error))?;
+        self.spool(failed).await
+    }
+
+    async fn list_chunks(&mut self, shares: &[Share]) -> StoreResult<()> {
+        let owners = owners_of(shares);
+        self.put_body(&owners, &sharers_of(&owners)).await?;
+        match self.put_rows(shares, |_, share| chunk_row(share)).await? {
+            None => Ok(()),
+            Some(failed) => self.spool(failed).await,
+        }
+    }
+
+    async fn list_and_enqueue(
+        &mut self,
+        shares: Vec<Share>,
+        delivery: Delivery,
+    ) -> StoreResult<()> {
+        let mut owners = owners_of(&shares);
+        owners.push((queue_owner(), self.id));
+        self.put_body(&owners, &sharers_of(&owners)).await?;
+        let queued = self.accepted(delivery, self.body.chunks(true));
+        let record = self.record(shares, Some(queued));
+        self.core
+            .spool_and_list(self.id, record, self.deadline())
+            .await
     }
 
     /// Accepts a message that only other servers get.
-    async fn enqueue(&mut self, delivery: Delivery, deadline: Deadline) -> StoreResult<()> {
-        let core = Arc::clone(&self.core);
-        let (body, frames) = if self.is_small() {
-            (Body::Inline, std::mem::take(&mut self.frames))
+    async fn enqueue(&mut self, delivery: Delivery) -> StoreResult<()> {
+        let (mut body, mut permit) = (Body::Inline, None);
+        let frames = self.body.inline().map(<[u8]>::to_vec);
+        if let Some(frames) = &frames {
+            permit = self.body.transfer.admit_small(frames.len()).await?;
         } else {
-            self.end_chunks().await?;
-            self.put_head(&owner_key(queue_owner(), self.id), deadline)
-                .await?;
-            (self.chunks(false), Vec::new())
-        };
+            self.put_body(&[(queue_owner(), self.id)], &[]).await?;
+            body = self.body.chunks(false);
+        }
         let (first, message) = ((self.id, self.queue_row), self.accepted(delivery, body));
-        let term = core.begin_acceptance(deadline).await?;
-        core.enqueue(first, message, frames, term, deadline).await
+        let (core, deadline) = (&self.core, self.deadline());
+        let writes = async {
+            let term = core.begin_acceptance(deadline).await?;
+            core.enqueue(first, message, frames.unwrap_or_default(), term, deadline)
+                .await
+        };
+        send_small(core.clock(), permit, writes).await
+    }
+
+    /// Returns when the whole body is acknowledged in chunks.
+    async fn put_body(&mut self, owners: &[BodyOwner], sharers: &[AccountId]) -> StoreResult<()> {
+        let (small, large) = match self.body.inline().map(<[u8]>::len) {
+            Some(size) => (self.body.transfer.admit_small(size).await?, None),
+            None => (None, Some(self.body.admit_head().await?)),
+        };
+        let head = self.body.put_head(owners, sharers, large, self.deadline());
+        send_small(self.core.clock(), small, head).await
+    }
+
+    /// Lists the message for all owners. Returns those of several whose rows have failed.
+    async fn put_rows(
+        &self,
+        shares: &[Share],
+        change: fn(&Self, &Share) -> CqlChange,
+    ) -> StoreResult<Option<FailedRows>> {
+        let session = &self.core.session;
+        if let [only] = shares {
+            session
+                .change(COMMIT, self.deadline(), change(self, only))
+                .await?;
+            return Ok(None);
+        }
+        // The other half of the time is for the spool record.
+        let left = self.deadline().0.since(session.clock.now());
+        let deadline = session.deadline(Timeout(left / 2));
+        let mut puts = Vec::with_capacity(shares.len());
+        for share in shares {
+            puts.push(async move {
+                if session.clock.now() > deadline.0 {
+                    return (share, Err(ErrorKind::Unavailable(Reason::Overloaded)));
+                }
+                let put = session.change(COMMIT, deadline, change(self, share)).await;
+                (share, put.map_err(|error| error.kind()))
+            });
+        }
+        let mut puts = stream::iter(puts).buffer_unordered(MAX_CONCURRENT_ROWS);
+        let mut failed = FailedRows::default();
+        while let Some((share, put)) = puts.next().await {
+            failed.may_be_listed |= matches!(put, Ok(()) | Err(ErrorKind::Indeterminate));
+            failed.shares.extend(put.is_err().then(|| share.clone()));
+        }
+        Ok((!failed.shares.is_empty()).then_some(failed))
+    }
+
+    /// Leaves rows to the sweeps. Their shared body is acknowledged.
+    async fn spool(&self, mut failed: FailedRows) -> StoreResult<()> {
+        let record = self.record(std::mem::take(&mut failed.shares), None);
+        let spooled = self.core.spool(self.id, &record, self.deadline()).await;
+        spooled.map_err(|error| failed.qualify(error))
+    }
+
+    fn record(&self, shares: Vec<Share>, queued: Option<AcceptedMessage>) -> SpoolRecord {
+        SpoolRecord {
+            blob: self.body.blob,
+            count: self.body.count,
+            shares,
+            queued,
+        }
     }
 
     /// What the queue keeps of the message.
@@ -269,17 +265,9 @@ impl IncomingBody {
                 surrogate_size: None,
                 ..delivery
             },
-            size: self.size,
-            hash: self.hash.digest128().to_be_bytes(),
+            size: self.body.size,
+            hash: self.body.hash(),
             body,
-        }
-    }
-
-    fn chunks(&self, shared: bool) -> Body {
-        Body::Chunks {
-            blob: self.blob,
-            count: self.next,
-            shared,
         }
     }
 
@@ -289,7 +277,7 @@ impl IncomingBody {
         let Some(log) = self.core.read_log(COMMIT, self.id).await? else {
             return Ok(false);
         };
-        if log.message.hash == self.hash.digest128().to_be_bytes() {
+        if log.message.hash == self.body.hash() {
             self.core.resolve_now(self.id).await?;
             return Ok(true);
         }
@@ -300,43 +288,38 @@ impl IncomingBody {
         Ok(false)
     }
 
-    fn is_small(&self) -> bool {
-        self.first.is_none() && self.frames.len() <= MAX_INLINE_SIZE
-    }
-
-    /// Whether this message is there already for one of the owners; a different body is a conflict.
-    async fn is_there(&self, owners: &[Owner]) -> StoreResult<bool> {
+    /// Leaves out the owners that list this message already, and returns whether there were any. A
+    /// different body is a conflict.
+    async fn skip_served(&self, owners: &mut Vec<Owner>) -> StoreResult<bool> {
         let mut looks = Vec::with_capacity(owners.len());
-        for owner in owners {
+        for owner in &*owners {
             looks.push(self.core.stored_hash(owner.account, self.id));
         }
         let found = try_run_all(MAX_CONCURRENT_OWNERS, looks).await?;
-        match found.into_iter().flatten().next() {
-            None => Ok(false),
-            Some(hash) if hash == self.hash() => Ok(true),
-            Some(_) => Err(StoreError::new(ErrorKind::Conflict, COMMIT)),
+        if found.iter().flatten().any(|hash| *hash != self.body.hash()) {
+            return Err(StoreError::new(ErrorKind::Conflict, COMMIT));
         }
+        let mut hashes = found.iter();
+        owners.retain(|_| hashes.next().is_some_and(Option::is_none));
+        Ok(owners.len() < found.len())
     }
 
-    /// A bucket for each owner that exists.
+    /// A bucket for each owner that exists, for a row with `inline` bytes of body.
     async fn choose(
         &self,
         owners: Vec<Owner>,
-        deadline: Deadline,
+        inline: usize,
     ) -> StoreResult<Vec<(Owner, ChosenBucket)>> {
-        let inline = if self.is_small() {
-            self.frames.len()
-        } else {
-            0
-        };
         let mut choices = Vec::with_capacity(owners.len());
         for owner in &owners {
-            let account = owner.account;
-            choices.push(self.core.choose(COMMIT, deadline, account, inline));
+            choices.push(
+                self.core
+                    .choose(COMMIT, self.deadline(), owner.account, inline),
+            );
         }
         // Nothing is listed yet: with an uncertain bucket the message has failed, and is not
         // uncertain.
-        let chosen = try_run_all(MAX_CONCURRENT_OWNERS, choices)
+        let chosen = try_run_all(MAX_CONCURRENT_ROWS, choices)
             .await
             .map_err(unlisted)?;
         let both = owners.into_iter().zip(chosen);
@@ -344,21 +327,22 @@ impl IncomingBody {
         Ok(existing.collect())
     }
 
-    fn share(&self, owner: &Owner, chosen: ChosenBucket, shared: bool) -> Share {
-        let body = self.chunks(shared);
-        let location = MessageLocation {
-            id: self.id,
-            bucket: chosen.bucket,
-            body,
-        };
+    fn share(
+        &self,
+        owner: &Owner,
+        chosen: ChosenBucket,
+        body: Body,
+        surrogate_size: Option<u64>,
+    ) -> Share {
+        let (size, recipient) = (self.body.size, owner.recipient.as_ref());
         let listed = ListedMessage {
-            location,
-            size: delivered_size(self.size, owner.recipient.as_ref()),
-            surrogate_size: delivered_surrogate_size(
-                self.size,
-                self.surrogate_size,
-                owner.recipient.as_ref(),
-            ),
+            location: MessageLocation {
+                id: self.id,
+                bucket: chosen.bucket,
+                body,
+            },
+            size: delivered_size(size, recipient),
+            surrogate_size: delivered_surrogate_size(size, surrogate_size, recipient),
             recipient: owner.recipient.clone(),
             uidl: owner.uidl.clone(),
         };
@@ -368,90 +352,58 @@ impl IncomingBody {
         }
     }
 
-    /// Row and body, one mutation.
-    async fn put_inline(
-        &mut self,
-        owner: &Owner,
-        chosen: ChosenBucket,
-        deadline: Deadline,
-    ) -> StoreResult<()> {
-        let mut share = self.share(owner, chosen, false);
+    /// Row and body of one owner, as one mutation.
+    fn inline_copy(&self, share: &Share) -> CqlChange {
+        let (mut share, hash) = (share.clone(), self.body.hash());
         share.listed.location.body = Body::Inline;
         let recipient = share.listed.recipient.take();
-        let at = row_time::of_inline(self.id, &self.hash());
+        let at = row_time::of_inline(self.id, &hash);
         let body = row![
             share.account,
-            chosen.bucket,
+            share.listed.location.bucket,
             self.id,
-            std::mem::take(&mut self.frames),
-            self.hash(),
+            self.body.inline(),
+            &hash[..],
             recipient.as_ref().map(ToString::to_string),
             at,
         ];
-        let change = vec![row_of(&share, at), (Cql::PutInline, body)];
-        self.core.session.change(COMMIT, deadline, change).await
-    }
-
-    /// Writes the rest of the body except for its head; from here on the number of chunks is known.
-    async fn end_chunks(&mut self) -> StoreResult<()> {
-        if !self.frames.is_empty() || self.first.is_none() {
-            self.end_chunk().await?;
-        }
-        while !self.under_way.is_empty() {
-            self.wait_for_chunk().await?;
-        }
-        Ok(())
-    }
-
-    /// Writes the head, which describes the whole body.
-    async fn put_head(&mut self, owners: &[u8], deadline: Deadline) -> StoreResult<()> {
-        let head = row![
-            self.blob,
-            0_i16,
-            self.first.take().unwrap_or_default(),
-            bigint(self.size),
-            bigint(self.stored_size),
-            self.next,
-            FORMAT,
-            self.hash(),
-            owners,
-            Micros::of(self.id),
-        ];
-        let change = vec![(Cql::PutHead, head)];
-        let put = self.core.session.change(COMMIT, deadline, change).await;
-        put.map_err(unlisted)?;
-        self.is_orphan = false;
-        Ok(())
+        vec![row_of(&share, at), (Cql::PutInline, body)]
     }
 }
 
-impl Drop for IncomingBody {
-    /// Deletes chunks without an owner, after the writes under way have ended.
-    fn drop(&mut self) {
-        if !self.is_orphan || self.next == 1 {
-            return;
+/// The rows of a message with several owners that are not acknowledged.
+#[derive(Default)]
+struct FailedRows {
+    shares: Vec<Share>,
+    /// Whether any row of the message is or may be stored.
+    may_be_listed: bool,
+}
+
+impl FailedRows {
+    /// The error of the message if a later step fails.
+    fn qualify(&self, error: StoreError) -> StoreError {
+        if self.may_be_listed {
+            accepted(error)
+        } else {
+            error
         }
-        let (id, blob, next) = (self.id, self.blob, self.next);
-        let mut under_way = std::mem::take(&mut self.under_way);
-        self.core.in_background(move |core| async move {
-            while under_way.join_next().await.is_some() {}
-            core.drop_chunks("remove parts of an incomplete message", id, blob, 1..next)
-                .await
-        });
     }
 }
 
-/// The owners as the first chunk of a body has them.
-fn owners_of(shares: &[Share]) -> Vec<u8> {
-    let keys = shares
-        .iter()
-        .map(|share| owner_key(share.account, share.listed.location.bucket));
-    keys.collect::<Vec<_>>().concat()
+fn owners_of(shares: &[Share]) -> Vec<BodyOwner> {
+    let owner = |share: &Share| (share.account, share.listed.location.bucket);
+    shares.iter().map(owner).collect()
 }
 
-/// An account and the bucket with its row. For the queue, the message is the bucket.
-fn owner_key(account: AccountId, bucket: MessageId) -> Vec<u8> {
-    [account.to_key(), bucket.to_key()].concat()
+/// All owners, unless there is only one.
+fn sharers_of(owners: &[BodyOwner]) -> Vec<AccountId> {
+    let sharers = owners.iter().filter(|_| owners.len() > 1);
+    sharers.map(|(account, _)| *account).collect()
+}
+
+/// The change that lists a body in chunks for one owner.
+fn chunk_row(share: &Share) -> CqlChange {
+    vec![row_of(share, row_time::of_chunks(share.listed.location))]
 }
 
 /// Removes repeated accounts: the first share counts.
@@ -520,8 +472,7 @@ impl Core {
         deadline: Deadline,
         share: &Share,
     ) -> StoreResult<()> {
-        let change = vec![row_of(share, row_time::of_chunks(share.listed.location))];
-        self.session.change(verb, deadline, change).await
+        self.session.change(verb, deadline, chunk_row(share)).await
     }
 }
 
@@ -530,7 +481,7 @@ impl MessageWriter for IncomingMessage {
         // Set before the future exists: it may be dropped without ever being polled.
         let had_hole = std::mem::replace(&mut self.has_hole, true);
         Box::pin(async move {
-            let _guard = self.body.core.session.enter(WRITE)?;
+            let _guard = self.core.session.enter(WRITE)?;
             self.body.feed(&piece).await?;
             self.has_hole = had_hole;
             Ok(())
@@ -538,7 +489,7 @@ impl MessageWriter for IncomingMessage {
     }
 
     fn buffered(&self) -> usize {
-        self.body.plain.capacity()
+        self.body.buffered()
     }
 
     fn commit(
@@ -546,8 +497,13 @@ impl MessageWriter for IncomingMessage {
         delivery: Delivery,
         timeout: Timeout,
     ) -> StoreFuture<'static, Stored> {
-        let Self { body, has_hole } = *self;
-        let core = Arc::clone(&body.core);
+        let Self {
+            core,
+            id,
+            used,
+            body,
+            has_hole,
+        } = *self;
         core.carry_out(COMMIT, move |core| async move {
             if has_hole {
                 return Err(unexpected_answer(
@@ -559,8 +515,16 @@ impl MessageWriter for IncomingMessage {
                 core.check_queue(COMMIT)?;
             }
             core.refuse_if_full(COMMIT)?;
-            let deadline = core.session.deadline(timeout);
-            body.commit(delivery, deadline).await
+            let commit = Commit {
+                ends_at: core.session.deadline(timeout).0,
+                waited_before: body.transfer.waited(),
+                queue_row: 0,
+                core,
+                id,
+                body,
+            };
+            commit.run(delivery, used).await?;
+            Ok(Stored::asserted_durable(id))
         })
     }
 }

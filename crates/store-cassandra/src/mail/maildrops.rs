@@ -30,8 +30,12 @@ const BODIES: Verb = "delete bodies";
 /// At most this many messages are removed by one request.
 pub(crate) const MAX_REMOVALS_PER_BATCH: usize = 100;
 
-/// At most this many batches of removals run at once, and as many deletions of bodies.
-const MAX_CONCURRENT_REMOVALS: usize = 4;
+/// At most this many batches of removals run at once: one round trip for 1,000 messages, even if
+/// they lie in several buckets.
+const MAX_CONCURRENT_REMOVALS: usize = 16;
+
+/// At most this many bodies of one mailbox are deleted at once.
+const MAX_CONCURRENT_BODY_DELETIONS: usize = 4;
 
 impl Maildrops for Cassandra {
     fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
@@ -205,7 +209,7 @@ impl Core {
             for location in chunked {
                 drops.push(core.drop_body(account, location));
             }
-            for dropped in run_each(MAX_CONCURRENT_REMOVALS, drops).await {
+            for dropped in run_each(MAX_CONCURRENT_BODY_DELETIONS, drops).await {
                 dropped?;
             }
             Ok(())
@@ -295,7 +299,14 @@ pub(crate) fn drops(account: AccountId, locations: &[MessageLocation]) -> CqlCha
         let at = Micros::of(location.id).plus(1);
         let key = || row![at, account, location.bucket, location.id];
         change.push((Cql::DropRow, key()));
-        if location.body == Body::Inline {
+        // A small shared body may have replaced an inline copy whose write was uncertain.
+        if let Body::Inline
+        | Body::Chunks {
+            count: 1,
+            shared: true,
+            ..
+        } = location.body
+        {
             change.push((Cql::DropInline, key()));
         }
     }

@@ -4,6 +4,7 @@
 //! implements the trait `Maildrops`, and `buckets.rs`: a mailbox is divided into partitions.
 
 pub(crate) mod bodies;
+mod body_writer;
 pub(crate) mod bucket_retirement;
 pub(crate) mod bucket_rotation;
 pub(crate) mod buckets;

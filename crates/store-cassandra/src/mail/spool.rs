@@ -1,9 +1,9 @@
-//! Messages with several owners: accepted as one record, listed by rows that follow it.
+//! Spool records: they accept a message whose rows, or whose log in the queue, are still to come.
 //!
-//! The order: the set of owners, so that the body is never deleted under one of them; the record,
-//! **the point of acceptance**; the rows; then the record is marked done. A node that dies in
-//! between leaves a record that is not done, in a slot that others can find (`spool_mark.rs`) and
-//! finish (`spool_sweep.rs`).
+//! The order: the body with its set of owners, since a sweep lists whatever a record names; the
+//! record, **the point of acceptance**; the rows; then the record is marked done. A node that dies
+//! in between leaves a record that is not done, in a slot that others can find (`spool_mark.rs`)
+//! and finish (`spool_sweep.rs`).
 
 use std::sync::Arc;
 
@@ -12,13 +12,12 @@ use cassmail_store::StoreResult;
 use futures_util::future::join;
 
 use crate::cassandra::Core;
-use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange, Deadline};
+use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
 use crate::concurrency::try_each;
 use crate::error::Verb;
-use crate::mail::delivery::{COMMIT, MAX_CONCURRENT_OWNERS, unlisted};
+use crate::mail::delivery::{COMMIT, MAX_CONCURRENT_ROWS, unlisted};
 use crate::mail::envelope::{self, Share, SpoolRecord};
 use crate::mail::spool_mark::SpoolKey;
-use crate::queue::changes::queue_owner;
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
 
@@ -28,31 +27,32 @@ const RECORD_TTL: i32 = 7 * 24 * 60 * 60;
 
 pub(super) const SWEEP: Verb = "sweep the spool";
 
+const NOT_LISTED: &str = "accepted message not yet listed in all mailboxes, will try again";
+
 impl Core {
-    /// Accepts a message for several owners whose chunks are already written. The queue of mail for
-    /// other servers may be one of them.
-    pub(crate) async fn put_shared(
-        self: &Arc<Self>,
+    /// Accepts a message for owners whose rows have failed; the sweeps list it.
+    pub(super) async fn spool(
+        &self,
         id: MessageId,
-        message: SpoolRecord,
+        message: &SpoolRecord,
         deadline: Deadline,
     ) -> StoreResult<()> {
+        let record = self.put_spool_record(id, message, deadline).await?;
+        let mailboxes = message.shares.len();
+        tracing::info!(event = crate::MAINTAINED, mailboxes, "{NOT_LISTED}");
+        self.open_records.fail(record);
+        Ok(())
+    }
+
+    async fn put_spool_record(
+        &self,
+        id: MessageId,
+        message: &SpoolRecord,
+        deadline: Deadline,
+    ) -> StoreResult<SpoolKey> {
         let at = Micros::of(id);
-        let accounts = message.shares.iter().map(|share| share.account);
-        let queue = message.queued.as_ref().map(|_| queue_owner());
-        let owners: Vec<_> = accounts.chain(queue).collect();
-        let total = i32::try_from(owners.len()).unwrap_or(i32::MAX);
-        let refs = owners.into_iter();
-        let refs = refs.map(|owner| (Cql::PutRef, row![message.blob, total, owner, at]));
-        let refs: CqlChange = refs.collect();
-        let put = self.session.change(COMMIT, deadline, refs).await;
-        put.map_err(unlisted)?;
-        let term = match message.queued {
-            Some(_) => Some(self.begin_acceptance(deadline).await?),
-            None => None,
-        };
         let record = self.take_slot(id, deadline).await.map_err(unlisted)?;
-        let envelope = envelope::encode(&message);
+        let envelope = envelope::encode(message);
         let put = row![
             record.place.node,
             record.place.slot,
@@ -67,11 +67,23 @@ impl Core {
             self.open_records.fail(record);
             return Err(error);
         }
+        Ok(record)
+    }
+
+    /// Accepts a message for mailboxes and for other servers, then lists and queues it.
+    pub(super) async fn spool_and_list(
+        self: &Arc<Self>,
+        id: MessageId,
+        message: SpoolRecord,
+        deadline: Deadline,
+    ) -> StoreResult<()> {
+        let term = self.begin_acceptance(deadline).await?;
+        let record = self.put_spool_record(id, &message, deadline).await?;
         let SpoolRecord { shares, queued, .. } = message;
         let listed = self.fan_out(deadline, &shares);
         let queued = async {
-            match queued.zip(term) {
-                Some((queued, term)) => {
+            match queued {
+                Some(queued) => {
                     self.enqueue((id, 0), queued, Vec::new(), term, deadline)
                         .await
                 }
@@ -82,11 +94,7 @@ impl Core {
         match listed.and(queued) {
             Ok(()) => self.mark_done(record),
             Err(error) => {
-                tracing::info!(
-                    event = crate::MAINTAINED,
-                    ?error,
-                    "accepted message not yet listed in all mailboxes, will try again"
-                );
+                tracing::info!(event = crate::MAINTAINED, ?error, "{NOT_LISTED}");
                 self.open_records.fail(record);
             }
         }
@@ -98,7 +106,7 @@ impl Core {
         for share in shares {
             puts.push(self.put_row(COMMIT, deadline, share));
         }
-        try_each(MAX_CONCURRENT_OWNERS * 2, puts).await
+        try_each(MAX_CONCURRENT_ROWS, puts).await
     }
 
     /// If the mark is lost, a sweep repeats what is already done.

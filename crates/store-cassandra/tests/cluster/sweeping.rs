@@ -4,14 +4,33 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::MessageId;
+use cassmail_mail::{AccountId, Clock as _, MessageId, Owner};
 use cassmail_store::{Maildrops, Store};
 use cassmail_store_cassandra::Cassandra;
 
+use crate::succession::submit;
 use crate::support::{STORE_TIMEOUT, TestServer, noise, watch};
 
 /// The key of a record.
 type SpoolKey = (uuid::Uuid, i64, scylla::value::CqlTimeuuid);
+
+/// Accepts a message by a spool record, since another server gets it, too.
+async fn spool(server: &TestServer, accounts: &[AccountId]) -> MessageId {
+    let id = server.minter.mint(server.clock.wall());
+    let owner = |&account| Owner {
+        account,
+        recipient: None,
+        uidl: None,
+    };
+    let submitted = submit(
+        &server.store,
+        id,
+        accounts.iter().map(owner).collect(),
+        noise(1000),
+    );
+    submitted.await.expect("a receipt");
+    id
+}
 
 /// Makes it look as if a node had died after the point of acceptance: the record is there, the rows
 /// are not.
@@ -47,7 +66,7 @@ async fn successor(server: &TestServer) -> Cassandra {
     Cassandra::open(&options).await.expect("opening")
 }
 
-async fn ids(store: &Cassandra, account: cassmail_mail::AccountId) -> Vec<MessageId> {
+async fn ids(store: &Cassandra, account: AccountId) -> Vec<MessageId> {
     let listed = store.list(account).await.expect("a listing");
     listed.into_iter().map(|entry| entry.id).collect()
 }
@@ -56,7 +75,7 @@ async fn ids(store: &Cassandra, account: cassmail_mail::AccountId) -> Vec<Messag
 async fn a_message_of_a_dead_node_is_listed_for_all_once_it_has_been_silent() {
     let server = TestServer::fresh().await;
     let accounts = [server.account("alice").await, server.account("bob").await];
-    let id = server.deliver(&accounts, noise(1000)).await;
+    let id = spool(&server, &accounts).await;
     server.store.settled().await;
     forget_rows(&server).await;
     let store = successor(&server).await;
@@ -72,7 +91,7 @@ async fn a_message_of_a_dead_node_is_listed_for_all_once_it_has_been_silent() {
 async fn a_sweep_does_not_bring_back_what_was_removed() {
     let server = TestServer::fresh().await;
     let accounts = [server.account("alice").await, server.account("bob").await];
-    let id = server.deliver(&accounts, noise(1000)).await;
+    let id = spool(&server, &accounts).await;
     server.store.list(accounts[0]).await.expect("a listing");
     server.store.settled().await;
     forget_rows(&server).await;
@@ -93,14 +112,14 @@ async fn a_sweep_does_not_bring_back_what_was_removed() {
 async fn a_node_whose_wall_clock_jumps_goes_on_as_a_new_one_and_loses_nothing() {
     let server = TestServer::fresh().await;
     let accounts = [server.account("alice").await, server.account("bob").await];
-    let before = server.deliver(&accounts, noise(1000)).await;
+    let before = spool(&server, &accounts).await;
     server.store.settled().await;
     server.store.sweep().await.expect("a beat");
     assert_eq!(server.store.nodes().await.expect("a list").len(), 1);
     server.clock.advance_wall(Duration::from_hours(1));
     server.store.sweep().await.expect("a beat");
     assert_eq!(server.store.nodes().await.expect("a list").len(), 2);
-    let after = server.deliver(&accounts, noise(1000)).await;
+    let after = spool(&server, &accounts).await;
     server.store.settled().await;
     forget_rows(&server).await;
     let store = successor(&server).await;
@@ -115,7 +134,7 @@ async fn a_node_whose_wall_clock_jumps_goes_on_as_a_new_one_and_loses_nothing() 
 async fn a_node_that_leaves_in_order_leaves_nothing_to_sweep() {
     let server = TestServer::fresh().await;
     let accounts = [server.account("alice").await, server.account("bob").await];
-    server.deliver(&accounts, noise(1000)).await;
+    spool(&server, &accounts).await;
     server.store.close().await.expect("closing");
     let session = server.keyspace.session().await;
     let select = [

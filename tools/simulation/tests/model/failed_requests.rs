@@ -86,13 +86,17 @@ impl FaultScenario {
     fn insist<T>(&self, operation: impl AsyncFn() -> StoreResult<T>) -> impl Future<Output = T> {
         let context = format!("{} with {:?}", std::panic::Location::caller(), self.fault);
         async move {
+            let rows = self.cluster.count("mbox", "id");
             let kind = match operation().await {
                 Ok(value) => return value,
                 Err(error) => error.kind(),
             };
             let is_honest = match (kind, self.fault.as_ref().expect(&context).0) {
-                // A node that refuses has done nothing, and the operation has to say so.
-                (ErrorKind::Indeterminate, Failure::Unavailable | Failure::Overloaded) => false,
+                // A node that refuses has done nothing, and the operation has to say so, unless it
+                // has listed a message for some of its owners.
+                (ErrorKind::Indeterminate, Failure::Unavailable | Failure::Overloaded) => {
+                    self.cluster.count("mbox", "id") > rows
+                }
                 (kind, _) => matches!(kind, ErrorKind::Unavailable(_) | ErrorKind::Indeterminate),
             };
             assert!(is_honest, "{kind:?} at {context}");

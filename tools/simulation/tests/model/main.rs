@@ -6,6 +6,7 @@
 //! | what only the model can show in a test: days of outage, larger rings | `outages` |
 //! | the contract of a store | `store` |
 //! | how many requests each operation costs | `requests` |
+//! | round trips between data centers, and a full link | `distance` |
 //! | each fault at each request of each operation | `failed_requests` |
 //! | which node sends mail to other servers, whatever fails | `queue` |
 //! | ten servers of which most crash | `crowd` |
@@ -23,6 +24,7 @@
 
 mod account_copies;
 mod crowd;
+mod distance;
 mod domains;
 mod downtime;
 mod facts;

@@ -63,7 +63,7 @@ async fn a_larger_mail_costs_one_request_for_each_chunk_and_one_for_its_row() {
 }
 
 #[tokio::test]
-async fn a_mail_for_several_costs_a_row_for_each_and_four_more() {
+async fn a_mail_for_several_costs_a_row_for_each_and_two_more_if_it_is_shared() {
     let (_, server) = single_node().await;
     let mut accounts = Vec::new();
     for name in ["a", "b", "c", "d"] {
@@ -71,13 +71,13 @@ async fn a_mail_for_several_costs_a_row_for_each_and_four_more() {
         server.deliver(&[account], 100).await;
         accounts.push(account);
     }
-    // The first one also writes the beat and the mark of the node.
-    server.deliver(&accounts, 100).await;
-    let deliver = async {
-        let _ = server.deliver(&accounts, 1000).await;
-    };
-    // The body, the set of owners, the record, four rows, the mark that the record is done.
-    assert_eq!(server.cost(deliver).await, 8);
+    // A shared body has a head and a set of owners.
+    for (bytes, requests) in [(1000, 4), (40_000, 6)] {
+        let deliver = async {
+            let _ = server.deliver(&accounts, bytes).await;
+        };
+        assert_eq!(server.cost(deliver).await, requests);
+    }
 }
 
 #[tokio::test]

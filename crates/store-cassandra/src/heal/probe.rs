@@ -1,0 +1,82 @@
+//! Finds out whether writes can wait for all data centers again.
+//!
+//! An empty write shows that they respond, but it passes a full link, too: Cassandra has separate
+//! connections for small and large messages. So under load a large write follows. If the link was
+//! full, it has to carry a second's load within a second.
+//!
+//! A probe is always a new change without any meaning. One that had failed could put mail back that
+//! was removed since: its tombstone may be gone before a cut of some days has ended.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_mail::Random;
+use futures_util::future::try_join_all;
+
+use crate::cluster::profiles::Profile;
+use crate::cluster::session::{CHANGE_TIMEOUT, CqlSession};
+use crate::error::{Verb, Verdict};
+use crate::rows::{Micros, bigint, row};
+use crate::statements::Cql;
+
+const PROBE: Verb = "probe the data centers";
+
+/// Bytes of a large write: Cassandra's large messages begin at 64 KiB.
+const LARGE_WRITE_SIZE: u32 = 72 * 1024;
+/// Maximum number of large writes in a probe, to leave most requests to mail.
+const MAX_LARGE_WRITES: u32 = 64;
+/// Bytes a second that any link is expected to carry.
+const MIN_LOAD: u32 = 8 * 1024;
+
+impl CqlSession {
+    pub(super) async fn probe(self: &Arc<Self>) {
+        match self.has_capacity().await {
+            Ok(true) => self.breaker.probe_passed(),
+            Ok(false) => self.breaker.open_for_full_link(),
+            Err(Verdict::TooFew) => self.breaker.probe_refused(),
+            Err(Verdict::Late) if self.breaker.is_link_full() => self.breaker.open_for_full_link(),
+            Err(_) => {}
+        }
+    }
+
+    /// Whether the link carries the load; an error if a data center does not respond.
+    async fn has_capacity(self: &Arc<Self>) -> Result<bool, Verdict> {
+        let (key, now) = (self.probe_key(), self.clock.wall().as_micros());
+        let empty = self
+            .write_probe(&key, Vec::new(), Micros(bigint(now)))
+            .await?;
+        let (max_writes, limit) = if self.breaker.was_link_full() {
+            (MAX_LARGE_WRITES, empty + Duration::from_secs(1))
+        } else {
+            (1, Duration::MAX)
+        };
+        let (load, mut random) = (self.window.load(self.clock.now()), Random::new(now));
+        let is_needed = |n: &u32| f64::from(MIN_LOAD + n * LARGE_WRITE_SIZE) < load;
+        // Noise, since Cassandra may compress. It is older than the empty value, so it is not kept.
+        let write = |_| self.write_probe(&key, random.bytes(LARGE_WRITE_SIZE as usize), Micros(0));
+        let writes: Vec<_> = (0..max_writes).take_while(is_needed).map(write).collect();
+        match try_join_all(writes).await {
+            Ok(latencies) => Ok(latencies.iter().all(|latency| *latency <= limit)),
+            Err(Verdict::Late) => Ok(false),
+            Err(verdict) => Err(verdict),
+        }
+    }
+
+    /// Makes one attempt at the full level, and returns its latency.
+    async fn write_probe(
+        self: &Arc<Self>,
+        key: &str,
+        value: Vec<u8>,
+        at: Micros,
+    ) -> Result<Duration, Verdict> {
+        const LEVEL: Profile = Profile::Write;
+        let change = vec![(Cql::PutWorker, row![key, value, at])];
+        let (sent_at, deadline) = (self.clock.now(), self.deadline(CHANGE_TIMEOUT));
+        let send = move |session: Arc<Self>| async move { session.send(LEVEL, &change).await };
+        match self.attempt(LEVEL, PROBE, deadline, send).await {
+            Ok(Ok(())) => Ok(self.clock.now().since(sent_at)),
+            Ok(Err(failure)) => Err(failure.verdict()),
+            Err(_) => Err(Verdict::Unreached),
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! Derives the size of the window from the latency of writes.
+//!
+//! The target is the latency of an empty link plus a short queue. In each round trip the window is
+//! multiplied by target / latency, and a constant is added. The constant gives nodes that share a
+//! link equal windows, although they know nothing of each other.
+
+use std::time::Duration;
+
+use cassmail_mail::Moment;
+
+const KIB: f64 = 1024.0;
+
+/// Bytes in flight while nothing is known of the link: 1 MB of mail needs one round trip, and a
+/// link of 5 Mbit/s carries them within Cassandra's time limit.
+const INITIAL_SIZE: f64 = 1024.0 * KIB;
+/// The smallest window admits one chunk.
+const MIN_SIZE: f64 = 64.0 * KIB;
+/// The largest window limits the memory for chunks. It fills 1 Gbit/s at 130 ms.
+const MAX_SIZE: f64 = 16.0 * 1024.0 * KIB;
+/// Bytes that are added in each round trip.
+const INCREMENT: f64 = 16.0 * KIB;
+
+/// How long writes may queue on the link; small mail may have to wait behind them.
+const TARGET_DELAY: Duration = Duration::from_millis(250);
+/// The highest target, well below Cassandra's two seconds.
+const MAX_TARGET: Duration = Duration::from_millis(1200);
+
+/// After this long without use, a large window and the base latency are out of date.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the base latency counts under load, when a newer one may include our own queue.
+const BASE_TTL: Duration = Duration::from_mins(1);
+
+/// The time constant of the average load.
+const LOAD_PERIOD: Duration = Duration::from_secs(30);
+
+/// How an attempt to write has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum WriteOutcome {
+    /// Acknowledged by all data centers, or by a majority of three or more.
+    Acknowledged,
+    /// Acknowledged without the link, so its latency says nothing about that.
+    Local,
+    TimedOut,
+}
+
+/// What an attempt to write shows about the link.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct WriteSample {
+    pub(crate) bytes: usize,
+    /// Bytes in the window when it was sent.
+    pub(crate) in_flight: usize,
+    pub(crate) latency: Duration,
+    pub(crate) outcome: WriteOutcome,
+}
+
+pub(super) struct Congestion {
+    /// The size of the window, in bytes.
+    size: f64,
+    /// When more than the initial size was last in flight.
+    used_at: Moment,
+    /// The lowest recent latency, and when it was measured.
+    base: Option<(Duration, Moment)>,
+    /// The average latency; `None` while writes do not wait for the link.
+    latency: Option<Duration>,
+    /// Acknowledged bytes a second, as of `load_at`.
+    load: f64,
+    load_at: Moment,
+}
+
+impl Default for Congestion {
+    fn default() -> Self {
+        Self {
+            size: INITIAL_SIZE,
+            used_at: Moment::default(),
+            base: None,
+            latency: None,
+            load: 0.0,
+            load_at: Moment::default(),
+        }
+    }
+}
+
+impl Congestion {
+    /// Whether another write may join these bytes.
+    pub(super) fn has_room(&self, in_flight: usize) -> bool {
+        float(in_flight) < self.size
+    }
+
+    pub(super) fn latency(&self) -> Option<Duration> {
+        self.latency
+    }
+
+    /// The bytes a second that were acknowledged recently.
+    pub(super) fn load(&self, now: Moment) -> f64 {
+        self.load * (-now.since(self.load_at).div_duration_f64(LOAD_PERIOD)).exp()
+    }
+
+    /// Forgets a large window that was not used: others may have filled the link meanwhile.
+    pub(super) fn expire(&mut self, now: Moment) {
+        if now.since(self.used_at) > IDLE_TIMEOUT {
+            self.size = self.size.min(INITIAL_SIZE);
+        }
+    }
+
+    pub(super) fn observe(&mut self, sample: WriteSample, now: Moment) {
+        let (bytes, in_flight) = (float(sample.bytes), float(sample.in_flight));
+        if sample.outcome != WriteOutcome::TimedOut {
+            self.load = self.load(now) + bytes / LOAD_PERIOD.as_secs_f64();
+            self.load_at = now;
+        }
+        if in_flight >= INITIAL_SIZE {
+            self.used_at = now;
+        }
+        self.update_latencies(sample, now);
+        let base = self.base.map_or(Duration::ZERO, |(base, _)| base);
+        let target = (base + TARGET_DELAY).min(MAX_TARGET);
+        let factor = match sample.outcome {
+            WriteOutcome::TimedOut => 0.0,
+            _ => target.div_duration_f64(sample.latency),
+        };
+        // A round trip acknowledges one window, so each write makes its share of the change.
+        let changed = self.size + bytes * (factor.min(2.0) - 1.0 + INCREMENT / self.size);
+        let limit = match sample.outcome {
+            WriteOutcome::Local => INITIAL_SIZE,
+            // Grows only to what the measured rate carries within the target.
+            _ => self.size.max(in_flight * factor + INCREMENT),
+        };
+        self.size = changed.min(limit).clamp(MIN_SIZE, MAX_SIZE);
+    }
+
+    fn update_latencies(&mut self, sample: WriteSample, now: Moment) {
+        let latency = sample.latency;
+        let average = (self.latency.unwrap_or(latency) * 3 + latency) / 4;
+        self.latency = (sample.outcome != WriteOutcome::Local).then_some(average);
+        let ttl = match sample.in_flight {
+            0 => IDLE_TIMEOUT,
+            _ => BASE_TTL,
+        };
+        let is_outdated = |(base, at)| latency <= base || now.since(at) > ttl;
+        if sample.outcome == WriteOutcome::Acknowledged && self.base.is_none_or(is_outdated) {
+            self.base = Some((latency, now));
+        }
+    }
+}
+
+fn float(bytes: usize) -> f64 {
+    u32::try_from(bytes).unwrap_or(u32::MAX).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WRITE_SIZE: usize = 16 * 1024;
+
+    /// Sends a full window with this latency.
+    fn round_trip(node: &mut Congestion, latency: Duration, outcome: WriteOutcome) {
+        let writes = (0..2000)
+            .take_while(|n| node.has_room(n * WRITE_SIZE))
+            .count();
+        let sample = WriteSample {
+            bytes: WRITE_SIZE,
+            in_flight: writes * WRITE_SIZE,
+            latency,
+            outcome,
+        };
+        (0..writes).for_each(|_| node.observe(sample, Moment::default()));
+    }
+
+    #[test]
+    fn two_nodes_fill_a_link_with_equal_windows_and_a_short_queue() {
+        for (rate, millis) in [(1e6, 1), (2.5e6, 30), (2.5e6, 600), (12e6, 100)] {
+            let distance = Duration::from_millis(millis);
+            let mut nodes = [MIN_SIZE, MAX_SIZE].map(|size| Congestion {
+                size,
+                base: Some((distance, Moment::default())),
+                ..Congestion::default()
+            });
+            let mut latency = distance;
+            for _ in 0..500 {
+                latency = Duration::from_secs_f64((nodes[0].size + nodes[1].size) / rate);
+                for node in &mut nodes {
+                    round_trip(node, latency.max(distance), WriteOutcome::Acknowledged);
+                }
+            }
+            let expected = distance..distance + TARGET_DELAY * 3 / 2;
+            assert!(expected.contains(&latency), "{rate} {latency:?}");
+            assert!(nodes[1].size < nodes[0].size * 1.5, "{rate}");
+        }
+    }
+
+    #[test]
+    fn a_large_window_does_not_outlast_a_pause_a_cut_or_timeouts() {
+        let grown = || {
+            let mut node = Congestion::default();
+            (0..5).for_each(|_| round_trip(&mut node, Duration::ZERO, WriteOutcome::Acknowledged));
+            assert!(node.size >= MAX_SIZE);
+            node
+        };
+        let mut nodes = [grown(), grown(), grown()];
+        nodes[0].expire(Moment(IDLE_TIMEOUT * 2));
+        round_trip(&mut nodes[1], Duration::ZERO, WriteOutcome::Local);
+        round_trip(
+            &mut nodes[2],
+            Duration::from_secs(2),
+            WriteOutcome::TimedOut,
+        );
+        assert!(nodes.iter().all(|node| node.size <= INITIAL_SIZE));
+    }
+}

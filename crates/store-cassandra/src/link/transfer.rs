@@ -1,0 +1,151 @@
+//! Lets a message wait for the window, and decides what happens when that takes long.
+//!
+//! Messages take turns, chunk by chunk. A bad link must not be worse than none: when a message has
+//! waited two minutes in all, the node continues as in a cut. That does not help if Cassandra is
+//! slow here, or if a majority of three data centers needs the link. Then the oldest messages are
+//! finished first and new ones are deferred, so that the link carries only mail that is accepted.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_mail::{Clock, Moment};
+use cassmail_store::{ErrorKind, Reason, StoreError, StoreResult};
+use futures_util::future::{Either, select};
+
+use crate::cluster::session::{CHANGE_TIMEOUT, CqlSession};
+use crate::error::{Verb, closing};
+use crate::link::window::{Turn, WindowPermit};
+
+const WAIT: Verb = "wait for earlier writes to Cassandra";
+
+/// The link counts as full when a message has waited this long.
+const FULL_LINK_WAIT: Duration = Duration::from_mins(2);
+/// New large messages are deferred while another one has waited this long.
+const MAX_BACKLOG: Duration = Duration::from_mins(3);
+/// A message is deferred after this long: its sender waits ten minutes (RFC 5321 4.5.3.2.6).
+const MAX_WAIT: Duration = Duration::from_mins(8);
+
+/// Mail overtakes background work for this long, so that a busy link does not starve the latter.
+const BACKGROUND_DELAY: Duration = Duration::from_secs(10);
+
+/// Time between two checks whether waiting still makes sense.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Small mail leaves the window after Cassandra's time limit for a write. Otherwise retries for a
+/// mailbox without a quorum would hold up all other mailboxes.
+const SMALL_PERMIT_TTL: Duration = Duration::from_secs(2);
+
+/// Whether a sender waits for a transfer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Priority {
+    Mail,
+    /// Healing, imports and reports: no data center is given up for them.
+    Background,
+}
+
+/// The way of one body through the window.
+pub(crate) struct Transfer {
+    session: Arc<CqlSession>,
+    priority: Priority,
+    waited: Duration,
+    has_begun: bool,
+}
+
+impl Transfer {
+    pub(crate) fn new(session: &Arc<CqlSession>, priority: Priority) -> Self {
+        Self {
+            session: Arc::clone(session),
+            priority,
+            waited: Duration::ZERO,
+            has_begun: false,
+        }
+    }
+
+    /// The time spent waiting so far. It counts toward the time limit of no write.
+    pub(crate) fn waited(&self) -> Duration {
+        self.waited
+    }
+
+    /// Waits until a chunk may be sent. Keep the permit during all attempts.
+    pub(crate) async fn admit_chunk(&mut self, bytes: usize) -> StoreResult<WindowPermit> {
+        let now = self.session.clock.now();
+        if !self.has_begun && self.session.window.backlog(now) >= MAX_BACKLOG {
+            return Err(unavailable(Reason::Overloaded));
+        }
+        self.has_begun = true;
+        let since = match self.priority {
+            Priority::Mail if self.waited < FULL_LINK_WAIT => now,
+            Priority::Mail => Moment(now.0.saturating_sub(self.waited)),
+            Priority::Background => now.after(BACKGROUND_DELAY),
+        };
+        self.wait(Turn::Chunk(since), bytes).await
+    }
+
+    /// Waits until small bodies may be sent; pass the result to [`send_small`].
+    pub(crate) async fn admit_small(&mut self, bytes: usize) -> StoreResult<Option<WindowPermit>> {
+        if !self.session.has_other_centers() {
+            return Ok(None);
+        }
+        self.wait(Turn::Small, bytes).await.map(Some)
+    }
+
+    async fn wait(&mut self, turn: Turn, bytes: usize) -> StoreResult<WindowPermit> {
+        let clock = &self.session.clock;
+        let mut granted = self.session.window.request(turn, bytes, clock.now());
+        if let Ok(permit) = granted.try_recv() {
+            return Ok(permit);
+        }
+        loop {
+            let (began_at, before) = (clock.now(), self.waited);
+            let woken = select(&mut granted, clock.sleep(CHECK_INTERVAL)).await;
+            // If more time has passed, the process was paused.
+            self.waited += clock.now().since(began_at).min(CHECK_INTERVAL);
+            if self.priority == Priority::Mail {
+                self.limit_wait(before)?;
+            }
+            if let Either::Left((permit, _)) = woken {
+                return permit.map_err(|_| closing(WAIT));
+            }
+            if !self.session.in_flight.is_open() {
+                return Err(closing(WAIT));
+            }
+            if self.session.is_silent() && self.waited >= CHANGE_TIMEOUT.0 {
+                return Err(unavailable(Reason::Engine));
+            }
+        }
+    }
+
+    /// `before` is the time that the message had waited at the previous check.
+    fn limit_wait(&self, before: Duration) -> StoreResult<()> {
+        if self.waited >= MAX_WAIT {
+            return Err(unavailable(Reason::Overloaded));
+        }
+        let is_overdue = before < FULL_LINK_WAIT && self.waited >= FULL_LINK_WAIT;
+        if is_overdue && self.session.has_other_centers() {
+            self.session.breaker.open_for_full_link();
+            self.session.start_healing();
+        }
+        Ok(())
+    }
+}
+
+/// Runs the writes of small bodies, and keeps their permit for at most one attempt.
+pub(crate) async fn send_small<T>(
+    clock: &dyn Clock,
+    permit: Option<WindowPermit>,
+    writes: impl Future<Output = T>,
+) -> T {
+    let mut writes = pin!(writes);
+    if let Some(_permit) = permit {
+        let expiry = clock.sleep(SMALL_PERMIT_TTL);
+        if let Either::Left((done, _)) = select(writes.as_mut(), expiry).await {
+            return done;
+        }
+    }
+    writes.await
+}
+
+fn unavailable(reason: Reason) -> StoreError {
+    StoreError::new(ErrorKind::Unavailable(reason), WAIT)
+}

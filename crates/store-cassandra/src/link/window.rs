@@ -1,0 +1,177 @@
+//! Counts the bytes of bodies in flight, and lets writes wait for their turn.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_mail::Moment;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use crate::link::congestion::{Congestion, WriteSample};
+
+/// The place of a write in the queue; the lowest goes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Turn {
+    /// Small mail waits only for other small mail, which alone may fill the link, too.
+    Small,
+    /// A chunk that counts as waiting since this moment.
+    Chunk(Moment),
+}
+
+#[derive(Default)]
+pub(crate) struct Window(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    congestion: Congestion,
+    in_flight: usize,
+    /// The bytes of small mail among those in flight.
+    small_in_flight: usize,
+    /// By turn, then by arrival.
+    waiters: BTreeMap<(Turn, u64), Waiter>,
+    arrivals: u64,
+}
+
+struct Waiter {
+    bytes: usize,
+    since: Moment,
+    grant: oneshot::Sender<WindowPermit>,
+}
+
+/// Bytes that count as in flight until this is dropped.
+pub(crate) struct WindowPermit {
+    window: Arc<Window>,
+    turn: Turn,
+    bytes: usize,
+}
+
+impl Window {
+    /// Joins the queue. To leave it, drop the receiver.
+    pub(super) fn request(
+        self: &Arc<Self>,
+        turn: Turn,
+        bytes: usize,
+        now: Moment,
+    ) -> oneshot::Receiver<WindowPermit> {
+        let (grant, granted) = oneshot::channel();
+        self.update(|state| {
+            if state.in_flight == state.small_in_flight {
+                state.congestion.expire(now);
+            }
+            state.arrivals += 1;
+            let since = now;
+            let waiter = Waiter {
+                bytes,
+                since,
+                grant,
+            };
+            state.waiters.insert((turn, state.arrivals), waiter);
+        });
+        granted
+    }
+
+    pub(crate) fn observe(self: &Arc<Self>, sample: WriteSample, now: Moment) {
+        self.update(|state| state.congestion.observe(sample, now));
+    }
+
+    pub(crate) fn in_flight(&self) -> usize {
+        self.0.lock().in_flight
+    }
+
+    /// The bytes a second that were written recently.
+    pub(crate) fn load(&self, now: Moment) -> f64 {
+        self.0.lock().congestion.load(now)
+    }
+
+    /// How long a write waits now, in the queue and on the link; `None` while it does not use that.
+    pub(crate) fn wait(&self, now: Moment) -> Option<Duration> {
+        let state = self.0.lock();
+        let since = state.waiters.values().next().map_or(now, |next| next.since);
+        Some(state.congestion.latency()? + now.since(since))
+    }
+
+    /// For how long the next chunk counts as waiting.
+    pub(super) fn backlog(&self, now: Moment) -> Duration {
+        let state = self.0.lock();
+        match state
+            .waiters
+            .range((Turn::Chunk(Moment::default()), 0)..)
+            .next()
+        {
+            Some(((Turn::Chunk(since), _), _)) => now.since(*since),
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// Changes the state, and admits the waiters for which there is room then.
+    fn update(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
+        let mut state = self.0.lock();
+        change(&mut state);
+        let admitted: Vec<_> = std::iter::from_fn(|| state.admit()).collect();
+        // A permit whose waiter has just left is dropped here, which takes the lock.
+        drop(state);
+        for (turn, Waiter { bytes, grant, .. }) in admitted {
+            let window = Arc::clone(self);
+            let _ = grant.send(WindowPermit {
+                window,
+                turn,
+                bytes,
+            });
+        }
+    }
+}
+
+impl State {
+    fn admit(&mut self) -> Option<(Turn, Waiter)> {
+        while self.waiters.first_entry()?.get().grant.is_closed() {
+            self.waiters.pop_first();
+        }
+        let next = self.waiters.first_entry()?;
+        let (turn, bytes) = (next.key().0, next.get().bytes);
+        match turn {
+            Turn::Small if self.congestion.has_room(self.small_in_flight) => {
+                self.small_in_flight += bytes;
+            }
+            Turn::Chunk(_) if self.congestion.has_room(self.in_flight) => {}
+            _ => return None,
+        }
+        self.in_flight += bytes;
+        Some((turn, next.remove()))
+    }
+}
+
+impl Drop for WindowPermit {
+    fn drop(&mut self) {
+        self.window.update(|state| {
+            state.in_flight -= self.bytes;
+            if self.turn == Turn::Small {
+                state.small_in_flight -= self.bytes;
+            }
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn small_mail_passes_chunks_which_go_in_turn_and_may_leave() {
+        let window = Arc::new(Window::default());
+        let request = |turn| window.request(turn, 1 << 20, Moment::default());
+        let [mut first, mut late, gone, mut early] =
+            [0, 3, 1, 2].map(|at| request(Turn::Chunk(Moment(Duration::from_secs(at)))));
+        let [mut small, mut more] = [Turn::Small; 2].map(request);
+        let running = [first.try_recv().unwrap(), small.try_recv().unwrap()];
+        assert!(more.try_recv().is_err() && early.try_recv().is_err());
+        drop((gone, running));
+        for next in [&mut more, &mut early] {
+            assert!(late.try_recv().is_err());
+            assert!(next.try_recv().is_ok());
+        }
+        assert_eq!(window.in_flight(), 1 << 20);
+        drop(late);
+        assert_eq!(window.in_flight(), 0);
+    }
+}
