@@ -59,6 +59,8 @@ pub struct Topology {
     pub data_centers: Vec<DataCenterInfo>,
     /// Whether writes may be acknowledged without a quorum in every data center.
     pub is_cut: bool,
+    /// Milliseconds that a write waits for the other data centers; `None` if it does not.
+    pub link_wait_ms: Option<u64>,
     /// Whether the keyspace has `durable_writes = false`.
     pub bypasses_commit_log: bool,
     /// Whether a Cassandra node does not show if it syncs before it acknowledges.

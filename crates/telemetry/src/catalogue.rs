@@ -11,7 +11,8 @@ use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
 use crate::kind::{
-    Certificates, Counter, Gauge, Kind, MetricDeclaration, ProcessorSeconds, Seconds, sentence,
+    Certificates, Counter, Gauge, Kind, MetricDeclaration, ProcessorSeconds, Seconds, SecondsGauge,
+    sentence,
 };
 use crate::labels::{
     DeliveryResult, Duty, InboundAction, InboundPart, InboundRule, Limit, Outcome, PerLabel,
@@ -210,6 +211,14 @@ catalogue! {
     store_waiting_for_healing: Gauge = "cassmail_store_waiting_for_healing",
         "Partitions that a data center does not have yet (Cassandra).",
         "Is the cluster complete again?";
+    store_link_wait_seconds: SecondsGauge = "cassmail_store_link_wait_seconds",
+        "How long a write waits for the other data centers, including its wait for room on the \
+         link; 0 if it does not wait for them (Cassandra).",
+        "Does the link slow senders down?";
+    store_link_full: Gauge = "cassmail_store_link_full",
+        "1 while mail continues as in a cut, since the link to another data center cannot carry \
+         it (Cassandra).",
+        "Is the link too small?";
     store_periodic_commit_logs: Gauge = "cassmail_store_periodic_commit_logs",
         "Cassandra nodes that acknowledge a write before it is on their disk.",
         "Does 250 mean on disk?";
@@ -269,6 +278,10 @@ pub struct ClusterFigures {
     pub periodic_commit_logs: usize,
     /// Cassandra nodes that do not reveal whether they do.
     pub unknown_commit_logs: usize,
+    /// How long a write waits for the other data centers.
+    pub link_wait: Duration,
+    /// Whether the link to another data center is full.
+    pub is_link_full: bool,
     /// Whether this node cannot write its heartbeats.
     pub is_fenced: bool,
     /// Messages for other servers that no node sends.
@@ -471,6 +484,9 @@ impl Metrics {
         self.store_unknown_commit_logs
             .set(count(figures.unknown_commit_logs));
         self.store_pending_messages.set(count(figures.pending));
+        self.store_link_wait_seconds
+            .set(figures.link_wait.as_secs_f64());
+        self.store_link_full.set(figures.is_link_full.into());
         self.store_fenced.set(figures.is_fenced.into());
         total(&self.store_rescued_messages_total, figures.rescued);
         let gauge = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);

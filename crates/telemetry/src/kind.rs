@@ -33,6 +33,9 @@ impl Seconds {
     }
 }
 
+/// A duration that goes up and down, with fractions of a second.
+pub(crate) type SecondsGauge = gauge::Gauge<f64, AtomicU64>;
+
 /// CPU time in seconds, as the system counts it.
 #[derive(Debug)]
 pub struct ProcessorSeconds(counter::Counter<f64, AtomicU64>);
@@ -91,6 +94,14 @@ impl Kind for Counter {
 }
 
 impl Kind for Gauge {
+    const NAME: &'static str = "gauge";
+
+    fn register(registry: &mut Registry, declared: &MetricDeclaration) -> Self {
+        register(registry, declared, Self::default())
+    }
+}
+
+impl Kind for SecondsGauge {
     const NAME: &'static str = "gauge";
 
     fn register(registry: &mut Registry, declared: &MetricDeclaration) -> Self {

@@ -57,6 +57,9 @@ pub struct ClusterNode {
     /// Partitions that it has written and that are missing in a data center until they are healed.
     #[serde(default)]
     pub waiting_for_healing: Option<u64>,
+    /// Milliseconds that its writes wait for the other data centers; null if they do not.
+    #[serde(default)]
+    pub link_wait_ms: Option<u64>,
     /// What does not work in its store, for people.
     #[serde(default)]
     pub degraded: Option<String>,

@@ -38,6 +38,9 @@ pub struct StatusInfo {
     /// null on one machine.
     #[serde(default)]
     pub keyspace_bytes: Option<u64>,
+    /// Milliseconds that a write waits for the other data centers; null if it does not.
+    #[serde(default)]
+    pub link_wait_ms: Option<u64>,
     /// Queue entries of all nodes; null without a queue, or if it cannot be read.
     pub queued: Option<u64>,
     /// Settings that the last reload has found changed, and that need a restart.

@@ -88,6 +88,7 @@ async fn nodes(api: &Api) -> ApiResult<Vec<(Option<String>, ClusterNode)>> {
             queued: report.queued,
             taken_over: report.taken_over,
             waiting_for_healing: report.waiting_for_healing,
+            link_wait_ms: report.link_wait_ms,
             degraded: report.degraded,
         };
         (report.data_center, node)
@@ -104,6 +105,7 @@ async fn nodes(api: &Api) -> ApiResult<Vec<(Option<String>, ClusterNode)>> {
             queued: None,
             taken_over: Vec::new(),
             waiting_for_healing: None,
+            link_wait_ms: None,
             degraded: None,
         };
         (known.data_center, node)

@@ -47,6 +47,7 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
         counts: survey::counts(&api),
         free_disk_bytes: machine.free_disk_bytes,
         keyspace_bytes: sizes.into_values().reduce(u64::saturating_add),
+        link_wait_ms: api.store_control.topology().and_then(|it| it.link_wait_ms),
         queued: view
             .map(|view| attention::waiting_entries(&view, 0) + view.held.iter().sum::<u64>()),
         needs_restart: api

@@ -43,6 +43,7 @@ pub(crate) struct NodeReport {
     pub(crate) queued: Option<u64>,
     pub(crate) taken_over: Vec<String>,
     pub(crate) waiting_for_healing: Option<u64>,
+    pub(crate) link_wait_ms: Option<u64>,
     pub(crate) degraded: Option<String>,
     pub(crate) throttled: Vec<ThrottledInfo>,
     /// The orders to unblock lines of `throttled` that the node had followed before it listed them.
@@ -63,6 +64,7 @@ impl NodeReport {
                 .queue
                 .as_ref()
                 .map(cassmail_service::MailQueue::entries_of_node),
+            link_wait_ms: topology.as_ref().and_then(|it| it.link_wait_ms),
             taken_over: topology
                 .map(|topology| topology.taken_over)
                 .unwrap_or_default(),
@@ -149,6 +151,8 @@ impl Reporter {
             throttled,
             ..NodeReport::of_this_node(api)
         };
+        // The wait always changes, so it is no reason for a write.
+        self.written.link_wait_ms = report.link_wait_ms;
         if is_fresh && report == self.written {
             return Ok(());
         }

@@ -78,6 +78,8 @@ async fn metrics_include_the_counts_of_the_store() {
         "cassmail_store_requests_total 7\n",
         "cassmail_store_acknowledged_by_fewer_total 3\n",
         "cassmail_store_waiting_for_healing 2\n",
+        "cassmail_store_link_wait_seconds 0.25\n",
+        "cassmail_store_link_full 1\n",
         "cassmail_store_periodic_commit_logs 1\n",
         "cassmail_store_unknown_commit_logs 4\n",
         "cassmail_store_degraded 0\n",

@@ -258,6 +258,7 @@ async fn during_a_cut_each_data_center_is_shown_with_its_nodes() {
     *one.store_control.topology.lock() = Some(Topology {
         data_centers: vec![data_center("dc1", true), data_center("dc2", false)],
         is_cut: true,
+        link_wait_ms: Some(31),
         taken_over: vec!["mx0".to_owned()],
         ..Topology::default()
     });
@@ -275,6 +276,8 @@ async fn during_a_cut_each_data_center_is_shown_with_its_nodes() {
     assert_eq!(here["cassandra_nodes"][0]["keyspace_bytes"], 1 << 20);
     assert_eq!(here["nodes"][0]["taken_over"], json!(["mx0"]));
     assert_eq!(here["nodes"][0]["degraded"], away);
+    assert_eq!(here["nodes"][0]["link_wait_ms"], 31);
+    assert_eq!(one.get("/v1/status").await.json()["link_wait_ms"], 31);
     assert_eq!(there["is_away"], true);
     assert_eq!(there["nodes"][0]["name"], "mx2");
     assert_eq!(there["nodes"][0]["state"], "silent");

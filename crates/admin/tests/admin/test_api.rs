@@ -165,6 +165,8 @@ impl StoreControl for FakeStoreControl {
             waiting_for_healing: 2,
             periodic_commit_logs: 1,
             unknown_commit_logs: 4,
+            link_wait: Duration::from_millis(250),
+            is_link_full: true,
             is_fenced: true,
             stranded: 5,
             rescued: 6,

@@ -45,6 +45,10 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
         ("counted", counts.get("counted_at").map(moment)),
         ("free disk", status["free_disk_bytes"].as_u64().map(size)),
         ("keyspace", status["keyspace_bytes"].as_u64().map(size)),
+        (
+            "link wait",
+            number(&status["link_wait_ms"]).map(|ms| ms + " ms"),
+        ),
         ("queue entries", number(&status["queued"])),
         ("last check", run(&status["last_check"])),
         ("last backup", run(&status["last_backup"])),
@@ -207,6 +211,8 @@ fn node_line(node: &Value) -> String {
     columns.extend(node["degraded"].as_str().map(str::to_owned));
     let taken_over = joined(&node["taken_over"]);
     columns.extend((!taken_over.is_empty()).then(|| format!("has taken over {taken_over}")));
+    let wait = node["link_wait_ms"].as_u64();
+    columns.extend(wait.map(|ms| format!("link wait {ms} ms")));
     format!("node\t{}", columns.join("\t"))
 }
 

@@ -256,11 +256,15 @@ impl StoreControl for StoreMaintenance {
                     })
                     .collect(),
             });
+        let figures = store.figures();
         Some(Topology {
             data_centers: centers.collect(),
             is_cut: seen.is_cut,
+            link_wait_ms: figures
+                .link_wait
+                .and_then(|wait| wait.as_millis().try_into().ok()),
             bypasses_commit_log: seen.bypasses_commit_log,
-            has_unknown_commit_logs: store.figures().unknown_commit_logs > 0,
+            has_unknown_commit_logs: figures.unknown_commit_logs > 0,
             full_nodes: seen.full_nodes.iter().map(ToString::to_string).collect(),
             taken_over: seen.taken_over.iter().map(ToString::to_string).collect(),
         })
@@ -275,6 +279,8 @@ impl StoreControl for StoreMaintenance {
                 waiting_for_healing: figures.waiting_for_healing,
                 periodic_commit_logs: figures.periodic_commit_logs,
                 unknown_commit_logs: figures.unknown_commit_logs,
+                link_wait: figures.link_wait.unwrap_or_default(),
+                is_link_full: figures.is_link_full,
                 is_fenced: figures.is_fenced,
                 stranded: figures.stranded,
                 rescued: figures.rescued,

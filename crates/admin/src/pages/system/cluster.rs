@@ -92,6 +92,8 @@ fn node(user: &PageUser, cluster: &ClusterOverview, node: &ClusterNode) -> Marku
         .waiting_for_healing
         .filter(|partitions| *partitions > 0);
     facts.extend(unhealed.map(|partitions| format!("{} to heal", count(partitions, "partition"))));
+    let wait = node.link_wait_ms.filter(|_| !is_silent);
+    facts.extend(wait.map(|ms| format!("writes wait {ms} ms for other data centers")));
     let is_weak = !is_silent && (node.drained || node.degraded.is_some());
     html! {
         li {

@@ -170,6 +170,7 @@ async fn a_cluster_is_shown_with_the_data_center_that_is_away() {
             center("south", "192.0.2.2", false),
         ],
         is_cut: true,
+        link_wait_ms: Some(31),
         ..Topology::default()
     });
     let (mut browser, cluster) = (api.alice().await, api.shown("/v1/cluster").await);
@@ -180,6 +181,7 @@ async fn a_cluster_is_shown_with_the_data_center_that_is_away() {
             "north",
             "south",
             "192.0.2.2",
+            "writes wait 31 ms for other data centers",
             cluster["promise"].as_str().unwrap(),
         ] {
             page.shows(text);
