@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use cassmail_mail::UnixTime;
 use cassmail_store::Store as _;
+use cassmail_store_embedded::Codec;
 
 use crate::queue::queue;
 use crate::test_store::{TestStore, owner};
@@ -43,6 +44,25 @@ async fn the_store_is_backed_up_before_its_format_changes() {
     old.assert_sound().await;
     old.store.close().await.unwrap();
     test.store.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn the_first_body_with_zstd_raises_the_format_and_stays_readable_without_it() {
+    for size in [5000, 1_000_000] {
+        let folder = tempfile::tempdir().unwrap();
+        let mut test = TestStore::open(folder.path());
+        let alice = test.account("alice").await;
+        test.options.codec = Codec::Zstd;
+        let mut test = test.reopen().await;
+        assert_eq!(test.store.format().0, 1);
+        let mails = test.deliver_many(alice, 2, size).await;
+        test.options.codec = Codec::Plain;
+        let test = test.crash();
+        assert_eq!(test.store.format().0, 3);
+        assert!(backup_in(folder.path()).exists());
+        test.assert_has(alice, &mails).await;
+        test.store.close().await.unwrap();
+    }
 }
 
 #[tokio::test]
