@@ -13,7 +13,9 @@ use crate::cluster::session::{CqlChange, CqlSession, Deadline, backoff};
 use crate::error::{AttemptError, Verb, Verdict};
 use crate::heal::breaker::{Fallback, MIN_FAILURES, Reach};
 use crate::link::congestion::{WriteOutcome, WriteSample};
+use crate::mail::bodies::ChunkCells;
 use crate::rows::blob_bytes;
+use crate::statements::Cql;
 
 /// A change to send, and how.
 #[derive(Clone)]
@@ -188,6 +190,9 @@ impl CqlSession {
             _ => &[Profile::Majority, Profile::WriteLocal],
         };
         for (before, &level) in levels.iter().enumerate() {
+            if before > 0 && self.is_chunk_here(request).await {
+                break;
+            }
             if let Err(failure) = self.try_at(level, request).await? {
                 // If an earlier level has acknowledged the change, it has happened.
                 let may_have_happened = before > 0 || failure.verdict().may_have_happened();
@@ -201,6 +206,17 @@ impl CqlSession {
         self.breaker.acknowledged_here(now, &request.change);
         self.start_healing();
         Ok(Ok(Reach::Here))
+    }
+
+    /// Whether the change is a chunk that a quorum here has. A second write would cross all links
+    /// again. A read is as good, since chunks never change, and it repairs the quorum that it asks.
+    async fn is_chunk_here(self: &Arc<Self>, request: &WriteRequest) -> bool {
+        let [(Cql::PutChunk | Cql::PutHead, row)] = &request.change[..] else {
+            return false;
+        };
+        let key = row.iter().take(2).cloned().collect();
+        let read = self.read_at::<ChunkCells>(Profile::Read, request.verb, Cql::ReadChunk, key);
+        matches!(read.await.as_deref(), Ok([(Some(_), ..)]))
     }
 
     async fn try_at(

@@ -27,6 +27,8 @@ const LARGE_WRITE_SIZE: u32 = 72 * 1024;
 const MAX_LARGE_WRITES: u32 = 64;
 /// Bytes a second that any link is expected to carry.
 const MIN_LOAD: u32 = 8 * 1024;
+/// How long a link that is no longer full may hold up a second's load.
+const MAX_DELAY: Duration = Duration::from_secs(1);
 
 impl CqlSession {
     pub(super) async fn probe(self: &Arc<Self>) {
@@ -46,7 +48,11 @@ impl CqlSession {
             .write_probe(&key, Vec::new(), Micros(bigint(now)))
             .await?;
         let (max_writes, limit) = if self.breaker.was_link_full() {
-            (MAX_LARGE_WRITES, empty + Duration::from_secs(1))
+            // The load counts only what gets through.
+            if self.window.backlog(self.clock.now()) > MAX_DELAY {
+                return Ok(false);
+            }
+            (MAX_LARGE_WRITES, empty + MAX_DELAY)
         } else {
             (1, Duration::MAX)
         };

@@ -92,7 +92,7 @@ impl Window {
     }
 
     /// For how long the next chunk counts as waiting.
-    pub(super) fn backlog(&self, now: Moment) -> Duration {
+    pub(crate) fn backlog(&self, now: Moment) -> Duration {
         let state = self.0.lock();
         match state
             .waiters

@@ -220,12 +220,15 @@ async fn a_full_link_that_gets_faster_is_used_again_under_the_same_load() {
 async fn if_a_majority_needs_the_full_links_they_carry_whole_messages() {
     let site = thin_link(3).await;
     let before = site.cluster.model.counters().link_bytes;
-    let sent = site.offer(0, 150, 2 * MB, SECOND * 4).await;
+    let (sent, states) = join(site.offer(0, 180, 2 * MB, SECOND * 3), site.watch(540)).await;
+    assert_eq!(states.len(), 2, "{states:?}");
     let accepted = sent.iter().flatten().count() as u64;
-    assert!((50..150).contains(&accepted), "{accepted}");
-    // Two links, and two levels for each write.
-    let carried = (site.cluster.model.counters().link_bytes - before) / 4;
-    assert!(carried < accepted * 2_200_000, "{carried} for {accepted}");
+    assert!((70..180).contains(&accepted), "{accepted}");
+    let on_each_link = (site.cluster.model.counters().link_bytes - before) / 2;
+    assert!(
+        on_each_link < accepted * 2_200_000,
+        "{on_each_link} for {accepted}"
+    );
 }
 
 #[tokio::test]
