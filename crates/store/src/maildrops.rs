@@ -72,6 +72,10 @@ pub trait MessageWriter: Send {
     /// committed, even if the future was never polled, since a piece is missing.
     fn write(&mut self, piece: Bytes) -> StoreFuture<'_, ()>;
 
+    /// Lets other mail go first if the store is busy: for imports and copies. Call it before the
+    /// first piece.
+    fn lower_priority(&mut self) {}
+
     /// The number of bytes that it buffers in memory before they reach the engine.
     fn buffered(&self) -> usize {
         0

@@ -196,7 +196,8 @@ impl Importer {
             self.spare(address, received_at).await?;
         }
         let (account, id) = (target.account, target.message_id(received_at, &unique_id));
-        let writer = self.administration.store.begin(id).await?;
+        let mut writer = self.administration.store.begin(id).await?;
+        writer.lower_priority();
         Ok(ImportWriter::new(
             writer,
             address,

@@ -40,14 +40,14 @@ const SMALL_PERMIT_TTL: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Priority {
     Mail,
-    /// Healing, imports and reports: no data center is given up for them.
+    /// Healing, imports and copies: no data center is given up for them.
     Background,
 }
 
 /// The way of one body through the window.
 pub(crate) struct Transfer {
     session: Arc<CqlSession>,
-    priority: Priority,
+    pub(crate) priority: Priority,
     waited: Duration,
     has_begun: bool,
 }
@@ -69,15 +69,18 @@ impl Transfer {
 
     /// Waits until a chunk may be sent. Keep the permit during all attempts.
     pub(crate) async fn admit_chunk(&mut self, bytes: usize) -> StoreResult<WindowPermit> {
+        if self.priority == Priority::Background {
+            return self.admit_last(bytes).await;
+        }
         let now = self.session.clock.now();
         if !self.has_begun && self.session.window.backlog(now) >= MAX_BACKLOG {
             return Err(unavailable(Reason::Overloaded));
         }
         self.has_begun = true;
-        let since = match self.priority {
-            Priority::Mail if self.waited < FULL_LINK_WAIT => now,
-            Priority::Mail => Moment(now.0.saturating_sub(self.waited)),
-            Priority::Background => now.after(BACKGROUND_DELAY),
+        let since = if self.waited < FULL_LINK_WAIT {
+            now
+        } else {
+            Moment(now.0.saturating_sub(self.waited))
         };
         self.wait(Turn::Chunk(since), bytes).await
     }
@@ -87,7 +90,24 @@ impl Transfer {
         if !self.session.has_other_centers() {
             return Ok(None);
         }
-        self.wait(Turn::Small, bytes).await.map(Some)
+        match self.priority {
+            Priority::Mail => self.wait(Turn::Small, bytes).await.map(Some),
+            Priority::Background => self.admit_last(bytes).await.map(Some),
+        }
+    }
+
+    async fn admit_last(&mut self, bytes: usize) -> StoreResult<WindowPermit> {
+        let session = &self.session;
+        let turn = session.clock.now().after(BACKGROUND_DELAY);
+        // Writes do not wait for a full link, so at full speed an import would keep it full.
+        while session.breaker.is_link_full()
+            && session.in_flight.is_open()
+            && session.clock.now() < turn
+        {
+            session.clock.sleep(CHECK_INTERVAL).await;
+            self.waited += CHECK_INTERVAL;
+        }
+        self.wait(Turn::Chunk(turn), bytes).await
     }
 
     async fn wait(&mut self, turn: Turn, bytes: usize) -> StoreResult<WindowPermit> {

@@ -56,16 +56,15 @@ pub(super) struct BodyWriter {
 
 impl BodyWriter {
     pub(super) fn new(core: &Arc<Core>, id: MessageId, used: IdUse) -> Self {
-        // Imports, copies and reports derive their IDs; mail from a client gets a new one.
-        let (blob, priority) = match used {
-            IdUse::First => (id, Priority::Mail),
-            IdUse::Perhaps => (core.mint(), Priority::Background),
+        let blob = match used {
+            IdUse::First => id,
+            IdUse::Perhaps => core.mint(),
         };
         Self {
             core: Arc::clone(core),
             id,
             blob,
-            transfer: Transfer::new(&core.session, priority),
+            transfer: Transfer::new(&core.session, Priority::Mail),
             plain: Vec::new(),
             frames: Vec::new(),
             first: None,

@@ -32,7 +32,7 @@ use crate::cassandra::Core;
 use crate::cluster::session::{CqlChange, Deadline};
 use crate::concurrency::try_run_all;
 use crate::error::{Verb, unexpected_answer};
-use crate::link::transfer::send_small;
+use crate::link::transfer::{Priority, send_small};
 use crate::mail::body_writer::{BodyOwner, BodyWriter, WRITE};
 use crate::mail::buckets::ChosenBucket;
 use crate::mail::envelope::{Share, SpoolRecord};
@@ -486,6 +486,10 @@ impl MessageWriter for IncomingMessage {
             self.has_hole = had_hole;
             Ok(())
         })
+    }
+
+    fn lower_priority(&mut self) {
+        self.body.transfer.priority = Priority::Background;
     }
 
     fn buffered(&self) -> usize {

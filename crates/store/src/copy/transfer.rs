@@ -94,6 +94,7 @@ pub(super) async fn transfer(
     };
     let begun = target.begin(what.to).await;
     let mut writer = begun.map_err(CopyError::Target)?;
+    writer.lower_priority();
     let mut builder = ChecksumBuilder::default();
     let mut reverse_path = None;
     loop {

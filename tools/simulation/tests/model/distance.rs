@@ -8,7 +8,7 @@ use cassmail_store::{ErrorKind, Health, Maildrops as _, Store as _, StoreResult}
 use futures_util::future::{join, join_all};
 
 use crate::failed_requests::for_ann;
-use crate::support::{STORE_TIMEOUT, TWO_BY_FOUR, TestCluster, TestServer};
+use crate::support::{STORE_TIMEOUT, TWO_BY_FOUR, TestCluster, TestServer, delivery, noise};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MB: usize = 1_000_000;
@@ -229,6 +229,33 @@ async fn if_a_majority_needs_the_full_links_they_carry_whole_messages() {
         on_each_link < accepted * 2_200_000,
         "{on_each_link} for {accepted}"
     );
+}
+
+#[tokio::test]
+async fn an_import_does_not_keep_a_data_center_away_after_a_cut() {
+    let site = thin_link(2).await;
+    let server = &site.servers[0];
+    let import = async {
+        for _ in 0..1500 {
+            let id = server.mint();
+            let mut writer = server.store.begin(id).await.expect("a writer");
+            writer.lower_priority();
+            writer.write(noise(200_000)).await.expect("a piece");
+            let commit = writer.commit(delivery(id, &[site.ann]), STORE_TIMEOUT);
+            commit.await.expect("a receipt");
+            site.cluster.pass(SECOND / 5).await;
+        }
+    };
+    let cut = async {
+        site.cluster.model.cut(1);
+        site.cluster.pass(SECOND * 10).await;
+        site.cluster.model.heal(1);
+        site.watch(240).await.pop()
+    };
+    tokio::select! {
+        () = import => panic!("the import was not slowed down"),
+        state = cut => assert_eq!(state, Some(Health::Healthy)),
+    }
 }
 
 #[tokio::test]

@@ -210,7 +210,7 @@ pub(crate) fn delivery(id: MessageId, accounts: &[AccountId]) -> Delivery {
 }
 
 /// Bytes that do not compress.
-fn noise(bytes: usize) -> Bytes {
+pub(crate) fn noise(bytes: usize) -> Bytes {
     // Frames are shorter than this block, and each is compressed by itself.
     let block = Random::new(1).bytes(bytes.min(1 << 16));
     Bytes::from(block.repeat(bytes.div_ceil(1 << 16))).slice(..bytes)
