@@ -11,6 +11,7 @@ use crate::concurrency::run_all;
 use crate::error::Verb;
 use crate::heal::breaker::HealingStep;
 use crate::heal::heal_queue::DuePartition;
+use crate::link::congestion::{WriteOutcome, WriteSample};
 use crate::link::transfer::{Priority, Transfer};
 use crate::mail::frames::MAX_CHUNK_SIZE;
 use crate::rows::row;
@@ -81,11 +82,12 @@ impl CqlSession {
             }
             _ => Ok(None),
         };
-        let Ok(_permit) = permit else {
+        let Ok(permit) = permit else {
             return false;
         };
         let deadline = self.deadline(CHANGE_TIMEOUT);
         let send = move |session: Arc<Self>| async move { session.read_back(read, &key).await };
+        let (sent_at, in_flight) = (self.clock.now(), self.window.in_flight());
         let sent = self.attempt(Profile::Heal, HEAL, deadline, send).await;
         let is_healed = match sent {
             Ok(Ok(())) => true,
@@ -95,6 +97,16 @@ impl CqlSession {
             }
             Err(_) => false,
         };
+        if is_healed && permit.is_some() {
+            let now = self.clock.now();
+            let sample = WriteSample {
+                bytes: MAX_CHUNK_SIZE,
+                in_flight,
+                latency: now.since(sent_at),
+                outcome: WriteOutcome::Healed,
+            };
+            self.window.observe(sample, now);
+        }
         if is_healed {
             self.breaker.healed(&due);
         }

@@ -39,6 +39,9 @@ impl CqlSession {
             Err(Verdict::Late) if self.breaker.is_link_full() => self.breaker.open_for_full_link(),
             Err(_) => {}
         }
+        if !self.breaker.is_open() {
+            self.window.resume_link();
+        }
     }
 
     /// Whether the link carries the load; an error if a data center does not respond.

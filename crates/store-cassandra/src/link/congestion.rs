@@ -40,6 +40,8 @@ pub(crate) enum WriteOutcome {
     Acknowledged,
     /// Acknowledged without the link, so its latency says nothing about that.
     Local,
+    /// A read that heals: up to three round trips, and perhaps fewer bytes than it counts.
+    Healed,
     TimedOut,
 }
 
@@ -56,11 +58,13 @@ pub(crate) struct WriteSample {
 pub(super) struct Congestion {
     /// The size of the window, in bytes.
     size: f64,
+    /// Whether writes do not wait for the link. `size` is then kept for its return.
+    pub(super) is_local: bool,
     /// When more than the initial size was last in flight.
     used_at: Moment,
     /// The lowest recent latency, and when it was measured.
     base: Option<(Duration, Moment)>,
-    /// The average latency; `None` while writes do not wait for the link.
+    /// The average latency of writes that have waited for the link.
     latency: Option<Duration>,
     /// Acknowledged bytes a second, as of `load_at`.
     load: f64,
@@ -71,6 +75,7 @@ impl Default for Congestion {
     fn default() -> Self {
         Self {
             size: INITIAL_SIZE,
+            is_local: false,
             used_at: Moment::default(),
             base: None,
             latency: None,
@@ -83,11 +88,16 @@ impl Default for Congestion {
 impl Congestion {
     /// Whether another write may join these bytes.
     pub(super) fn has_room(&self, in_flight: usize) -> bool {
-        float(in_flight) < self.size
+        float(in_flight)
+            < if self.is_local {
+                INITIAL_SIZE
+            } else {
+                self.size
+            }
     }
 
     pub(super) fn latency(&self) -> Option<Duration> {
-        self.latency
+        self.latency.filter(|_| !self.is_local)
     }
 
     /// The bytes a second that were acknowledged recently.
@@ -104,34 +114,40 @@ impl Congestion {
 
     pub(super) fn observe(&mut self, sample: WriteSample, now: Moment) {
         let (bytes, in_flight) = (float(sample.bytes), float(sample.in_flight));
-        if sample.outcome != WriteOutcome::TimedOut {
+        if let WriteOutcome::Acknowledged | WriteOutcome::Local = sample.outcome {
             self.load = self.load(now) + bytes / LOAD_PERIOD.as_secs_f64();
             self.load_at = now;
+        }
+        self.is_local = sample.outcome == WriteOutcome::Local;
+        if self.is_local {
+            return;
         }
         if in_flight >= INITIAL_SIZE {
             self.used_at = now;
         }
-        self.update_latencies(sample, now);
+        if sample.outcome != WriteOutcome::Healed {
+            self.update_latencies(sample, now);
+        }
         let base = self.base.map_or(Duration::ZERO, |(base, _)| base);
         let target = (base + TARGET_DELAY).min(MAX_TARGET);
         let factor = match sample.outcome {
             WriteOutcome::TimedOut => 0.0,
+            WriteOutcome::Healed => (target + base * 2).div_duration_f64(sample.latency),
             _ => target.div_duration_f64(sample.latency),
         };
         // A round trip acknowledges one window, so each write makes its share of the change.
         let changed = self.size + bytes * (factor.min(2.0) - 1.0 + INCREMENT / self.size);
         let limit = match sample.outcome {
-            WriteOutcome::Local => INITIAL_SIZE,
+            WriteOutcome::Healed => INITIAL_SIZE,
             // Grows only to what the measured rate carries within the target.
-            _ => self.size.max(in_flight * factor + INCREMENT),
+            _ => in_flight * factor + INCREMENT,
         };
-        self.size = changed.min(limit).clamp(MIN_SIZE, MAX_SIZE);
+        self.size = changed.min(limit.max(self.size)).clamp(MIN_SIZE, MAX_SIZE);
     }
 
     fn update_latencies(&mut self, sample: WriteSample, now: Moment) {
         let latency = sample.latency;
-        let average = (self.latency.unwrap_or(latency) * 3 + latency) / 4;
-        self.latency = (sample.outcome != WriteOutcome::Local).then_some(average);
+        self.latency = Some((self.latency.unwrap_or(latency) * 3 + latency) / 4);
         let ttl = match sample.in_flight {
             0 => IDLE_TIMEOUT,
             _ => BASE_TTL,
@@ -205,6 +221,6 @@ mod tests {
             Duration::from_secs(2),
             WriteOutcome::TimedOut,
         );
-        assert!(nodes.iter().all(|node| node.size <= INITIAL_SIZE));
+        assert!(nodes.iter().all(|node| !node.has_room(1 << 20)));
     }
 }

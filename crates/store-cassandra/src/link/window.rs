@@ -75,6 +75,11 @@ impl Window {
         self.update(|state| state.congestion.observe(sample, now));
     }
 
+    /// Writes wait for the link again.
+    pub(crate) fn resume_link(self: &Arc<Self>) {
+        self.update(|state| state.congestion.is_local = false);
+    }
+
     pub(crate) fn in_flight(&self) -> usize {
         self.0.lock().in_flight
     }
