@@ -86,12 +86,12 @@ pub trait MessageWriter: Send {
     ///
     /// *Promise*: with the receipt the whole body is on disk and every owner lists it, once,
     /// whatever crashes afterwards. *Retry*: while a message with the same id exists, the same body
-    /// completes it and is answered with a receipt (it is not listed twice, nor sent again), and
-    /// another body is `Conflict`. *Crash*: before the receipt, each owner has it whole or not at
-    /// all; if it is queued, all owners get it. *Errors*: `Missing` when it has no owner that
-    /// exists and no other recipient, for example since the last owner was removed meanwhile;
-    /// `Unavailable(Full)`; `Indeterminate`, then it may be there now or later. *Cancel*: as a
-    /// crash.
+    /// completes it and is answered with a receipt (it is not listed again for owners who removed
+    /// it, nor sent again), and another body is `Conflict`. Repeat a newly minted id only at once.
+    /// *Crash*: before the receipt, each owner has it whole or not at all; if it is queued, all
+    /// owners get it. *Errors*: `Missing` when it has no owner that exists and no other recipient,
+    /// for example since the last owner was removed meanwhile; `Unavailable(Full)`;
+    /// `Indeterminate`, then it may be there now or later. *Cancel*: as a crash.
     fn commit(
         self: Box<Self>,
         delivery: Delivery,

@@ -11,7 +11,9 @@
 //! | for both | the body; the spool record, after which rows and log are certain (`spool.rs`) |
 //!
 //! One unavailable mailbox must not defer the mail of the others. So those of several owners whose
-//! rows fail get a shared body and a spool record instead.
+//! rows fail get a shared body and a spool record instead. A message whose ID may come again, such
+//! as a report, always has a record for several owners. One row then proves that all have got it,
+//! so it is not listed again for an owner who has removed it.
 //!
 //! A crash before the point of acceptance leaves chunks that no row lists, for a scrub. A crash
 //! within it may leave the message listed for some owners; the sender has no reply, and repeats it.
@@ -118,18 +120,19 @@ impl Commit {
         if used == IdUse::Perhaps && is_queued && (is_listed || self.is_in_queue().await?) {
             return Ok(());
         }
+        let needs_record = is_queued || (used == IdUse::Perhaps && owners.len() > 1);
         let copy_size = self.body.inline().map(<[u8]>::len);
         let copy_size =
-            copy_size.filter(|size| !is_queued && size * owners.len() <= MAX_COPIES_SIZE);
+            copy_size.filter(|size| !needs_record && size * owners.len() <= MAX_COPIES_SIZE);
         let owners = self.choose(owners, copy_size.unwrap_or(0)).await?;
-        let body = self.body.chunks(is_queued || owners.len() > 1);
+        let body = self.body.chunks(needs_record || owners.len() > 1);
         let share = |(owner, chosen): &_| self.share(owner, *chosen, body, delivery.surrogate_size);
         let shares: Vec<_> = owners.iter().map(share).collect();
         match (shares.is_empty(), copy_size) {
             (true, _) if is_queued => self.enqueue(delivery).await?,
             (true, _) if is_listed => {}
             (true, _) => return Err(StoreError::new(ErrorKind::Missing, COMMIT)),
-            (false, _) if is_queued => self.list_and_enqueue(shares, delivery).await?,
+            (false, _) if needs_record => self.list_by_record(shares, delivery).await?,
             (false, Some(size)) => self.list_copies(&shares, size).await?,
             (false, None) => self.list_chunks(&shares).await?,
         }
@@ -154,24 +157,23 @@ impl Commit {
     }
 
     async fn list_chunks(&mut self, shares: &[Share]) -> StoreResult<()> {
-        let owners = owners_of(shares);
-        self.put_body(&owners, &sharers_of(&owners)).await?;
+        let sharers = shares.iter().filter(|_| shares.len() > 1);
+        let sharers: Vec<_> = sharers.map(|share| share.account).collect();
+        self.put_body(&owners_of(shares), &sharers).await?;
         match self.put_rows(shares, |_, share| chunk_row(share)).await? {
             None => Ok(()),
             Some(failed) => self.spool(failed).await,
         }
     }
 
-    async fn list_and_enqueue(
-        &mut self,
-        shares: Vec<Share>,
-        delivery: Delivery,
-    ) -> StoreResult<()> {
+    async fn list_by_record(&mut self, shares: Vec<Share>, delivery: Delivery) -> StoreResult<()> {
         let mut owners = owners_of(&shares);
-        owners.push((queue_owner(), self.id));
-        self.put_body(&owners, &sharers_of(&owners)).await?;
-        let queued = self.accepted(delivery, self.body.chunks(true));
-        let record = self.record(shares, Some(queued));
+        let is_queued = delivery.remote.is_some();
+        owners.extend(is_queued.then(|| (queue_owner(), self.id)));
+        let sharers: Vec<_> = owners.iter().map(|(account, _)| *account).collect();
+        self.put_body(&owners, &sharers).await?;
+        let queued = is_queued.then(|| self.accepted(delivery, self.body.chunks(true)));
+        let record = self.record(shares, queued);
         self.core
             .spool_and_list(self.id, record, self.deadline())
             .await
@@ -288,19 +290,26 @@ impl Commit {
         Ok(false)
     }
 
-    /// Leaves out the owners that list this message already, and returns whether there were any. A
+    /// Leaves out the owners that have got this message already, and returns whether there were any. A
     /// different body is a conflict.
     async fn skip_served(&self, owners: &mut Vec<Owner>) -> StoreResult<bool> {
         let mut looks = Vec::with_capacity(owners.len());
         for owner in &*owners {
-            looks.push(self.core.stored_hash(owner.account, self.id));
+            looks.push(self.core.stored_body(owner.account, self.id));
         }
         let found = try_run_all(MAX_CONCURRENT_OWNERS, looks).await?;
-        if found.iter().flatten().any(|hash| *hash != self.body.hash()) {
+        if found
+            .iter()
+            .flatten()
+            .any(|(_, hash)| *hash != self.body.hash())
+        {
             return Err(StoreError::new(ErrorKind::Conflict, COMMIT));
         }
-        let mut hashes = found.iter();
-        owners.retain(|_| hashes.next().is_some_and(Option::is_none));
+        // Only the first use of an ID can stop half way, and its chunks have that ID.
+        let is_later =
+            |(body, _): &_| matches!(*body, Body::Chunks { blob, .. } if blob != self.id);
+        let (is_complete, mut each) = (found.iter().flatten().any(is_later), found.iter());
+        owners.retain(|_| !is_complete && each.next().is_some_and(Option::is_none));
         Ok(owners.len() < found.len())
     }
 
@@ -319,7 +328,7 @@ impl Commit {
         }
         // Nothing is listed yet: with an uncertain bucket the message has failed, and is not
         // uncertain.
-        let chosen = try_run_all(MAX_CONCURRENT_ROWS, choices)
+        let chosen = try_run_all(MAX_CONCURRENT_OWNERS, choices)
             .await
             .map_err(unlisted)?;
         let both = owners.into_iter().zip(chosen);
@@ -395,12 +404,6 @@ fn owners_of(shares: &[Share]) -> Vec<BodyOwner> {
     shares.iter().map(owner).collect()
 }
 
-/// All owners, unless there is only one.
-fn sharers_of(owners: &[BodyOwner]) -> Vec<AccountId> {
-    let sharers = owners.iter().filter(|_| owners.len() > 1);
-    sharers.map(|(account, _)| *account).collect()
-}
-
 /// The change that lists a body in chunks for one owner.
 fn chunk_row(share: &Share) -> CqlChange {
     vec![row_of(share, row_time::of_chunks(share.listed.location))]
@@ -458,12 +461,17 @@ fn row_of(share: &Share, at: Micros) -> (Cql, crate::rows::BoundRow) {
 }
 
 impl Core {
-    /// The hash of the body of a message that an owner has already.
-    async fn stored_hash(&self, account: AccountId, id: MessageId) -> StoreResult<Option<Vec<u8>>> {
-        match self.find(COMMIT, account, id).await? {
-            None => Ok(None),
-            Some(listed) => self.hash_of(COMMIT, account, listed.location).await,
-        }
+    /// The form and the hash of the body of a message that an owner has already.
+    async fn stored_body(
+        &self,
+        account: AccountId,
+        id: MessageId,
+    ) -> StoreResult<Option<(Body, Vec<u8>)>> {
+        let Some(ListedMessage { location, .. }) = self.find(COMMIT, account, id).await? else {
+            return Ok(None);
+        };
+        let hash = self.hash_of(COMMIT, account, location).await?;
+        Ok(hash.map(|hash| (location.body, hash)))
     }
 
     pub(crate) async fn put_row(

@@ -70,20 +70,23 @@ impl Core {
         Ok(record)
     }
 
-    /// Accepts a message for mailboxes and for other servers, then lists and queues it.
+    /// Accepts a message for all of its owners at once, then lists and queues it.
     pub(super) async fn spool_and_list(
         self: &Arc<Self>,
         id: MessageId,
         message: SpoolRecord,
         deadline: Deadline,
     ) -> StoreResult<()> {
-        let term = self.begin_acceptance(deadline).await?;
+        let term = match message.queued {
+            Some(_) => Some(self.begin_acceptance(deadline).await?),
+            None => None,
+        };
         let record = self.put_spool_record(id, &message, deadline).await?;
         let SpoolRecord { shares, queued, .. } = message;
         let listed = self.fan_out(deadline, &shares);
         let queued = async {
-            match queued {
-                Some(queued) => {
+            match queued.zip(term) {
+                Some((queued, term)) => {
                     self.enqueue((id, 0), queued, Vec::new(), term, deadline)
                         .await
                 }

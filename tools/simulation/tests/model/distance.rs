@@ -329,3 +329,24 @@ async fn a_message_that_only_some_owners_have_is_uncertain_and_a_retry_completes
         }
     }
 }
+
+#[tokio::test]
+async fn a_repeated_report_stays_removed_for_an_owner_with_a_new_bucket() {
+    let site = Site::new(2, 0, None).await;
+    let [server, other] = &site.servers;
+    let (id, owners) = (other.mint(), [site.ann, server.account("ben").await]);
+    server
+        .try_deliver(id, &owners, 100)
+        .await
+        .expect("a receipt");
+    // Removing so many opens a new bucket.
+    site.offer(0, 100, 10, Duration::ZERO).await;
+    server
+        .remove(site.ann, server.list(site.ann).await.expect("a listing"))
+        .await;
+    server
+        .try_deliver(id, &owners, 100)
+        .await
+        .expect("a receipt");
+    assert_eq!(server.list(site.ann).await.expect("a listing"), []);
+}
