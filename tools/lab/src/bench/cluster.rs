@@ -128,7 +128,7 @@ pub(super) struct Overrides<'a> {
 }
 
 /// Servers that share a keyspace, numbered from 0.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Nodes {
     all: Vec<Server>,
 }
@@ -147,7 +147,7 @@ impl Nodes {
     }
 
     pub(super) fn install_with(place: &Place, site: Site, overrides: Overrides) -> Result<Self> {
-        let mut nodes = Self { all: Vec::new() };
+        let mut nodes = Self::default();
         nodes.extend(place, site, overrides)?;
         Ok(nodes)
     }
@@ -200,6 +200,19 @@ impl Nodes {
         let metrics = get(self.server(number)?.readings, "/metrics")?;
         let value = value_of(&metrics, name);
         value.with_context(|| format!("there is no metric {name}"))
+    }
+
+    /// The sum of a server's metric over all of its labels.
+    pub(super) fn metric_sum(&self, number: usize, name: &str) -> Result<f64> {
+        let metrics = get(self.server(number)?.readings, "/metrics")?;
+        let value = |line: &str| {
+            line.strip_prefix(name)?
+                .rsplit_once("} ")?
+                .1
+                .parse::<f64>()
+                .ok()
+        };
+        Ok(metrics.lines().filter_map(value).sum())
     }
 
     /// The port to which users of a server send mail, if it has a smarthost.

@@ -235,6 +235,10 @@ impl Floor {
 }
 
 impl RunningLoad {
+    pub(super) fn has_ended(&mut self) -> Result<bool> {
+        Ok(self.process.ended()?.is_some())
+    }
+
     /// Waits for the report of a run that has to succeed.
     pub(super) fn load(mut self, timeout: Duration) -> Result<Load> {
         let status = self.process.wait(timeout)?;
@@ -279,6 +283,11 @@ impl RunningLoad {
 }
 
 impl Load {
+    /// The duration of the run.
+    pub(super) fn seconds(&self) -> f64 {
+        real(&self.0["seconds"])
+    }
+
     /// How often something happened per second.
     pub(super) fn rate(&self, what: &str) -> f64 {
         real(&self.0["per_second"][what])

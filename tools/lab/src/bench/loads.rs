@@ -4,20 +4,15 @@
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use serde_json::{Value, json};
 
 use super::cassmail::RunningServer;
 use super::cluster::Nodes;
 use super::generator::{Generator, Load, MeasuredPort};
-use super::process::written_by;
 
 /// Time limit for a single run.
 const RUN_TIMEOUT: Duration = Duration::from_mins(10);
 
 const REQUESTS: &str = "cassmail_store_requests_total";
-
-/// Fetches and removes all mail, a few mailboxes at a time.
-pub(super) const DRAIN: &str = "--mode drain --pipeline --connections 5";
 
 /// The servers and processes that the loads use.
 #[derive(Clone, Copy)]
@@ -28,8 +23,6 @@ pub(super) struct Loads<'a> {
     pub(super) services: &'a [RunningServer],
     /// The process IDs of the Cassandra nodes.
     pub(super) ring: &'a [u32],
-    /// Whether the cost of a load includes the work after its end, until all processes are idle.
-    pub(super) waits_until_idle: bool,
 }
 
 /// A load and its cost.
@@ -41,8 +34,6 @@ pub(super) struct Cost {
     own: Duration,
     /// Requests to Cassandra.
     requests: f64,
-    /// Octets that Cassandra wrote to its disks.
-    written: u64,
 }
 
 impl Loads<'_> {
@@ -63,18 +54,6 @@ impl Loads<'_> {
         })
     }
 
-    /// Polls five mailboxes with 100 messages each, which are empty before and afterwards.
-    pub(super) fn poll(self, users: &str, seconds: u32) -> Result<Cost> {
-        self.deliver(users, "--count 500")?;
-        // Only the first login of an account computes a hash.
-        self.visit(users, "--mode poll --connections 5 --count 100")?;
-        let words = format!("--mode poll --connections 16 --duration {seconds}s");
-        let poll = self.visit(users, &words)?;
-        poll.expect("listed", poll.load.count("sessions") * 100)?;
-        self.visit(users, DRAIN)?;
-        Ok(poll)
-    }
-
     fn measured_ports(
         &self,
         measured_port: impl Fn(&RunningServer) -> MeasuredPort,
@@ -84,19 +63,13 @@ impl Loads<'_> {
 
     fn cost_of(self, words: &str, load: impl Fn(&str) -> Result<Load>) -> Result<Cost> {
         let processes = self.ring.iter().map(|process| format!(" --pid {process}"));
-        let wait = if self.waits_until_idle {
-            " --idle-wait 30"
-        } else {
-            ""
-        };
-        let words = format!("{words}{wait}{}", processes.collect::<String>());
-        let (own, requests, written) = (self.own()?, self.requests()?, self.written()?);
+        let words = format!("{words}{}", processes.collect::<String>());
+        let (own, requests) = (self.own()?, self.requests()?);
         let load = load(&words)?;
         Ok(Cost {
             load,
             own: self.own()?.saturating_sub(own),
             requests: self.requests()? - requests,
-            written: self.written()?.saturating_sub(written),
         })
     }
 
@@ -109,10 +82,6 @@ impl Loads<'_> {
         numbers
             .map(|number| self.nodes.metric(number, REQUESTS))
             .sum()
-    }
-
-    fn written(self) -> Result<u64> {
-        self.ring.iter().map(|process| written_by(*process)).sum()
     }
 }
 
@@ -143,14 +112,5 @@ impl Cost {
     #[expect(clippy::cast_precision_loss, reason = "there are few")]
     fn number_of(&self, of: &str) -> f64 {
         self.load.count(of).max(1) as f64
-    }
-
-    pub(super) fn json(&self) -> Value {
-        json!({
-            "load": self.load.0,
-            "own_cpu_seconds": self.own.as_secs_f64(),
-            "requests": self.requests,
-            "written_octets": self.written,
-        })
     }
 }

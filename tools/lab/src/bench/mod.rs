@@ -6,7 +6,9 @@ mod cassmail;
 mod certificate;
 mod clock;
 mod cluster;
+mod contestant;
 mod crash;
+mod distance;
 mod dovecot;
 mod embedded;
 mod evaluation;
@@ -77,8 +79,14 @@ enum Benchmark {
         #[arg(long)]
         exempt: bool,
     },
-    /// The store on Cassandra, on one node; some six minutes.
-    Cassandra,
+    /// The whole life of a mail on one node of Cassandra; some five minutes.
+    Cassandra {
+        /// The JIT compilers of the node; full takes twice as long, to warm up.
+        #[arg(long, default_value = "c1", value_parser = ["c1", "full"])]
+        jit: String,
+    },
+    /// Two data centers with a distance and a limited link between them.
+    Distance(distance::Selection),
     /// Lists and pages with 100 000 accounts and a million messages; some five minutes.
     Administration,
     /// Full load with a check, a backup, a kill -9 and a stop; some ninety minutes.
@@ -130,7 +138,8 @@ pub(crate) fn run(arguments: Arguments) -> Result<()> {
             let exempt = if exempt { Exempt::All } else { Exempt::None };
             hostile::run(options, seconds, exempt)
         }
-        Benchmark::Cassandra => cassandra::run(options),
+        Benchmark::Cassandra { jit } => cassandra::run(options, &jit),
+        Benchmark::Distance(selection) => distance::run(options, &selection),
         Benchmark::Administration => administration::run(options),
         Benchmark::Soak { messages } => soak::run(options, messages),
         Benchmark::Tombstones { days, mails_a_day } => tombstones::run(options, days, mails_a_day),

@@ -31,10 +31,10 @@ pub(super) struct Options {
     /// Measure this cassmail, and build only the load generator.
     #[arg(long, global = true, value_name = "FILE", value_parser = existing_file)]
     pub(super) program: Option<PathBuf>,
-    /// Another cassmail, which gets the same loads in turns (embedded).
+    /// Another cassmail, which gets the same loads in turns (embedded, cassandra, distance).
     #[arg(long, global = true, value_name = "FILE", value_parser = existing_file)]
     pub(super) beside: Option<PathBuf>,
-    /// How often each load is measured (embedded, outbound, cassandra, crash).
+    /// How often each load is measured (embedded, outbound, cassandra, distance, crash).
     #[arg(long, global = true, value_parser = value_parser!(u32).range(1..))]
     pub(super) rounds: Option<u32>,
     /// The number of accounts (embedded restart).
@@ -55,7 +55,7 @@ pub(super) struct Options {
     /// Use the cluster that runs in this net (faults).
     #[arg(long, global = true, value_name = "NET")]
     pub(super) running: Option<u8>,
-    /// The duration of the load (soak, james), or until the last start (tuning, scale).
+    /// The duration of the load (soak, james, distance), or until the last start (tuning, scale).
     #[arg(long, global = true)]
     pub(super) minutes: Option<u32>,
     /// Mails per second (james).

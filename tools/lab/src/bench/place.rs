@@ -93,6 +93,11 @@ impl Place {
         Ok(place)
     }
 
+    /// Uses this cassmail from now on.
+    pub(super) fn set_cassmail(&mut self, program: &Path) {
+        self.cassmail = Some(program.to_owned());
+    }
+
     /// Runs `work` in [another](Self::another) place, which is kept if it fails.
     pub(super) fn in_new_folder<T>(&self, work: impl FnOnce(&Self) -> Result<T>) -> Result<T> {
         let place = self.another()?;

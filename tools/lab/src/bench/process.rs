@@ -180,17 +180,6 @@ pub(super) fn cpu_of(process: u32) -> Result<Duration> {
     cpu_in(&stat).with_context(|| format!("process {process} has no CPU time"))
 }
 
-/// The octets that a process has written to disks so far. proc(5), io.
-pub(super) fn written_by(process: u32) -> Result<u64> {
-    let io = fs::read_to_string(format!("/proc/{process}/io"));
-    let io = io.with_context(|| format!("cannot see what process {process} writes"))?;
-    let written = io
-        .lines()
-        .find_map(|line| line.strip_prefix("write_bytes: "));
-    let written = written.and_then(|written| written.parse().ok());
-    written.with_context(|| format!("process {process} has no count of octets"))
-}
-
 /// User and system time; /proc counts hundredths of a second.
 fn cpu_in(stat: &str) -> Option<Duration> {
     const MILLISECONDS_PER_TICK: u64 = 10;

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use serde::Serialize;
 use serde_json::Value;
 use xtask::command::{command, output, root, say};
 
@@ -16,7 +17,7 @@ fn document_of(name: &str) -> &'static str {
 }
 
 /// A Markdown table, aligned so that it is readable as text.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize)]
 pub(crate) struct Table {
     rows: Vec<Vec<String>>,
 }
@@ -63,6 +64,11 @@ pub(super) fn median(figures: impl Iterator<Item = f64>) -> Option<f64> {
     let mut figures: Vec<f64> = figures.collect();
     figures.sort_by(f64::total_cmp);
     figures.get(figures.len() / 2).copied()
+}
+
+#[expect(clippy::cast_precision_loss, reason = "tables show few digits")]
+pub(super) fn real(count: u64) -> f64 {
+    count as f64
 }
 
 /// Writes the figures as JSON.
@@ -154,6 +160,9 @@ mod tests {
             "fuzz",
             "cassandra",
             "tombstones",
+            "distance-latency",
+            "distance-burst",
+            "distance-overload",
             "james",
             "faults",
             "hostile",

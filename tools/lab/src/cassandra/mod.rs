@@ -131,6 +131,11 @@ pub(crate) fn slow(net: u8, shape: Shape) -> Result<()> {
     change(&Place::of(Net(net)), Verb::Slow(shape))
 }
 
+/// The bytes that have crossed between the data centers of a cluster, in both directions.
+pub(crate) fn link_bytes(net: u8) -> Result<u64> {
+    Ok(keeper::state(&Place::of(Net(net)))?.bytes)
+}
+
 /// Runs a command that changes the cluster, one at a time.
 fn change(place: &Place, verb: Verb) -> Result<()> {
     let _lock = cluster::lock(place)?;

@@ -88,8 +88,6 @@ impl VariantCluster {
             nodes: &self.nodes,
             services: &self.services,
             ring: &self.processes,
-            // Short turns matter more than the rest of a flush.
-            waits_until_idle: false,
         }
     }
 }
