@@ -239,6 +239,7 @@ where
                     let octets = piece.len();
                     self.await_handler(octets, |handler| handler.body(piece))
                         .await;
+                    self.session.body_taken(self.context.clock.now());
                 }
                 Step::Note(note) => self.handler.note(note),
                 Step::StartTls => self.start_tls().await?,

@@ -29,6 +29,10 @@ pub trait ProtocolSession {
     /// passed.
     fn tick(&mut self, now: Moment);
 
+    /// The handler has taken the piece of a [`Step::Body`]. The time since the last tick was not
+    /// the peer's, so it counts toward none of its time limits.
+    fn body_taken(&mut self, _now: Moment) {}
+
     /// Takes bytes from the peer.
     fn receive(&mut self, bytes: &[u8]);
 

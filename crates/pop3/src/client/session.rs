@@ -164,6 +164,10 @@ impl ProtocolSession for Session {
         }
     }
 
+    fn body_taken(&mut self, now: Moment) {
+        (self.now, self.since) = (now, now);
+    }
+
     fn receive(&mut self, bytes: &[u8]) {
         // RFC 2595 4: what arrives before the handshake came in clear.
         if !matches!(self.state, State::Handshake { .. } | State::Closed(_)) {

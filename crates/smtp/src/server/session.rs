@@ -137,6 +137,13 @@ impl ProtocolSession for Session {
         }
     }
 
+    fn body_taken(&mut self, now: Moment) {
+        let clock = &mut self.clock;
+        let waited = now.since(std::mem::replace(&mut clock.now, now));
+        clock.heard_at = clock.heard_at.after(waited);
+        clock.progress_at = clock.progress_at.after(waited);
+    }
+
     fn receive(&mut self, bytes: &[u8]) {
         debug_assert!(self.steps.is_empty(), "call next until it is idle");
         if matches!(self.state, State::Closed(_) | State::StartingTls) {
@@ -645,8 +652,7 @@ mod tests {
     use super::*;
     use crate::server::AuthOffer;
 
-    /// Receives the same piece repeatedly; returns the most bytes and steps that were buffered.
-    fn peak_buffered(before: &[u8], endless: &[u8]) -> (usize, usize) {
+    fn session() -> Session {
         let address = SocketAddr::from(([192, 0, 2, 1], 25));
         let mut options = Options::mx("here.example".parse().unwrap());
         options.auth = AuthOffer::Always;
@@ -659,7 +665,27 @@ mod tests {
             tls: None,
             accepted_at: Moment::default(),
         };
-        let mut session = Session::new(Arc::new(options), &peer);
+        Session::new(Arc::new(options), &peer)
+    }
+
+    #[test]
+    fn a_slow_store_does_not_count_as_a_slow_client() {
+        let (mut session, mut output) = (session(), Vec::new());
+        settle(&mut session, &mut (0, 0));
+        session.receive(b"EHLO c\r\nMAIL FROM:<>\r\nRCPT TO:<a@b.example>\r\nDATA\r\n");
+        settle(&mut session, &mut (0, 0));
+        session.receive(b"Subject: a\r\n");
+        settle(&mut session, &mut (0, 0));
+        let later = Moment(session.options.limits.idle.saturating_mul(9));
+        session.body_taken(later);
+        session.tick(later);
+        let step = session.next(&mut output);
+        assert!(matches!(step, Step::Idle { until } if until > Some(later)));
+    }
+
+    /// Receives the same piece repeatedly; returns the most bytes and steps that were buffered.
+    fn peak_buffered(before: &[u8], endless: &[u8]) -> (usize, usize) {
+        let mut session = session();
         let mut peak = (0, 0);
         settle(&mut session, &mut peak);
         session.receive(before);
