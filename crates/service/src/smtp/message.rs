@@ -7,16 +7,20 @@ use cassmail_outbound::{HeaderCopy, OutgoingText, TextScan};
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, SmtpDetails, Store, StoreError, StoreResult, Timeout,
 };
-use futures_util::future::try_join_all;
+use futures_util::future::{ready, try_join_all};
+use futures_util::{StreamExt, stream};
 
 use crate::smtp::header_end::HeaderEnd;
 use crate::smtp::outgoing_copy::{OutgoingCopy, OutgoingTexts};
 use crate::submission::HeaderCompletion;
 
+/// At most this many copies of a failed message are removed at once.
+const MAX_CONCURRENT_REMOVALS: usize = 32;
+
 /// An incoming message: what is written, and what is still to be written.
 pub(crate) struct IncomingMessage {
     /// One for each round of copies; none after a failure.
-    writers: Vec<Box<dyn MessageWriter>>,
+    writers: Vec<(MessageId, Box<dyn MessageWriter>)>,
     /// Further rounds, whose texts have other marks.
     added: Vec<WrittenRound>,
     /// None after the header.
@@ -38,6 +42,7 @@ pub(crate) struct IncomingMessage {
 
 /// A round of copies whose text is complete.
 struct WrittenRound {
+    id: MessageId,
     writer: Box<dyn MessageWriter>,
     kept: u64,
     surrogate_size: Option<u64>,
@@ -69,7 +74,7 @@ impl IncomingMessage {
     ) -> StoreResult<Self> {
         let mut writers = Vec::with_capacity(ids.len());
         for &id in ids {
-            writers.push(store.begin(id).await?);
+            writers.push((id, store.begin(id).await?));
         }
         let mut message = Self {
             writers,
@@ -93,7 +98,11 @@ impl IncomingMessage {
 
     /// The octets in memory that the store's engine does not have yet.
     pub(crate) fn buffered(&self) -> usize {
-        let by_writers: usize = self.writers.iter().map(|writer| writer.buffered()).sum();
+        let by_writers: usize = self
+            .writers
+            .iter()
+            .map(|(_, writer)| writer.buffered())
+            .sum();
         let of_line = self.header_end.as_ref().map_or(0, HeaderEnd::buffered);
         let for_completion = self
             .completion
@@ -169,14 +178,14 @@ impl IncomingMessage {
             header.feed(&piece);
         }
         self.kept += piece.len() as u64;
-        if let [only] = &mut self.writers[..] {
+        if let [(_, only)] = &mut self.writers[..] {
             return only.write(piece).await;
         }
         // Together, so that the store sees how long the sender waits for all copies.
         let writes = self
             .writers
             .iter_mut()
-            .map(|writer| writer.write(piece.clone()));
+            .map(|(_, writer)| writer.write(piece.clone()));
         try_join_all(writes).await.map(drop)
     }
 
@@ -220,7 +229,8 @@ impl IncomingMessage {
 
     fn take_rounds(&mut self) -> Vec<WrittenRound> {
         let surrogate_size = self.sizer.take().and_then(SurrogateSizer::finish);
-        let own = self.writers.drain(..).map(|writer| WrittenRound {
+        let own = self.writers.drain(..).map(|(id, writer)| WrittenRound {
+            id,
             writer,
             kept: self.kept,
             surrogate_size,
@@ -275,11 +285,11 @@ impl IncomingMessage {
                 continue;
             }
             delivery.surrogate_size = round.surrogate_size;
-            let owners = delivery.owners.iter().map(|owner| owner.account).collect();
+            let owners: Vec<_> = delivery.owners.iter().map(|owner| owner.account).collect();
             let is_local = delivery.remote.is_none();
             match round.writer.commit(delivery, timeout).await {
                 Ok(one) => {
-                    stored.push((one.id(), owners));
+                    stored.push((round.id, owners));
                     receipt = Some(one);
                 }
                 // This copy was only for mailboxes that have been removed since RCPT.
@@ -287,6 +297,10 @@ impl IncomingMessage {
                     missing = Some(error);
                 }
                 Err(error) => {
+                    // Some of several owners may have it, and would get one more with each try.
+                    if is_local && owners.len() > 1 && error.kind() == ErrorKind::Indeterminate {
+                        stored.push((round.id, owners));
+                    }
                     remove_again(store, stored, timeout).await;
                     return Err(error);
                 }
@@ -303,9 +317,14 @@ async fn remove_again(
     stored: Vec<(MessageId, Vec<AccountId>)>,
     timeout: Timeout,
 ) {
+    let mut removals = Vec::new();
     for (id, owners) in stored {
         for account in owners {
-            let _ = store.remove(account, vec![id], timeout).await;
+            removals.push(async move { store.remove(account, vec![id], timeout).await });
         }
     }
+    // Ends early if the whole store is away: the sender waits.
+    let results = stream::iter(removals).buffer_unordered(MAX_CONCURRENT_REMOVALS);
+    let failures = results.filter(|removed| ready(removed.is_err()));
+    failures.take(MAX_CONCURRENT_REMOVALS).count().await;
 }

@@ -106,6 +106,25 @@ async fn a_delivery_to_several_accounts_is_reported_for_the_alias() {
 }
 
 #[tokio::test]
+async fn an_uncertain_message_for_several_mailboxes_is_removed_again_and_not_reported() {
+    let script = Script::new();
+    let store = FaultyStore::new(Arc::new(MemoryStore::new()), &script);
+    let node = TestNode::adjusted_over(Arc::new(store), |_| {}).await;
+    let uncertain = InjectedFault::After(ErrorKind::Indeterminate);
+    script.fail(At::Every(Verb::Commit), uncertain);
+    let envelope = [
+        "MAIL FROM:<bob@here.example>",
+        "RCPT TO:<bob@here.example>",
+        "RCPT TO:<carol@here.example> NOTIFY=SUCCESS",
+    ];
+    assert!(!is_stored(&submit(&node, &envelope).await));
+    assert_eq!(script.operations_of(Verb::Remove), 2);
+    for mailbox in ["bob@here.example", "carol@here.example"] {
+        assert_eq!(node.maildrop(mailbox).await.len(), 0);
+    }
+}
+
+#[tokio::test]
 async fn a_message_is_accepted_even_if_its_report_cannot_be_stored() {
     let script = Script::new();
     let store = FaultyStore::new(Arc::new(MemoryStore::new()), &script);
