@@ -6,6 +6,7 @@
 mod administrator;
 mod cluster;
 mod owner;
+mod team;
 
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use cassmail_e2e::{Server, settings};
 use crate::administrator::Administrator;
 use crate::cluster::{Cluster, OutgoingMail, deliver_and_fetch, signing_keys};
 use crate::owner::Owner;
+use crate::team::Team;
 
 #[test]
 fn mail_continues_through_a_rolling_upgrade() {
@@ -25,6 +27,8 @@ fn mail_continues_through_a_rolling_upgrade() {
     cluster::add_user(&first);
     let mut owner = Owner::created_on(&first);
     owner.change(&first, &second);
+    let mut team = Team::created_on(&first);
+    team.exchange(&first, &second);
     let mut administrator = Administrator::beginning_on(&first);
     administrator.change_all([&first, &second]);
     let keys = signing_keys(&first, "here.example");
@@ -38,6 +42,7 @@ fn mail_continues_through_a_rolling_upgrade() {
     first.restart_as(current.clone());
     for [one, other] in [[&first, &second], [&second, &first]] {
         deliver_and_fetch(one, other);
+        team.exchange(one, other);
         outgoing.send(one);
         // The old node has the last word, and leaves the copy of the account outdated.
         owner.change(one, other);
@@ -80,7 +85,9 @@ fn mail_continues_through_a_rolling_upgrade() {
 
     first.restart_as(current);
     owner.check(&first);
-    first.administer(&["scrub"], "");
+    team.exchange(&first, &second);
+    first.administer(&["scrub", "--verify"], "");
+    team.exchange(&second, &first);
     owner.check(&first);
     owner.check(&second);
     administrator.check(&first);

@@ -245,7 +245,7 @@ async fn an_import_does_not_keep_a_data_center_away_after_a_cut() {
             writer.lower_priority();
             writer.write(noise(200_000)).await.expect("a piece");
             let commit = writer.commit(delivery(id, &[site.ann]), STORE_TIMEOUT);
-            commit.await.expect("a receipt");
+            assert_eq!(commit.await.expect("a receipt").id(), id);
             site.cluster.pass(SECOND / 5).await;
         }
     };
