@@ -132,7 +132,8 @@ impl IncomingMessage {
         };
         let mut fields = head.encode();
         let body = if placed.is_empty() {
-            encode_piece(&mut fields, plain.into(), shared.usable_codec(COMMIT).await?)
+            let codec = shared.usable_codec(COMMIT).await?;
+            encode_piece(&mut fields, plain.into(), codec)
         } else {
             drop(plain);
             Bytes::new()
