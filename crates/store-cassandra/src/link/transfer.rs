@@ -16,6 +16,7 @@ use futures_util::future::{Either, select};
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlSession};
 use crate::error::{Verb, closing};
 use crate::link::window::{Turn, WindowPermit};
+use crate::rows::octets;
 
 const WAIT: Verb = "wait for earlier writes to Cassandra";
 
@@ -28,6 +29,8 @@ const MAX_WAIT: Duration = Duration::from_mins(8);
 
 /// Mail overtakes background work for this long, so that a busy link does not starve the latter.
 const BACKGROUND_DELAY: Duration = Duration::from_secs(10);
+/// Bytes a second for all background work of a node while the link is full.
+const FULL_LINK_BACKGROUND_RATE: u32 = 64 * 1024;
 
 /// Time between two checks whether waiting still makes sense.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -98,16 +101,20 @@ impl Transfer {
 
     async fn admit_last(&mut self, bytes: usize) -> StoreResult<WindowPermit> {
         let session = &self.session;
-        let turn = session.clock.now().after(BACKGROUND_DELAY);
-        // Writes do not wait for a full link, so at full speed an import would keep it full.
-        while session.breaker.is_link_full()
-            && session.in_flight.is_open()
-            && session.clock.now() < turn
-        {
-            session.clock.sleep(CHECK_INTERVAL).await;
-            self.waited += CHECK_INTERVAL;
+        // Writes do not wait for a full link, so at full speed imports would keep it full.
+        if session.breaker.is_link_full() {
+            let duration = Duration::from_secs(octets(bytes)) / FULL_LINK_BACKGROUND_RATE;
+            let begins_at = session.window.reserve(duration, session.clock.now());
+            while session.breaker.is_link_full()
+                && session.in_flight.is_open()
+                && session.clock.now() < begins_at
+            {
+                session.clock.sleep(CHECK_INTERVAL).await;
+                self.waited += CHECK_INTERVAL;
+            }
         }
-        self.wait(Turn::Chunk(turn), bytes).await
+        let turn = Turn::Chunk(session.clock.now().after(BACKGROUND_DELAY));
+        self.wait(turn, bytes).await
     }
 
     async fn wait(&mut self, turn: Turn, bytes: usize) -> StoreResult<WindowPermit> {

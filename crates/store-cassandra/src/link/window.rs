@@ -31,6 +31,8 @@ struct State {
     /// By turn, then by arrival.
     waiters: BTreeMap<(Turn, u64), Waiter>,
     arrivals: u64,
+    /// The end of the last period that background work has reserved.
+    reserved_until: Moment,
 }
 
 struct Waiter {
@@ -69,6 +71,14 @@ impl Window {
             state.waiters.insert((turn, state.arrivals), waiter);
         });
         granted
+    }
+
+    /// Reserves the next free period for background work, and returns when it begins.
+    pub(super) fn reserve(&self, duration: Duration, now: Moment) -> Moment {
+        let mut state = self.0.lock();
+        let begins_at = state.reserved_until.max(now);
+        state.reserved_until = begins_at.after(duration);
+        begins_at
     }
 
     pub(crate) fn observe(self: &Arc<Self>, sample: WriteSample, now: Moment) {
