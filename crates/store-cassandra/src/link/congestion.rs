@@ -30,6 +30,10 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the base latency counts under load, when a newer one may include our own queue.
 const BASE_TTL: Duration = Duration::from_mins(1);
 
+/// After this many local writes in a row, the link limits nothing. Fewer may all be for one range
+/// of the ring, while other writes still use the link.
+const MIN_LOCAL_WRITES: u8 = 32;
+
 /// The time constant of the average load.
 const LOAD_PERIOD: Duration = Duration::from_secs(30);
 
@@ -58,8 +62,8 @@ pub(crate) struct WriteSample {
 pub(super) struct Congestion {
     /// The size of the window, in bytes.
     size: f64,
-    /// Whether writes do not wait for the link. `size` is then kept for its return.
-    pub(super) is_local: bool,
+    /// Writes in a row that have not waited for the link. `size` is kept for its return.
+    pub(super) local_writes: u8,
     /// When more than the initial size was last in flight.
     used_at: Moment,
     /// The lowest recent latency, and when it was measured.
@@ -75,7 +79,7 @@ impl Default for Congestion {
     fn default() -> Self {
         Self {
             size: INITIAL_SIZE,
-            is_local: false,
+            local_writes: 0,
             used_at: Moment::default(),
             base: None,
             latency: None,
@@ -88,16 +92,12 @@ impl Default for Congestion {
 impl Congestion {
     /// Whether another write may join these bytes.
     pub(super) fn has_room(&self, in_flight: usize) -> bool {
-        float(in_flight)
-            < if self.is_local {
-                INITIAL_SIZE
-            } else {
-                self.size
-            }
+        let is_cut = self.local_writes >= MIN_LOCAL_WRITES;
+        float(in_flight) < if is_cut { INITIAL_SIZE } else { self.size }
     }
 
     pub(super) fn latency(&self) -> Option<Duration> {
-        self.latency.filter(|_| !self.is_local)
+        self.latency.filter(|_| self.local_writes == 0)
     }
 
     /// The bytes a second that were acknowledged recently.
@@ -118,10 +118,11 @@ impl Congestion {
             self.load = self.load(now) + bytes / LOAD_PERIOD.as_secs_f64();
             self.load_at = now;
         }
-        self.is_local = sample.outcome == WriteOutcome::Local;
-        if self.is_local {
+        if sample.outcome == WriteOutcome::Local {
+            self.local_writes = self.local_writes.saturating_add(1);
             return;
         }
+        self.local_writes = 0;
         if in_flight >= INITIAL_SIZE {
             self.used_at = now;
         }
@@ -132,7 +133,9 @@ impl Congestion {
         let target = (base + TARGET_DELAY).min(MAX_TARGET);
         let factor = match sample.outcome {
             WriteOutcome::TimedOut => 0.0,
-            WriteOutcome::Healed => (target + base * 2).div_duration_f64(sample.latency),
+            WriteOutcome::Healed => (target + base * 2)
+                .div_duration_f64(sample.latency)
+                .min(1.0),
             _ => target.div_duration_f64(sample.latency),
         };
         // A round trip acknowledges one window, so each write makes its share of the change.

@@ -87,7 +87,7 @@ impl Window {
 
     /// Writes wait for the link again.
     pub(crate) fn resume_link(self: &Arc<Self>) {
-        self.update(|state| state.congestion.is_local = false);
+        self.update(|state| state.congestion.local_writes = 0);
     }
 
     pub(crate) fn in_flight(&self) -> usize {
