@@ -104,6 +104,9 @@ impl BodyWriter {
         while !piece.is_empty() {
             let room = MAX_FRAME_SIZE - self.plain.len();
             let (now, later) = piece.split_at(room.min(piece.len()));
+            if self.size > 0 {
+                self.plain.reserve_exact(room);
+            }
             self.plain.extend_from_slice(now);
             piece = later;
             if self.plain.len() == MAX_FRAME_SIZE {
@@ -137,6 +140,7 @@ impl BodyWriter {
         frames::put(&mut frame, &std::mem::take(&mut self.plain), codec);
         self.stored_size += octets(frame.len());
         if self.frames.len() + frame.len() <= MAX_CHUNK_SIZE {
+            self.frames.reserve_exact(frame.len());
             self.frames.append(&mut frame);
             return Ok(());
         }
