@@ -118,7 +118,10 @@ impl<H: Handler> Side<H> {
                     self.session.tick(clock.now());
                     self.session.answer(answer);
                 }
-                Step::Body(piece) => self.handler.body(piece).await,
+                Step::Body(piece) => {
+                    self.handler.body(piece).await;
+                    self.session.body_taken(clock.now());
+                }
                 Step::Note(note) => self.handler.note(note),
                 Step::Idle { until } if until.is_some_and(|until| until <= clock.now()) => {
                     if !self.output.is_empty() {
