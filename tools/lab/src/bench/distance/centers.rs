@@ -131,12 +131,15 @@ impl Centers {
 
     /// The size of a build's tables on the disk of one node, which has all of its mail.
     pub(super) fn stored_bytes(&self, build: &Contestant) -> Result<f64> {
+        // During a compaction, its data are on the disk twice.
+        self.ring
+            .run(&["nodetool", "1", "disableautocompaction", build.name])?;
         self.ring.run(&["nodetool", "1", "flush", build.name])?;
         let node = &self.ring.nodes()?[0];
         let mut bytes = 0;
         for table in fs::read_dir(node.log.with_file_name("data").join(build.name))? {
             for file in fs::read_dir(table?.path())? {
-                // A compaction may have removed the file.
+                // An earlier compaction may have removed the file.
                 bytes += file?.metadata().map_or(0, |file| file.len());
             }
         }

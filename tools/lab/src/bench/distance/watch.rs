@@ -10,8 +10,8 @@ use crate::bench::contestant::Contestant;
 pub(super) const DEGRADED: &str = "cassmail_store_degraded";
 
 /// Older builds have neither of these gauges.
-const LINK_WAIT: &str = "cassmail_cassandra_link_wait_seconds";
-const LINK_FULL: &str = "cassmail_cassandra_link_full";
+const LINK_WAIT: &str = "cassmail_store_link_wait_seconds";
+const LINK_FULL: &str = "cassmail_store_link_full";
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 
