@@ -290,8 +290,8 @@ impl Commit {
         Ok(false)
     }
 
-    /// Leaves out the owners that have got this message already, and returns whether there were any.
-    /// A different body is a conflict.
+    /// Leaves out the owners that have got this message, and returns whether there were any. A
+    /// different body is a conflict.
     async fn skip_served(&self, owners: &mut Vec<Owner>) -> StoreResult<bool> {
         let mut looks = Vec::with_capacity(owners.len());
         for owner in &*owners {
