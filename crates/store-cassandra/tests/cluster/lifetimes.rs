@@ -5,7 +5,7 @@ use std::time::Duration;
 use cassmail_store::Store;
 use cassmail_store_cassandra::Cassandra;
 
-use crate::support::{TestServer, noise, send_mail, watch};
+use crate::support::{TestServer, send_mail, watch};
 
 const DAY: i32 = 24 * 60 * 60;
 
@@ -43,8 +43,7 @@ async fn the_beat_of_a_node_that_ended_in_order_is_kept_for_a_day() {
 #[tokio::test]
 async fn the_beat_of_a_dead_node_is_kept_for_a_day_once_nothing_is_left_to_do() {
     let server = TestServer::fresh().await;
-    let accounts = [server.account("alice").await, server.account("bob").await];
-    server.deliver(&accounts, noise(1000)).await;
+    server.store.sweep().await.expect("a beat");
     server.store.abandon().await;
     let options = server.keyspace.options(server.clock.clone());
     let successor = Cassandra::open(&options).await.expect("opening");

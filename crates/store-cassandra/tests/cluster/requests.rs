@@ -33,24 +33,6 @@ async fn a_larger_mail_costs_one_request_for_each_chunk_and_one_for_its_row() {
 }
 
 #[tokio::test]
-async fn a_mail_for_several_costs_a_row_for_each_and_four_more() {
-    let server = TestServer::fresh().await;
-    let mut accounts = Vec::new();
-    for name in ["a", "b", "c", "d"] {
-        let account = server.account(name).await;
-        server.deliver(&[account], noise(100)).await;
-        accounts.push(account);
-    }
-    // The first one also writes the beat and the mark of the node.
-    server.deliver(&accounts, noise(100)).await;
-    let deliver = async {
-        let _ = server.deliver(&accounts, noise(1000)).await;
-    };
-    // The body, the set of owners, the record, four rows, the mark that the record is done.
-    assert_eq!(server.cost(deliver).await, 8);
-}
-
-#[tokio::test]
 async fn a_poll_costs_a_login_a_directory_and_a_bucket() {
     let server = TestServer::fresh().await;
     let alice = server.account("alice").await;

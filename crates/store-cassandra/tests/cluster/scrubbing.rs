@@ -118,7 +118,7 @@ async fn a_healthy_store_of_a_thousand_mails_gives_an_empty_report() {
     let [alice, bob] = [server.account("alice").await, server.account("bob").await];
     let deliveries = (0..1000_usize).map(|n| {
         let (owners, octets) = match n % 100 {
-            0 => (vec![alice, bob], 500),
+            0 => (vec![alice, bob], 40_000),
             1 => (vec![bob], 300_000),
             n if n % 2 == 0 => (vec![alice], 700),
             _ => (vec![bob], 900),
