@@ -107,7 +107,9 @@ fn burst(
     centers.cut()?;
     let at_end = centers.megabytes()?;
     let was_degraded = watch.was_degraded() || by_fewer(build)? > fewer_before;
-    let broken = streams[0].count_broken()? + streams[1].count_broken()?;
+    // A missing chunk ends the session that fetches it, and so the count.
+    let broken: Result<u64> = streams.iter().map(Stream::count_broken).sum();
+    let broken = broken.inspect_err(|error| say(&error.to_string())).ok();
     centers.settle()?;
 
     let checked = build
@@ -122,7 +124,7 @@ fn burst(
     for (has_failed, what) in [
         (deferred > 0, "mail was deferred"),
         (was_degraded, "a server was degraded"),
-        (broken > 0, "mail was not whole in dc2"),
+        (broken != Some(0), "mail was not whole in dc2"),
     ] {
         report.fail_if(has_failed, build.name, format!("{name}: {what}"));
     }
@@ -137,7 +139,7 @@ fn burst(
         watch.max_wait(),
         deferred.to_string(),
         if was_degraded { "yes" } else { "never" }.into(),
-        broken.to_string(),
+        broken.map_or("unreadable".into(), |count| count.to_string()),
         format!(
             "{:.2}",
             (centers.stored_bytes(build)? - stored_before) / bytes
