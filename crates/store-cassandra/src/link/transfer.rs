@@ -1,9 +1,9 @@
 //! Lets a message wait for the window, and decides what happens when that takes long.
 //!
-//! Messages take turns, chunk by chunk. A bad link must not be worse than none: when a message has
-//! waited two minutes in all, the node continues as in a cut. That does not help if Cassandra is
-//! slow here, or if a majority of three data centers needs the link. Then the oldest messages are
-//! finished first and new ones are deferred, so that the link carries only mail that is accepted.
+//! The oldest message is finished first: if all shared the link, each sender would wait as long as
+//! the last one. A bad link must not be worse than none: when a message has waited two minutes in
+//! all, the node continues as in a cut. That does not help if Cassandra is slow here, or if a
+//! majority of three data centers needs the link. Then new large messages are deferred.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -26,6 +26,9 @@ const FULL_LINK_WAIT: Duration = Duration::from_mins(2);
 const MAX_BACKLOG: Duration = Duration::from_mins(3);
 /// A message is deferred after this long: its sender waits ten minutes (RFC 5321 4.5.3.2.6).
 const MAX_WAIT: Duration = Duration::from_mins(8);
+
+/// This many bytes of a message go before older messages, so only large ones wait for a burst.
+const START_SIZE: usize = 256 * 1024;
 
 /// Mail overtakes background work for this long, so that a busy link does not starve the latter.
 const BACKGROUND_DELAY: Duration = Duration::from_secs(10);
@@ -52,7 +55,10 @@ pub(crate) struct Transfer {
     session: Arc<CqlSession>,
     pub(crate) priority: Priority,
     waited: Duration,
-    has_begun: bool,
+    /// When its first chunk was ready.
+    began_at: Option<Moment>,
+    /// The bytes of its chunks so far.
+    size: usize,
 }
 
 impl Transfer {
@@ -61,7 +67,8 @@ impl Transfer {
             session: Arc::clone(session),
             priority,
             waited: Duration::ZERO,
-            has_begun: false,
+            began_at: None,
+            size: 0,
         }
     }
 
@@ -76,16 +83,17 @@ impl Transfer {
             return self.admit_last(bytes).await;
         }
         let now = self.session.clock.now();
-        if !self.has_begun && self.session.window.backlog(now) >= MAX_BACKLOG {
+        if self.began_at.is_none() && self.session.window.backlog(now) >= MAX_BACKLOG {
             return Err(unavailable(Reason::Overloaded));
         }
-        self.has_begun = true;
-        let since = if self.waited < FULL_LINK_WAIT {
-            now
+        let began_at = *self.began_at.get_or_insert(now);
+        self.size += bytes;
+        let turn = if self.size <= START_SIZE {
+            Turn::Start
         } else {
-            Moment(now.0.saturating_sub(self.waited))
+            Turn::Chunk(began_at)
         };
-        self.wait(Turn::Chunk(since), bytes).await
+        self.wait(turn, bytes).await
     }
 
     /// Waits until small bodies may be sent; pass the result to [`send_small`].
@@ -119,7 +127,11 @@ impl Transfer {
 
     async fn wait(&mut self, turn: Turn, bytes: usize) -> StoreResult<WindowPermit> {
         let clock = &self.session.clock;
-        let mut granted = self.session.window.request(turn, bytes, clock.now());
+        let waited = (self.priority == Priority::Mail).then_some(self.waited);
+        let mut granted = self
+            .session
+            .window
+            .request(turn, bytes, waited, clock.now());
         if let Ok(permit) = granted.try_recv() {
             return Ok(permit);
         }

@@ -15,7 +15,9 @@ use crate::link::congestion::{Congestion, WriteSample};
 pub(super) enum Turn {
     /// Small mail waits only for other small mail, which alone may fill the link, too.
     Small,
-    /// A chunk that counts as waiting since this moment.
+    /// One of the first chunks of a message.
+    Start,
+    /// A later chunk of a message that began at this moment.
     Chunk(Moment),
 }
 
@@ -37,7 +39,8 @@ struct State {
 
 struct Waiter {
     bytes: usize,
-    since: Moment,
+    /// Now, less the time that its message has waited in all; `None` if no sender waits.
+    since: Option<Moment>,
     grant: oneshot::Sender<WindowPermit>,
 }
 
@@ -49,11 +52,13 @@ pub(crate) struct WindowPermit {
 }
 
 impl Window {
-    /// Joins the queue. To leave it, drop the receiver.
+    /// Joins the queue. To leave it, drop the receiver. `waited` is how long a sender has waited
+    /// for this message already.
     pub(super) fn request(
         self: &Arc<Self>,
         turn: Turn,
         bytes: usize,
+        waited: Option<Duration>,
         now: Moment,
     ) -> oneshot::Receiver<WindowPermit> {
         let (grant, granted) = oneshot::channel();
@@ -62,7 +67,7 @@ impl Window {
                 state.congestion.expire(now);
             }
             state.arrivals += 1;
-            let since = now;
+            let since = waited.map(|waited| Moment(now.0.saturating_sub(waited)));
             let waiter = Waiter {
                 bytes,
                 since,
@@ -99,24 +104,17 @@ impl Window {
         self.0.lock().congestion.load(now)
     }
 
-    /// How long a write waits now, in the queue and on the link; `None` while it does not use that.
+    /// The backlog plus the latency of a write; `None` while writes do not wait for the link.
     pub(crate) fn wait(&self, now: Moment) -> Option<Duration> {
-        let state = self.0.lock();
-        let since = state.waiters.values().next().map_or(now, |next| next.since);
-        Some(state.congestion.latency()? + now.since(since))
+        let latency = self.0.lock().congestion.latency()?;
+        Some(latency + self.backlog(now))
     }
 
-    /// For how long the next chunk counts as waiting.
+    /// The longest time that a message in the queue has waited.
     pub(crate) fn backlog(&self, now: Moment) -> Duration {
         let state = self.0.lock();
-        match state
-            .waiters
-            .range((Turn::Chunk(Moment::default()), 0)..)
-            .next()
-        {
-            Some(((Turn::Chunk(since), _), _)) => now.since(*since),
-            _ => Duration::ZERO,
-        }
+        let waiters = state.waiters.values().filter(|it| !it.grant.is_closed());
+        now.since(waiters.filter_map(|it| it.since).min().unwrap_or(now))
     }
 
     /// Changes the state, and admits the waiters for which there is room then.
@@ -148,7 +146,7 @@ impl State {
             Turn::Small if self.congestion.has_room(self.small_in_flight) => {
                 self.small_in_flight += bytes;
             }
-            Turn::Chunk(_) if self.congestion.has_room(self.in_flight) => {}
+            Turn::Start | Turn::Chunk(_) if self.congestion.has_room(self.in_flight) => {}
             _ => return None,
         }
         self.in_flight += bytes;
@@ -174,7 +172,7 @@ mod tests {
     #[test]
     fn small_mail_passes_chunks_which_go_in_turn_and_may_leave() {
         let window = Arc::new(Window::default());
-        let request = |turn| window.request(turn, 1 << 20, Moment::default());
+        let request = |turn| window.request(turn, 1 << 20, None, Moment::default());
         let [mut first, mut late, gone, mut early] =
             [0, 3, 1, 2].map(|at| request(Turn::Chunk(Moment(Duration::from_secs(at)))));
         let [mut small, mut more] = [Turn::Small; 2].map(request);

@@ -186,6 +186,19 @@ async fn a_burst_through_two_nodes_crosses_the_link_once_and_lets_small_mail_pas
         .await;
 }
 
+#[tokio::test]
+async fn the_oldest_large_message_is_finished_first_and_a_medium_one_passes() {
+    let site = Site::new(2, 30, Some(1_000_000)).await;
+    let server = &site.servers[0];
+    let half_way = async {
+        site.cluster.pass(SECOND * 20).await;
+        assert!(server.list(site.ann).await.expect("a listing").len() >= 3);
+        assert!(server.store.figures().link_wait > Some(SECOND * 19));
+        assert!(site.time(server.deliver(&[site.ann], 200_000)).await < SECOND);
+    };
+    join(site.offer(0, 10, 4 * MB, SECOND / 100), half_way).await;
+}
+
 /// A link of 2 Mbit/s, whose rate the first server has learned.
 async fn thin_link(data_centers: usize) -> Site {
     let site = Site::new(data_centers, 30, Some(250_000)).await;
@@ -211,12 +224,12 @@ async fn twice_the_rate_of_the_link_continues_as_in_a_cut_until_the_load_falls()
 async fn a_full_link_that_gets_faster_is_used_again_under_the_same_load() {
     let site = thin_link(2).await;
     let recovery = async {
-        site.cluster.pass(SECOND * 250).await;
+        site.cluster.pass(SECOND * 290).await;
         assert!(site.servers[0].store.figures().is_link_full);
         site.cluster.model.set_link(Link::default());
         assert_eq!(site.watch(100).await.pop(), Some(Health::Healthy));
     };
-    join(site.offer(0, 90, 2 * MB, SECOND * 4), recovery).await;
+    join(site.offer(0, 100, 2 * MB, SECOND * 4), recovery).await;
 }
 
 #[tokio::test]
