@@ -1,6 +1,7 @@
 //! Measures how often an operation pays the distance.
 
 use std::thread;
+use std::time::Duration;
 
 use anyhow::Result;
 use xtask::command::say;
@@ -152,6 +153,8 @@ impl Operation {
         centers.slow(Shape::new(distance, 0))?;
         let milliseconds = self.run(build)?;
         centers.slow(Shape::default())?;
+        // The next operation must not queue behind bytes that are still delayed.
+        thread::sleep(Duration::from_millis(distance.into()));
         Ok(milliseconds)
     }
 
