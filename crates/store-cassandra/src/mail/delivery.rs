@@ -226,9 +226,10 @@ impl Commit {
         let left = self.deadline().0.since(session.clock.now());
         let deadline = session.deadline(Timeout(left / 2));
         let mut puts = Vec::with_capacity(shares.len());
-        for share in shares {
+        for (number, share) in shares.iter().enumerate() {
             puts.push(async move {
-                if session.clock.now() > deadline.0 {
+                // Like any write, the first rows get one attempt however late it is.
+                if number >= MAX_CONCURRENT_ROWS && session.clock.now() >= deadline.0 {
                     return (share, Err(ErrorKind::Unavailable(Reason::Overloaded)));
                 }
                 let put = session.change(COMMIT, deadline, change(self, share)).await;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cassmail_mail::{AccountId, Clock as _, MessageId};
 use cassmail_simulation::cassandra::{Cql, Failure, Fault, Layout, Link};
-use cassmail_store::{ErrorKind, Health, Maildrops as _, Store as _, StoreResult};
+use cassmail_store::{ErrorKind, Health, Maildrops as _, Store as _, StoreResult, Timeout};
 use futures_util::future::{join, join_all};
 
 use crate::failed_requests::for_ann;
@@ -312,6 +312,21 @@ async fn an_owner_whose_row_fails_gets_the_message_later_and_leaves_nothing() {
                 assert_eq!(cluster.count(table, "id"), 0, "{table} {failure:?} {bytes}");
             }
         }
+    }
+}
+
+#[tokio::test]
+async fn a_commit_without_time_left_still_lists_the_message_before_its_receipt() {
+    let site = Site::new(2, 0, None).await;
+    let server = &site.servers[0];
+    let (id, owners) = (server.mint(), [site.ann, server.account("ben").await]);
+    let mut writer = server.store.begin(id).await.expect("a writer");
+    writer.write(noise(2_000)).await.expect("writing");
+    let commit = writer.commit(delivery(id, &owners), Timeout(Duration::ZERO));
+    assert_eq!(commit.await.expect("a receipt").id(), id);
+    assert_eq!(site.cluster.count("spool", "id"), 0);
+    for owner in owners {
+        assert_eq!(server.list(owner).await.expect("a listing"), [id]);
     }
 }
 
