@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cassmail_outbound::OutboundMode;
 
-use super::{Length, Plan, any_mode, clock_error};
+use super::{Length, Plan, RUSH_DURATION, any_mode, clock_error};
 use crate::cassandra::{Cql, Failure, Link, NodeState};
 use crate::random::Random;
 
@@ -53,8 +53,20 @@ const TABLES: &[&str] = &[
 pub(crate) enum Trigger {
     /// The process has sent this statement to Cassandra.
     Write(Cql),
+    /// The same, outside of the first data center.
+    RemoteWrite(Cql),
     /// The process has sent DATA to another server, but not yet the message.
     DataCommand,
+}
+
+impl Trigger {
+    /// Whether it is one of the `steps` that a process in this data center has taken.
+    pub(crate) fn is_among(self, steps: &[Self], data_center: usize) -> bool {
+        match self {
+            Self::RemoteWrite(cql) => data_center > 0 && steps.contains(&Self::Write(cql)),
+            _ => steps.contains(&self),
+        }
+    }
 }
 
 /// A fault and its moment.
@@ -386,7 +398,8 @@ impl FaultDraw<'_> {
                     FaultKind::Pause { lasting },
                 );
             }
-            2..=4 => self.push(
+            2 | 3 => self.hide_late_row(lasting),
+            4 => self.push(
                 machine,
                 Some(Trigger::Write(Cql::PutBucket)),
                 FaultKind::Cut { lasting },
@@ -394,11 +407,28 @@ impl FaultDraw<'_> {
             _ => {
                 let lost = self.plan.machines[machine].data_center;
                 let restart_after = self.random.percent(50).then_some(lasting);
-                for (machine, plan) in self.plan.machines.iter().enumerate() {
-                    if plan.data_center == lost {
-                        self.push(machine, None, FaultKind::Kill { restart_after });
-                    }
-                }
+                self.kill_data_center(lost, restart_after);
+            }
+        }
+    }
+
+    /// A writer sleeps while its bucket is superseded, and puts its row during a cut. Then it is
+    /// killed, so that only hints can bring the row to the data center that retires the bucket.
+    fn hide_late_row(&mut self, lasting: Duration) {
+        let pause = FaultKind::Pause {
+            lasting: RUSH_DURATION,
+        };
+        self.push(0, Some(Trigger::RemoteWrite(Cql::PutHead)), pause);
+        self.at += RUSH_DURATION * 2 / 3;
+        self.push(0, None, FaultKind::Cut { lasting });
+        self.at += RUSH_DURATION * 2;
+        self.kill_data_center(1, Some(Duration::ZERO));
+    }
+
+    fn kill_data_center(&mut self, data_center: usize, restart_after: Option<Duration>) {
+        for (machine, plan) in self.plan.machines.iter().enumerate() {
+            if plan.data_center == data_center {
+                self.push(machine, None, FaultKind::Kill { restart_after });
             }
         }
     }

@@ -262,8 +262,11 @@ impl World {
             self.end_process(machine);
         }
         let triggers = std::mem::take(&mut *self.run.triggers.lock());
+        let data_center = self.machines[machine].data_center;
         let is_due = |(_, fault): &(usize, PlannedFault)| {
-            fault.after.is_some_and(|it| triggers.contains(&it))
+            fault
+                .after
+                .is_some_and(|it| it.is_among(&triggers, data_center))
         };
         if let Some(due) = self.armed.iter().position(is_due) {
             let (number, fault) = self.armed.remove(due);
