@@ -23,6 +23,10 @@ const PLOTTED_MS: [u32; 3] = [1, 30, 100];
 /// Mail of this size waits until the store's window has its initial size.
 const HUGE: &str = "20MB";
 
+/// After each operation: delayed bytes leave the link, and a node forgets its look-ups, which would
+/// speed up the next operation.
+const PAUSE: Duration = Duration::from_millis(1100);
+
 const REMOTE: &str = "ann@far.example";
 const MIXED: &str = "ann@far.example,box1@example.org --recipients 2";
 
@@ -153,8 +157,7 @@ impl Operation {
         centers.slow(Shape::new(distance, 0))?;
         let milliseconds = self.run(build)?;
         centers.slow(Shape::default())?;
-        // The next operation must not queue behind bytes that are still delayed.
-        thread::sleep(Duration::from_millis(distance.into()));
+        thread::sleep(PAUSE);
         Ok(milliseconds)
     }
 
