@@ -199,6 +199,26 @@ impl Accounts for Embedded {
             adopt(group, &address, &adoption)
         })
     }
+
+    fn overwrite(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
+        self.write_rows("copy the address", move |group| {
+            if let Adoption::Account {
+                id,
+                profile,
+                credentials,
+                ..
+            } = &adoption
+            {
+                let key = account_key(Space::Credentials, *id);
+                group.batch.put(key, credentials.encode());
+                put_profile(group, *id, profile);
+            }
+            group
+                .batch
+                .put(address_key(&address), adoption.entry().encode());
+            Ok(())
+        })
+    }
 }
 
 fn entry(group: &Group<'_>, address: &Address) -> Result<Option<AddressEntry>, StepError> {

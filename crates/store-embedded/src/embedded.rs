@@ -106,6 +106,11 @@ impl Embedded {
         (format.number(), format.opened_by())
     }
 
+    /// The random ID of the store, which its backups have, too.
+    pub fn id(&self) -> u128 {
+        u128::from_be_bytes(self.shared.segment_cache.store.0)
+    }
+
     /// Sets the free space in bytes below which deliveries are refused. Takes effect before it
     /// returns.
     pub fn set_low_water(&self, octets: u64) {

@@ -249,4 +249,12 @@ pub trait Accounts: Send + Sync {
     /// credentials, other targets), or when the account of that generation was removed here.
     /// *Cancel*: it may have happened.
     fn adopt(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()>;
+
+    /// [`Accounts::adopt`] in place of whatever the address is here, for a copy that no server has
+    /// used. An account that exists keeps its mail, and so does one that loses this address: the
+    /// caller gives it another one. The account must not be one that was removed here.
+    ///
+    /// *Promise*: durable with the answer. *Retry*: harmless. *Crash*: a repetition completes it.
+    /// *Cancel*: as a crash.
+    fn overwrite(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()>;
 }

@@ -309,6 +309,16 @@ impl Accounts for MemoryStore {
             data.adopt(address, adoption)
         })
     }
+
+    fn overwrite(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
+        self.verb("copy the address", move |data| {
+            data.addresses.remove(&address);
+            if let Adoption::Account { id, .. } = &adoption {
+                data.accounts.remove(id);
+            }
+            data.adopt(address, adoption)
+        })
+    }
 }
 
 impl StoredData {

@@ -141,10 +141,9 @@ macro_rules! item_sets {
 }
 
 item_sets! {
-    /// An item for each held account, paused provider and suppressed address. `copy` has a rule of
-    /// its own for them.
+    /// An item for each held account, paused provider and suppressed address.
     SendingStops = "sending-stops", "held senders and paused providers"
-        { is_copied: false, packed: packed_by!(sending_stops) }
+        { packed: packed_by!(sending_stops) }
     /// An item for each domain with an MTA-STS policy.
     StsPolicies = "mta-sts-policies", "the MTA-STS policies"
         { is_copied: false, packed: packed_by!(sts_policies) }
@@ -155,8 +154,7 @@ item_sets! {
     ForwardingKeys = "forwarding-keys", "the keys for forwarded mail"
         { packed: packed_by!(forwarding_keys) }
     /// An item for each account that has logged in, in one of several sets.
-    LastLogins(shard: u8) = "last-logins/{shard}", "the last logins"
-        { is_copied: false, is_rewritten: false }
+    LastLogins(shard: u8) = "last-logins/{shard}", "the last logins" { is_rewritten: false }
     /// An item for each network and local user that sends as an account.
     Relays = "relays", "the relays" {}
     /// An item for each rule of the server about incoming mail.
@@ -177,7 +175,7 @@ item_sets! {
     /// An item for each process, with its traffic in the last month.
     TrafficOfMonth = "traffic-of-month", "the traffic" { is_copied: false, is_rewritten: false }
     /// An item for each process in a cluster, with its name, version and failed logins.
-    NodeReports = "node-reports", "the reports of nodes" { is_copied: false, is_rewritten: false }
+    NodeReports = "node-reports", "the reports of nodes" { is_copied: false }
     /// An item for each source, account and administrator that all nodes have to unblock.
     Unblocks = "unblocks", "the unblocked logins" { is_copied: false, is_rewritten: false }
     /// When a node has last run, and the last time in which none has for too long.

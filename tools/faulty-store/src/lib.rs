@@ -599,6 +599,10 @@ impl Accounts for FaultyStore {
     fn adopt(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
         self.run(Verb::Adopt, self.inner.adopt(address, adoption))
     }
+
+    fn overwrite(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
+        self.run(Verb::Adopt, self.inner.overwrite(address, adoption))
+    }
 }
 
 impl Maildrops for FaultyStore {

@@ -95,6 +95,33 @@ pub async fn the_account_after_an_adopted_removal_has_the_next_generation(fixtur
     assert_eq!(next, AccountId::of(&alice(), 5));
 }
 
+/// Accounts::overwrite, Promise and Retry.
+pub async fn an_overwritten_account_keeps_its_mail(fixture: Fixture) {
+    let id = adopt_alice(&fixture, 3).await;
+    let message = fixture.deliver(id, hello()).await;
+    let changed = account(3, AccountState::Disabled, "second");
+    for adoption in [
+        alias("carol@example.org", 3),
+        changed.clone(),
+        changed.clone(),
+    ] {
+        let entry = adoption.entry();
+        fixture.store().overwrite(alice(), adoption).await.unwrap();
+        assert_eq!(fixture.store().resolve(alice()).await.unwrap(), Some(entry));
+    }
+    let (profile, credentials) = fixture.store().account(id).await.unwrap().unwrap();
+    assert_eq!(
+        Adoption::Account {
+            id,
+            generation: 3,
+            profile,
+            credentials
+        },
+        changed
+    );
+    assert_eq!(fixture.ids(id).await, [message]);
+}
+
 /// Accounts::adopt, Retry.
 pub async fn adopting_again_changes_nothing(fixture: Fixture) {
     let id = adopt_alice(&fixture, 3).await;

@@ -112,6 +112,7 @@ macro_rules! for_all_tests {
             an_adopted_alias_is_an_alias,
             the_account_after_an_adopted_removal_has_the_next_generation,
             adopting_again_changes_nothing,
+            an_overwritten_account_keeps_its_mail,
             adopting_again_updates_the_state_of_the_account,
             adopting_an_account_with_other_credentials_is_a_conflict,
             adopting_another_generation_of_an_account_is_a_conflict,

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use cassmail_mail::{AccountId, Address, MessageId, UnixTime};
 use cassmail_store::{
-    AddressEntry, Credentials, DomainEntry, Profile, Records as _, Store, StoredKey,
-    further_senders, signing_keys,
+    AddressEntry, Credentials, DomainEntry, ListedKind, LoginDay, Profile, Records as _, Store,
+    StoredKey, further_senders, last_login, sending_stops, signing_keys,
 };
 
 /// What has to be equal in both stores.
@@ -13,6 +13,9 @@ use cassmail_store::{
 pub(crate) struct StoreContents {
     domains: Vec<DomainEntry>,
     signing_keys: Vec<Vec<StoredKey>>,
+    administrators: Vec<Vec<u8>>,
+    paused_providers: Vec<String>,
+    last_logins: BTreeMap<Address, Option<LoginDay>>,
     records: BTreeMap<Address, AddressEntry>,
     accounts: BTreeMap<Address, (Profile, Credentials)>,
     senders: BTreeMap<Address, Vec<Address>>,
@@ -42,6 +45,12 @@ impl StoreContents {
                 .await
                 .expect("the domains"),
             signing_keys: Vec::new(),
+            administrators: store
+                .list_rows(ListedKind::Administrator)
+                .await
+                .expect("a read"),
+            paused_providers: sending_stops(store).await.expect("a read").paused_providers,
+            last_logins: BTreeMap::new(),
             records: BTreeMap::new(),
             accounts: BTreeMap::new(),
             senders: BTreeMap::new(),
@@ -57,6 +66,8 @@ impl StoreContents {
                 let account = store.account(id).await.expect("a read");
                 let account = account.expect("an account");
                 contents.accounts.insert(address.clone(), account);
+                let day = last_login(store, id).await.expect("a read");
+                contents.last_logins.insert(address.clone(), day);
                 let senders = further_senders(store, id).await.expect("a read");
                 contents.senders.insert(address.clone(), senders);
                 let mut mail = mail_of(store, id).await;
@@ -75,6 +86,7 @@ impl StoreContents {
             self.records.remove(address);
             self.accounts.remove(address);
             self.senders.remove(address);
+            self.last_logins.remove(address);
             self.mail.remove(address);
         }
         self

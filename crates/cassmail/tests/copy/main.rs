@@ -5,5 +5,7 @@
 
 mod between;
 mod contents;
+mod history;
 mod interrupted;
+mod passes;
 mod sample_store;

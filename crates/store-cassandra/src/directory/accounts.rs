@@ -99,8 +99,8 @@ impl Lifecycle {
 }
 
 /// An address row.
-struct AddressRow {
-    entry: Option<AddressEntry>,
+pub(super) struct AddressRow {
+    pub(super) entry: Option<AddressEntry>,
     cells: RecordCells,
 }
 
@@ -120,7 +120,11 @@ impl Core {
         Micros(written_at.map_or(now, |at| now.max(at.saturating_add(1))))
     }
 
-    async fn address_row(&self, verb: Verb, address: &Address) -> StoreResult<AddressRow> {
+    pub(super) async fn address_row(
+        &self,
+        verb: Verb,
+        address: &Address,
+    ) -> StoreResult<AddressRow> {
         let location = RecordLocation::of_address(address);
         let read = self.record_cells(profiles::Profile::Read, verb, &location);
         AddressRow::decode(verb, read.await?)
@@ -181,7 +185,7 @@ impl Core {
     /// Changes an address row, and its name in the list of the domain. A change that begins or ends
     /// a generation must refuse the fallback: while a data center is away, two could begin the same
     /// one.
-    async fn change_address(
+    pub(super) async fn change_address(
         &self,
         verb: Verb,
         address: &Address,
@@ -295,7 +299,7 @@ impl Core {
     }
 
     /// Creates an account: the durable steps in their order.
-    async fn create_generation(
+    pub(super) async fn create_generation(
         self: &Arc<Self>,
         verb: Verb,
         address: &Address,
@@ -318,56 +322,11 @@ impl Core {
         self.repeat_of(verb, id, account.1).await
     }
 
-    /// Gives an address the state that it has in another store.
-    async fn adopt(
-        self: &Arc<Self>,
+    pub(super) async fn required_account(
+        &self,
         verb: Verb,
-        address: &Address,
-        adoption: Adoption,
-    ) -> StoreResult<()> {
-        let address_row = self.address_row(verb, address).await?;
-        let becomes = adoption.over(address_row.entry.as_ref());
-        let becomes = becomes.map_err(|kind| StoreError::new(kind, verb))?;
-        match (adoption, becomes) {
-            (
-                Adoption::Account {
-                    id,
-                    generation,
-                    profile,
-                    credentials,
-                },
-                Some(_),
-            ) => {
-                let account = (&profile, &credentials);
-                self.create_generation(verb, address, &address_row, (id, generation), account)
-                    .await
-                    .map(drop)
-            }
-            (
-                Adoption::Account {
-                    id,
-                    profile,
-                    credentials,
-                    ..
-                },
-                None,
-            ) => {
-                self.repeat_of(verb, id, &credentials).await?;
-                let before = self.required_account(verb, id).await?;
-                self.put_account(verb, id, &before, Some((&profile, &credentials)))
-                    .await
-                    .map(drop)
-            }
-            (_, Some(entry)) => {
-                let entry = (entry, Fallback::Refused);
-                self.change_address(verb, address, &address_row, entry)
-                    .await
-            }
-            (_, None) => Ok(()),
-        }
-    }
-
-    async fn required_account(&self, verb: Verb, id: AccountId) -> StoreResult<AccountRow> {
+        id: AccountId,
+    ) -> StoreResult<AccountRow> {
         self.existing_account(verb, id)
             .await?
             .ok_or_else(|| missing(verb))
@@ -480,7 +439,7 @@ impl Core {
     /// If the account exists already, only the request that created it succeeds again. Of two that
     /// were created at once the later credentials stay, and the other request gets its conflict
     /// here.
-    async fn repeat_of(
+    pub(super) async fn repeat_of(
         &self,
         verb: Verb,
         id: AccountId,
@@ -839,6 +798,13 @@ impl Accounts for Cassandra {
         const VERB: Verb = "copy the address";
         self.core.carry_out(VERB, move |core| async move {
             core.adopt(VERB, &address, adoption).await
+        })
+    }
+
+    fn overwrite(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
+        const VERB: Verb = "copy the address";
+        self.core.carry_out(VERB, move |core| async move {
+            core.overwrite(VERB, &address, adoption).await
         })
     }
 }

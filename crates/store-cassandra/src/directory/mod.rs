@@ -4,6 +4,7 @@
 
 pub(crate) mod account_rows;
 pub(crate) mod accounts;
+mod adoption;
 mod audit;
 mod domain_version;
 pub(crate) mod lookup;

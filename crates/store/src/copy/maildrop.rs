@@ -1,9 +1,9 @@
-//! Copies the mail of one account: writes the missing messages, then reads all of them back.
+//! Copies the mail of one account: writes the missing messages, then reads them back.
 //!
 //! A message keeps its id, unless the target has a body with this id for another owner: then it
 //! gets an id of its own, the same in every repetition, with the same time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::Arc;
 
@@ -13,6 +13,9 @@ use tokio::task::JoinSet;
 use super::transfer::{Checksum, Transfer, TransferOutcome, checksum_of, transfer};
 use super::{Copier, CopyError, CopyFault, MessageFault};
 use crate::{Reason, StoreError, StoreResult};
+
+/// Messages that are removed within one timeout.
+const MAX_REMOVALS: usize = 1000;
 
 /// The messages that the target lists for one account.
 struct TargetListing(BTreeMap<MessageId, MaildropEntry>);
@@ -44,17 +47,18 @@ enum CopyState {
 
 impl Copier<'_> {
     pub(super) async fn copy_maildrop(
-        &mut self,
+        &self,
         address: &Address,
         account: AccountId,
     ) -> Result<(), CopyError> {
         let wanted = self.source.list(account).await;
         let wanted = wanted.map_err(CopyError::Source)?;
-        if wanted.is_empty() {
+        if wanted.is_empty() && self.mirror.is_none() {
             return Ok(());
         }
         let mut states = vec![CopyState::Unread; wanted.len()];
-        let listed = self.listed(account).await?;
+        let mut listed = self.listed(account).await?;
+        self.remove_others(account, &wanted, &listed).await?;
         let own = |entry: &MaildropEntry| Transfer {
             account,
             from: entry.id,
@@ -62,9 +66,8 @@ impl Copier<'_> {
             uidl: entry.imported_uidl.as_deref().cloned(),
             surrogate_size: entry.surrogate_size,
         };
-        self.write_missing(&wanted, &mut states, &listed, own)
+        self.write_missing(&wanted, &mut states, &mut listed, own)
             .await?;
-        let listed = self.listed(account).await?;
         let apart = |entry: &MaildropEntry| Transfer {
             account,
             from: entry.id,
@@ -72,9 +75,34 @@ impl Copier<'_> {
             uidl: Some(entry.uidl()),
             surrogate_size: entry.surrogate_size,
         };
-        self.write_missing(&wanted, &mut states, &listed, apart)
+        self.write_missing(&wanted, &mut states, &mut listed, apart)
             .await?;
-        self.verify(address, account, &wanted, &states).await
+        self.verify(address, account, &wanted, &states, &listed)
+            .await
+    }
+
+    /// In a pass, removes the messages that the source no longer has.
+    async fn remove_others(
+        &self,
+        account: AccountId,
+        wanted: &[MaildropEntry],
+        listed: &TargetListing,
+    ) -> Result<(), CopyError> {
+        let kept = wanted.iter().filter_map(|it| listed.id_of(account, it));
+        let kept: BTreeSet<_> = kept.collect();
+        let others = listed.0.keys().filter(|id| !kept.contains(id));
+        let others: Vec<_> = others.copied().collect();
+        if others.is_empty() || !self.may_replace().await? {
+            return Ok(());
+        }
+        for ids in others.chunks(MAX_REMOVALS) {
+            let removed = self
+                .target
+                .remove(account, ids.to_vec(), self.options.timeout);
+            let _receipt = removed.await.map_err(CopyError::Target)?;
+        }
+        self.report.lock().removed += others.len() as u64;
+        Ok(())
     }
 
     async fn listed(&self, account: AccountId) -> Result<TargetListing, CopyError> {
@@ -84,12 +112,12 @@ impl Copier<'_> {
         Ok(TargetListing(by_id.collect()))
     }
 
-    /// Writes the messages that the target does not list.
+    /// Writes the messages that the target does not list, and then lists them again.
     async fn write_missing(
-        &mut self,
+        &self,
         wanted: &[MaildropEntry],
         states: &mut [CopyState],
-        listed: &TargetListing,
+        listed: &mut TargetListing,
         how: impl Fn(&MaildropEntry) -> Transfer,
     ) -> Result<(), CopyError> {
         let mut missing = Vec::new();
@@ -100,6 +128,9 @@ impl Copier<'_> {
                 missing.push((at, what));
             }
         }
+        let Some(account) = missing.first().map(|(_, what)| what.account) else {
+            return Ok(());
+        };
         let (source, target, options) = (self.source, self.target, self.options);
         let futures = missing.into_iter().map(|(at, what)| {
             let (source, target) = (Arc::clone(source), Arc::clone(target));
@@ -119,22 +150,25 @@ impl Copier<'_> {
                 TransferOutcome::Damaged => CopyState::Damaged,
             };
         })
-        .await
+        .await?;
+        *listed = self.listed(account).await?;
+        Ok(())
     }
 
     /// Verifies all messages in the target: first the listing, then each body.
     async fn verify(
-        &mut self,
+        &self,
         address: &Address,
         account: AccountId,
         wanted: &[MaildropEntry],
         states: &[CopyState],
+        listed: &TargetListing,
     ) -> Result<(), CopyError> {
-        let listed = self.listed(account).await?;
         let mut wrong = BTreeMap::new();
         let mut futures = Vec::new();
         for (at, entry) in wanted.iter().enumerate() {
-            self.copied.octets = self.copied.octets.saturating_add(entry.size);
+            let mut report = self.report.lock();
+            report.octets = report.octets.saturating_add(entry.size);
             let Some(id) = listed.id_of(account, entry) else {
                 let what = match states[at] {
                     CopyState::Damaged => MessageFault::DamagedAtSource,
@@ -144,11 +178,14 @@ impl Copier<'_> {
                 continue;
             };
             match states[at] {
-                CopyState::Written(_) => self.copied.messages += 1,
-                CopyState::Unread | CopyState::Damaged => self.copied.present += 1,
+                CopyState::Written(_) => report.messages += 1,
+                CopyState::Unread | CopyState::Damaged => report.present += 1,
             }
-            self.copied.renamed += u64::from(id != entry.id);
-            futures.push((at, entry.id, id, states[at]));
+            report.renamed += u64::from(id != entry.id);
+            let was_verified = self.mirror.is_some_and(|it| it.is_verified(id));
+            if matches!(states[at], CopyState::Written(_)) || !was_verified {
+                futures.push((at, entry.id, id, states[at]));
+            }
         }
         let (source, target) = (self.source, self.target);
         let futures = futures.into_iter().map(|(at, from, id, state)| {
@@ -156,11 +193,13 @@ impl Copier<'_> {
             async move {
                 let expected = match state {
                     CopyState::Written(checksum) => Some(checksum),
-                    CopyState::Unread | CopyState::Damaged => checksum_of(source, account, from)
-                        .await
-                        .map_err(CopyError::Source)?,
+                    CopyState::Unread | CopyState::Damaged => {
+                        checksum_of(source.open(account, from))
+                            .await
+                            .map_err(CopyError::Source)?
+                    }
                 };
-                let found = checksum_of(target, account, id).await;
+                let found = checksum_of(target.open(account, id)).await;
                 Ok((at, expected, found.map_err(CopyError::Target)?))
             }
         });
@@ -187,7 +226,7 @@ impl Copier<'_> {
             uidl: wanted[at].uidl(),
             what,
         });
-        self.copied.faults.extend(faults);
+        self.report.lock().faults.extend(faults);
         Ok(())
     }
 }

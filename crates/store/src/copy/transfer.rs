@@ -7,7 +7,10 @@ use cassmail_mail::{AccountId, Delivery, MessageId, Owner, ReversePath, Surrogat
 use xxhash_rust::xxh3::Xxh3;
 
 use super::{CopyError, CopyOptions};
-use crate::{ErrorKind, Store, StoreError, StoreResult};
+use crate::{BodyReader, ErrorKind, MessageWriter, Store, StoreError, StoreFuture, StoreResult};
+
+/// A body that is being opened.
+type Opening<'a> = StoreFuture<'a, Box<dyn BodyReader>>;
 
 /// The size and the hash of a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,15 +63,11 @@ pub(super) struct Transfer {
     pub(super) surrogate_size: Option<SurrogateSize>,
 }
 
-/// The checksum of a body as its owner gets it; none if it cannot be read.
-pub(super) async fn checksum_of(
-    store: Arc<dyn Store>,
-    account: AccountId,
-    id: MessageId,
-) -> StoreResult<Option<Checksum>> {
+/// The checksum of a body; none if it cannot be read.
+pub(super) async fn checksum_of(body: Opening<'_>) -> StoreResult<Option<Checksum>> {
     let mut builder = ChecksumBuilder::default();
     let read = async {
-        let mut body = store.open(account, id).await?;
+        let mut body = body.await?;
         while let Some(piece) = body.next().await? {
             builder.add(&piece);
         }
@@ -81,25 +80,30 @@ pub(super) async fn checksum_of(
     }
 }
 
-/// Copies a message piece by piece.
-pub(super) async fn transfer(
-    source: Arc<dyn Store>,
-    target: Arc<dyn Store>,
-    what: Transfer,
-    options: CopyOptions,
-) -> Result<TransferOutcome, CopyError> {
-    let mut body = match source.open(what.account, what.from).await {
-        Err(error) if is_lost(&error) => return Ok(TransferOutcome::Damaged),
+/// A body that the target has, and that is not committed yet.
+pub(super) struct WrittenBody {
+    pub(super) writer: Box<dyn MessageWriter>,
+    pub(super) checksum: Checksum,
+    reverse_path: ReversePath,
+}
+
+/// Copies a body piece by piece; none if the source cannot read it.
+pub(super) async fn write_body(
+    body: Opening<'_>,
+    target: &dyn Store,
+    id: MessageId,
+) -> Result<Option<WrittenBody>, CopyError> {
+    let mut body = match body.await {
+        Err(error) if is_lost(&error) => return Ok(None),
         body => body.map_err(CopyError::Source)?,
     };
-    let begun = target.begin(what.to).await;
-    let mut writer = begun.map_err(CopyError::Target)?;
+    let mut writer = target.begin(id).await.map_err(CopyError::Target)?;
     writer.lower_priority();
     let mut builder = ChecksumBuilder::default();
     let mut reverse_path = None;
     loop {
         let piece = match body.next().await {
-            Err(error) if is_lost(&error) => return Ok(TransferOutcome::Damaged),
+            Err(error) if is_lost(&error) => return Ok(None),
             piece => piece.map_err(CopyError::Source)?,
         };
         let Some(piece) = piece else { break };
@@ -107,20 +111,38 @@ pub(super) async fn transfer(
         builder.add(&piece);
         writer.write(piece).await.map_err(CopyError::Target)?;
     }
+    Ok(Some(WrittenBody {
+        writer,
+        checksum: builder.finish(),
+        reverse_path: reverse_path.unwrap_or(ReversePath::Null),
+    }))
+}
+
+/// Copies a message of a mailbox.
+pub(super) async fn transfer(
+    source: Arc<dyn Store>,
+    target: Arc<dyn Store>,
+    what: Transfer,
+    options: CopyOptions,
+) -> Result<TransferOutcome, CopyError> {
+    let body = source.open(what.account, what.from);
+    let Some(written) = write_body(body, &*target, what.to).await? else {
+        return Ok(TransferOutcome::Damaged);
+    };
     let owner = Owner {
         account: what.account,
         recipient: None,
         uidl: what.uidl,
     };
     let delivery = Delivery {
-        reverse_path: reverse_path.unwrap_or(ReversePath::Null),
+        reverse_path: written.reverse_path,
         received_at: what.from.minted_at(),
         surrogate_size: what.surrogate_size.map(SurrogateSize::octets),
         remote: None,
         owners: vec![owner],
     };
-    match writer.commit(delivery, options.timeout).await {
-        Ok(_) => Ok(TransferOutcome::Copied(builder.finish())),
+    match written.writer.commit(delivery, options.timeout).await {
+        Ok(_) => Ok(TransferOutcome::Copied(written.checksum)),
         Err(error) if matches!(error.kind(), ErrorKind::Conflict | ErrorKind::Missing) => {
             Ok(TransferOutcome::Refused)
         }

@@ -1,0 +1,144 @@
+//! Random changes of a store between the passes of a move.
+
+use std::sync::Arc;
+
+use cassmail_mail::Random;
+use cassmail_mail::{IdMinter, NodeId, UnixTime};
+use cassmail_store::copy::{CopyError, CopyOptions, CopyPass, CopyReport, Progress, copy_pass};
+use cassmail_store::{
+    AccountState, AddressEntry, Change, Credentials, DomainEntry, LoginDay, MemoryStore,
+    NewAccount, Profile, Records as _, Store, StoreResult, put_further_senders, put_last_logins,
+    put_pause,
+};
+
+use crate::contents::StoreContents;
+use crate::sample_store::{STORE_TIMEOUT, address, deliver, named, text};
+
+/// A store that is in use.
+pub(crate) struct History {
+    pub(crate) store: Arc<dyn Store>,
+    random: Random,
+    steps: u64,
+}
+
+impl History {
+    pub(crate) fn new(seed: u64) -> Self {
+        Self {
+            store: Arc::new(MemoryStore::new()),
+            random: Random::new(seed),
+            steps: 0,
+        }
+    }
+
+    fn now(&self) -> UnixTime {
+        UnixTime::from_secs(1_700_000_000 + self.steps)
+    }
+
+    pub(crate) async fn advance(&mut self, steps: u64) {
+        for _ in 0..steps {
+            self.steps += 1;
+            // The store refuses some, such as a rename to an address in use.
+            let _ = self.step().await;
+        }
+    }
+
+    /// There are few names, so that accounts and aliases take those of each other.
+    async fn step(&mut self) -> StoreResult<()> {
+        let [one, other, kind, choice] = self.random.bytes(4).try_into().unwrap();
+        let [one, other] = [one, other].map(|it| address(&format!("u{}@here.example", it % 6)));
+        let (store, now, is_on) = (&*self.store, self.now(), choice % 2 == 0);
+        let password = Credentials::of_hash(format!("hash {}", self.steps));
+        let id = match store.resolve(one.clone()).await? {
+            Some(AddressEntry::Account { id, .. }) => id,
+            _ if kind % 4 == 0 => return store.put_alias(one, vec![other].into()).await,
+            Some(AddressEntry::Alias { .. }) => return store.remove_alias(one).await,
+            _ => {
+                return store
+                    .create_account(NewAccount::new(one, password, now))
+                    .await
+                    .map(drop);
+            }
+        };
+        let domain = DomainEntry {
+            postmaster: Some(other.clone()),
+            ..DomainEntry::new("there.example".parse().unwrap())
+        };
+        match kind % 20 {
+            0 => store.remove_account(one).await,
+            1..4 => store.rename_account(one, other).await,
+            4 => {
+                store
+                    .change_credentials(id, Change::set_password(password, self.steps, now))
+                    .await
+            }
+            5 => {
+                store
+                    .change_profile(id, Profile::STATE.set(AccountState::Disabled))
+                    .await
+            }
+            6 => put_further_senders(store, id, is_on.then_some(other).as_slice()).await,
+            7 => put_pause(store, "far.example".to_owned(), is_on).await,
+            8 => put_last_logins(store, vec![(id, Some(LoginDay(self.steps)))]).await,
+            9 if is_on => store.put_record(&domain).await,
+            9 => store.remove_record::<DomainEntry>(&domain.name).await,
+            10..13 => {
+                let oldest = store.list(id).await?.into_iter().take(1).map(|it| it.id);
+                store
+                    .remove(id, oldest.collect(), STORE_TIMEOUT)
+                    .await
+                    .map(drop)
+            }
+            _ => {
+                let mut owners = vec![named(id, &one.to_string())];
+                if let Some(AddressEntry::Account { id, .. }) = store.resolve(other.clone()).await?
+                    && one != other
+                {
+                    owners.push(named(id, &other.to_string()));
+                }
+                let message = IdMinter::new(NodeId::from_random(1)).mint(now);
+                deliver(store, message, text(choice.into()), owners).await;
+                Ok(())
+            }
+        }
+    }
+
+    pub(crate) fn pass(&self, is_last: bool) -> CopyPass {
+        CopyPass {
+            source: 1,
+            as_of: self.now(),
+            is_last,
+        }
+    }
+
+    pub(crate) async fn copy(
+        &self,
+        target: &Arc<dyn Store>,
+        pass: CopyPass,
+    ) -> Result<CopyReport, CopyError> {
+        let options = CopyOptions {
+            max_concurrent: 4,
+            timeout: STORE_TIMEOUT,
+        };
+        copy_pass(
+            &self.store,
+            target,
+            Some(pass),
+            options,
+            &Progress::default(),
+        )
+        .await
+    }
+
+    /// Makes passes with changes between them. After each, the target must be like the source.
+    pub(crate) async fn move_to(&mut self, target: &Arc<dyn Store>, passes: u32) {
+        for number in 1..=passes {
+            self.advance(40).await;
+            let report = self.copy(target, self.pass(number == passes)).await;
+            assert_eq!(report.expect("a pass").faults, []);
+            assert_eq!(
+                StoreContents::of(&**target).await,
+                StoreContents::of(&*self.store).await
+            );
+        }
+    }
+}

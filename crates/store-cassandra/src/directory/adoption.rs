@@ -1,0 +1,89 @@
+//! Writes the addresses and accounts that `copy` brings from another store.
+
+use std::sync::Arc;
+
+use cassmail_mail::Address;
+use cassmail_store::{Adoption, StoreError, StoreResult};
+
+use crate::cassandra::Core;
+use crate::error::Verb;
+use crate::heal::breaker::Fallback;
+
+impl Core {
+    /// Gives an address the state that it has in another store.
+    pub(super) async fn adopt(
+        self: &Arc<Self>,
+        verb: Verb,
+        address: &Address,
+        adoption: Adoption,
+    ) -> StoreResult<()> {
+        let address_row = self.address_row(verb, address).await?;
+        let becomes = adoption.over(address_row.entry.as_ref());
+        let becomes = becomes.map_err(|kind| StoreError::new(kind, verb))?;
+        match (adoption, becomes) {
+            (
+                Adoption::Account {
+                    id,
+                    generation,
+                    profile,
+                    credentials,
+                },
+                Some(_),
+            ) => {
+                let account = (&profile, &credentials);
+                self.create_generation(verb, address, &address_row, (id, generation), account)
+                    .await
+                    .map(drop)
+            }
+            (
+                Adoption::Account {
+                    id,
+                    profile,
+                    credentials,
+                    ..
+                },
+                None,
+            ) => {
+                self.repeat_of(verb, id, &credentials).await?;
+                let before = self.required_account(verb, id).await?;
+                self.put_account(verb, id, &before, Some((&profile, &credentials)))
+                    .await
+                    .map(drop)
+            }
+            (_, Some(entry)) => {
+                let entry = (entry, Fallback::Refused);
+                self.change_address(verb, address, &address_row, entry)
+                    .await
+            }
+            (_, None) => Ok(()),
+        }
+    }
+
+    /// Gives an address the state that it has in another store, whatever it is here.
+    pub(super) async fn overwrite(
+        self: &Arc<Self>,
+        verb: Verb,
+        address: &Address,
+        adoption: Adoption,
+    ) -> StoreResult<()> {
+        let address_row = self.address_row(verb, address).await?;
+        if let Adoption::Account {
+            id,
+            generation,
+            profile,
+            credentials,
+        } = &adoption
+        {
+            let account = (profile, credentials);
+            let Some(before) = self.existing_account(verb, *id).await? else {
+                let key = (*id, *generation);
+                let created = self.create_generation(verb, address, &address_row, key, account);
+                return created.await.map(drop);
+            };
+            self.put_account(verb, *id, &before, Some(account)).await?;
+        }
+        let entry = (adoption.entry(), Fallback::Refused);
+        self.change_address(verb, address, &address_row, entry)
+            .await
+    }
+}

@@ -1,0 +1,145 @@
+//! Guards a move in passes, each of which makes the target like the source.
+//!
+//! A pass removes what the source does not have. That is safe only while all data of the target
+//! came from this source. The *mark* says so: it is written only into an empty target, and a server
+//! clears it before it accepts anything. So a pass checks the mark after it has found something to
+//! remove or replace.
+
+use cassmail_mail::{MessageId, UnixTime};
+
+use super::{Copier, CopyError, CopyFault, MessageFault, PassRefusal};
+use crate::{ListedKind, RecordKind, Store, StoreResult};
+
+/// The records in the target: the ID of the source, and the [`CopyPass::as_of`] of the latest pass
+/// that has begun, and that has ended.
+const MARK: &str = "copy/source";
+const BEGUN: &str = "copy/begun";
+const VERIFIED: &str = "copy/verified";
+
+/// One pass of a move.
+#[derive(Debug, Clone, Copy)]
+pub struct CopyPass {
+    /// The ID that the source shares with its backups.
+    pub source: u128,
+    /// When the source had this state.
+    pub as_of: UnixTime,
+    /// Whether the source has stopped permanently. Then the queue is copied, too.
+    pub is_last: bool,
+}
+
+/// A pass whose target has the right mark.
+#[derive(Clone, Copy)]
+pub(super) struct Mirror {
+    pub(super) pass: CopyPass,
+    /// Earlier passes have verified the messages up to this time, in microseconds.
+    verified: Option<u128>,
+}
+
+impl Mirror {
+    /// Checks or writes the mark. A plain copy needs a target without one, and gets no mirror.
+    pub(super) async fn begin(
+        target: &dyn Store,
+        pass: Option<CopyPass>,
+    ) -> Result<Option<Self>, CopyError> {
+        let mark = read(target, MARK).await.map_err(CopyError::Target)?;
+        let Some(pass) = pass else {
+            return mark.map_or(Ok(None), |_| Err(PassRefusal::Marked.into()));
+        };
+        match mark {
+            Some(source) if source == pass.source => {}
+            Some(_) => return Err(PassRefusal::OtherSource.into()),
+            None if pass.is_last => return Err(PassRefusal::NotMarked.into()),
+            None if is_empty(target).await.map_err(CopyError::Target)? => {
+                write(target, MARK, pass.source).await?;
+            }
+            None => return Err(PassRefusal::NotEmpty.into()),
+        }
+        // What a pass removes cannot come back under its ID, so the target must not go back in time.
+        let as_of = pass.as_of.as_micros().into();
+        let begun = read(target, BEGUN).await.map_err(CopyError::Target)?;
+        if begun > Some(as_of) && !pass.is_last {
+            return Err(PassRefusal::OlderSource.into());
+        }
+        write(target, BEGUN, as_of).await?;
+        let verified = read(target, VERIFIED).await.map_err(CopyError::Target)?;
+        Ok(Some(Self { pass, verified }))
+    }
+
+    /// Whether a message that the target has needs no check. A later one may be of a pass that was
+    /// interrupted before it read the message back.
+    pub(super) fn is_verified(self, id: MessageId) -> bool {
+        Some(id.minted_at().as_micros().into()) <= self.verified
+    }
+
+    /// After faults the mark stays, so that the pass can be repeated.
+    pub(super) async fn end(
+        self,
+        target: &dyn Store,
+        faults: &[CopyFault],
+    ) -> Result<(), CopyError> {
+        self.check_mark(target).await?;
+        let differs = |fault: &CopyFault| matches!(fault, CopyFault::Message { what, .. } if *what == MessageFault::DifferentBytes);
+        if !faults.iter().any(differs) {
+            write(target, VERIFIED, self.pass.as_of.as_micros().into()).await?;
+        }
+        if self.pass.is_last && faults.is_empty() {
+            clear_mark(target).await.map_err(CopyError::Target)?;
+        }
+        Ok(())
+    }
+
+    async fn check_mark(self, target: &dyn Store) -> Result<(), CopyError> {
+        let mark = read(target, MARK).await.map_err(CopyError::Target)?;
+        if mark != Some(self.pass.source) {
+            return Err(PassRefusal::NotMarked.into());
+        }
+        Ok(())
+    }
+}
+
+impl Copier<'_> {
+    /// Whether what was just read of the target may be removed or replaced.
+    pub(super) async fn may_replace(&self) -> Result<bool, CopyError> {
+        match self.mirror {
+            Some(mirror) => mirror.check_mark(&**self.target).await.map(|()| true),
+            None => Ok(false),
+        }
+    }
+}
+
+/// Keeps all later passes away from a store. Returns whether it was waiting for its last pass.
+pub async fn clear_mark(store: &dyn Store) -> StoreResult<bool> {
+    let is_marked = read(store, MARK).await?.is_some();
+    if is_marked {
+        store
+            .put_row(RecordKind::WorkerState, MARK.to_owned(), Vec::new())
+            .await?;
+    }
+    Ok(is_marked)
+}
+
+async fn is_empty(store: &dyn Store) -> StoreResult<bool> {
+    for kind in [
+        ListedKind::Domain,
+        ListedKind::Administrator,
+        ListedKind::Token,
+    ] {
+        if !store.list_rows(kind).await?.is_empty() {
+            return Ok(false);
+        }
+    }
+    Ok(store.records(None, 1).await?.is_empty())
+}
+
+async fn read(store: &dyn Store, name: &str) -> StoreResult<Option<u128>> {
+    let row = store
+        .get_row(RecordKind::WorkerState, name.to_owned())
+        .await?;
+    Ok(row.and_then(|row| str::from_utf8(&row).ok()?.parse().ok()))
+}
+
+async fn write(store: &dyn Store, name: &str, number: u128) -> Result<(), CopyError> {
+    let row = number.to_string().into_bytes();
+    let put = store.put_row(RecordKind::WorkerState, name.to_owned(), row);
+    put.await.map_err(CopyError::Target)
+}
