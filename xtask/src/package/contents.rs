@@ -27,7 +27,11 @@ const UNITS: &str = "usr/lib/systemd/system";
 const FAIL2BAN_FILTER: &str = "etc/fail2ban/filter.d/cassmail.conf";
 
 /// Files of `deploy` that are installed as they are, each with its place.
-const COPIES: [(&str, &str); 5] = [
+const COPIES: [(&str, &str); 6] = [
+    (
+        "cassmail-scrub.timer",
+        "usr/lib/systemd/system/cassmail-scrub.timer",
+    ),
     (
         "cassmail-backup.timer",
         "usr/lib/systemd/system/cassmail-backup.timer",
@@ -59,11 +63,22 @@ pub(super) fn add(tree: &mut Tree, program: &Path, release: &Release) -> Result<
         script.args(["completions", shell]);
         tree.add(path, 0o644, &output(script)?)?;
     }
-    for name in ["cassmail.service", "cassmail-backup.service"] {
+    for name in [
+        "cassmail.service",
+        "cassmail-backup.service",
+        "cassmail-scrub.service",
+    ] {
         tree.add(&format!("{UNITS}/{name}"), 0o644, &unit(name)?)?;
     }
     for (name, place) in COPIES {
         tree.add(place, 0o644, &read(&format!("deploy/{name}"))?)?;
+    }
+    // Administrators copy these to the machines of Cassandra.
+    for file in fs::read_dir(root().join("deploy/cassandra"))? {
+        let name = file?.file_name().to_string_lossy().into_owned();
+        let text = read(&format!("deploy/cassandra/{name}"))?;
+        let mode = if text.starts_with("#!") { 0o755 } else { 0o644 };
+        tree.add(&format!("usr/share/cassmail/cassandra/{name}"), mode, &text)?;
     }
     tree.add(HOOK, 0o755, &read("deploy/certbot-hook")?)?;
     let conffiles = format!("/{FAIL2BAN_FILTER}\n/{HOOK}\n");

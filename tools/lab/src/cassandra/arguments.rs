@@ -14,7 +14,7 @@ use super::{cql, keeper};
 const NOTES: &str = "\
 NODES is 2, or 1,3, or dc2. Node N serves CQL at 127.0.NET.N:9042.
 
-The nodes have the settings of docs/manual/cassandra.md. Clients log in as cassmail with the
+The nodes have the settings of deploy/cassandra. Clients log in as cassmail with the
 password cassmail; cql has all permissions. add and decommission need a start with
 --jvm -Dcassandra.ring_delay_ms=30000.
 
@@ -77,6 +77,11 @@ pub(super) enum Verb {
         #[arg(allow_hyphen_values = true)]
         words: Vec<String>,
     },
+    /// Run sstableloader.
+    Sstableloader {
+        #[arg(allow_hyphen_values = true)]
+        words: Vec<String>,
+    },
     /// Run CQL on a node.
     Cql {
         node: String,
@@ -109,6 +114,9 @@ pub(super) struct StartOptions {
     /// 1x1 to 1x6, or 2x1 to 2x3.
     #[arg(value_parser = Layout::parse)]
     layout: Layout,
+    /// Start 1x1 with the settings that Cassandra ships.
+    #[arg(long, conflicts_with = "sync")]
+    stock: bool,
     /// The mode of the commit log: batch, group or periodic.
     #[arg(long, default_value = "batch", value_parser = Sync::parse)]
     sync: Sync,
@@ -139,7 +147,12 @@ impl StartOptions {
     pub(super) fn settings(&self) -> Settings {
         Settings {
             layout: self.layout,
-            sync: self.sync,
+            is_stock: self.stock,
+            sync: if self.stock {
+                Sync::Periodic
+            } else {
+                self.sync
+            },
             jit: self.jit,
             encryption: if self.tls {
                 Encryption::Offered

@@ -111,6 +111,9 @@ impl Cluster {
 
     fn wait_until_ready(&self, nodes: &[usize]) -> Result<()> {
         ready::wait_for_cql(self, nodes)?;
+        if self.settings.is_stock {
+            return self.check_owner();
+        }
         ready::wait_for_ring(self, nodes)?;
         let is_new = !self.place.was_ready().exists();
         if is_new {

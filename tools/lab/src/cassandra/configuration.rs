@@ -6,9 +6,9 @@ use std::fs;
 
 use anyhow::{Context as _, Result};
 
+use super::deployed;
 use super::encryption;
 use super::exceptions::exceptions;
-use super::manual;
 use super::place::Place;
 use super::settings::{Encryption, Settings, Sync};
 
@@ -98,7 +98,10 @@ fn rack(settings: &Settings, node: usize) -> String {
 /// A key may occur twice, and the last one wins. So an administrator can append the lines of the
 /// manual to the file.
 fn yaml(start: &NodeStart<'_>) -> Result<String> {
-    let mut text = format!("{SHIPPED}\n# Lines of the manual.\n{}", manual::yaml());
+    let mut text = SHIPPED.to_owned();
+    if !start.settings.is_stock {
+        text.push_str(deployed::yaml());
+    }
     for exception in exceptions(start)? {
         let _ = write!(text, "\n# {}.\n{}", exception.reason, exception.yaml);
     }

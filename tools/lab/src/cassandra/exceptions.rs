@@ -6,10 +6,6 @@ use anyhow::Result;
 use super::configuration::{JoinMode, NodeStart};
 use super::layout::{CQL_PORT, Layout, REPLICAS, STORAGE_PORT};
 
-/// Each test creates its own keyspace. The manual tells administrators to revoke this permission
-/// after `store init`.
-pub(super) const RIGHT: &str = "GRANT CREATE ON ALL KEYSPACES TO cassmail";
-
 /// One difference to a production cluster.
 pub(super) struct Exception {
     pub(super) reason: &'static str,

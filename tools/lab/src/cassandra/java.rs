@@ -8,8 +8,8 @@ use anyhow::{Context as _, Result, ensure};
 use xtask::setup::is_there;
 
 use super::configuration::{JoinMode, NodeStart};
+use super::deployed;
 use super::exceptions::exceptions;
-use super::manual;
 use super::place::Place;
 use super::settings::Jit;
 
@@ -111,7 +111,8 @@ fn release_in(text: &str) -> Option<String> {
 pub(super) fn node(start: &NodeStart<'_>) -> Result<Command> {
     let NodeStart { place, node, .. } = *start;
     let mut java = Command::new(find()?);
-    java.args(USUAL_OPTIONS).args(manual::java());
+    java.args(USUAL_OPTIONS);
+    java.args(deployed::java().filter(|_| !start.settings.is_stock));
     for exception in exceptions(start)? {
         java.args(exception.java);
     }
@@ -140,6 +141,22 @@ pub(super) fn run_nodetool(place: &Place, node: usize, words: &[String]) -> Resu
 
 /// The nodetool command for one node.
 pub(super) fn nodetool(place: &Place, node: usize, words: &[String]) -> Result<Command> {
+    let mut java = tool(place, node, "NodeTool")?;
+    let port = place.net.jmx_port(node).to_string();
+    java.args(["-h", "127.0.0.1", "-p", &port]).args(words);
+    Ok(java)
+}
+
+/// Runs sstableloader, and shows what it prints.
+pub(super) fn run_loader(place: &Place, words: &[String]) -> Result<()> {
+    let status = tool(place, 1, "BulkLoader")?.args(words).status();
+    let status = status.context("failed to start java")?;
+    ensure!(status.success(), "sstableloader ended with {status}");
+    Ok(())
+}
+
+/// A tool of Cassandra, with the files of one node.
+fn tool(place: &Place, node: usize, class: &str) -> Result<Command> {
     let folder = place.node(node);
     let at = folder.path().display();
     let mut java = Command::new(find()?);
@@ -154,18 +171,9 @@ pub(super) fn nodetool(place: &Place, node: usize, words: &[String]) -> Result<C
         // nodetool writes a history of commands to the home folder of its user.
         .arg(format!("-Duser.home={at}/tmp"))
         .args(reached())
-        .args([
-            "-cp",
-            &class_path(place)?,
-            "org.apache.cassandra.tools.NodeTool",
-        ])
-        .args([
-            "-h",
-            "127.0.0.1",
-            "-p",
-            &place.net.jmx_port(node).to_string(),
-        ])
-        .args(words)
+        .args(classes(place))
+        .args(["-cp", &class_path(place)?])
+        .arg(format!("org.apache.cassandra.tools.{class}"))
         .stdin(Stdio::null());
     Ok(java)
 }

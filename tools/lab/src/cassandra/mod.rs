@@ -2,8 +2,8 @@
 //! two data centers.
 //!
 //! The nodes are normal processes from the normal jars, on loopback addresses, without containers
-//! and without root. They have the settings of `docs/manual/cassandra.md` (`exceptions.rs` has
-//! the differences), and cassmail has the role of that page: the tests use what the manual
+//! and without root. They have the settings of `deploy/cassandra` (`exceptions.rs` has
+//! the differences), and cassmail has the role of that folder: the tests use what the manual
 //! recommends. Each command does its work and ends; the nodes and the keeper keep running. The
 //! tests of other crates run `start` with `--for` and their own process ID, and read its output
 //! with `--json`.
@@ -13,6 +13,7 @@ mod cluster;
 mod configuration;
 mod cql;
 mod deadline;
+mod deployed;
 mod encryption;
 mod exceptions;
 mod install;
@@ -20,7 +21,6 @@ mod java;
 mod keeper;
 mod layout;
 mod link;
-mod manual;
 mod place;
 mod procedures;
 mod process;
@@ -76,6 +76,7 @@ pub(crate) fn execute(arguments: Arguments) -> Result<()> {
         Verb::Install => install::ensure(&place),
         Verb::Status { json } => show(&place, OutputFormat::of(json)),
         Verb::Nodetool { node, words } => nodetool(&place, &node, &words),
+        Verb::Sstableloader { words } => java::run_loader(&place, &words),
         Verb::Cql {
             node,
             level,

@@ -9,9 +9,8 @@ use super::ROLE;
 use super::cluster::Cluster;
 use super::cql::{Connection, OPERATOR, split};
 use super::deadline::{Attempt, wait};
-use super::exceptions;
+use super::deployed;
 use super::layout::Layout;
-use super::manual;
 
 /// Time limit for six nodes that start at once on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_mins(10);
@@ -151,11 +150,10 @@ pub(super) fn make_roles(cluster: &Cluster, nodes: &[usize]) -> Result<()> {
     connection.query(&operator, "ONE")?;
     // The role may be left from a failed start.
     connection.query(&format!("DROP ROLE IF EXISTS {ROLE}"), "ONE")?;
-    for statement in split(&manual::roles(ROLE)) {
+    for statement in split(&deployed::roles(ROLE)) {
         let done = connection.query(&statement, "ONE");
         done.with_context(|| format!("the manual says: {statement}"))?;
     }
-    connection.query(exceptions::RIGHT, "ONE")?;
     each(cluster, nodes, "the role of cassmail", |node| {
         let node = cluster.place.net.cql(node);
         Connection::open_as(ROLE, node, ATTEMPT_TIMEOUT)?.query(QUESTION, "ONE")?;

@@ -71,6 +71,8 @@ pub(super) enum Encryption {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Settings {
     pub(super) layout: Layout,
+    /// Whether the node has none of the settings for cassmail, and so no logins.
+    pub(super) is_stock: bool,
     pub(super) sync: Sync,
     pub(super) jit: Jit,
     pub(super) encryption: Encryption,
@@ -85,6 +87,7 @@ impl Settings {
     pub(super) fn new(layout: Layout) -> Self {
         Self {
             layout,
+            is_stock: false,
             sync: Sync::Batch,
             jit: Jit::C1,
             encryption: Encryption::Off,
@@ -99,6 +102,7 @@ impl Settings {
             "layout": self.layout.name(),
             "added": self.layout.additions(),
             "removed": self.layout.removals(),
+            "stock": self.is_stock,
             "sync": self.sync.name(),
             "jit": self.jit.name(),
             "encryption": self.encryption == Encryption::Offered,
@@ -128,6 +132,7 @@ impl Settings {
         }
         Ok(Self {
             layout,
+            is_stock: value["stock"] == true,
             sync: Sync::parse(text("sync")?)?,
             jit: Jit::parse(text("jit")?)?,
             encryption,

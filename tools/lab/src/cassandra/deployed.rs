@@ -1,35 +1,22 @@
-//! Reads the recommended settings from the manual itself: lines that keep a node from starting, or
+//! Reads the recommended settings from `deploy/cassandra`: lines that keep a node from starting, or
 //! a role with too few permissions, are noticed here first.
-
-/// The page for administrators. Each kind of lines is one code block, which is found by its
-/// language.
-const MANUAL_TEXT: &str = include_str!("../../../../docs/manual/cassandra.md");
-
-/// The placeholder for the password in the statements for roles.
-const PASSWORD: &str = "'SECRET'";
 
 /// Lines for `cassandra.yaml`.
 pub(super) fn yaml() -> &'static str {
-    block("yaml")
+    include_str!("../../../../deploy/cassandra/cassandra.yaml")
 }
 
 /// Options for `java`.
 pub(super) fn java() -> impl Iterator<Item = &'static str> {
-    let lines = block("jvm").lines().map(str::trim);
+    let lines = include_str!("../../../../deploy/cassandra/jvm-server.options").lines();
     lines.filter(|line| line.starts_with('-'))
 }
 
 /// The statements that create cassmail's role and grant its permissions, with this password.
 pub(super) fn roles(password: &str) -> String {
-    block("cql").replace(PASSWORD, &format!("'{password}'"))
-}
-
-/// The first code block in this language; empty if there is none, which a test notices.
-fn block(language: &str) -> &'static str {
-    let start = format!("\n```{language}\n");
-    let found = MANUAL_TEXT.split_once(&start);
-    let found = found.and_then(|(_, rest)| rest.split_once("```"));
-    found.map_or("", |(block, _)| block)
+    let lines = include_str!("../../../../deploy/cassandra/role.cql").lines();
+    let statements: String = lines.filter(|line| !line.starts_with("--")).collect();
+    statements.replace("'SECRET'", &format!("'{password}'"))
 }
 
 #[cfg(test)]
@@ -40,17 +27,6 @@ mod tests {
 
     use super::super::cql::split;
     use super::*;
-
-    #[test]
-    fn the_page_has_each_kind_of_lines_once() {
-        for language in ["yaml", "jvm", "cql"] {
-            assert_eq!(
-                MANUAL_TEXT.matches(&format!("\n```{language}\n")).count(),
-                1
-            );
-            assert!(!block(language).trim().is_empty(), "{language}");
-        }
-    }
 
     #[test]
     fn the_role_gets_the_password_and_has_no_more_rights_than_it_needs() {
