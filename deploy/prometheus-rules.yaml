@@ -53,6 +53,22 @@ groups:
           summary: "{{ $labels.instance }} has too little disk space and defers mail"
           runbook: docs/manual/alerts.md#cassmailstorefull
 
+      - alert: CassmailDiskFills
+        expr: max(cassmail_store_fullest_disk_percent) >= 70
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a disk of Cassandra is {{ $value }} % full"
+          runbook: docs/manual/alerts.md#cassmaildiskfills
+
+      - alert: CassmailRepairOverdue
+        expr: max(cassmail_store_repair_overdue) == 1
+        for: 30m
+        labels: {severity: page}
+        annotations:
+          summary: "the repair of Cassandra is overdue, so removed mail can come back"
+          runbook: docs/manual/alerts.md#cassmailrepairoverdue
+
       - alert: CassmailUnreachable
         expr: cassmail_store_unreachable == 1
         for: 1m

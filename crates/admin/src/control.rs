@@ -9,7 +9,7 @@ use cassmail_mail::Domain;
 use cassmail_store::Store;
 use cassmail_telemetry::Metrics;
 
-use crate::api::cluster::DataCenterInfo;
+use crate::api::cluster::{DataCenterInfo, DiskInfo};
 use crate::api::nodes::{CertificateInfo, NodeInfo, ReloadResult};
 use crate::api::store::{ClusterInfo, FormatInfo, MaintenanceReport, ScrubInfo};
 
@@ -71,6 +71,20 @@ pub struct Topology {
     pub full_nodes: Vec<String>,
 }
 
+/// What the Cassandra nodes have said about themselves.
+#[derive(Debug, Clone, Default)]
+pub struct CassandraCondition {
+    /// The bytes of the keyspace, by the addresses of the nodes.
+    pub keyspace_bytes: BTreeMap<String, u64>,
+    /// The disks of the nodes in data centers with replicas.
+    pub disks: Vec<DiskInfo>,
+    /// The seconds by which each node's clock is ahead of that of this process.
+    pub clocks: BTreeMap<String, i64>,
+    /// Whether a repair is overdue, or the statement that would allow the question. None without
+    /// an answer.
+    pub is_repair_overdue: Option<Result<bool, String>>,
+}
+
 /// Maintenance that depends on the kind of store.
 pub trait StoreControl: Send + Sync {
     /// Copies everything that is durable now into a new folder.
@@ -78,6 +92,9 @@ pub trait StoreControl: Send + Sync {
 
     /// Opens a backup for reading. The caller closes it.
     fn open_backup(&self, folder: &Path) -> ControlFuture<'_, Box<dyn Store>>;
+
+    /// Opens the Cassandra keyspace of a configuration for reading. The caller closes it.
+    fn open_keyspace(&self, configuration: &Path) -> ControlFuture<'_, Box<dyn Store>>;
 
     /// Reads everything and verifies it.
     fn check(&self) -> MaintenanceFuture<'_>;
@@ -102,9 +119,9 @@ pub trait StoreControl: Send + Sync {
         self.nodes()
     }
 
-    /// The bytes that the keyspace takes on each Cassandra node that answers, by its address.
-    fn keyspace_sizes(&self) -> ControlFuture<'_, BTreeMap<String, u64>> {
-        Box::pin(std::future::ready(Ok(BTreeMap::new())))
+    /// Asks the Cassandra nodes about their disks, clocks and repairs.
+    fn condition(&self) -> ControlFuture<'_, CassandraCondition> {
+        Box::pin(std::future::ready(Ok(CassandraCondition::default())))
     }
 
     /// The machine of this process.

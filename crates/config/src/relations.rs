@@ -42,7 +42,6 @@ pub fn check(loaded: &Loaded) -> Result<Vec<Advice>, Problems> {
         the_scope_is_valid(settings),
         room_is_kept_for_two_segments(settings),
         a_cluster_can_be_found(settings),
-        the_own_data_center_is_named(settings),
         cassandra_login_is_complete(settings),
         cassandra_certificate_is_complete(settings),
         the_api_has_a_certificate(settings),
@@ -338,30 +337,20 @@ fn room_is_kept_for_two_segments(settings: &Settings) -> Option<RelationError> {
 
 fn a_cluster_can_be_found(settings: &Settings) -> Option<RelationError> {
     const KEY: &str = "store.cassandra.contact_points";
-    const EXPECTED: &str = "expected addresses with ports, such as [\"10.0.1.1:9042\"]";
+    const EXPECTED: &str = "expected hosts, such as [\"10.0.1.1\", \"db2:9042\"]";
     let points = &settings.cassandra.contact_points;
     if settings.store.kind == StoreKind::Cassandra && points.is_empty() {
         return Some(fault(KEY, format!("{EXPECTED}, got none")));
     }
-    let wrong = points.iter().find(|point| !has_port(point))?;
+    let wrong = points.iter().find(|point| !is_host(point))?;
     Some(fault(KEY, format!("{EXPECTED}, got {wrong:?}")))
 }
 
-fn has_port(point: &str) -> bool {
-    let split = point.rsplit_once(':');
-    split.is_some_and(|(host, port)| {
-        !host.is_empty() && port.parse().is_ok_and(|port: u16| port > 0)
-    })
-}
-
-fn the_own_data_center_is_named(settings: &Settings) -> Option<RelationError> {
-    let is_missing = settings.cassandra.local_datacenter.is_empty();
-    (settings.store.kind == StoreKind::Cassandra && is_missing).then(|| {
-        let text =
-            "expected the name of the local data center in Cassandra, such as \"dc1\" (nodetool \
-             status shows it), got \"\"";
-        fault("store.cassandra.local_datacenter", text)
-    })
+/// Whether this is a name or an address, with or without a port.
+fn is_host(point: &str) -> bool {
+    let (host, port) = point.rsplit_once(':').unwrap_or((point, "9042"));
+    point.parse::<std::net::Ipv6Addr>().is_ok()
+        || (!host.is_empty() && port.parse().is_ok_and(|port: u16| port > 0))
 }
 
 fn cassandra_login_is_complete(settings: &Settings) -> Option<RelationError> {

@@ -23,19 +23,15 @@ fn incomplete_cluster_settings_are_refused() {
     for (lines, told) in [
         (
             "local_datacenter = \"dc1\"\n",
-            "default: store.cassandra.contact_points: expected addresses with ports, such as \
-             [\"10.0.1.1:9042\"], got none",
+            "default: store.cassandra.contact_points: expected hosts, such as [\"10.0.1.1\", \
+             \"db2:9042\"], got none",
         ),
         (
-            "contact_points = [\"127.0.0.1\"]\nlocal_datacenter = \"dc1\"\n",
-            "cassmail.toml:4: store.cassandra.contact_points: expected addresses with ports, such \
-             as [\"10.0.1.1:9042\"], got \"127.0.0.1\"",
+            "contact_points = [\"db:cql\"]\n",
+            "cassmail.toml:4: store.cassandra.contact_points: expected hosts, such as \
+             [\"10.0.1.1\", \"db2:9042\"], got \"db:cql\"",
         ),
-        (
-            "contact_points = [\"127.0.0.1:9042\"]\n",
-            "default: store.cassandra.local_datacenter: expected the name of the local data center \
-             in Cassandra, such as \"dc1\" (nodetool status shows it), got \"\"",
-        ),
+        ("contact_points = [\"db\", \"2001:db8::a\"]\n", ""),
         (
             "contact_points = [\"db:9042\"]\nlocal_datacenter = \"dc1\"\nuser = \"mail\"\n",
             "default: store.cassandra.password_file: expected the file with the password of \

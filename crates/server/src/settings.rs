@@ -67,6 +67,15 @@ pub fn load(target: &Target) -> Outcome<Loaded> {
     Source::read(target)?.load()
 }
 
+/// Loads the configuration of another store. The environment is left out: it describes this one.
+pub(crate) fn load_other(file: &Path) -> Outcome<Loaded> {
+    let (name, text) = (file.to_string_lossy(), read(file)?);
+    let loaded = cassmail_config::load(Some((&name, &text)), []);
+    let mut loaded = loaded.map_err(Failure::configuration)?;
+    paths::make_absolute(&mut loaded, file)?;
+    Ok(loaded)
+}
+
 /// The options of the command line with the text of the configuration, which is read only once.
 #[derive(Clone)]
 pub struct Source {

@@ -98,6 +98,12 @@ impl Cassandra {
         Self::open_on(Driver::open(options).await?, options).await
     }
 
+    /// Opens a store only to read it. This process becomes no node, and does no work of others.
+    pub async fn open_to_read(options: &Options) -> Result<Self, OpenError> {
+        let core = Core::connect(Driver::open(options).await?, options).await?;
+        Ok(Self { core })
+    }
+
     /// Opens a store on any connection, such as that of a simulation.
     pub async fn open_on(
         connection: Arc<dyn Connection>,
@@ -370,9 +376,7 @@ impl Store for Cassandra {
 
     fn health(&self) -> Health {
         if self.core.session.is_silent() {
-            return Health::Unreachable(
-                "Cassandra does not respond in this data center".to_owned(),
-            );
+            return Health::Unreachable(self.core.session.availability.cause().to_owned());
         }
         if self.core.is_full() {
             return Health::Full;

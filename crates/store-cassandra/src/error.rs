@@ -8,7 +8,7 @@
 use std::error::Error;
 
 use cassmail_store::{ErrorKind, Reason, StoreError};
-use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
+use scylla::errors::{DbError, ExecutionError, PrepareError, RequestAttemptError};
 
 /// The name of an operation, as error messages show it.
 pub(crate) type Verb = &'static str;
@@ -120,6 +120,22 @@ pub(crate) fn are_roles_unreadable(text: &str) -> bool {
     text.starts_with("Unable to perform authorization")
 }
 
+/// The answer of a node to a request, or to its preparation.
+pub(crate) fn attempt_of(error: &ExecutionError) -> Option<&RequestAttemptError> {
+    match error {
+        ExecutionError::LastAttemptError(attempt)
+        | ExecutionError::PrepareError(PrepareError::AllAttemptsFailed {
+            first_attempt: attempt,
+        }) => Some(attempt),
+        _ => None,
+    }
+}
+
+/// Whether the keyspace or a table is missing.
+pub(crate) fn is_invalid(error: &RequestAttemptError) -> bool {
+    matches!(error, RequestAttemptError::DbError(DbError::Invalid, _))
+}
+
 /// The CQL statement that gives a keyspace a commit log.
 pub(crate) fn enable_durable_writes(keyspace: &str) -> String {
     format!("ALTER KEYSPACE \"{keyspace}\" WITH durable_writes = true")
@@ -205,6 +221,15 @@ pub enum OpenError {
         /// The keyspace.
         keyspace: String,
     },
+    /// The role may not read the keyspace; with the statement that allows it.
+    #[error("the role of cassmail has no permission on its keyspace; in cqlsh: {0}")]
+    Forbidden(String),
+    /// The data center is not set, and could be any of these.
+    #[error(
+        "the data center of this server is one of {0}; set store.cassandra.local_datacenter, or \
+         name only nodes of one, by the addresses that they announce"
+    )]
+    UnclearCenter(String),
     /// The schema is of another version.
     #[error(
         "the schema has version {found}, but this version of cassmail needs {needed}; to see what \

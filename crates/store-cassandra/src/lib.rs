@@ -26,6 +26,7 @@
 //! | what if the link between data centers is full? | `link/` |
 //! | what if a data center is away? | `heal/` |
 //! | is a cluster fit for mail? | `check/` |
+//! | how full are the disks, and is a repair overdue? | `check/condition.rs` |
 //! | what does a scrub do? | `scrub/` |
 //! | what happened to a message? | `traces.rs` |
 //! | where are signing keys, sending stops and records of imports? | `item_sets/` |
@@ -92,13 +93,15 @@ const MAINTAINED: &str = "store.maintained";
 const REACH: &str = "store.reach.changed";
 
 pub use cassandra::{Cassandra, StoreFigures};
+pub use check::condition::{ClusterCondition, NodeCondition, RepairState};
+pub use check::readiness::{Readiness, check_readiness};
 pub use check::{ClusterCheck, Finding, State, Topic, check_cluster};
 pub use cluster::heartbeats::KnownNode;
 pub use cluster::tls::{Encryption, EncryptionError, EncryptionFiles};
 pub use cluster::topology::{DataCenter, Topology};
 pub use copying::{CopyLease, LeaseError};
 pub use error::OpenError;
-pub use options::{CommitLog, Login, Options};
+pub use options::{CommitLog, Login, Options, PasswordSource};
 pub use queue::duty::{QueueDuty, QueueRole};
 pub use schema::finish::{FIRST_HEARTBEAT_TIMEOUT, FinishError, OlderNode};
 pub use schema::migrate::{Effect, Migration, MigrationStep, migrate, plan};

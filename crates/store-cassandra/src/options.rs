@@ -10,7 +10,7 @@ use crate::Encryption;
 /// How a store is opened.
 #[derive(Clone)]
 pub struct Options {
-    /// Some nodes of the own data center, as `address:port`.
+    /// Some nodes of the own data center, as `address` or `address:port`.
     pub contact_points: Vec<String>,
     /// The own data center, as Cassandra calls it: requests go to its nodes only.
     pub data_center: String,
@@ -18,6 +18,8 @@ pub struct Options {
     pub keyspace: String,
     /// The login of cassmail, if Cassandra asks for one.
     pub login: Option<Login>,
+    /// Gives the present password for each new connection; without it, that of `login` stays.
+    pub password_source: Option<PasswordSource>,
     /// How connections are encrypted, if they are.
     pub encryption: Option<Encryption>,
     /// What to do when a node acknowledges writes before they are on its disk.
@@ -36,6 +38,9 @@ pub struct Options {
     /// The time.
     pub clock: Arc<dyn Clock>,
 }
+
+/// Reads a password, or says why it cannot.
+pub type PasswordSource = Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
 
 /// A user of Cassandra.
 #[derive(Clone)]
@@ -69,6 +74,7 @@ impl Options {
             data_center: data_center.into(),
             keyspace: keyspace.into(),
             login: None,
+            password_source: None,
             encryption: None,
             commit_log: CommitLog::default(),
             in_flight: 256,

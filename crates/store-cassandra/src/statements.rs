@@ -551,6 +551,15 @@ pub(crate) mod node_queries {
     /// What each table takes on the disks of the asked node, rounded up.
     pub(crate) const DISK_USAGE: &str =
         "SELECT keyspace_name, mebibytes FROM system_views.disk_usage";
+    /// The files of each snapshot on the asked node, in bytes. Cassandra's threshold counts all of
+    /// them, also those that a snapshot shares with its table.
+    pub(crate) const SNAPSHOTS: &str = "SELECT size_on_disk FROM system_views.snapshots";
+    /// When each table of a keyspace was created or last altered.
+    pub(crate) const TABLE_TIMES: &str =
+        "SELECT WRITETIME(id) FROM system_schema.tables WHERE keyspace_name = ?";
+    /// Creates nothing, since it has no valid strategy. Cassandra checks the permission first.
+    pub(crate) const MAY_CREATE_KEYSPACE: &str =
+        "CREATE KEYSPACE cassmail_probe WITH replication = {'class': 'None'}";
     /// The replication of a keyspace.
     pub(crate) const KEYSPACE: &str =
         "SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = ?";

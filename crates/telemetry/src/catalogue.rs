@@ -196,6 +196,16 @@ catalogue! {
         "Operations of the store with an unknown outcome.", "Does it stay near zero, as it must?";
     store_full: Gauge = "cassmail_store_full",
         "1 while new mail is deferred because there is too little space.", "Is there enough space?";
+    store_fullest_disk_bytes: Gauge = "cassmail_store_fullest_disk_bytes",
+        "Bytes of tables and snapshots on the Cassandra node with the fullest disk.",
+        "How fast do the disks fill?";
+    store_fullest_disk_percent: Gauge = "cassmail_store_fullest_disk_percent",
+        "How full the fullest disk of a Cassandra node is; 0 if no node has the setting \
+         data_disk_usage_max_disk_size.",
+        "Will mail stop soon?";
+    store_repair_overdue: Gauge = "cassmail_store_repair_overdue",
+        "1 while a part of the keyspace has had no repair for eight days (Cassandra).",
+        "Can removed mail come back?";
     store_degraded: Gauge = "cassmail_store_degraded",
         "1 while a data center does not respond, or does not yet have everything that was \
          acknowledged without it.",

@@ -73,4 +73,21 @@ pub struct CassandraNode {
     /// Bytes that the keyspace takes on its disks; null if it has not said.
     #[serde(default)]
     pub keyspace_bytes: Option<u64>,
+    /// Null if it has not said, or has no replicas.
+    #[serde(default)]
+    pub disk: Option<DiskInfo>,
+}
+
+/// An estimate of how full the disk of a Cassandra node is.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[schema(as = Disk)]
+pub struct DiskInfo {
+    /// The address of the node.
+    pub node: String,
+    /// Bytes of all its tables and snapshots.
+    pub used_bytes: u64,
+    /// Their share of `data_disk_usage_max_disk_size`; null if that is not set.
+    pub used_percent: Option<u64>,
+    /// Above this percentage new mail is deferred; null if the node has no threshold.
+    pub limit_percent: Option<u64>,
 }

@@ -17,11 +17,16 @@ pub const RESTORE: Endpoint<(), Json<RestoreRequestInfo>, List<BackupMessageInfo
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = Restore)]
+#[expect(clippy::struct_excessive_bools, reason = "switches of a command")]
 pub struct RestoreRequestInfo {
     pub address: String,
     /// The absolute path of the backup, on the machine of the server.
     #[schema(value_type = String)]
     pub folder: PathBuf,
+    /// Whether `folder` is instead a configuration whose keyspace has a snapshot. Only on the
+    /// socket of the server.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_keyspace: bool,
     /// The IDs of the messages; without any, all that the mailbox does not have.
     #[serde(default)]
     pub ids: Vec<String>,

@@ -5,6 +5,7 @@ use cassmail_store::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::cluster::DiskInfo;
 use super::jobs::JobRun;
 use super::{Endpoint, List, Verb};
 
@@ -38,6 +39,9 @@ pub struct StatusInfo {
     /// null on one machine.
     #[serde(default)]
     pub keyspace_bytes: Option<u64>,
+    /// The fullest disk of a Cassandra node; null on one machine.
+    #[serde(default)]
+    pub fullest_disk: Option<DiskInfo>,
     /// Milliseconds that a write waits for the other data centers; null if it does not.
     #[serde(default)]
     pub link_wait_ms: Option<u64>,
@@ -74,6 +78,9 @@ pub struct AttentionItem {
     pub names: Vec<String>,
     /// How many it is about, including those in `names`.
     pub total: u64,
+    /// What to do outside of cassmail, such as on the machines of Cassandra.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
 }
 
 /// How soon an administrator is needed.
@@ -97,6 +104,12 @@ pub enum AttentionKind {
     /// `outbound.mode` is `hold`.
     OutboundHeld,
     StorageDegraded,
+    /// Mail will soon be deferred. Names: Cassandra nodes.
+    FillingDisks,
+    /// Cassandra was not repaired in time.
+    OverdueRepair,
+    /// Names: nodes of cassmail and of Cassandra.
+    WrongClocks,
     /// Names: nodes.
     SilentNodes,
     /// Names: accounts that may not send.

@@ -21,12 +21,14 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<ClusterOverview>> {
     let mut data_centers = topology
         .map(|topology| topology.data_centers)
         .unwrap_or_default();
-    let sizes = api.monitoring.status.keyspace_sizes.lock().clone();
+    let condition = api.monitoring.status.cassandra.lock().clone();
     for node in data_centers
         .iter_mut()
         .flat_map(|center| &mut center.cassandra_nodes)
     {
-        node.keyspace_bytes = sizes.get(&node.address).copied();
+        node.keyspace_bytes = condition.keyspace_bytes.get(&node.address).copied();
+        let mut disks = condition.disks.iter();
+        node.disk = disks.find(|disk| disk.node == node.address).cloned();
         if !node.is_up {
             degraded.push(format!("Cassandra node {} does not respond", node.address));
         }
@@ -74,7 +76,7 @@ async fn nodes(api: &Api) -> ApiResult<Vec<(Option<String>, ClusterNode)>> {
     });
     let reported = reports.into_iter().map(|report| {
         let node = ClusterNode {
-            state: if report.is_silent(api.now()) {
+            state: if report.is_silent(api) {
                 NodeState::Silent
             } else {
                 NodeState::Alive

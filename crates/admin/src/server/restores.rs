@@ -1,7 +1,9 @@
 //! `/v1/store/restore`: restores messages of a backup into a mailbox.
 
 use axum::Json;
-use cassmail_service::{AdministrationError, BackupMessage, RestoreOutcome, RestoreRequest};
+use cassmail_service::{
+    AdminIdentity, AdministrationError, BackupMessage, RestoreOutcome, RestoreRequest,
+};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::restores::{BackupMessageInfo, RESTORE, RestoreOutcomeInfo, RestoreRequestInfo};
@@ -42,7 +44,16 @@ async fn restore(
         from_removed_account: sent.from_removed_account,
         is_dry_run: sent.dry_run,
     };
-    let backup = super::told(api.store_control.open_backup(&sent.folder).await)?;
+    let opening = if !sent.is_keyspace {
+        api.store_control.open_backup(&sent.folder)
+    } else if call.by.identity == AdminIdentity::Owner {
+        api.store_control.open_keyspace(&sent.folder)
+    } else {
+        // Errors quote the file, which could be any secret of the server.
+        let why = "allowed only on the socket of the server; use cassmail mailbox restore";
+        return Err(Problem::invalid("is_keyspace", why));
+    };
+    let backup = super::told(opening.await)?;
     let restored = api.importer.restore(&address, &*backup, &request).await;
     let closed = backup.close().await;
     let restored = restored?;

@@ -36,7 +36,7 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
         }
     }
     let last_run = |name| jobs.iter().find(|job| job.name == name)?.last_run.clone();
-    let sizes = api.monitoring.status.keyspace_sizes.lock().clone();
+    let condition = api.monitoring.status.cassandra.lock().clone();
     let machine = api.store_control.machine();
     Ok(Json(StatusInfo {
         sentence,
@@ -46,7 +46,11 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
         started_at: api.monitoring.status.started_at.get().copied(),
         counts: survey::counts(&api),
         free_disk_bytes: machine.free_disk_bytes,
-        keyspace_bytes: sizes.into_values().reduce(u64::saturating_add),
+        fullest_disk: condition.fullest_disk(),
+        keyspace_bytes: condition
+            .keyspace_bytes
+            .into_values()
+            .reduce(u64::saturating_add),
         link_wait_ms: api.store_control.topology().and_then(|it| it.link_wait_ms),
         queued: view
             .map(|view| attention::waiting_entries(&view, 0) + view.held.iter().sum::<u64>()),

@@ -13,7 +13,7 @@ use super::claims::{self, Claim};
 use super::dns_findings::{self, Finding};
 use super::node_reports::{self, NodeReport};
 use super::survey::{self, SurveyAge};
-use super::{blocked_logins, counted, jobs};
+use super::{blocked_logins, cassandra, counted, jobs};
 use crate::api::jobs::JobOutcome;
 use crate::api::nodes::CertificateInfo;
 use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
@@ -118,16 +118,13 @@ pub(crate) fn of_mail_flow(api: &Api) -> Vec<AttentionItem> {
     let mut items = Vec::new();
     match api.monitoring.store.health() {
         Health::Healthy => {}
-        Health::Full => {
-            let nodes = api.store_control.topology().unwrap_or_default().full_nodes;
-            let place = match &nodes[..] {
-                [] => String::new(),
-                [node] => format!(" on the Cassandra node {node}"),
-                nodes => format!(" on the Cassandra nodes {}", nodes.join(", ")),
-            };
-            let text = format!("No mail is accepted: the disk is full{place}.");
-            items.push(item(Kind::StorageFull, text));
-        }
+        Health::Full => items.push(match api.store_control.topology() {
+            Some(topology) => cassandra::deferral_item(&topology.full_nodes),
+            None => item(
+                Kind::StorageFull,
+                "No mail is accepted: the disk is full.".to_owned(),
+            ),
+        }),
         Health::Degraded(how) => {
             items.push(item(
                 Kind::StorageDegraded,
@@ -169,7 +166,7 @@ pub(crate) fn waiting_entries(view: &QueueView, first_age: usize) -> u64 {
         .sum()
 }
 
-fn item(kind: Kind, sentence: String) -> AttentionItem {
+pub(super) fn item(kind: Kind, sentence: String) -> AttentionItem {
     let is_broken = matches!(
         kind,
         Kind::StorageAway
@@ -191,7 +188,23 @@ fn item(kind: Kind, sentence: String) -> AttentionItem {
         sentence,
         names: Vec::new(),
         total: 1,
+        remedy: None,
     }
+}
+
+/// An item unless `total` is zero; `words` follow the number, for one and for many.
+pub(super) fn named_item(
+    kind: Kind,
+    words: [&str; 2],
+    names: &[impl Display],
+    total: u64,
+) -> Option<AttentionItem> {
+    let names = names.iter().take(MAX_NAMES).map(ToString::to_string);
+    (total > 0).then(|| AttentionItem {
+        names: names.collect(),
+        total,
+        ..item(kind, format!("{}.", counted(total, words[0], words[1])))
+    })
 }
 
 /// The list for one login, while it is made.
@@ -207,19 +220,8 @@ impl Attention<'_> {
         self.items.push(item(kind, sentence));
     }
 
-    /// Adds an item unless `total` is zero; `words` follow the number, for one and for many.
     fn add_counted(&mut self, kind: Kind, words: [&str; 2], names: &[impl Display], total: u64) {
-        if total > 0 {
-            self.items.push(AttentionItem {
-                names: names
-                    .iter()
-                    .take(MAX_NAMES)
-                    .map(ToString::to_string)
-                    .collect(),
-                total,
-                ..item(kind, format!("{}.", counted(total, words[0], words[1])))
-            });
-        }
+        self.items.extend(named_item(kind, words, names, total));
     }
 
     fn add_named(&mut self, kind: Kind, words: [&str; 2], names: &[impl Display]) {
@@ -300,9 +302,10 @@ impl Attention<'_> {
 
     fn nodes(&mut self, mut reports: Vec<NodeReport>) {
         reports.push(NodeReport::of_this_node(self.api));
+        self.items.extend(cassandra::items(self.api, &reports));
         let (mut silent, mut drained) = (Vec::new(), Vec::new());
         for report in reports {
-            if report.is_silent(self.api.now()) {
+            if report.is_silent(self.api) {
                 silent.push(report.name);
             } else if report.drained {
                 drained.push(report.name);

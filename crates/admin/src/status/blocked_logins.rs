@@ -109,7 +109,7 @@ pub(crate) async fn reported(
     }
     let orders: Orders = ItemSet::Unblocks.all(&*api.monitoring.store).await?;
     let mut lines = Vec::new();
-    for report in reports.iter().filter(|report| !report.is_silent(api.now())) {
+    for report in reports.iter().filter(|report| !report.is_silent(api)) {
         let is_ordered = |key: &String| {
             orders
                 .get(key)

@@ -5,6 +5,7 @@
 
 pub(crate) mod attention;
 pub(crate) mod blocked_logins;
+mod cassandra;
 mod claims;
 pub(crate) mod dns_findings;
 pub(crate) mod jobs;
@@ -13,7 +14,6 @@ pub(crate) mod survey;
 pub(crate) mod traffic_history;
 mod worker;
 
-use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::OnceLock;
 
@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 
 pub use worker::StatusWorker;
 
+use crate::control::CassandraCondition;
 use crate::server::ApiResult;
 
 /// What the [`StatusWorker`] of this process has found, for the calls of the API.
@@ -34,8 +35,7 @@ pub struct StatusState {
     survey: Mutex<survey::SurveyState>,
     /// Wakes the background when a call has found the last survey too old.
     survey_wanted: tokio::sync::Notify,
-    /// The bytes of the keyspace on each Cassandra node, by its address.
-    pub(crate) keyspace_sizes: Mutex<BTreeMap<String, u64>>,
+    pub(crate) cassandra: Mutex<CassandraCondition>,
     traffic: Mutex<traffic_history::OwnTraffic>,
 }
 
@@ -46,7 +46,7 @@ impl Default for StatusState {
             started_at: OnceLock::new(),
             survey: Mutex::default(),
             survey_wanted: tokio::sync::Notify::new(),
-            keyspace_sizes: Mutex::default(),
+            cassandra: Mutex::default(),
             traffic: Mutex::default(),
         }
     }

@@ -28,7 +28,7 @@ const MAX_PROMPT_THROTTLES: usize = 20;
 /// Seconds between two removals of obsolete reports, for which all reports are read.
 const CLEANUP_SECONDS: u64 = 600;
 
-/// The state of a node. Times are in seconds since 1970.
+/// The state of a node. Times are in seconds since 1970, by the [clock of the cluster](corrected).
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct NodeReport {
@@ -40,6 +40,7 @@ pub(crate) struct NodeReport {
     pub(crate) version: String,
     pub(crate) started_at: Option<u64>,
     pub(crate) drained: bool,
+    pub(crate) has_wrong_clock: bool,
     pub(crate) queued: Option<u64>,
     pub(crate) taken_over: Vec<String>,
     pub(crate) waiting_for_healing: Option<u64>,
@@ -55,10 +56,16 @@ impl NodeReport {
     pub(crate) fn of_this_node(api: &Api) -> Self {
         let (topology, counts) = (api.store_control.topology(), api.store_control.cluster());
         Self {
-            at: api.now(),
+            at: now(api),
+            has_wrong_clock: clock_error(api) != 0,
             name: api.store_control.machine().hostname,
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            started_at: api.monitoring.status.started_at.get().copied(),
+            started_at: api
+                .monitoring
+                .status
+                .started_at
+                .get()
+                .map(|at| corrected(api, *at)),
             drained: api.monitoring.drained.load(Ordering::Relaxed),
             queued: api
                 .queue
@@ -74,17 +81,31 @@ impl NodeReport {
         }
     }
 
-    pub(crate) fn is_silent(&self, now: u64) -> bool {
-        now.saturating_sub(self.at) >= MAX_SILENCE_SECONDS
+    pub(crate) fn is_silent(&self, api: &Api) -> bool {
+        now(api).saturating_sub(self.at) >= MAX_SILENCE_SECONDS
     }
 
     /// Whether the node has been silent for a day, or a node with its name has started since.
-    fn is_obsolete(&self, now: u64, all: &[Self]) -> bool {
+    fn is_obsolete(&self, api: &Api, all: &[Self]) -> bool {
         let is_successor =
             |other: &Self| other.name == self.name && other.started_at > Some(self.at);
-        now.saturating_sub(self.at) >= REPORT_TTL_SECONDS
-            || (self.is_silent(now) && all.iter().any(is_successor))
+        now(api).saturating_sub(self.at) >= REPORT_TTL_SECONDS
+            || (self.is_silent(api) && all.iter().any(is_successor))
     }
+}
+
+fn clock_error(api: &Api) -> i64 {
+    api.monitoring.status.cassandra.lock().clock_error()
+}
+
+/// A time of this process by the clock of Cassandra. Otherwise a node that is behind would count as
+/// silent, and to one that is ahead all others would.
+fn corrected(api: &Api, seconds: u64) -> u64 {
+    seconds.saturating_add_signed(clock_error(api))
+}
+
+fn now(api: &Api) -> u64 {
+    corrected(api, api.now())
 }
 
 /// What does not work in a store, for people.
@@ -113,7 +134,7 @@ async fn read(api: &Api) -> ApiResult<(Vec<NodeReport>, Vec<String>)> {
     all.push(NodeReport::of_this_node(api));
     let (mut current, mut obsolete) = (Vec::new(), Vec::new());
     for (key, report) in stored {
-        if report.is_obsolete(api.now(), &all) {
+        if report.is_obsolete(api, &all) {
             obsolete.push(key);
         } else {
             current.push(report);
@@ -135,7 +156,7 @@ impl Reporter {
     pub(super) async fn exchange(&mut self, api: &Api) -> ApiResult<()> {
         let store = &*api.monitoring.store;
         blocked_logins::follow_orders(api, &mut self.followed).await?;
-        let is_fresh = api.now().abs_diff(self.written.at) < REFRESH_SECONDS;
+        let is_fresh = now(api).abs_diff(self.written.at) < REFRESH_SECONDS;
         let is_costly = self.written.throttled.len() > MAX_PROMPT_THROTTLES;
         if is_fresh && is_costly {
             return Ok(());
@@ -156,7 +177,7 @@ impl Reporter {
         if is_fresh && report == self.written {
             return Ok(());
         }
-        report.at = api.now();
+        report.at = now(api);
         if !is_fresh {
             let nodes = told(api.store_control.nodes().await)?;
             if let Some(this) = nodes.into_iter().find(|node| node.is_this) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::node_reports::Reporter;
-use super::{dns_findings, log_failure, survey, traffic_history};
+use super::{cassandra, dns_findings, log_failure, survey, traffic_history};
 use crate::server::Api;
 use crate::{AdminServices, Monitoring};
 
@@ -18,9 +18,6 @@ const TRAFFIC_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The time between two looks whether the DNS check is due, and from the start to the first.
 const DNS_INTERVAL: Duration = Duration::from_mins(10);
-
-/// The time between two questions to all Cassandra nodes about the size of the keyspace.
-const SIZE_INTERVAL: Duration = Duration::from_mins(10);
 
 /// Maximum time that a shutdown waits for the last writes.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -71,11 +68,19 @@ impl StatusWorker {
                 }
             }
         };
-        let sizes = async {
-            while self.api.is_in_cluster() {
-                self.measure_keyspace().await;
-                clock.sleep(SIZE_INTERVAL).await;
+        let cluster = async {
+            if !self.api.is_in_cluster() {
+                return;
             }
+            // Before the first report, whose time must be right.
+            let mut pause = self.measure_cassandra().await;
+            let measure = async {
+                loop {
+                    clock.sleep(pause).await;
+                    pause = self.measure_cassandra().await;
+                }
+            };
+            tokio::join!(exchange, measure);
         };
         let dns = async {
             loop {
@@ -87,7 +92,7 @@ impl StatusWorker {
         tokio::select! {
             biased;
             _ = stopped.wait_for(|stopped| *stopped) => {}
-            _ = async { tokio::join!(exchange, traffic, survey, sizes, dns) } => {}
+            _ = async { tokio::join!(cluster, traffic, survey, dns) } => {}
         }
         tokio::select! {
             biased;
@@ -109,10 +114,9 @@ impl StatusWorker {
         log_failure("save the traffic", traffic_history::save(&self.api).await);
     }
 
-    /// Asks the Cassandra nodes what the keyspace takes on their disks.
-    pub async fn measure_keyspace(&self) {
-        let sizes = self.api.store_control.keyspace_sizes().await;
-        *self.api.monitoring.status.keyspace_sizes.lock() = sizes.unwrap_or_default();
+    /// Asks the Cassandra nodes about themselves; returns the time until that is due again.
+    pub async fn measure_cassandra(&self) -> Duration {
+        cassandra::measure(&self.api).await
     }
 
     /// Waits until a call has found the last survey too old.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_admin::Topology;
-use cassmail_admin::api::cluster::{CassandraNode, DataCenterInfo};
+use cassmail_admin::api::cluster::{CassandraNode, DataCenterInfo, DiskInfo};
 use cassmail_store::{Health, ItemSet, MemoryStore};
 use cassmail_telemetry::{Outcome, Protocol};
 use serde_json::{Value, json};
@@ -239,6 +239,7 @@ fn data_center(name: &str, is_up: bool) -> DataCenterInfo {
             address: format!("{name}:9042"),
             is_up,
             keyspace_bytes: None,
+            disk: None,
         }],
     }
 }
@@ -266,7 +267,8 @@ async fn during_a_cut_each_data_center_is_shown_with_its_nodes() {
     one.script
         .set_health(Some(Health::Degraded(away.to_owned())));
     one.clock.advance(Duration::from_mins(2));
-    one.worker.measure_keyspace().await;
+    one.store_control.condition.lock().keyspace_bytes = [("dc1:9042".to_owned(), 1 << 20)].into();
+    one.worker.measure_cassandra().await;
     let shown = one.get("/v1/cluster").await.json();
     assert_eq!(
         shown["degraded"],
@@ -286,4 +288,68 @@ async fn during_a_cut_each_data_center_is_shown_with_its_nodes() {
         one.get("/v1/status").await.json()["keyspace_bytes"],
         1 << 20
     );
+}
+
+#[tokio::test]
+async fn the_fullest_disk_needs_attention_ten_points_before_mail_stops() {
+    let (api, _) = two_nodes();
+    let disk = |node: &str, used_bytes, used_percent| DiskInfo {
+        node: node.to_owned(),
+        used_bytes,
+        used_percent,
+        limit_percent: Some(80),
+    };
+    for (percent, fullest, names) in [
+        (None, "large", Value::Null),
+        (Some(69), "small", Value::Null),
+        (Some(70), "small", json!(["small"])),
+    ] {
+        api.store_control.condition.lock().disks = vec![
+            disk("small", 1, percent),
+            disk("large", 9, percent.and(Some(5))),
+        ];
+        api.worker.measure_cassandra().await;
+        assert_eq!(
+            api.get("/v1/status").await.json()["fullest_disk"]["node"],
+            fullest
+        );
+        assert_eq!(item(&api, "filling_disks").await["names"], names);
+    }
+    assert_eq!(api.metrics.store_fullest_disk_percent.get(), 70);
+}
+
+#[tokio::test]
+async fn an_overdue_repair_is_shown_until_cassandra_says_otherwise() {
+    let (api, _) = two_nodes();
+    for (answer, is_shown) in [
+        (Some(Ok(true)), true),
+        (None, true),
+        (Some(Ok(false)), false),
+    ] {
+        api.store_control.condition.lock().is_repair_overdue = answer;
+        api.worker.measure_cassandra().await;
+        assert_eq!(
+            item(&api, "overdue_repair").await["remedy"].is_string(),
+            is_shown
+        );
+        assert_eq!(api.metrics.store_repair_overdue.get(), i64::from(is_shown));
+    }
+}
+
+#[tokio::test]
+async fn a_node_with_a_wrong_clock_is_named_and_no_node_counts_as_silent() {
+    const ERROR: i64 = 9 * 3600;
+    for (cassandra, wrong) in [(0, "mx1"), (ERROR, "mx2")] {
+        let (later, earlier) = two_nodes();
+        later.clock.advance(Duration::from_hours(9));
+        for (api, ahead) in [(&later, cassandra - ERROR), (&earlier, cassandra)] {
+            api.store_control.condition.lock().clocks = [("dc1:9042".to_owned(), ahead)].into();
+            api.worker.measure_cassandra().await;
+            api.worker.exchange().await;
+        }
+        for api in [&later, &earlier] {
+            assert_eq!(item(api, "wrong_clocks").await["names"], json!([wrong]));
+            assert_eq!(item(api, "silent_nodes").await, Value::Null);
+        }
+    }
 }

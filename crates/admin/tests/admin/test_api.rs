@@ -1,6 +1,5 @@
 //! The admin API over a store in memory, and requests to it.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::path::Path;
@@ -11,10 +10,11 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderMap, Method, Request, StatusCode, header};
 use cassmail_admin::{
-    AdminServices, CertificateInfo, ClusterInfo, ControlFuture, FormatInfo, HealthAccess,
-    LoginAuthenticator, Machine, MaintenanceFuture, MaintenanceReport, Monitoring, NodeInfo,
-    NodeState, OrderInfo, Pages, Problem, ReloadResult, RemoteAccess, ScrubInfo, ServerControl,
-    StatusWorker, StoreControl, Topology, Traffic, administration, remote_administration,
+    AdminServices, CassandraCondition, CertificateInfo, ClusterInfo, ControlFuture, FormatInfo,
+    HealthAccess, LoginAuthenticator, Machine, MaintenanceFuture, MaintenanceReport, Monitoring,
+    NodeInfo, NodeState, OrderInfo, Pages, Problem, ReloadResult, RemoteAccess, ScrubInfo,
+    ServerControl, StatusWorker, StoreControl, Topology, Traffic, administration,
+    remote_administration,
 };
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_faulty_store::{FaultyStore, Script};
@@ -72,6 +72,7 @@ pub(crate) struct FakeStoreControl {
     pub(crate) node: Option<(&'static str, Arc<MemoryStore>)>,
     pub(crate) data_center: Option<&'static str>,
     pub(crate) waiting_for_healing: Mutex<u64>,
+    pub(crate) condition: Mutex<CassandraCondition>,
     pub(crate) topology: Mutex<Option<Topology>>,
     /// The errors that checks have found were fixed.
     pub(crate) is_repaired: Mutex<bool>,
@@ -95,6 +96,10 @@ impl StoreControl for FakeStoreControl {
             lines: vec!["2 segments copied".to_owned()],
         };
         Box::pin(std::future::ready(Ok(report)))
+    }
+
+    fn open_keyspace(&self, file: &Path) -> ControlFuture<'_, Box<dyn Store>> {
+        self.open_backup(file)
     }
 
     fn open_backup(&self, _: &Path) -> ControlFuture<'_, Box<dyn Store>> {
@@ -129,11 +134,8 @@ impl StoreControl for FakeStoreControl {
         self.topology.lock().clone()
     }
 
-    fn keyspace_sizes(&self) -> ControlFuture<'_, BTreeMap<String, u64>> {
-        let centers = self.topology().unwrap_or_default().data_centers;
-        let nodes = centers.into_iter().flat_map(|it| it.cassandra_nodes);
-        let sizes = nodes.filter(|it| it.is_up).map(|it| (it.address, 1 << 20));
-        Box::pin(std::future::ready(Ok(sizes.collect())))
+    fn condition(&self) -> ControlFuture<'_, CassandraCondition> {
+        Box::pin(std::future::ready(Ok(self.condition.lock().clone())))
     }
 
     fn format(&self) -> Option<FormatInfo> {

@@ -166,8 +166,8 @@ pub(crate) enum Command {
     /// Messages keep their content, unique IDs (UIDL), sizes and order, and their message IDs if
     /// the target can keep them. Messages that exist in the target are verified and skipped: after
     /// an interruption, run the same command again. At the end, everything has been read back.
-    /// Nothing in the target is replaced: an address that belongs to another account there is
-    /// reported and skipped.
+    /// Without --pass, nothing in the target is replaced: an address that belongs to another
+    /// account there is reported and skipped.
     Copy(CopyArgs),
     /// Check a Cassandra store, fix errors, and delete message bodies without an owner
     Scrub(ScrubArgs),
@@ -211,6 +211,18 @@ pub(crate) struct CopyArgs {
     /// Target, in the same form; on Cassandra, run `store init` first
     #[arg(long, value_name = "STORE")]
     pub(crate) to: StoreName,
+    /// Move an embedded store in two passes, so that mail stops only for the last one
+    #[arg(long)]
+    pub(crate) pass: Option<Pass>,
+}
+
+/// A pass of a move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Pass {
+    /// From a backup into an empty target, while mail flows; can be repeated with a newer backup
+    First,
+    /// From the data folder of the stopped service: new mail, removals, changes and the queue
+    Last,
 }
 
 /// The answers to the questions of `setup`.
@@ -237,6 +249,28 @@ pub(crate) struct SetupArgs {
     /// Do not start the service, and accept that other programs use its ports
     #[arg(long)]
     pub(crate) no_start: bool,
+    /// Store mail on the Cassandra cluster of this node, or join the servers that do
+    ///
+    /// These files in /etc/cassmail are used if they exist: cassandra-password, and for TLS
+    /// cassandra-ca.pem, cassandra-certificate.pem and cassandra-key.pem.
+    #[arg(long, value_name = "HOST")]
+    pub(crate) cassandra: Option<String>,
+    /// Role with which cassmail logs in to Cassandra
+    #[arg(
+        long,
+        value_name = "ROLE",
+        default_value = "cassmail",
+        requires = "cassandra"
+    )]
+    pub(crate) cassandra_user: String,
+    /// Keyspace for the mail
+    #[arg(
+        long,
+        value_name = "NAME",
+        default_value = "cassmail",
+        requires = "cassandra"
+    )]
+    pub(crate) keyspace: String,
 }
 
 /// How to scrub.

@@ -114,7 +114,8 @@ pub(crate) enum ReusedIds {
 pub(crate) struct RestoreArgs {
     /// Address of the account
     pub(crate) address: String,
-    /// The folder that "cassmail store backup" has written
+    /// The folder that "cassmail store backup" has written, or cassandra:FILE (a configuration
+    /// whose keyspace has a snapshot)
     #[arg(long, value_name = "BACKUP")]
     pub(crate) from: PathBuf,
     /// IDs of the messages [default: all that the mailbox no longer has]

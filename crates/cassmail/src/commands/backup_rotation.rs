@@ -33,7 +33,7 @@ pub(super) fn run(
     if settings.store.kind != StoreKind::Embedded {
         return Err(Failure::failed(anyhow::anyhow!(
             "no backup was made: this is for the embedded store; for Cassandra, see \
-             docs/manual/cassandra.md"
+             docs/manual/cassandra-operation.md"
         )));
     }
     let data = &settings.identity.data_dir;

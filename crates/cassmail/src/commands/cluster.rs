@@ -31,7 +31,7 @@ pub(crate) enum Consent {
     Given,
 }
 
-fn options(target: &Target, command: &str) -> Outcome<Options> {
+async fn options(target: &Target, command: &str) -> Outcome<Options> {
     let loaded = settings::load(target)?;
     settings::check(&loaded, &target.overrides())?;
     if loaded.settings.store.kind != StoreKind::Cassandra {
@@ -40,12 +40,12 @@ fn options(target: &Target, command: &str) -> Outcome<Options> {
              configuration with --config"
         )));
     }
-    cluster::options(&loaded.settings, None)
+    cluster::options(&loaded.settings, None).await
 }
 
 /// Checks every Cassandra node; exits with 1 if a check fails.
 pub(crate) async fn check(target: &Target, format: ReportFormat) -> Outcome {
-    let options = options(target, "store check --connect")?;
+    let options = options(target, "store check --connect").await?;
     let checked = check_cluster(&options)
         .await
         .map_err(cluster::open_failure)?;
@@ -109,7 +109,7 @@ pub(crate) async fn defer(target: &Target, what: Switch) -> Outcome {
     let options = Options {
         // This command writes no mail, so any commit log is acceptable.
         commit_log: CommitLog::MayBePeriodic,
-        ..options(target, "store defer")?
+        ..options(target, "store defer").await?
     };
     let store = Cassandra::open(&options)
         .await
@@ -131,7 +131,7 @@ pub(crate) async fn defer(target: &Target, what: Switch) -> Outcome {
 
 /// Prints what a migration would change, or migrates.
 pub(crate) async fn migrate_schema(target: &Target, consent: Consent) -> Outcome {
-    let options = options(target, "store migrate")?;
+    let options = options(target, "store migrate").await?;
     let planned = plan(&options).await.map_err(cluster::open_failure)?;
     if planned.found >= planned.needed {
         print::data(format!(
@@ -167,7 +167,7 @@ fn advise_to_finish(migration: &Migration) {
 
 /// Prevents older versions from starting, and migrates the data that they have written.
 pub(crate) async fn finish_upgrade(target: &Target, dead: &[uuid::Uuid]) -> Outcome {
-    let options = options(target, "store migrate --finish")?;
+    let options = options(target, "store migrate --finish").await?;
     let store = Cassandra::open(&options)
         .await
         .map_err(cluster::open_failure)?;

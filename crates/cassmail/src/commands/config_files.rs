@@ -43,7 +43,7 @@ pub(super) fn check_files(loaded: &Loaded) -> Outcome<Vec<String>> {
     wiring::tokens(loaded)?;
     settings::level(settings)?;
     if settings.store.kind == StoreKind::Cassandra {
-        cluster::options(settings, None)?;
+        cluster::configured_options(settings, None)?;
     }
     outbound::tls(settings, &clock)?;
     outbound::signing(settings, &outbound::setup(settings, Passwords::Read, None)?)?;

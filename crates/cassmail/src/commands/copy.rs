@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::settings::{self, Target};
-use cassmail_server::wiring::cluster::MissingSchema;
-use cassmail_server::{data_folder, print, store_owner, wiring};
+use cassmail_server::wiring::copy_store::{CopyStore, open_for_copy};
+use cassmail_server::{data_folder, print, store_owner};
 use cassmail_store::Timeout;
-use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy};
+use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy_pass};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tokio::runtime::Runtime;
 
-use crate::cli::{CopyArgs, StoreName};
+use crate::cli::{CopyArgs, Pass, StoreName};
 
 /// Maximum number of messages that are copied at the same time: enough for group commits, and for a
 /// cluster.
@@ -48,17 +48,17 @@ pub(crate) fn run(runtime: &Runtime, what: &CopyArgs) -> Outcome {
             }
         };
         warn(what);
-        let copied = copy_until_interrupted(&source, &target).await;
+        let copied = copy_until_interrupted(&source, &target, what.pass).await;
         let closed = target.close().await;
         source.close().await?;
         let copied = copied?;
         closed?;
-        print_report(&copied)
+        print_report(&copied, what.pass)
     })
 }
 
 /// Opens one of the two stores. Fails if a server has the embedded store open.
-async fn open(name: &StoreName, side: CopySide) -> Outcome<wiring::CopyStore> {
+async fn open(name: &StoreName, side: CopySide) -> Outcome<CopyStore> {
     let (config, data) = match name {
         StoreName::Embedded(folder) => (None, Some(folder.clone())),
         StoreName::Cassandra(file) => (Some(file.clone()), None),
@@ -82,7 +82,7 @@ async fn open(name: &StoreName, side: CopySide) -> Outcome<wiring::CopyStore> {
             CopySide::Target => data_folder::prepare(folder)?,
         }
     }
-    let opened = wiring::open_for_copy(&loaded.settings, MissingSchema::Refuse).await;
+    let opened = open_for_copy(&loaded.settings).await;
     opened.map_err(|failure| failure.about(&format!("{name}:")))
 }
 
@@ -94,15 +94,20 @@ fn warn(what: &CopyArgs) {
              be copied, and mail that is removed now may be",
         );
     }
-    if let StoreName::Cassandra(_) = &what.to {
+    if let (StoreName::Cassandra(_), None) = (&what.to, what.pass) {
         print::remark("do not serve these domains from the target before the copy has finished");
     }
 }
 
 async fn copy_until_interrupted(
-    source: &wiring::CopyStore,
-    target: &wiring::CopyStore,
+    source: &CopyStore,
+    target: &CopyStore,
+    pass: Option<Pass>,
 ) -> Outcome<CopyReport> {
+    let pass = pass.map(|it| source.pass(it == Pass::Last)).transpose()?;
+    if pass.is_some() {
+        target.check_unused().await?;
+    }
     let options = CopyOptions {
         max_concurrent: MAX_CONCURRENT_MESSAGES,
         timeout: Timeout(Duration::from_mins(1)),
@@ -110,7 +115,7 @@ async fn copy_until_interrupted(
     let progress = Progress::default();
     let bar = CopyProgressBar::new(&progress);
     tokio::select! {
-        copied = copy(&source.store, &target.store, options, &progress) => {
+        copied = copy_pass(&source.store, &target.store, pass, options, &progress) => {
             copied.map_err(ended_early)
         }
         never = bar.draw() => match never {},
@@ -123,6 +128,9 @@ async fn copy_until_interrupted(
 }
 
 fn ended_early(error: CopyError) -> Failure {
+    if let CopyError::Refused(why) = error {
+        return Failure::failed(why);
+    }
     let again = "copy failed; run the same command again to continue";
     Failure::unavailable(anyhow::Error::new(error).context(again))
 }
@@ -165,7 +173,7 @@ impl Drop for CopyProgressBar<'_> {
     }
 }
 
-fn print_report(copied: &CopyReport) -> Outcome {
+fn print_report(copied: &CopyReport, pass: Option<Pass>) -> Outcome {
     for fault in &copied.faults {
         print::data(fault);
     }
@@ -180,15 +188,31 @@ fn print_report(copied: &CopyReport) -> Outcome {
         copied.octets,
         copied.renamed
     ));
-    if copied.queued > 0 {
-        print::remark(format!(
+    match pass {
+        Some(Pass::Last) => print::data(format!(
+            "{} removed, {} copied",
+            print::count(copied.removed, "message", "messages"),
+            print::count(copied.queued, "queue entry", "queue entries")
+        )),
+        None if copied.queued > 0 => print::remark(format!(
             "{} queue entries for other servers stay in the source; start the old server again to \
              send them",
             copied.queued
-        ));
+        )),
+        None | Some(Pass::First) => {}
     }
     match copied.faults.len() {
+        0 if pass == Some(Pass::First) => {
+            print::data(
+                "verified; start no server on the target before: cassmail copy --pass last",
+            );
+            Ok(())
+        }
         0 => {
+            print::remark(
+                "never copied: audit log, message trace, traffic counts, and the correspondents \
+                 that greylisting and vacation replies know",
+            );
             print::data("verified: the target has everything");
             Ok(())
         }

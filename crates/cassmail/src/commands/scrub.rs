@@ -41,7 +41,7 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, how: &cli::ScrubArgs) -> O
 }
 
 async fn scrub(settings: &Settings, how: &cli::ScrubArgs) -> Outcome {
-    let options = cluster::options(settings, None)?;
+    let options = cluster::options(settings, None).await?;
     let scrub = Scrub::open(&options).await.map_err(cluster::open_failure)?;
     let is_stopped = stop_on_signal();
     let bar = bar();
@@ -194,7 +194,7 @@ fn summary_line(report: &ScrubReport, how: &cli::ScrubArgs) -> &'static str {
     match (report.is_empty(), report.has_trouble(), how.dry_run) {
         (true, ..) => "no errors found",
         (false, true, _) => {
-            "some errors cannot be fixed automatically: see docs/manual/cassandra.md"
+            "some errors cannot be fixed automatically: see docs/manual/cassandra-operation.md#scrub"
         }
         (false, false, true) => {
             "nothing was changed; a scrub without --dry-run would fix these errors"

@@ -24,7 +24,7 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
         ));
         return Ok(());
     }
-    let counts = &status["counts"];
+    let (counts, disk) = (&status["counts"], &status["fullest_disk"]);
     let number = |value: &Value| value.as_u64().map(|number| number.to_string());
     let run = |run: &Value| run.is_object().then(|| job_run(run));
     print::data(text(&status["sentence"]));
@@ -46,6 +46,10 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
         ("free disk", status["free_disk_bytes"].as_u64().map(size)),
         ("keyspace", status["keyspace_bytes"].as_u64().map(size)),
         (
+            "fullest disk",
+            disk_usage(disk).map(|usage| format!("{usage} on {}", text(&disk["node"]))),
+        ),
+        (
             "link wait",
             number(&status["link_wait_ms"]).map(|ms| ms + " ms"),
         ),
@@ -59,7 +63,8 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
     }
     for item in list(&attention) {
         let (urgency, sentence) = (text(&item["urgency"]), text(&item["sentence"]));
-        let line = format!("{urgency}\t{sentence}\t{}", names(item));
+        let remedy = item["remedy"].as_str().unwrap_or_default();
+        let line = format!("{urgency}\t{sentence}\t{}\t{remedy}", names(item));
         print::data(line.trim_end());
     }
     Ok(())
@@ -178,11 +183,21 @@ pub(crate) async fn cluster(client: &Client, args: StatusArgs) -> Outcome {
                 .as_u64()
                 .map(size)
                 .unwrap_or_default();
-            let line = format!("cassandra\t{}\t{state}\t{used}", text(&node["address"]));
+            let disk = disk_usage(&node["disk"]).map(|usage| format!("disk {usage}"));
+            let (address, disk) = (text(&node["address"]), disk.unwrap_or_default());
+            let line = format!("cassandra\t{address}\t{state}\t{used}\t{disk}");
             print::data(line.trim_end());
         }
     }
     Ok(())
+}
+
+fn disk_usage(disk: &Value) -> Option<String> {
+    let used = size(disk["used_bytes"].as_u64()?);
+    Some(match disk["used_percent"].as_u64() {
+        Some(percent) => format!("{percent} % ({used})"),
+        None => used,
+    })
 }
 
 fn node_line(node: &Value) -> String {

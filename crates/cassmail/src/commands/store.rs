@@ -12,7 +12,6 @@ use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::settings::{self, Target};
 use cassmail_server::wiring::cluster;
 use cassmail_server::{data_folder, print, store_owner};
-use cassmail_store_cassandra::init;
 use cassmail_store_embedded::OpenError;
 use tokio::runtime::Runtime;
 
@@ -128,15 +127,18 @@ async fn create_tables(target: &Target) -> Outcome {
              is created when it is first used",
         ));
     }
-    let replication = cluster::replication(settings)?;
-    let options = cluster::options(settings, None)?;
-    init(&options, &replication)
-        .await
-        .map_err(cluster::open_failure)?;
+    let options = cluster::options(settings, None).await?;
+    // These are no failure: scripts may create the tables first, and configure the nodes later.
+    let problems = cluster::create_tables(settings, &options).await?;
+    cluster::print_findings(&problems);
+    let next = if problems.is_empty() {
+        "add a domain: cassmail domain add NAME"
+    } else {
+        "fix the lines marked \"fail\""
+    };
     let keyspace = &settings.cassandra.keyspace;
     print::data(format!(
-        "the tables of keyspace {keyspace} are ready on all Cassandra nodes; next, add a domain: \
-         cassmail domain add NAME"
+        "the tables of keyspace {keyspace} are ready on all Cassandra nodes; next, {next}"
     ));
     Ok(())
 }

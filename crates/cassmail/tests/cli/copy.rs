@@ -71,3 +71,33 @@ fn cassandra_commands_are_refused_for_other_stores() {
         assert!(error.contains("needs a Cassandra store"), "{error}");
     }
 }
+
+#[test]
+fn the_last_pass_needs_the_data_folder_and_a_target_that_no_server_has_used() {
+    let (old, mut used) = (ALONE.furnished(), ServerFolder::configured(""));
+    let pass = |which, from: &str, to: &std::path::Path| {
+        let [from, to] = [&old.path(from), to].map(|it| format!("embedded:{}", it.display()));
+        run(&["copy", "--pass", which, "--from", &from, "--to", &to])
+    };
+    old.run(&["store", "backup", old.path("backup").to_str().unwrap()])
+        .done();
+    for target in [old.path("copy"), used.path("data")] {
+        pass("first", "backup", &target).done();
+    }
+    old.run(&["account", "rename", "bob@here.example", "rob@here.example"])
+        .done();
+    assert!(
+        pass("last", "backup", &old.path("copy"))
+            .error(1)
+            .contains("is a backup")
+    );
+    pass("last", "data", &old.path("copy")).done();
+    assert_eq!(accounts(&old, "copy"), "rob@here.example\n");
+    used.start();
+    used.stop();
+    assert!(
+        pass("last", "data", &used.path("data"))
+            .error(1)
+            .contains("a server has used it")
+    );
+}

@@ -8,6 +8,7 @@ use cassmail_store_cassandra::Cassandra;
 use cassmail_store_embedded::{Embedded, Options as EmbeddedOptions};
 
 use crate::contents::{StoreContents, ids};
+use crate::history::History;
 use crate::keyspace::Keyspace;
 use crate::sample_store::{MESSAGE_COUNT, SHARED_MESSAGE_COUNT, copied_to, fill_store};
 
@@ -75,4 +76,11 @@ async fn a_repeatedly_interrupted_copy_to_cassandra_is_complete() {
         StoreContents::of(&*source).await
     );
     assert_eq!(ids(&*cluster).await, ids(&*source).await);
+}
+
+#[tokio::test]
+async fn after_any_changes_a_pass_makes_cassandra_like_the_source() {
+    History::new(1)
+        .move_to(&cassandra("copy_passes").await, 10)
+        .await;
 }

@@ -9,6 +9,9 @@ mod certificates;
 mod contents;
 mod copy;
 mod daily_jobs;
+mod first_contact;
+#[path = "../copy/history.rs"]
+mod history;
 mod keyspace;
 mod node;
 mod quota;

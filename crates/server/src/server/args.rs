@@ -14,6 +14,9 @@ pub struct ServeArgs {
     /// Add N to every port (with --dev)
     #[arg(long, value_name = "N", default_value_t = 0, requires = "dev")]
     pub(crate) port_offset: u16,
+    /// Store mail on this Cassandra node, in the keyspace `cassmail_dev` (with --dev)
+    #[arg(long, value_name = "HOST", requires = "dev", conflicts_with = "store")]
+    pub(crate) cassandra: Option<String>,
     /// Store to use instead of the configured one: embedded, cassandra or memory
     #[arg(long, value_name = "KIND")]
     pub(crate) store: Option<String>,

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use cassmail_admin::FirstSteps;
+use cassmail_admin::{FirstSteps, StoreControl};
 use cassmail_config::{Listener, OutboundMode, Role, Settings, StoreKind};
 use cassmail_mail::{Address, Network, Secret};
 use cassmail_net::Certificates;
@@ -182,6 +182,13 @@ pub(crate) fn override_settings(
     settings.login.scram_iterations = 4096;
     settings.embedded.segment_size = cassmail_config::ByteSize(16 << 20);
     settings.embedded.low_water = cassmail_config::ByteSize(64 << 20);
+    if let Some(host) = &how.cassandra {
+        settings.store.kind = StoreKind::Cassandra;
+        settings.cassandra.contact_points = vec![host.clone()];
+        // Never the configured one: the passwords of development mode are public.
+        "cassmail_dev".clone_into(&mut settings.cassandra.keyspace);
+        settings.cassandra.allow_periodic_commit_log = true;
+    }
 }
 
 /// Opens the users' page. Call it after the check of the settings, which knows nothing of
@@ -253,7 +260,12 @@ pub(crate) fn first_steps(ports: Ports) -> FirstSteps {
 }
 
 /// Prints the ports and accounts, with commands that can be pasted.
-pub(crate) fn print_introduction(ports: Ports, folder: &Folder, settings: &Settings) {
+pub(crate) fn print_introduction(
+    ports: Ports,
+    folder: &Folder,
+    settings: &Settings,
+    store: &dyn StoreControl,
+) {
     let [mx, submission, submissions, pop3, pop3s, admin, pages] = [
         ports.mx(),
         ports.submission(),
@@ -310,4 +322,13 @@ pub(crate) fn print_introduction(ports: Ports, folder: &Folder, settings: &Setti
         data = folder.path().display().to_string().replace('\'', r"'\''"),
         people = LOCAL_PARTS.join(" "),
     ));
+    if store
+        .cluster()
+        .is_some_and(|it| it.periodic_commit_logs > 0)
+    {
+        print::data(
+            "Cassandra has a periodic commit log, so a 250 means less here: a power cut loses the \
+             mail of the last ten seconds. Real mail needs commitlog_sync: batch.\n",
+        );
+    }
 }

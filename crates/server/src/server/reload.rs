@@ -118,6 +118,10 @@ impl Reloader {
         settings::check(&new, &self.overrides)?;
         let level = settings::level(&new.settings)?;
         let keys = self.read_keys()?;
+        if new.settings.store.kind == cassmail_config::StoreKind::Cassandra {
+            // New connections read these files by themselves. A bad one should be noticed now.
+            wiring::cluster::configured_options(&new.settings, None)?;
+        }
         let certificates = self.reloadable.certificates.clone();
         let described = || {
             certificates

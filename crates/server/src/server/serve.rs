@@ -262,6 +262,7 @@ async fn serve_store(
     let tokens = reloadable.tokens.clone();
     let services = wiring::services(settings, opened, &clock, metrics, tokens, outbound)?;
     let preparing = async {
+        wiring::copy_store::take_into_service(opened).await?;
         services.prepare().await;
         match mode {
             Mode::Development { .. } => {
@@ -347,7 +348,7 @@ async fn serve_store(
     let advice = match mode {
         Mode::Production => Some(domain_advice::start(&services.administration, settings)),
         Mode::Development { ports, folder } => {
-            dev::print_introduction(*ports, folder, settings);
+            dev::print_introduction(*ports, folder, settings, &*opened.maintenance);
             None
         }
     };

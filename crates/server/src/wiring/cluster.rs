@@ -1,22 +1,32 @@
 //! Opens the store on Cassandra with the options of the configuration.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use cassmail_config::Settings;
+use cassmail_config::{Settings, StoreKind};
 use cassmail_mail::IdMinter;
 use cassmail_net::ProcessClock;
 use cassmail_store_cassandra::{
-    Cassandra, CommitLog, Encryption, EncryptionFiles, Login, OpenError, Options, Replication, init,
+    Cassandra, CommitLog, Encryption, EncryptionFiles, Finding, Login, OpenError, Options,
+    PasswordSource, Readiness, Replication, State, check_readiness, init,
 };
 
 use crate::exit::{Failure, Outcome};
+use crate::{print, settings};
 
 /// Turns the settings of `[store.cassandra]` into the options of the store; `ids` creates the
-/// message IDs of this process.
-pub fn options(settings: &Settings, ids: Option<&Arc<IdMinter>>) -> Outcome<Options> {
+/// message IDs of this process. Asks the cluster for the data center, if that is not set.
+pub async fn options(settings: &Settings, ids: Option<&Arc<IdMinter>>) -> Outcome<Options> {
+    let options = configured_options(settings, ids)?;
+    options.located().await.map_err(open_failure)
+}
+
+/// [`options`] without a question to the cluster. Reads the password and the certificates.
+pub fn configured_options(settings: &Settings, ids: Option<&Arc<IdMinter>>) -> Outcome<Options> {
     let cassandra = &settings.cassandra;
     Ok(Options {
         login: login(settings)?,
+        password_source: cassandra.password_file.clone().map(password_source),
         encryption: encryption(settings)?,
         commit_log: if cassandra.allow_periodic_commit_log {
             CommitLog::MayBePeriodic
@@ -47,6 +57,13 @@ fn login(settings: &Settings) -> Outcome<Option<Login>> {
     }))
 }
 
+fn password_source(file: PathBuf) -> PasswordSource {
+    Arc::new(move || match cassmail_config::read_secret(&file) {
+        Ok(password) => Ok(password.expose().to_owned()),
+        Err(error) => Err(error.to_string()),
+    })
+}
+
 fn encryption(settings: &Settings) -> Outcome<Option<Encryption>> {
     let cassandra = &settings.cassandra;
     let Some(authorities) = &cassandra.ca_certificate else {
@@ -65,18 +82,59 @@ fn encryption(settings: &Settings) -> Outcome<Option<Encryption>> {
     encryption.map(Some).map_err(Failure::configuration)
 }
 
-/// The configured number of replicas in each data center.
-pub fn replication(settings: &Settings) -> Outcome<Replication> {
-    let replicas = &settings.cassandra.replication.0;
-    if replicas.is_empty() {
-        return Err(Failure::configuration(anyhow::anyhow!(
-            "store.cassandra.replication: expected the number of replicas of each data center, \
-             such as {{ dc1 = 3, dc2 = 3 }}, got none"
-        )));
+/// Checks the cluster, and creates the keyspace and its tables unless that cannot succeed. Returns
+/// the problems that remain.
+pub async fn create_tables(settings: &Settings, options: &Options) -> Outcome<Vec<Finding>> {
+    let wanted = settings.cassandra.replication.0.clone();
+    let checked = check_readiness(options, Replication(wanted.into_iter().collect())).await;
+    let Readiness {
+        replication,
+        mut obstacles,
+        mut findings,
+        ..
+    } = checked.map_err(open_failure)?;
+    findings.retain(|finding| finding.state == State::Failed);
+    if !obstacles.is_empty() {
+        obstacles.append(&mut findings);
+        return Err(refuse(&obstacles));
     }
-    let replicas = replicas.iter();
-    let replicas = replicas.map(|(center, count)| (center.clone(), *count));
-    Ok(Replication(replicas.collect()))
+    init(options, &replication).await.map_err(open_failure)?;
+    Ok(findings)
+}
+
+/// Prints what is wrong with a cluster, each with its remedy.
+pub fn print_findings(findings: &[Finding]) {
+    for Finding {
+        state,
+        about,
+        found,
+        remedy,
+    } in findings
+    {
+        let remedy = remedy.as_deref().unwrap_or_default();
+        print::remark(format!("{state}  {about}: {found}\n      -> {remedy}"));
+    }
+}
+
+/// Prints the problems of a cluster, and returns the failure for them.
+pub fn refuse(problems: &[Finding]) -> Failure {
+    print_findings(problems);
+    Failure::unavailable(anyhow::anyhow!(
+        "nothing was written; fix the lines marked \"fail\", then run this command again"
+    ))
+}
+
+/// Opens the keyspace of a configuration, into which a snapshot was loaded.
+pub(super) async fn open_snapshot(file: &Path) -> Outcome<Cassandra> {
+    let mut loaded = settings::load_other(file)?;
+    loaded.settings.store.kind = StoreKind::Cassandra;
+    // It is only read.
+    loaded.settings.cassandra.allow_periodic_commit_log = true;
+    settings::check(&loaded, &[])?;
+    let options = options(&loaded.settings, None).await?;
+    Cassandra::open_to_read(&options)
+        .await
+        .map_err(open_failure)
 }
 
 /// What to do if the keyspace does not exist.
@@ -94,12 +152,10 @@ pub(crate) async fn open(
     ids: &Arc<IdMinter>,
     missing_schema: MissingSchema,
 ) -> Outcome<Cassandra> {
-    let options = options(settings, Some(ids))?;
+    let options = options(settings, Some(ids)).await?;
     match Cassandra::open(&options).await {
         Err(OpenError::NoSchema { .. }) if missing_schema == MissingSchema::Create => {
-            init(&options, &replication(settings)?)
-                .await
-                .map_err(open_failure)?;
+            create_tables(settings, &options).await?;
             Cassandra::open(&options).await.map_err(open_failure)
         }
         opened => opened.map_err(open_failure),
@@ -114,6 +170,7 @@ pub fn open_failure(error: OpenError) -> Failure {
         | OpenError::NoDurableWrites(_)
         | OpenError::HiddenCommitLog { .. }
         | OpenError::BadKeyspace(_)
+        | OpenError::UnclearCenter(_)
         | OpenError::BadCenter(_) => Failure::configuration(error),
         _ => Failure::unavailable(error),
     }

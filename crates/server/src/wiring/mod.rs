@@ -9,6 +9,7 @@ pub(crate) mod acme;
 pub mod certificates;
 mod client_settings;
 pub mod cluster;
+pub mod copy_store;
 mod inbound;
 pub mod outbound;
 pub mod pop3_client;
@@ -34,7 +35,6 @@ use cassmail_service::{
 };
 use cassmail_smtp::server::StartTlsOffer;
 use cassmail_store::{MemoryStore, Store};
-use cassmail_store_cassandra::{CopyLease, LeaseError};
 use cassmail_store_embedded::{Embedded, Options as EmbeddedOptions};
 use cassmail_telemetry::Metrics;
 use cassmail_wire::sasl::{BearerOffer, Offer, ScramOffer};
@@ -86,64 +86,6 @@ pub async fn open_store(settings: &Settings, missing_schema: MissingSchema) -> O
         maintenance: Arc::new(maintenance),
         ids,
     })
-}
-
-/// A store that is open only for `cassmail copy`.
-pub struct CopyStore {
-    /// The operations that all kinds of store have.
-    pub store: Arc<dyn Store>,
-    /// The lock of a store on Cassandra. An embedded store locks itself.
-    lease: Option<tokio::sync::Mutex<CopyLease>>,
-}
-
-impl CopyStore {
-    /// Renews the lock, and returns when another process has taken it.
-    pub async fn keep_lock(&self) -> Failure {
-        /// Time between two renewals of the lease.
-        const RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
-        let Some(lease) = &self.lease else {
-            return std::future::pending().await;
-        };
-        loop {
-            tokio::time::sleep(RENEWAL_INTERVAL).await;
-            match lease.lock().await.hold().await {
-                Err(taken @ LeaseError::Taken(_)) => return Failure::unavailable(taken),
-                // If the cluster does not answer for long, the copy itself fails.
-                Ok(()) | Err(LeaseError::Store(_)) => {}
-            }
-        }
-    }
-
-    /// Releases the lock and closes the store.
-    pub async fn close(self) -> Outcome {
-        let released = match self.lease {
-            Some(lease) => lease.into_inner().release().await,
-            None => Ok(()),
-        };
-        self.store.close().await.map_err(Failure::unavailable)?;
-        released.map_err(Failure::unavailable)
-    }
-}
-
-/// Opens a store for a copy.
-pub async fn open_for_copy(
-    settings: &Settings,
-    missing_schema: MissingSchema,
-) -> Outcome<CopyStore> {
-    let OpenStore {
-        store, maintenance, ..
-    } = open_store(settings, missing_schema).await?;
-    let lease = match &maintenance.store {
-        StoreByKind::Cassandra(cassandra) => match cassandra.lease_for_copy().await {
-            Ok(lease) => Some(tokio::sync::Mutex::new(lease)),
-            Err(error) => {
-                store.close().await.map_err(Failure::unavailable)?;
-                return Err(Failure::unavailable(error));
-            }
-        },
-        StoreByKind::Memory | StoreByKind::Embedded(_) => None,
-    };
-    Ok(CopyStore { store, lease })
 }
 
 fn embedded_options(settings: &Settings) -> EmbeddedOptions {

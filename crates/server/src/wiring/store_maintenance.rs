@@ -1,14 +1,13 @@
 //! Maintenance of the configured store: backup, check and status.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_admin::api::cluster::{CassandraNode, DataCenterInfo};
+use cassmail_admin::api::cluster::{CassandraNode, DataCenterInfo, DiskInfo};
 use cassmail_admin::{
-    ClusterInfo, ControlFuture, FormatInfo, Machine, MaintenanceFuture, MaintenanceReport,
-    NodeInfo, NodeState, ScrubInfo, StoreControl, Topology,
+    CassandraCondition, ClusterInfo, ControlFuture, FormatInfo, Machine, MaintenanceFuture,
+    MaintenanceReport, NodeInfo, NodeState, ScrubInfo, StoreControl, Topology,
 };
 use cassmail_config::{OutboundMode, Settings};
 use cassmail_mail::UnixTime;
@@ -16,10 +15,11 @@ use cassmail_net::ProcessClock;
 use cassmail_outbound::Outbound;
 use cassmail_store::{Store, StoreError};
 use cassmail_store_cassandra::scrub::{Count, LastScrub};
-use cassmail_store_cassandra::{Cassandra, KnownNode, QueueDuty, QueueRole};
+use cassmail_store_cassandra::{Cassandra, KnownNode, QueueDuty, QueueRole, RepairState};
 use cassmail_store_embedded::{BackupReport, CheckReport, Embedded, OpenError, Options, Pace};
 use cassmail_telemetry::{ClusterFigures, Metrics, chain, event};
 
+use super::copy_store::label_backup;
 use crate::data_folder::is_refusal;
 use crate::print::count;
 
@@ -99,14 +99,18 @@ impl StoreControl for StoreMaintenance {
             match &self.store {
                 StoreByKind::Memory => Err("a store in memory cannot be backed up".to_owned()),
                 StoreByKind::Embedded(store) => {
-                    let copied = store.backup(folder.clone()).await;
-                    copied
-                        .map(|copied| backup_report(&folder, copied))
-                        .map_err(backup_error_text)
+                    let began = ProcessClock::system().wall_micros();
+                    let copied = store
+                        .backup(folder.clone())
+                        .await
+                        .map_err(backup_error_text)?;
+                    label_backup(&folder, began)
+                        .map_err(|error| format!("failed to finish the backup: {error}"))?;
+                    Ok(backup_report(&folder, copied))
                 }
                 StoreByKind::Cassandra(_) => Err(
                     "a Cassandra store is backed up on each Cassandra node, with nodetool \
-                     snapshot: see docs/manual/cassandra.md"
+                     snapshot: see docs/manual/cassandra-operation.md"
                         .to_owned(),
                 ),
             }
@@ -118,6 +122,15 @@ impl StoreControl for StoreMaintenance {
         Box::pin(async move {
             let opening = tokio::task::spawn_blocking(move || open_backup(&folder));
             opening.await.map_err(|error| error.to_string())?
+        })
+    }
+
+    fn open_keyspace(&self, configuration: &Path) -> ControlFuture<'_, Box<dyn Store>> {
+        let file = configuration.to_owned();
+        Box::pin(async move {
+            let opened = super::cluster::open_snapshot(&file).await;
+            let store: Box<dyn Store> = Box::new(opened.map_err(|failure| failure.reason())?);
+            Ok(store)
         })
     }
 
@@ -213,11 +226,11 @@ impl StoreControl for StoreMaintenance {
         })
     }
 
-    fn keyspace_sizes(&self) -> ControlFuture<'_, BTreeMap<String, u64>> {
+    fn condition(&self) -> ControlFuture<'_, CassandraCondition> {
         Box::pin(async move {
             Ok(match &self.store {
-                StoreByKind::Cassandra(store) => store.keyspace_sizes().await,
-                _ => BTreeMap::new(),
+                StoreByKind::Cassandra(store) => condition(store).await,
+                _ => CassandraCondition::default(),
             })
         })
     }
@@ -253,6 +266,7 @@ impl StoreControl for StoreMaintenance {
                         address,
                         is_up,
                         keyspace_bytes: None,
+                        disk: None,
                     })
                     .collect(),
             });
@@ -294,6 +308,35 @@ impl StoreControl for StoreMaintenance {
 #[expect(clippy::needless_pass_by_value, reason = "an argument of map_err")]
 fn store_error_text(error: StoreError) -> String {
     chain(&error).to_string()
+}
+
+async fn condition(store: &Cassandra) -> CassandraCondition {
+    let measured = store.condition().await;
+    let mut condition = CassandraCondition {
+        is_repair_overdue: measured.repair.map(|repair| match repair {
+            RepairState::Hidden(grant) => Err(grant),
+            known => Ok(known == RepairState::Overdue),
+        }),
+        ..CassandraCondition::default()
+    };
+    let mut centers = store.topology().data_centers;
+    centers.retain(|_, center| center.replicas != Some(0));
+    for (address, node) in measured.nodes {
+        if centers.values().any(|it| it.nodes.contains_key(&address)) {
+            let percent = |size| node.used_bytes.saturating_mul(100).checked_div(size);
+            condition.disks.push(DiskInfo {
+                node: address.clone(),
+                used_bytes: node.used_bytes,
+                used_percent: node.disk_bytes.and_then(percent),
+                limit_percent: node.limit_percent,
+            });
+        }
+        condition.clocks.insert(address.clone(), node.clock_ahead);
+        condition
+            .keyspace_bytes
+            .insert(address, node.keyspace_bytes);
+    }
+    condition
 }
 
 fn scrub_info(last: &LastScrub) -> ScrubInfo {
@@ -355,7 +398,8 @@ fn open_backup(folder: &Path) -> Result<Box<dyn Store>, String> {
     if let Err(error) = std::fs::metadata(folder.join("FORMAT")) {
         return Err(format!(
             "the server finds no backup in {}: {error}; name a folder that cassmail store \
-             backup has written, next to the data folder",
+             backup has written, next to the data folder, or cassandra:FILE for a keyspace into \
+             which a snapshot was loaded",
             folder.display()
         ));
     }

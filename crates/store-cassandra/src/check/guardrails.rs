@@ -55,7 +55,7 @@ struct AdvisedSetting {
     remedy: &'static str,
 }
 
-const ADVICE: [AdvisedSetting; 11] = [
+const ADVICE: [AdvisedSetting; 12] = [
     AdvisedSetting {
         setting: "allow_filtering_enabled",
         is_ok: |value| value == "false",
@@ -98,6 +98,12 @@ const ADVICE: [AdvisedSetting; 11] = [
                  work",
     },
     AdvisedSetting {
+        setting: "data_disk_usage_max_disk_size",
+        is_ok: is_limited,
+        remedy: "the space for Cassandra's data, such as 1800GiB: without it, cassmail cannot warn \
+                 before mail stops",
+    },
+    AdvisedSetting {
         setting: "data_disk_usage_percentage_fail_threshold",
         is_ok: |value| !is_limited(value),
         remedy: "-1: above it, Cassandra would also refuse deletions, so that no space could be \
@@ -135,7 +141,7 @@ fn lists_any(value: &str, needed: &[&str]) -> bool {
 }
 
 /// A size such as `128KiB`.
-fn octets(value: &str) -> Option<u64> {
+pub(super) fn octets(value: &str) -> Option<u64> {
     let digits = value.find(|c: char| !c.is_ascii_digit())?;
     let (number, unit) = value.split_at(digits);
     let factor = match unit {

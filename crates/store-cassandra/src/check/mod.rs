@@ -6,8 +6,10 @@
 //! its remedy.
 
 mod clocks;
+pub(crate) mod condition;
 mod guardrails;
 mod nodes;
+pub(crate) mod readiness;
 mod repairs;
 mod replication;
 mod settings;
@@ -18,12 +20,15 @@ use std::fmt;
 use scylla::client::session::Session;
 use scylla::statement::{Consistency, Statement};
 
-use self::nodes::NodeAnswer;
+use self::nodes::{NodeAnswer, QueriedNode};
 use crate::Options;
-use crate::cluster::driver::{connect, has_durable_writes};
+use crate::cluster::contact::connect;
+use crate::cluster::driver::has_durable_writes;
 use crate::cluster::node_query::{QueryError, grant, rows_of};
 use crate::error::{OpenError, enable_durable_writes};
 use crate::schema::checked_keyspace;
+
+const COMMIT_LOG_TOPIC: &str = "commit log";
 
 /// What was found, topic by topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -130,6 +135,20 @@ pub async fn check_cluster(options: &Options) -> Result<ClusterCheck, OpenError>
     checked_keyspace(&options.keyspace)?;
     let session = connect(options).await?;
     let queried = nodes::query_all(&session, options).await;
+    let mut topics = node_topics(&session, options, &queried);
+    let cluster = CheckedCluster {
+        session: &session,
+        options,
+    };
+    let replication = replication::findings(&cluster, &queried).await;
+    topics.push(topic("replication", replication));
+    topics.push(topic("tables", tables::findings(&cluster).await));
+    topics.push(topic("repair", repairs::findings(&cluster).await));
+    Ok(ClusterCheck { topics })
+}
+
+/// The topics that need no tables.
+fn node_topics(session: &Session, options: &Options, queried: &[QueriedNode]) -> Vec<Topic> {
     let answers = queried.iter().filter_map(|node| node.answer.as_ref().ok());
     let answers: Vec<&NodeAnswer> = answers.collect();
     let (shown, hidden) = settings::shown(&answers, options);
@@ -138,26 +157,20 @@ pub async fn check_cluster(options: &Options) -> Result<ClusterCheck, OpenError>
         topic(name, findings)
     };
     let mut commit_logs = settings::commit_logs(&shown);
-    if !has_durable_writes(&session, &options.keyspace) {
+    if !has_durable_writes(session, &options.keyspace) {
         commit_logs.push(Finding::failure(
             &options.keyspace,
             "durable_writes is false: a crash of Cassandra loses acknowledged mail",
             enable_durable_writes(&options.keyspace) + ", then nodetool flush on each node",
         ));
     }
-    let mut topics = vec![
-        topic("nodes", nodes::findings(&queried, options)),
-        of_settings("commit log", commit_logs),
+    vec![
+        topic("nodes", nodes::findings(queried, options)),
+        of_settings(COMMIT_LOG_TOPIC, commit_logs),
         topic("clocks", clocks::findings(&answers)),
         of_settings("hints", settings::hints(&shown)),
         of_settings("guardrails", guardrails::findings(&shown)),
-    ];
-    let cluster = CheckedCluster { session, options };
-    let replication = replication::findings(&cluster, &queried).await;
-    topics.push(topic("replication", replication));
-    topics.push(topic("tables", tables::findings(&cluster).await));
-    topics.push(topic("repair", repairs::findings(&cluster).await));
-    Ok(ClusterCheck { topics })
+    ]
 }
 
 fn topic(name: &'static str, mut findings: Vec<Finding>) -> Topic {
@@ -169,7 +182,7 @@ fn topic(name: &'static str, mut findings: Vec<Finding>) -> Topic {
 
 /// Answers queries about what all nodes share.
 struct CheckedCluster<'o> {
-    session: Session,
+    session: &'o Session,
     options: &'o Options,
 }
 

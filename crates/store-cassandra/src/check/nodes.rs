@@ -1,6 +1,6 @@
 //! Asks every Cassandra node about itself.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -25,6 +25,7 @@ pub(super) struct QueriedNode {
 pub(super) struct NodeAnswer {
     pub(super) address: String,
     version: String,
+    is_scylla: bool,
     schema: Uuid,
     /// How far its clock is ahead of the local one, and the error of that, in milliseconds.
     pub(super) ahead: i64,
@@ -66,7 +67,7 @@ async fn answer(
 }
 
 /// Every role may read version, schema and clock, so these show whether a node lives.
-async fn own(
+pub(super) async fn own(
     session: &Session,
     options: &Options,
     node: &Arc<Node>,
@@ -79,6 +80,7 @@ async fn own(
     Ok(NodeAnswer {
         address: node.address.to_string(),
         version,
+        is_scylla: node.sharder().is_some(),
         schema,
         ahead: there - i64::midpoint(before, after),
         doubt: (after - before) / 2 + 1,
@@ -86,7 +88,7 @@ async fn own(
     })
 }
 
-fn millis(options: &Options) -> i64 {
+pub(super) fn millis(options: &Options) -> i64 {
     i64::try_from(options.clock.wall().as_micros() / 1000).unwrap_or(i64::MAX)
 }
 
@@ -113,16 +115,27 @@ pub(super) fn findings(queried: &[QueriedNode], options: &Options) -> Vec<Findin
     });
     let own = &options.data_center;
     if !queried.iter().any(|node| node.data_center == *own) {
+        let names: Vec<_> = center_sizes(queried).into_keys().collect();
+        let names = names.join(" or ");
         findings.push(Finding::failure(
             "local_datacenter",
             format!("data center {own} does not exist"),
-            "set store.cassandra.local_datacenter to a name that nodetool status shows",
+            format!("set store.cassandra.local_datacenter to {names}"),
         ));
     }
     findings
 }
 
-fn of_node(node: &QueriedNode) -> Finding {
+/// The number of nodes in each data center.
+pub(super) fn center_sizes(nodes: &[QueriedNode]) -> BTreeMap<&str, usize> {
+    let mut sizes = BTreeMap::new();
+    for node in nodes {
+        *sizes.entry(&*node.data_center).or_default() += 1;
+    }
+    sizes
+}
+
+pub(super) fn of_node(node: &QueriedNode) -> Finding {
     let about = format!("{} ({})", node.address, node.data_center);
     let answer = match &node.answer {
         Ok(answer) => answer,
@@ -133,18 +146,27 @@ fn of_node(node: &QueriedNode) -> Finding {
             return Finding::failure(about, found, remedy);
         }
     };
+    if answer.is_scylla {
+        let remedy = "use Apache Cassandra 5.0: cassmail needs its compaction, and reads at \
+                      EACH_QUORUM";
+        return Finding::failure(about, "ScyllaDB", remedy);
+    }
     let found = format!("Cassandra {}", answer.version);
-    let major: Option<u32> = answer
+    let numbers = answer
         .version
-        .split('.')
-        .next()
-        .and_then(|major| major.parse().ok());
-    if major.is_some_and(|major| major >= 5) {
-        Finding::ok(about, found)
-    } else {
-        let remedy =
-            "upgrade to 5.0 or later: older versions do not support the compaction of the tables";
-        Finding::failure(about, found, remedy)
+        .split(['.', '-'])
+        .map_while(|it| it.parse().ok());
+    match numbers.collect::<Vec<u32>>()[..] {
+        [5, 0, (9..)] => Finding::ok(about, found),
+        [(5..), ..] => {
+            Finding::warning(about, found, "use 5.0.9 or a later 5.0: no other is tested")
+        }
+        _ => Finding::failure(
+            about,
+            found,
+            "upgrade to Apache Cassandra 5.0: older versions, and other databases that speak CQL, \
+             lack the compaction of the tables",
+        ),
     }
 }
 
@@ -159,6 +181,7 @@ pub(super) mod tests {
         NodeAnswer {
             address: address.to_owned(),
             version: "5.0.9".to_owned(),
+            is_scylla: false,
             schema: Uuid::nil(),
             ahead: 0,
             doubt: 1,
@@ -181,6 +204,25 @@ pub(super) mod tests {
             ..node("a", &[])
         };
         assert_eq!(of_node(&queried(Ok(answer))).state, State::Ok);
+    }
+
+    #[test]
+    fn other_versions_and_databases_are_named() {
+        for (version, is_scylla, state, said) in [
+            ("5.0.12", false, State::Ok, "Cassandra 5.0.12"),
+            ("5.0.4", false, State::Warning, "Cassandra 5.0.4"),
+            ("6.0-beta1", false, State::Warning, "Cassandra 6.0-beta1"),
+            ("4.1.9", false, State::Failed, "Cassandra 4.1.9"),
+            ("3.0.8", true, State::Failed, "ScyllaDB"),
+        ] {
+            let answer = NodeAnswer {
+                version: version.to_owned(),
+                is_scylla,
+                ..node("a", &[])
+            };
+            let finding = of_node(&queried(Ok(answer)));
+            assert_eq!((finding.state, &*finding.found), (state, said));
+        }
     }
 
     #[test]

@@ -2,33 +2,53 @@
 //! mail could come back from a replica that was away for longer than hints are kept.
 //!
 //! A repair is of ranges of the ring, one node's at a time. So the ranges are added up: a table is
-//! repaired when those of the last seven days cover the whole ring.
+//! repaired when those of the last eight days cover the whole ring.
 
 use std::collections::HashMap;
 
-use super::{CheckedCluster, Finding, replication};
+use super::nodes::millis;
+use super::{CheckedCluster, Finding, State, replication, tables};
 use crate::cluster::node_query::QueryError;
 use crate::statements::node_queries;
 
-const TABLES: [&str; 3] = ["mbox", "mbox_body", "blob_ref"];
-
-/// Maximum age of the last repair, in days: three days before the grace period of ten days ends.
-const INTERVAL_DAYS: i64 = 7;
+/// Maximum age of the last repair, in days. A weekly one may be a day late, and two days remain of
+/// the grace period.
+const INTERVAL_DAYS: i64 = 8;
 
 const DAY: i64 = 86_400_000;
 
 pub(super) async fn findings(cluster: &CheckedCluster<'_>) -> Vec<Finding> {
-    let now = i64::try_from(cluster.options.clock.wall().as_micros() / 1000).unwrap_or(i64::MAX);
-    if let Ok(Some(map)) = replication::replication(cluster, &cluster.options.keyspace).await
-        && replication::total(&map) == 1
-    {
+    let unreadable = |error| vec![cluster.unreadable("every table", "system_distributed", &error)];
+    of_tables(cluster).await.unwrap_or_else(unreadable)
+}
+
+/// Whether a repair is missing, in a keyspace that is old enough to need one.
+pub(super) async fn is_overdue(cluster: &CheckedCluster<'_>) -> Result<bool, QueryError> {
+    let key = [&*cluster.options.keyspace];
+    let times = cluster
+        .ask::<(i64,)>(node_queries::TABLE_TIMES, &key)
+        .await?;
+    let since = millis(cluster.options) - INTERVAL_DAYS * DAY;
+    if times.iter().all(|(micros,)| micros / 1000 >= since) {
+        return Ok(false);
+    }
+    Ok(of_tables(cluster)
+        .await?
+        .iter()
+        .any(|it| it.state != State::Ok))
+}
+
+async fn of_tables(cluster: &CheckedCluster<'_>) -> Result<Vec<Finding>, QueryError> {
+    let replicas = replication::replication(cluster, &cluster.options.keyspace).await?;
+    if replicas.is_some_and(|map| replication::total(&map) == 1) {
         let found = "not needed, there is only one replica";
-        return vec![Finding::ok("every table", found)];
+        return Ok(vec![Finding::ok("every table", found)]);
     }
-    match history(cluster).await {
-        Ok(history) => TABLES.map(|table| of_table(table, &history, now)).into(),
-        Err(error) => vec![cluster.unreadable("every table", "system_distributed", &error)],
-    }
+    let (history, now) = (history(cluster).await?, millis(cluster.options));
+    let tables = tables::needing_repair().into_iter();
+    Ok(tables
+        .map(|table| of_table(&table, &history, now))
+        .collect())
 }
 
 /// A repair of some tables, and the ranges that it was for.
@@ -83,7 +103,7 @@ fn range_of(text: &str) -> Option<(i64, i64)> {
 }
 
 fn of_table(table: &str, history: &[Repair], now: i64) -> Finding {
-    let remedy = "run nodetool repair -pr for the keyspace on every node, every week";
+    let remedy = "enable cassmail-repair.timer on every Cassandra node";
     let of_table = |repair: &&Repair| repair.tables.iter().any(|name| name == table);
     let history: Vec<&Repair> = history.iter().filter(of_table).collect();
     let Some(last) = history.iter().map(|repair| repair.at).max() else {
@@ -135,7 +155,6 @@ fn covered_permille(ranges: impl Iterator<Item = (i64, i64)>) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::State;
     use super::*;
 
     #[test]
@@ -202,6 +221,16 @@ mod tests {
     }
 
     #[test]
+    fn the_manual_names_each_table_that_needs_repairs() {
+        let manual = std::fs::read_to_string("../../docs/manual/cassandra-operation.md").unwrap();
+        let tables = tables::needing_repair();
+        assert!(tables.contains(&"item".to_owned()));
+        for table in tables {
+            assert!(manual.contains(&format!("`{table}`")), "{table}");
+        }
+    }
+
+    #[test]
     fn a_cluster_whose_nodes_were_all_repaired_is_ok() {
         let all = OF_THREE_NODES.map(|ranges| row(1, ranges, ("forceRepair", "false")));
         assert_eq!(state(all.clone()), State::Ok);
@@ -213,7 +242,7 @@ mod tests {
         let whole = &["(0,0]"][..];
         assert_eq!(state([]), State::Warning);
         assert_eq!(state([row(6, whole, ("hosts", ""))]), State::Ok);
-        assert_eq!(state([row(8, whole, ("hosts", ""))]), State::Warning);
+        assert_eq!(state([row(9, whole, ("hosts", ""))]), State::Warning);
         for option in [
             ("hosts", "127.0.0.1,127.0.0.2"),
             ("dataCenters", "dc1"),

@@ -2,19 +2,16 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use super::nodes::QueriedNode;
+use super::nodes::{QueriedNode, center_sizes};
 use super::{CheckedCluster, Finding};
 use crate::cluster::node_query::QueryError;
 use crate::statements::node_queries;
 
 /// With fewer replicas, no node can be lost without losing the quorum.
-const MIN_REPLICAS: usize = 3;
+pub(super) const MIN_REPLICAS: usize = 3;
 
 pub(super) async fn findings(cluster: &CheckedCluster<'_>, nodes: &[QueriedNode]) -> Vec<Finding> {
-    let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
-    for node in nodes {
-        *sizes.entry(&node.data_center).or_default() += 1;
-    }
+    let sizes = center_sizes(nodes);
     let keyspace = &*cluster.options.keyspace;
     let mut findings = match replication(cluster, keyspace).await {
         Ok(Some(map)) => of_mail(keyspace, &map, &sizes),
@@ -69,7 +66,11 @@ fn replicas(map: &Replicas, center: &str) -> usize {
         .unwrap_or(0)
 }
 
-fn of_mail(keyspace: &str, map: &Replicas, sizes: &BTreeMap<&str, usize>) -> Vec<Finding> {
+pub(super) fn of_mail(
+    keyspace: &str,
+    map: &Replicas,
+    sizes: &BTreeMap<&str, usize>,
+) -> Vec<Finding> {
     let strategy = strategy(map);
     if strategy != "NetworkTopologyStrategy" {
         let found = format!("{strategy} does not support data centers");
@@ -87,7 +88,7 @@ fn of_mail(keyspace: &str, map: &Replicas, sizes: &BTreeMap<&str, usize>) -> Vec
                 Finding::warning(about, found, remedy)
             }
             more if more > size => {
-                let remedy = "add nodes, or ALTER KEYSPACE with fewer replicas";
+                let remedy = format!("add nodes, or {}", alter(keyspace, sizes));
                 Finding::failure(about, found, remedy)
             }
             few if few < MIN_REPLICAS => {
@@ -101,12 +102,26 @@ fn of_mail(keyspace: &str, map: &Replicas, sizes: &BTreeMap<&str, usize>) -> Vec
     sizes.iter().map(of_center).collect()
 }
 
-fn of_logins(map: &Replicas, sizes: &BTreeMap<&str, usize>) -> Finding {
+/// The statement that gives a keyspace the advised replicas.
+pub(super) fn alter(keyspace: &str, sizes: &BTreeMap<&str, usize>) -> String {
+    let centers = sizes
+        .iter()
+        .map(|(name, size)| format!("'{name}': {}", MIN_REPLICAS.min(*size)));
+    format!(
+        "ALTER KEYSPACE \"{keyspace}\" WITH replication = {{'class': 'NetworkTopologyStrategy', {}}}",
+        centers.collect::<Vec<_>>().join(", ")
+    )
+}
+
+pub(super) fn of_logins(map: &Replicas, sizes: &BTreeMap<&str, usize>) -> Finding {
     let about = "system_auth";
     let is_few = |(&center, &size): (&&str, &usize)| replicas(map, center) < size.min(MIN_REPLICAS);
     let few: Vec<_> = sizes.iter().filter(|center| is_few(*center)).collect();
-    let remedy = "ALTER KEYSPACE system_auth with 3 replicas in each data center, then repair it: \
-                  otherwise logins fail when a node or a data center fails";
+    let remedy = format!(
+        "{}, then nodetool repair --full system_auth on each node: otherwise logins fail when a \
+         node or a data center fails",
+        alter(about, sizes)
+    );
     if strategy(map) != "NetworkTopologyStrategy" {
         return Finding::warning(about, format!("{} for logins", strategy(map)), remedy);
     }

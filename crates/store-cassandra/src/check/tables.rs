@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::{CheckedCluster, Finding};
-use crate::cluster::node_query::QueryError;
+use crate::cluster::node_query::{QueryError, grant_keyspace};
 use crate::schema::versions::{KEYS, Versions};
 use crate::schema::{FILES, statements};
 use crate::statements::{Cql, node_queries};
@@ -55,6 +55,9 @@ async fn version(cluster: &CheckedCluster<'_>) -> Finding {
     let mut facts = Vec::new();
     for key in KEYS {
         let rows = cluster.ask::<(Option<String>,)>(&text, &[key]).await;
+        if rows == Err(QueryError::Forbidden) {
+            return forbidden(cluster);
+        }
         let value = rows.ok().and_then(|mut rows| rows.pop()?.0);
         facts.push((key.to_owned(), value));
     }
@@ -81,6 +84,27 @@ async fn version(cluster: &CheckedCluster<'_>) -> Finding {
         ),
         None => Finding::failure(about, "no version", "cassmail store init"),
     }
+}
+
+/// The finding about a role that may not use the keyspace.
+pub(super) fn forbidden(cluster: &CheckedCluster<'_>) -> Finding {
+    let found = "the role of cassmail has no permission on this keyspace";
+    Finding::failure(
+        &cluster.options.keyspace,
+        found,
+        grant_keyspace(cluster.options),
+    )
+}
+
+/// The tables that keep tombstones for ten days, since what was removed must not come back.
+pub(super) fn needing_repair() -> Vec<String> {
+    let mut tables = expected();
+    tables.retain(|_, it| {
+        it.single
+            .get(GC_GRACE_OPTION)
+            .is_some_and(|it| it == "864000")
+    });
+    tables.into_keys().collect()
 }
 
 type TableCells = (

@@ -28,6 +28,8 @@ struct Failing {
     since: Moment,
     last: Moment,
     probed_at: Moment,
+    /// The password or certificate that was refused most recently.
+    refusal: Option<&'static str>,
 }
 
 impl Failing {
@@ -46,13 +48,14 @@ impl Availability {
     }
 
     /// A request that needs a quorum of this data center has failed.
-    pub(crate) fn failed(&self, now: Moment) {
+    pub(crate) fn failed(&self, now: Moment, refusal: Option<&'static str>) {
         let (before, after) = self.with(|failing| {
             let before = *failing;
             let after = Failing {
                 since: before.map_or(now, |before| before.since),
                 last: now,
                 probed_at: before.map_or(now, |before| before.probed_at),
+                refusal: refusal.or(before.and_then(|before| before.refusal)),
             };
             *failing = Some(after);
             (before, after)
@@ -76,6 +79,12 @@ impl Availability {
         })
     }
 
+    /// Why requests fail, for people.
+    pub(crate) fn cause(&self) -> &'static str {
+        let refusal = self.with(|failing| (*failing)?.refusal);
+        refusal.unwrap_or("Cassandra does not respond in this data center")
+    }
+
     pub(crate) fn is_silent(&self) -> bool {
         self.with(|failing| failing.is_some_and(Failing::is_long))
     }
@@ -97,7 +106,7 @@ mod tests {
     fn cassandra_is_silent_after_five_seconds_of_failures_until_a_success() {
         let availability = Availability::default();
         for (now, is_silent) in [(100, false), (104, false), (105, true), (110, true)] {
-            availability.failed(at(now));
+            availability.failed(at(now), None);
             assert_eq!(availability.is_silent(), is_silent, "{now}");
         }
         availability.answered();
@@ -107,9 +116,9 @@ mod tests {
     #[test]
     fn a_success_in_between_restarts_the_five_seconds() {
         let availability = Availability::default();
-        availability.failed(at(100));
+        availability.failed(at(100), None);
         availability.answered();
-        availability.failed(at(106));
+        availability.failed(at(106), None);
         assert!(!availability.is_silent());
     }
 }

@@ -17,6 +17,7 @@ use scylla::frame::response::result::ColumnSpec;
 use scylla::response::PagingState;
 use scylla::response::query_result::QueryResult;
 
+use crate::ClusterCondition;
 use crate::cluster::node_query::QueryError;
 use crate::cluster::profiles::Profile;
 use crate::cluster::topology::DataCenter;
@@ -50,8 +51,8 @@ pub trait Connection: Send + Sync {
     /// The data centers by their names, with what is known of their nodes.
     fn topology(&self) -> BTreeMap<String, DataCenter>;
 
-    /// The bytes that the keyspace takes on each node that answers, by its address.
-    fn keyspace_sizes(&self) -> BoxFuture<'_, BTreeMap<String, u64>>;
+    /// Asks the nodes about their disks, clocks and repairs.
+    fn condition(&self) -> BoxFuture<'_, ClusterCondition>;
 
     /// The nodes whose disks are too full for new mail.
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>>;

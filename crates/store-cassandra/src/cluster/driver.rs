@@ -1,40 +1,32 @@
-//! The connection to a real cluster, through the driver: connects, prepares and sends statements.
+//! The connection to a real cluster, through the driver: prepares and sends statements.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
-use cassmail_mail::Clock;
 use futures_util::future::{BoxFuture, join_all, try_join_all};
-use scylla::client::PoolSize;
 use scylla::client::session::Session;
-use scylla::client::session_builder::SessionBuilder;
 use scylla::cluster::metadata::Strategy;
 use scylla::cluster::{ClusterState, Node};
 use scylla::deserialize::row::DeserializeRow;
-use scylla::errors::{DbError, ExecutionError, PrepareError, RequestAttemptError};
+use scylla::errors::{ExecutionError, PrepareError};
 use scylla::statement::batch::{Batch, BatchType};
 use scylla::statement::prepared::PreparedStatement;
 use scylla::statement::{Consistency, Statement};
 
 use crate::Options;
+use crate::check::condition::{self, ClusterCondition};
 use crate::cluster::connection::{Connection, Page, Paging, Rows};
+use crate::cluster::contact::{check_reachable, connect};
 use crate::cluster::full_disks::{DiskWatch, GossipRow, ReplicaNodes};
 use crate::cluster::node_query::{QueryError, query_node, rows_of};
 use crate::cluster::profiles::{Profile, Profiles};
 use crate::cluster::speculation::Speculation;
 use crate::cluster::topology::DataCenter;
-use crate::error::OpenError;
+use crate::error::{OpenError, is_invalid};
 use crate::rows::BoundRow;
 use crate::schema::{self, checked_keyspace};
 use crate::statements::{COMMIT_LOG, Cql, node_queries};
-
-/// Time between two keepalive requests on a connection.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
-
-/// A node that does not answer one within this time counts as gone, and others are asked.
-const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The threshold above which Cassandra refuses all writes.
 const DISK_FAIL_THRESHOLD_SETTING: &str = "data_disk_usage_percentage_fail_threshold";
@@ -42,11 +34,10 @@ const DISK_FAIL_THRESHOLD_SETTING: &str = "data_disk_usage_percentage_fail_thres
 /// A session of the driver, with all statements prepared.
 pub struct Driver {
     session: Session,
-    keyspace: String,
+    options: Options,
     prepared: Vec<PreparedStatement>,
     profiles: Profiles,
     speculation: Arc<Speculation>,
-    clock: Arc<dyn Clock>,
     disks: DiskWatch,
 }
 
@@ -56,16 +47,16 @@ impl Driver {
         checked_keyspace(&options.keyspace)?;
         let session = connect(options).await?;
         check_replicas(&session, options)?;
+        check_reachable(&session, options)?;
         // First, since statements may use tables that an older schema does not have.
         schema::check(&session, options).await?;
         let speculation = Arc::<Speculation>::default();
         Ok(Arc::new(Self {
             prepared: prepare(&session, options).await?,
             session,
-            keyspace: options.keyspace.clone(),
+            options: options.clone(),
             profiles: Profiles::new(options, Arc::clone(&speculation)),
             speculation,
-            clock: Arc::clone(&options.clock),
             disks: DiskWatch::default(),
         }))
     }
@@ -84,15 +75,6 @@ impl Driver {
         let mut statement = Statement::new(text);
         statement.set_consistency(Consistency::LocalQuorum);
         rows_of(self.session.query_unpaged(statement, ()).await)
-    }
-
-    /// The address of a node and the bytes of the keyspace there; none if it does not say.
-    async fn keyspace_size(&self, node: &Arc<Node>) -> Option<(String, u64)> {
-        let tables = query_node::<(String, i64)>(&self.session, node, node_queries::DISK_USAGE);
-        let tables = tables.await.ok()?.into_iter();
-        let own = tables.filter(|(keyspace, _)| *keyspace == self.keyspace);
-        let mebibytes: u64 = own.filter_map(|(_, size)| u64::try_from(size).ok()).sum();
-        Some((node.address.to_string(), mebibytes.saturating_mul(1 << 20)))
     }
 
     fn replica_nodes(&self) -> ReplicaNodes {
@@ -148,7 +130,7 @@ impl Connection for Driver {
     ) -> BoxFuture<'a, Result<Page, ExecutionError>> {
         Box::pin(async move {
             let mut statement = self.statement(cql, profile);
-            let sent_at = self.clock.now();
+            let sent_at = self.options.clock.now();
             let (result, next) = match paging {
                 Paging::Off => (
                     self.session.execute_unpaged(&statement, values).await?,
@@ -162,7 +144,8 @@ impl Connection for Driver {
                 }
             };
             if profile.is_speculative() {
-                self.speculation.record(self.clock.now().since(sent_at));
+                self.speculation
+                    .record(self.options.clock.now().since(sent_at));
             }
             let rows = Rows::Received(Box::new(result));
             Ok(Page { rows, next })
@@ -171,7 +154,7 @@ impl Connection for Driver {
 
     fn data_centers(&self) -> BTreeSet<String> {
         let state = self.session.get_cluster_state();
-        let Some(replicas) = replicas_of(&state, &self.keyspace) else {
+        let Some(replicas) = replicas_of(&state, &self.options.keyspace) else {
             let nodes = state.get_nodes_info().iter();
             return nodes.filter_map(|node| node.datacenter.clone()).collect();
         };
@@ -181,7 +164,7 @@ impl Connection for Driver {
 
     fn has_other_centers(&self) -> bool {
         let state = self.session.get_cluster_state();
-        match replicas_of(&state, &self.keyspace) {
+        match replicas_of(&state, &self.options.keyspace) {
             Some(replicas) => replicas.values().filter(|count| **count > 0).count() > 1,
             None => self.data_centers().len() > 1,
         }
@@ -189,7 +172,7 @@ impl Connection for Driver {
 
     fn topology(&self) -> BTreeMap<String, DataCenter> {
         let state = self.session.get_cluster_state();
-        let replicas = replicas_of(&state, &self.keyspace);
+        let replicas = replicas_of(&state, &self.options.keyspace);
         let mut centers = BTreeMap::<_, DataCenter>::new();
         for node in state.get_nodes_info() {
             let name = node.datacenter.clone().unwrap_or_default();
@@ -203,13 +186,8 @@ impl Connection for Driver {
         centers
     }
 
-    fn keyspace_sizes(&self) -> BoxFuture<'_, BTreeMap<String, u64>> {
-        Box::pin(async {
-            let state = self.session.get_cluster_state();
-            let nodes = state.get_nodes_info().iter();
-            let sizes = join_all(nodes.map(|node| self.keyspace_size(node))).await;
-            sizes.into_iter().flatten().collect()
-        })
+    fn condition(&self) -> BoxFuture<'_, ClusterCondition> {
+        Box::pin(condition::measure(&self.session, &self.options))
     }
 
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>> {
@@ -232,7 +210,7 @@ impl Connection for Driver {
     }
 
     fn has_durable_writes(&self) -> bool {
-        has_durable_writes(&self.session, &self.keyspace)
+        has_durable_writes(&self.session, &self.options.keyspace)
     }
 
     fn commit_log_modes(&self) -> BoxFuture<'_, Vec<(String, Result<String, QueryError>)>> {
@@ -281,57 +259,6 @@ fn replicas_of<'a>(state: &'a ClusterState, keyspace: &str) -> Option<&'a HashMa
     }
 }
 
-/// Connects to the nodes of the own data center.
-pub(crate) async fn connect(options: &Options) -> Result<Session, OpenError> {
-    let connections = std::num::NonZeroUsize::MIN.saturating_add(1);
-    let profile = Profiles::new(options, Arc::default()).handle(Profile::Write);
-    let mut builder = SessionBuilder::new()
-        .known_nodes(&options.contact_points)
-        .pool_size(PoolSize::PerHost(connections))
-        .default_execution_profile_handle(profile)
-        .keyspaces_to_fetch([options.keyspace.clone()])
-        // Routing needs the replication and the names of the tables, not their columns.
-        .fetch_full_schema_metadata(false)
-        .connection_timeout(Duration::from_secs(5))
-        .keepalive_interval(KEEPALIVE_INTERVAL)
-        .keepalive_timeout(KEEPALIVE_TIMEOUT)
-        .schema_agreement_interval(Duration::from_millis(50))
-        .tcp_nodelay(true)
-        .tls_context(
-            options
-                .encryption
-                .as_ref()
-                .map(|encryption| Arc::clone(&encryption.config)),
-        );
-    if let Some(login) = &options.login {
-        builder = builder.user(&login.user, &login.password);
-    }
-    builder.build().await.map_err(|error| OpenError::Connect {
-        contact_points: options.contact_points.join(", "),
-        // The text already names the causes, so they are not shown again.
-        source: explained(&error.to_string(), options).into(),
-    })
-}
-
-/// The error of the driver in one line, with a hint that the driver cannot give: a node that
-/// requires encryption or a certificate just ends the connection.
-fn explained(error: &str, options: &Options) -> String {
-    let lines: Vec<&str> = error.lines().map(str::trim).collect();
-    let error = lines.join(" ");
-    let is_silent = error.contains("Connection broken");
-    let hint = match &options.encryption {
-        None if is_silent => {
-            "; if the nodes require encryption, set store.cassandra.ca_certificate"
-        }
-        Some(encryption) if is_silent && !encryption.shows_certificate => {
-            "; if the nodes require client certificates (require_client_auth), set \
-             store.cassandra.certificate and key"
-        }
-        _ => "",
-    };
-    error + hint
-}
-
 /// Prepares all at once: each is prepared on every node, and there are some fifty.
 async fn prepare(driver: &Session, options: &Options) -> Result<Vec<PreparedStatement>, OpenError> {
     let all = Cql::ALL
@@ -356,9 +283,4 @@ async fn prepare_one(
     })?;
     prepared.set_is_idempotent(true);
     Ok(prepared)
-}
-
-/// Whether the keyspace or a table is missing.
-fn is_invalid(error: &RequestAttemptError) -> bool {
-    matches!(error, RequestAttemptError::DbError(DbError::Invalid, _))
 }

@@ -7,6 +7,8 @@ mod availability;
 pub(crate) mod backoff;
 mod commit_logs;
 pub(crate) mod connection;
+pub(crate) mod contact;
+mod credentials;
 pub(crate) mod dead_nodes;
 pub(crate) mod driver;
 mod expiry;

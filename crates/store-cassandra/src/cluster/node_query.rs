@@ -11,13 +11,13 @@ use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::cluster::Node;
 use scylla::deserialize::row::DeserializeRow;
-use scylla::errors::{DbError, ExecutionError, PrepareError, RequestAttemptError};
+use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
 use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
 use scylla::response::query_result::QueryResult;
 use scylla::statement::{Consistency, Statement};
 
 use crate::Options;
-use crate::error::are_roles_unreadable;
+use crate::error::{are_roles_unreadable, attempt_of};
 
 /// How long a node may take to answer.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -44,14 +44,7 @@ impl QueryError {
 
 impl From<ExecutionError> for QueryError {
     fn from(error: ExecutionError) -> Self {
-        let attempt = match &error {
-            ExecutionError::LastAttemptError(attempt)
-            | ExecutionError::PrepareError(PrepareError::AllAttemptsFailed {
-                first_attempt: attempt,
-            }) => Some(attempt),
-            _ => None,
-        };
-        match attempt {
+        match attempt_of(&error) {
             Some(RequestAttemptError::DbError(DbError::Unauthorized, text))
                 if !are_roles_unreadable(text) =>
             {
@@ -96,14 +89,24 @@ where
 
 /// The statement with which a Cassandra administrator lets cassmail read a keyspace of Cassandra's.
 pub(crate) fn grant(keyspace: &str, options: &Options) -> String {
-    let user = options.login.as_ref().map(|login| &*login.user);
+    format!("GRANT SELECT ON KEYSPACE {keyspace} TO {}", role(options))
+}
+
+/// The statement that lets cassmail use a keyspace that another role has created.
+pub(crate) fn grant_keyspace(options: &Options) -> String {
+    let keyspace = quoted(&options.keyspace);
     format!(
-        "GRANT SELECT ON KEYSPACE {keyspace} TO {}",
-        quoted(user.unwrap_or("ROLE"))
+        "GRANT ALL PERMISSIONS ON KEYSPACE {keyspace} TO {}",
+        role(options)
     )
 }
 
-/// A role name as CQL reads it: without quotes it would be converted to lower case.
+/// The role of cassmail, for a statement.
+pub(crate) fn role(options: &Options) -> String {
+    quoted(options.login.as_ref().map_or("ROLE", |login| &login.user))
+}
+
+/// A name as CQL reads it: without quotes it would be converted to lower case.
 fn quoted(role: &str) -> String {
     let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
     if role.starts_with(|c: char| c.is_ascii_lowercase()) && role.chars().all(is_plain) {

@@ -63,7 +63,7 @@ pub(crate) struct CqlSession {
     connection: Arc<dyn Connection>,
     request_limit: RequestLimit,
     jitter: Jitter,
-    availability: Availability,
+    pub(crate) availability: Availability,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) in_flight: Arc<InFlight>,
     /// Requests sent, one counter for each statement.
@@ -362,7 +362,8 @@ impl CqlSession {
                     || Verdict::of(error) == Verdict::Unreached;
                 let is_local = !may_fail_alone && Verdict::of(error).is_temporary();
                 if is_unanswered || is_local {
-                    self.availability.failed(self.clock.now());
+                    let refusal = super::contact::refusal(&error.to_string());
+                    self.availability.failed(self.clock.now(), refusal);
                 }
             }
         }

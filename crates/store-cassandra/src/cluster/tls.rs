@@ -3,11 +3,18 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{ResolvesClientCert, Resumption, WebPkiServerVerifier};
+use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::sign::CertifiedKey;
+use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
-/// Verifies Cassandra's nodes, and has the certificate of cassmail. The files are read once.
+use super::credentials::LastGood;
+
+/// Verifies Cassandra's nodes, and has the certificate of cassmail. The files are read again for
+/// each new connection, since they are renewed while cassmail runs.
 ///
 /// A node's certificate must name its IP address: addresses are all that the driver knows of it.
 #[derive(Clone)]
@@ -50,27 +57,101 @@ pub enum EncryptionError {
 impl Encryption {
     /// Reads the files.
     pub fn from_files(files: &EncryptionFiles) -> Result<Self, EncryptionError> {
-        let mut roots = RootCertStore::empty();
-        for authority in certificates(&files.authorities)? {
-            roots.add(authority)?;
-        }
+        let present = Arc::new(PresentFiles {
+            verifier: LastGood::new(files.verifier()?),
+            own: LastGood::new(files.certified_key()?),
+            files: files.clone(),
+        });
         // Both cryptography libraries are in the build, so none is the default.
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let builder = ClientConfig::builder_with_provider(provider)
+        let mut config = ClientConfig::builder_with_provider(default_provider().into())
             .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots);
-        let config = match &files.own {
-            None => builder.with_no_client_auth(),
-            Some((chain, key)) => {
-                let found = PrivateKeyDer::from_pem_file(key);
-                let key = found.map_err(|source| file("a private key", key, source))?;
-                builder.with_client_auth_cert(certificates(chain)?, key)?
-            }
-        };
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::<PresentFiles>::clone(&present))
+            .with_client_cert_resolver(present);
+        // A resumed session would use the certificates of an earlier one.
+        config.resumption = Resumption::disabled();
         Ok(Self {
             config: Arc::new(config),
             shows_certificate: files.own.is_some(),
         })
+    }
+}
+
+impl EncryptionFiles {
+    fn verifier(&self) -> Result<Arc<WebPkiServerVerifier>, EncryptionError> {
+        let mut roots = RootCertStore::empty();
+        for authority in certificates(&self.authorities)? {
+            roots.add(authority)?;
+        }
+        WebPkiServerVerifier::builder_with_provider(roots.into(), default_provider().into())
+            .build()
+            .map_err(|_| EncryptionError::Empty(self.authorities.clone()))
+    }
+
+    fn certified_key(&self) -> Result<Option<Arc<CertifiedKey>>, EncryptionError> {
+        let Some((chain, key)) = &self.own else {
+            return Ok(None);
+        };
+        let found = PrivateKeyDer::from_pem_file(key);
+        let key = found.map_err(|source| file("a private key", key, source))?;
+        let key = CertifiedKey::from_der(certificates(chain)?, key, &default_provider())?;
+        Ok(Some(Arc::new(key)))
+    }
+}
+
+/// The usual verifier of rustls and the own certificate, from the files as they are now.
+#[derive(Debug)]
+struct PresentFiles {
+    files: EncryptionFiles,
+    verifier: LastGood<Arc<WebPkiServerVerifier>>,
+    own: LastGood<Option<Arc<CertifiedKey>>>,
+}
+
+impl ResolvesClientCert for PresentFiles {
+    fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        self.own.update(self.files.certified_key())
+    }
+
+    fn has_certs(&self) -> bool {
+        self.files.own.is_some()
+    }
+}
+
+impl ServerCertVerifier for PresentFiles {
+    fn verify_server_cert(
+        &self,
+        node: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let verifier = self.verifier.update(self.files.verifier());
+        verifier.verify_server_cert(node, chain, name, ocsp, now)
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        node: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        let verifier = self.verifier.get();
+        verifier.verify_tls12_signature(message, node, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        node: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        let verifier = self.verifier.get();
+        verifier.verify_tls13_signature(message, node, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.verifier.get().supported_verify_schemes()
     }
 }
 

@@ -7,12 +7,12 @@ use cassmail_store::StoreResult;
 use scylla::deserialize::row::DeserializeRow;
 use uuid::Uuid;
 
-use crate::Cassandra;
 use crate::cassandra::Core;
 use crate::cluster::profiles::Profile;
 use crate::error::Verb;
 use crate::rows::BoundRow;
 use crate::statements::Cql;
+use crate::{Cassandra, ClusterCondition};
 
 /// A data center of the Cassandra cluster.
 #[derive(Debug, Clone, Default)]
@@ -62,9 +62,9 @@ impl Cassandra {
         }
     }
 
-    /// The bytes that the keyspace takes on each Cassandra node that answers, by its address.
-    pub async fn keyspace_sizes(&self) -> BTreeMap<String, u64> {
-        self.core.session.connection().keyspace_sizes().await
+    /// Asks the Cassandra nodes about their disks, clocks and repairs.
+    pub async fn condition(&self) -> ClusterCondition {
+        self.core.session.connection().condition().await
     }
 }
 

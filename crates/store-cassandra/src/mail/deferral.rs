@@ -1,5 +1,6 @@
 //! Checks whether there is room for more mail. While there is none, new mail is deferred; reading
-//! and removing go on, and make room.
+//! and removing go on. Their space returns only when Cassandra rewrites its files, which the timer
+//! of `deploy/cassandra` makes it do.
 //!
 //! Cassandra tells no client how much space is free, but its nodes tell each other how full their
 //! disks are, measured by the two thresholds `data_disk_usage_percentage_*` of cassandra.yaml, and

@@ -6,7 +6,7 @@
 //! afterwards (`versions.rs`).
 
 use crate::Options;
-use crate::cluster::driver::connect;
+use crate::cluster::contact::connect;
 use crate::error::OpenError;
 use crate::schema::{self, FILES, checked_keyspace};
 

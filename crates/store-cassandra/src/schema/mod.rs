@@ -16,7 +16,7 @@ pub(crate) mod migrate;
 pub(crate) mod upgrade;
 pub(crate) mod versions;
 
-use std::fmt::Write;
+use std::fmt::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,8 +30,9 @@ use scylla::statement::{Consistency, Statement};
 use sha2::{Digest, Sha256};
 
 use crate::Options;
-use crate::cluster::driver::connect;
-use crate::error::{OpenError, Verdict};
+use crate::cluster::contact::connect;
+use crate::cluster::node_query::{QueryError, grant_keyspace};
+use crate::error::{OpenError, Verdict, attempt_of, is_invalid};
 use crate::schema::versions::{FINISHED, Fact, KEYS, OLDEST, TABLES, Versions};
 use crate::statements::Cql;
 
@@ -125,6 +126,17 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Replication(pub Vec<(String, u32)>);
 
+impl fmt::Display for Replication {
+    /// As in the configuration.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let centers = self
+            .0
+            .iter()
+            .map(|(name, count)| format!("{name:?} = {count}"));
+        write!(f, "{{ {} }}", centers.collect::<Vec<_>>().join(", "))
+    }
+}
+
 /// Creates the keyspace and the missing tables, and returns when all nodes agree on them.
 ///
 /// Harmless if they exist already, and if two processes do it at once.
@@ -214,10 +226,15 @@ async fn read_fact(
     let read = loop {
         match session.query_unpaged(read.clone(), (key,)).await {
             Ok(read) => break read,
-            // The keyspace or the table does not exist.
-            Err(error) if Verdict::of(&error) == Verdict::Refused => return Ok(None),
-            Err(error) if attempt < MAX_ATTEMPTS && is_temporary(&error) => attempt += 1,
-            Err(error) => return Err(OpenError::other(READ)(error)),
+            Err(error) if attempt_of(&error).is_some_and(is_invalid) => return Ok(None),
+            // Also a refusal: nodes cache permissions for some seconds.
+            Err(_) if attempt < MAX_ATTEMPTS => attempt += 1,
+            Err(error) => {
+                return Err(match error.into() {
+                    QueryError::Forbidden => OpenError::Forbidden(grant_keyspace(options)),
+                    error @ QueryError::Failed(_) => OpenError::other(READ)(error),
+                });
+            }
         }
         options.clock.sleep(RETRY_DELAY).await;
     };

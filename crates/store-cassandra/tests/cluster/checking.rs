@@ -1,9 +1,12 @@
 //! Checks of a real node: what they find in a good keyspace and in one that was changed.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use cassmail_store_cassandra::connection::{Connection as _, Driver};
 use cassmail_store_cassandra::{
-    Cassandra, ClusterCheck, CommitLog, Finding, OpenError, Options, State, check_cluster,
+    Cassandra, ClusterCheck, CommitLog, Finding, OpenError, Options, RepairState, State,
+    check_cluster,
 };
 
 use crate::support::{Keyspace, OffsetClock};
@@ -87,4 +90,33 @@ async fn a_keyspace_without_durable_writes_is_treated_like_a_periodic_commit_log
     assert_eq!(worst(topic(&check, "commit log")), State::Failed);
     assert!(matches!(refused, Some(OpenError::NoDurableWrites(_))));
     assert_ne!(allowed.expect("opening").periodic_commit_logs, 0);
+}
+
+#[tokio::test]
+async fn only_an_old_keyspace_with_several_replicas_is_overdue_for_a_repair() {
+    const AGE: Duration = Duration::from_hours(9 * 24);
+    let keyspace = Keyspace::empty().await;
+    let later = Arc::new(OffsetClock::default());
+    later.advance(AGE);
+    let options = keyspace.options(later);
+    let old = Driver::open(&options).await.expect("opening");
+    let new = Driver::open(&keyspace.options(Arc::default()))
+        .await
+        .expect("opening");
+    let alter = |replicas| {
+        let strategy = "'class': 'NetworkTopologyStrategy'";
+        let name = &options.keyspace;
+        format!("ALTER KEYSPACE {name} WITH replication = {{{strategy}, 'dc1': {replicas}}}")
+    };
+    keyspace.run(&[&alter(2)]).await;
+    let repairs = [new.condition().await.repair, old.condition().await.repair];
+    keyspace.run(&[&alter(1)]).await;
+    assert_eq!(
+        repairs,
+        [RepairState::InTime, RepairState::Overdue].map(Some)
+    );
+    let single = old.condition().await;
+    assert_eq!(single.repair, Some(RepairState::InTime));
+    let node = single.nodes.values().next().expect("a node");
+    assert_eq!((node.clock_ahead - 1800) / 3600, -9 * 24);
 }

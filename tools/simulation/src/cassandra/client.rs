@@ -10,7 +10,7 @@ use cassmail_mail::Clock;
 use cassmail_store_cassandra::connection::{
     BoundRow, Connection, Cql, Page, Paging, Profile, QueryError,
 };
-use cassmail_store_cassandra::{DataCenter, Options};
+use cassmail_store_cassandra::{ClusterCondition, DataCenter, Options};
 use futures_util::future::{BoxFuture, ready};
 use scylla::errors::ExecutionError;
 
@@ -201,8 +201,8 @@ impl Connection for Client {
     }
 
     /// The nodes of the model have no disks.
-    fn keyspace_sizes(&self) -> BoxFuture<'_, BTreeMap<String, u64>> {
-        Box::pin(ready(BTreeMap::new()))
+    fn condition(&self) -> BoxFuture<'_, ClusterCondition> {
+        Box::pin(ready(ClusterCondition::default()))
     }
 
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>> {

@@ -31,7 +31,9 @@ pub(super) async fn list(user: &PageUser) -> Markup {
                     div {
                         strong { (item.sentence.trim_end_matches('.')) }
                         @if !item.names.is_empty() { p { (names(user, item)) } }
-                        @if let Some(advice) = advice(item.kind) { p { (advice) } }
+                        @if let Some(advice) = item.remedy.as_deref().or(advice(item.kind)) {
+                            p { (advice) }
+                        }
                     }
                     (button(user, item, store.as_deref()))
                 }
@@ -110,6 +112,9 @@ fn details(user: &PageUser, kind: Kind) -> Option<String> {
         Kind::StorageAway
         | Kind::StorageFull
         | Kind::StorageDegraded
+        | Kind::FillingDisks
+        | Kind::OverdueRepair
+        | Kind::WrongClocks
         | Kind::SilentNodes
         | Kind::ExpiringCertificates
         | Kind::SelfSignedCertificates

@@ -68,6 +68,7 @@ pub(super) async fn restore_form(user: PageUser, Path(address): Path<String>) ->
 pub(super) async fn restore(Path(address): Path<String>, sent: Submission) -> Outcome {
     let (user, folder) = (&sent.user, sent.form.text("folder").trim());
     let request = Json(RestoreRequestInfo {
+        is_keyspace: false,
         address: address.clone(),
         folder: folder.into(),
         ids: Vec::new(),

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use crate::api::cluster::{ClusterNode, ClusterOverview, DataCenterInfo};
+use crate::api::cluster::{ClusterNode, ClusterOverview, DataCenterInfo, DiskInfo};
 use crate::api::nodes::NodeState;
 use crate::pages::frame::PageUser;
 use crate::pages::parts::{caution, count, duration, sentence, size};
@@ -52,10 +52,23 @@ fn data_center(user: &PageUser, cluster: &ClusterOverview, center: &DataCenterIn
                             @if let Some(bytes) = one.keyspace_bytes {
                                 span.quiet { ", " (size(bytes)) }
                             }
+                            @if let Some(disk) = &one.disk {
+                                span.hint { "Disk: " (disk_usage(disk)) }
+                            }
                         }
                     }
                 }
             }
+        }
+    }
+}
+
+pub(super) fn disk_usage(disk: &DiskInfo) -> Markup {
+    html! {
+        (size(disk.used_bytes)) " used"
+        @if let Some(percent) = disk.used_percent {
+            ", " span.warn[disk.is_filling()] { (percent) " %" }
+            @if let Some(limit) = disk.limit_percent { "; mail stops above " (limit) " %" }
         }
     }
 }

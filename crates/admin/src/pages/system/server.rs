@@ -123,7 +123,9 @@ fn storage(status: &StatusInfo, store: &StoreInfo) -> Markup {
         @if let Some(free) = status.free_disk_bytes { ", " (size(free)) " free" }
         @if let Some(bytes) = status.keyspace_bytes {
             ", " (size(bytes)) " with all replicas"
-            span.hint { "Cassandra does not tell how much disk space is free." }
+        }
+        @if let Some(disk) = &status.fullest_disk {
+            span.hint { "Fullest disk, on " (disk.node) ": " (super::cluster::disk_usage(disk)) }
         }
         @if let Some(detail) = &store.detail { span.hint { (sentence(detail)) } }
         @if let Some(nodes @ 1..) = store.cluster.map(|cluster| cluster.periodic_commit_logs) {

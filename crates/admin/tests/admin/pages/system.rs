@@ -162,6 +162,7 @@ async fn a_cluster_is_shown_with_the_data_center_that_is_away() {
             address: address.to_owned(),
             is_up,
             keyspace_bytes: None,
+            disk: None,
         }],
     };
     *api.store_control.topology.lock() = Some(Topology {

@@ -9,15 +9,21 @@ use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print::{self, messages};
 
 use super::listing::show_as_line;
-use crate::cli::RestoreArgs;
+use crate::cli::{RestoreArgs, StoreName};
 use crate::commands::api::refused;
 
 /// Runs `mailbox restore`. The server reads the backup, since both belong to the same user.
 pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
+    let (path, is_keyspace) = match args.from.to_string_lossy().parse() {
+        Ok(StoreName::Cassandra(file)) => (file, true),
+        Ok(StoreName::Embedded(folder)) => (folder, false),
+        Err(_) => (args.from, false),
+    };
     let request = Json(RestoreRequestInfo {
         address: args.address.clone(),
         // The server may have another working directory.
-        folder: std::path::absolute(&args.from).map_err(Failure::failed)?,
+        folder: std::path::absolute(path).map_err(Failure::failed)?,
+        is_keyspace,
         ids: args.ids,
         again: args.again,
         from_removed_account: args.from_removed_account,

@@ -30,12 +30,13 @@ impl Families {
     }
 }
 
-/// The text of the file. `listeners` are the default ones.
+/// The text of the file. `listeners` are the default ones, `cluster` has the lines for Cassandra.
 pub(super) fn text(
     server: &NewServer,
     [chain, key]: [&Path; 2],
     families: Families,
     listeners: &[Listener],
+    cluster: &str,
 ) -> String {
     let NewServer {
         domain, hostname, ..
@@ -56,7 +57,7 @@ pub(super) fn text(
          # Users of this domain may log in with the part of their address before the @.\n\
          default_domain = \"{domain}\"\n\
          \n\
-         # The mail and the accounts.\n\
+         # The mail and the accounts, unless they are on Cassandra.\n\
          data_dir = \"{DATA_FOLDER}\"\n\
          \n\
          [inbound]\n\
@@ -66,7 +67,7 @@ pub(super) fn text(
          [login]\n\
          # Shorter passwords are refused, also in imports and by the API.\n\
          min_password_length = {ADVISED_PASSWORD_LENGTH}\n\
-         \n\
+         {cluster}\n\
          [tls]\n\
          # After each renewal by certbot, a hook of the package replaces both files.\n\
          certificate = \"{chain}\"\n\
@@ -130,7 +131,7 @@ mod tests {
         };
         let files = ["/etc/cassmail/a.pem", "/etc/cassmail/b.pem"].map(Path::new);
         let defaults = load(None, []).unwrap().settings.listeners;
-        let text = text(&server, files, families, &defaults) + more;
+        let text = text(&server, files, families, &defaults, "") + more;
         load(Some(("cassmail.toml", &text)), []).unwrap()
     }
 

@@ -4,6 +4,7 @@
 //! interrupted can be repeated, and one that is complete is never overwritten.
 
 mod acme;
+mod cassandra;
 mod certificate;
 mod configuration;
 mod machine;
@@ -21,7 +22,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use cassmail_config::Listener;
-use cassmail_mail::Address;
+use cassmail_mail::{Address, Domain};
 use cassmail_net::PortUse;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::paths::INSTALLED_CONFIGURATION;
@@ -29,6 +30,7 @@ use cassmail_server::print;
 use cassmail_server::settings::{self, Target};
 
 use self::acme::Authority;
+use self::cassandra::Cluster;
 use self::certificate::CertificateOrigin;
 use self::configuration::Families;
 use self::questions::{AnswerSource, NewServer, Question, Subject};
@@ -42,7 +44,13 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     check_preconditions(target, file)?;
     let user = ServiceUser::find()?;
     let source = PasswordSource::of(args.password_stdin);
-    source.check()?;
+    let folder = file.parent().unwrap_or(file);
+    let examine = |host| Cluster::examine(host, args, folder);
+    let cluster = args.cassandra.as_deref().map(examine).transpose()?;
+    let is_joining = cluster.as_ref().is_some_and(Cluster::is_joined);
+    if !is_joining {
+        source.check()?;
+    }
     let defaults = cassmail_config::load(None, []).map_err(Failure::software)?;
     let listeners = defaults.settings.listeners;
     if !args.no_start {
@@ -53,7 +61,19 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
 
     let system = rustix::system::uname();
     let system = system.nodename().to_str().unwrap_or_default();
-    let server = questions::ask(system, &mut CommandLine::new(args))?;
+    let served = cluster.as_ref().map_or(&[][..], |it| &it.domains);
+    let server = questions::ask(system, &mut CommandLine::new(args, served))?;
+    if is_joining
+        && !served
+            .iter()
+            .any(|it| it.canonical() == server.domain.canonical())
+    {
+        return Err(Failure::usage(format!(
+            "the servers of this keyspace do not have the domain {}; name one of theirs, or \
+             another --keyspace",
+            server.domain
+        )));
+    }
     // Scripts name the domain, and are asked nothing more than they answer.
     if authority.is_none() && args.domain.is_none() {
         authority = acme::offer(&server.hostname)?;
@@ -61,12 +81,25 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     let setup = Setup {
         server,
         authority,
+        cluster,
         user,
         file,
         draft: file.with_extension("toml.new"),
     };
     setup.write_draft(&listeners)?;
-    setup.create_account(source)?;
+    let data = Path::new(configuration::DATA_FOLDER);
+    user.create_own_folder(data.parent().unwrap_or(data))?;
+    if let Some(cluster) = &setup.cluster {
+        cluster.prepare(user)?;
+        user.create_own_folder(data)?;
+    }
+    if is_joining {
+        print::remark(
+            "this server joins the others; their accounts and passwords stay as they are",
+        );
+    } else {
+        setup.create_account(source)?;
+    }
     setup.install_certificate()?;
     setup.finish_configuration()?;
     if args.no_start {
@@ -117,11 +150,14 @@ fn check_ports(listeners: &[Listener]) -> Outcome {
 struct CommandLine<'a> {
     args: &'a SetupArgs,
     has_terminal: bool,
+    /// The domains of the servers that this one joins.
+    served: &'a [Domain],
 }
 
 impl<'a> CommandLine<'a> {
-    fn new(args: &'a SetupArgs) -> Self {
+    fn new(args: &'a SetupArgs, served: &'a [Domain]) -> Self {
         Self {
+            served,
             args,
             has_terminal: std::io::stdin().is_terminal(),
         }
@@ -141,6 +177,11 @@ impl AnswerSource for CommandLine<'_> {
     fn answer(&mut self, question: &Question) -> Outcome<String> {
         if let Some(given) = self.given(question) {
             return Ok(given.clone());
+        }
+        match (question.subject, self.served) {
+            (Subject::Domain, [only]) => return Ok(only.to_string()),
+            (Subject::Account, [_, ..]) => return Ok(String::new()),
+            _ => {}
         }
         if !self.has_terminal {
             return match question.default {
@@ -182,6 +223,8 @@ struct Setup<'a> {
     server: NewServer,
     /// None if the server orders no certificates.
     authority: Option<Authority>,
+    /// None with the embedded store.
+    cluster: Option<Cluster>,
     user: ServiceUser,
     /// The configuration.
     file: &'a Path,
@@ -206,7 +249,9 @@ impl Setup<'_> {
         }
         let [chain, key] = &certificate::files(folder);
         let families = Families::of_this_machine();
-        let mut text = configuration::text(&self.server, [chain, key], families, listeners);
+        let cluster: String = self.cluster.iter().map(Cluster::configuration).collect();
+        let mut text =
+            configuration::text(&self.server, [chain, key], families, listeners, &cluster);
         text.extend(
             self.authority
                 .iter()
@@ -220,7 +265,6 @@ impl Setup<'_> {
     fn create_account(&self, source: PasswordSource) -> Outcome {
         let mut password = source.read()?;
         let data = Path::new(configuration::DATA_FOLDER);
-        self.user.create_own_folder(data.parent().unwrap_or(data))?;
         let (domain, account) = (self.server.domain.as_str(), self.server.account.to_string());
         let verb = if data.exists() && self.has_account(&account)? {
             print::remark(format!(

@@ -65,6 +65,14 @@ impl ServiceUser {
         write().with_context(failed).map_err(Failure::unavailable)
     }
 
+    /// Lets the service read a secret file, and no other user but its owner.
+    pub(super) fn restrict(self, path: &Path) -> Outcome {
+        chown(path, None, Some(self.group))
+            .and_then(|()| fs::set_permissions(path, Permissions::from_mode(0o640)))
+            .with_context(|| format!("failed to set the permissions of {}", path.display()))
+            .map_err(Failure::unavailable)
+    }
+
     /// Creates a folder that only the service can enter. One that exists stays as it is.
     pub(super) fn create_own_folder(self, path: &Path) -> Outcome {
         if path.is_dir() {

@@ -1,0 +1,263 @@
+//! `setup --cassandra`: checks a cluster without any change; then creates the keyspace, or joins
+//! the servers that use it.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context as _, anyhow};
+use cassmail_mail::Domain;
+use cassmail_net::ProcessClock;
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
+use cassmail_server::runtime::runtime;
+use cassmail_server::wiring::cluster::{open_failure, print_findings, refuse};
+use cassmail_service::draw_secret;
+use cassmail_store::{Accounts as _, DomainEntry, Records as _, Store as _};
+use cassmail_store_cassandra::{
+    Cassandra, CommitLog, Encryption, EncryptionFiles, Finding, Login, OpenError, Options,
+    Readiness, Replication, State, check_readiness, init,
+};
+use serde_json::json;
+
+use super::service_user::ServiceUser;
+use crate::cli::SetupArgs;
+use crate::commands::password::PasswordSource;
+
+/// The files for the connection, next to the configuration.
+const PASSWORD: &str = "cassandra-password";
+const AUTHORITY: &str = "cassandra-ca.pem";
+const CERTIFICATE: &str = "cassandra-certificate.pem";
+const KEY: &str = "cassandra-key.pem";
+
+/// The files that must be the same on all servers.
+const STORE_SECRET: &str = "store-secret";
+const SALT_SECRET: &str = "salt-secret";
+
+/// With this many contact points, a start depends on no single node.
+const MAX_CONTACT_POINTS: usize = 3;
+
+/// A cluster in which nothing has to be fixed.
+pub(super) struct Cluster {
+    /// The folder of the configuration.
+    folder: PathBuf,
+    options: Options,
+    readiness: Readiness,
+    /// The domains of the servers that this one joins; empty if it is the first.
+    pub(super) domains: Vec<Domain>,
+}
+
+impl Cluster {
+    /// Checks the cluster of a node, and prints all its problems.
+    pub(super) fn examine(host: &str, args: &SetupArgs, folder: &Path) -> Outcome<Self> {
+        let runtime = runtime()?;
+        let options = runtime.block_on(log_in(host, args, folder))?;
+        let checked = runtime.block_on(check_readiness(&options, Replication(Vec::new())));
+        let mut cluster = Self {
+            folder: folder.to_owned(),
+            readiness: checked.map_err(open_failure)?,
+            options,
+            domains: Vec::new(),
+        };
+        let Readiness {
+            findings,
+            obstacles,
+            ..
+        } = cluster.readiness.clone();
+        let (mut problems, warnings): (Vec<_>, Vec<_>) = findings
+            .into_iter()
+            .partition(|it| it.state == State::Failed);
+        print_findings(&warnings);
+        if obstacles.is_empty() {
+            match runtime.block_on(served_domains(&cluster.options)) {
+                Ok(domains) => cluster.domains = domains,
+                Err(failure) => {
+                    print_findings(&problems);
+                    return Err(failure);
+                }
+            }
+        }
+        problems.extend(obstacles.into_iter().chain(cluster.missing_secrets()));
+        if !problems.is_empty() {
+            return Err(refuse(&problems));
+        }
+        print::remark(format!(
+            "Cassandra: data center {} with {}; keyspace {} with the replicas {}",
+            cluster.options.data_center,
+            print::count(cluster.readiness.local_nodes.len() as u64, "node", "nodes"),
+            cluster.options.keyspace,
+            cluster.readiness.replication
+        ));
+        Ok(cluster)
+    }
+
+    /// Whether other servers use the keyspace already.
+    pub(super) fn is_joined(&self) -> bool {
+        !self.domains.is_empty()
+    }
+
+    fn missing_secrets(&self) -> impl Iterator<Item = Finding> {
+        let secrets = [
+            (STORE_SECRET, "store.secret_file"),
+            (SALT_SECRET, "login.salt_secret_file"),
+        ];
+        secrets.into_iter().filter_map(|(name, setting)| {
+            let file = self.folder.join(name);
+            (self.is_joined() && !file.exists()).then(|| Finding {
+                state: State::Failed,
+                about: file.display().to_string(),
+                found: "missing, and all servers of a keyspace need the same".to_owned(),
+                remedy: Some(format!(
+                    "copy it from another server, where {setting} names it; if that is not set, \
+                     copy its configuration instead of running setup"
+                )),
+            })
+        })
+    }
+
+    /// Writes the secrets, so that only the service can read them, and creates the tables.
+    pub(super) fn prepare(&self, user: ServiceUser) -> Outcome {
+        for name in [
+            STORE_SECRET,
+            SALT_SECRET,
+            PASSWORD,
+            AUTHORITY,
+            CERTIFICATE,
+            KEY,
+        ] {
+            let file = self.folder.join(name);
+            let text = match (name, &self.options.login) {
+                _ if file.exists() => {
+                    user.restrict(&file)?;
+                    continue;
+                }
+                (STORE_SECRET | SALT_SECRET, _) => draw_secret().map_err(Failure::software)?,
+                (PASSWORD, Some(login)) => login.password.clone(),
+                _ => continue,
+            };
+            user.write(&file, 0o640, text.as_bytes())?;
+        }
+        if self.is_joined() {
+            return Ok(());
+        }
+        let created = runtime()?.block_on(init(&self.options, &self.readiness.replication));
+        created.map_err(open_failure)?;
+        let folder = self.folder.display();
+        print::remark(format!(
+            "copy these secret files to each further server before its setup, and to your backup: \
+             {folder}/{STORE_SECRET} {folder}/{SALT_SECRET}"
+        ));
+        Ok(())
+    }
+
+    /// The lines for `[login]`, followed by the tables of the store.
+    pub(super) fn configuration(&self) -> String {
+        // A string of JSON is one of TOML, too.
+        let file = |name| json!(self.folder.join(name));
+        let nodes = self.readiness.local_nodes.iter().take(MAX_CONTACT_POINTS);
+        // A name stays right when the addresses change.
+        let given = self.options.contact_points.iter();
+        let names = given.filter(|host| host.starts_with(char::is_alphabetic));
+        let mut text = format!(
+            "# This file and the next one must be the same on all servers.\n\
+             salt_secret_file = {}\n\
+             \n\
+             [store]\n\
+             secret_file = {}\n\
+             kind = \"cassandra\"\n\
+             \n\
+             [store.cassandra]\n\
+             contact_points = {}\n\
+             local_datacenter = {}\n\
+             keyspace = {}\n",
+            file(SALT_SECRET),
+            file(STORE_SECRET),
+            json!(names.chain(nodes).collect::<Vec<_>>()),
+            json!(self.options.data_center),
+            json!(self.options.keyspace),
+        );
+        if let Some(login) = &self.options.login {
+            let _ = writeln!(
+                text,
+                "user = {}\npassword_file = {}",
+                json!(login.user),
+                file(PASSWORD)
+            );
+        }
+        for (setting, name) in [
+            ("ca_certificate", AUTHORITY),
+            ("certificate", CERTIFICATE),
+            ("key", KEY),
+        ] {
+            if self.folder.join(name).exists() {
+                let _ = writeln!(text, "{setting} = {}", file(name));
+            }
+        }
+        text
+    }
+}
+
+/// The options with which the cluster answers. Asks for a password that is needed and in no file.
+async fn log_in(host: &str, args: &SetupArgs, folder: &Path) -> Outcome<Options> {
+    let clock = Arc::new(ProcessClock::system());
+    let mut options = Options::new(vec![host.to_owned()], "", &*args.keyspace, clock);
+    let [authorities, certificate, key] = [AUTHORITY, CERTIFICATE, KEY].map(|it| folder.join(it));
+    let own = (certificate.exists() || key.exists()).then_some((certificate, key));
+    if authorities.exists() || own.is_some() {
+        let encryption = Encryption::from_files(&EncryptionFiles { authorities, own });
+        options.encryption = Some(encryption.map_err(Failure::configuration)?);
+    }
+    let failed = |error| {
+        let folder = folder.display();
+        print::remark(format!(
+            "setup logs in as {}, with these files of {folder} if they exist: {PASSWORD}, \
+             {AUTHORITY}, {CERTIFICATE}, {KEY}",
+            args.cassandra_user
+        ));
+        open_failure(error)
+    };
+    match options.clone().located().await {
+        Err(error) if error.needs_login() => {}
+        located => return located.map_err(failed),
+    }
+    let user = args.cassandra_user.clone();
+    let password = password_of(&user, &folder.join(PASSWORD))?;
+    options.login = Some(Login { user, password });
+    options.located().await.map_err(failed)
+}
+
+fn password_of(user: &str, file: &Path) -> Outcome<String> {
+    if file.exists() {
+        let text =
+            fs::read_to_string(file).with_context(|| format!("failed to read {}", file.display()));
+        let text = text.map_err(Failure::configuration)?;
+        let line = text.strip_suffix('\n').unwrap_or(&text);
+        return Ok(line.strip_suffix('\r').unwrap_or(line).to_owned());
+    }
+    if PasswordSource::Terminal.check().is_err() {
+        return Err(Failure::configuration(anyhow!(
+            "Cassandra requires a login; write the password of the role {user} into {}",
+            file.display()
+        )));
+    }
+    let typed = PasswordSource::Terminal.ask(&format!("password of the role {user}: "))?;
+    Ok(typed.expose().to_owned())
+}
+
+/// The domains of a keyspace that has addresses. One without is new, or its setup was interrupted.
+async fn served_domains(options: &Options) -> Outcome<Vec<Domain>> {
+    let options = Options {
+        commit_log: CommitLog::MayBePeriodic,
+        ..options.clone()
+    };
+    let store = match Cassandra::open_to_read(&options).await {
+        Err(OpenError::NoSchema { .. }) => return Ok(Vec::new()),
+        opened => opened.map_err(open_failure)?,
+    };
+    let read = tokio::try_join!(store.records(None, 1), store.list_records::<DomainEntry>());
+    store.close().await.map_err(Failure::unavailable)?;
+    let (addresses, mut domains) = read.map_err(Failure::unavailable)?;
+    domains.retain(|_| !addresses.is_empty());
+    Ok(domains.into_iter().map(|domain| domain.name).collect())
+}

@@ -1,0 +1,44 @@
+//! `store init` with the settings that a newcomer writes.
+
+use std::io::Write as _;
+
+use tempfile::NamedTempFile;
+
+use crate::run::{CommandResult, run};
+
+const UNAVAILABLE: i32 = 69;
+
+fn store(command: &str, keyspace: &str, lines: &str) -> CommandResult {
+    let [mut password, mut file] = [(); 2].map(|()| NamedTempFile::new().unwrap());
+    write!(password, "cassmail").unwrap();
+    let host = crate::contact_points()[0].replace(":9042", "");
+    write!(
+        file,
+        "[store]\nkind = 'cassandra'\n[store.cassandra]\ncontact_points = ['{host}']\n\
+         user = 'cassmail'\npassword_file = '{}'\nkeyspace = '{keyspace}'\n{lines}",
+        password.path().display()
+    )
+    .unwrap();
+    run(&["store", command, "--config", file.path().to_str().unwrap()])
+}
+
+#[test]
+fn wrong_settings_are_named_at_once_and_leave_nothing_behind() {
+    let keyspace = format!("first_{}", std::process::id());
+    let wrong = "local_datacenter = 'north'\nreplication = { dc1 = 3, dc2 = 3 }";
+    let refused = format!("{:?}", store("init", &keyspace, wrong));
+    for words in [
+        "local_datacenter to dc1",
+        "replicas: 3, nodes: 1",
+        "data center dc2 does not exist",
+        "nothing was written",
+    ] {
+        assert!(refused.contains(words), "{refused}");
+    }
+    assert!(
+        store("migrate", &keyspace, "")
+            .error(UNAVAILABLE)
+            .contains("no cassmail tables")
+    );
+    assert!(store("init", &keyspace, "").done().contains("add a domain"));
+}

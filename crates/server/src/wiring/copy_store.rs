@@ -1,0 +1,144 @@
+//! Opens stores for `cassmail copy`, and tells backups from stores that a server uses.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
+
+use anyhow::anyhow;
+use cassmail_admin::{NodeState, StoreControl as _};
+use cassmail_config::Settings;
+use cassmail_mail::UnixTime;
+use cassmail_net::ProcessClock;
+use cassmail_store::Store;
+use cassmail_store::copy::{CopyPass, clear_mark};
+use cassmail_store_cassandra::{CopyLease, LeaseError};
+use cassmail_telemetry::event;
+
+use super::cluster::MissingSchema;
+use super::store_maintenance::{StoreByKind, StoreMaintenance};
+use super::{OpenStore, open_store};
+use crate::exit::{Failure, Outcome};
+
+/// The file in a backup that no server has used. It has the time of the backup, in microseconds.
+const BACKUP_FILE: &str = "BACKUP";
+
+/// Notes in a new backup that it is one.
+pub(super) fn label_backup(folder: &Path, micros: u64) -> io::Result<()> {
+    fs::write(folder.join(BACKUP_FILE), micros.to_string())
+}
+
+/// Notes that a server uses a store, which is then neither a backup nor the target of a pass.
+pub(crate) async fn take_into_service(opened: &OpenStore) -> Outcome {
+    // Usually there is none. If it stays, a last pass names it.
+    let _ = fs::remove_file(opened.maintenance.data_dir.join(BACKUP_FILE));
+    if clear_mark(&*opened.store)
+        .await
+        .map_err(Failure::unavailable)?
+    {
+        tracing::warn!(
+            event = event::SERVICE_ADVICE,
+            "serving a copy whose last pass has not succeeded; it may lack recent changes, and \
+             accepts no further pass"
+        );
+    }
+    Ok(())
+}
+
+/// A store that is open only for `cassmail copy`.
+pub struct CopyStore {
+    /// The operations that all kinds of store have.
+    pub store: Arc<dyn Store>,
+    maintenance: Arc<StoreMaintenance>,
+    /// The lock of a store on Cassandra. An embedded store locks itself.
+    lease: Option<tokio::sync::Mutex<CopyLease>>,
+}
+
+impl CopyStore {
+    /// A pass with this store as its source.
+    pub fn pass(&self, is_last: bool) -> Outcome<CopyPass> {
+        let StoreByKind::Embedded(store) = &self.maintenance.store else {
+            return Err(Failure::usage("--pass needs --from embedded:DIR"));
+        };
+        let file = self.maintenance.data_dir.join(BACKUP_FILE);
+        if is_last && file.exists() {
+            return Err(Failure::failed(anyhow!(
+                "the source is a backup, which lacks the latest mail; the last pass needs the data \
+                 folder of the stopped service. If that is lost, remove {}",
+                file.display()
+            )));
+        }
+        let label = fs::read_to_string(file).unwrap_or_default();
+        let now = ProcessClock::system().wall_micros();
+        Ok(CopyPass {
+            source: store.id(),
+            as_of: UnixTime::from_micros(label.parse().unwrap_or(now)),
+            is_last,
+        })
+    }
+
+    /// Fails if a server uses this store: a pass would remove the mail that it accepts.
+    pub async fn check_unused(&self) -> Outcome {
+        let nodes = self.maintenance.running_nodes().await;
+        let nodes = nodes.map_err(|why| Failure::unavailable(anyhow!(why)))?;
+        match nodes
+            .iter()
+            .find(|node| !node.is_this && node.state == NodeState::Alive)
+        {
+            None => Ok(()),
+            Some(node) => Err(Failure::failed(anyhow!(
+                "the node {} runs on the target; stop all nodes there until the last pass has ended",
+                node.id
+            ))),
+        }
+    }
+
+    /// Renews the lock, and returns when another process has taken it.
+    pub async fn keep_lock(&self) -> Failure {
+        /// Time between two renewals of the lease.
+        const RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
+        let Some(lease) = &self.lease else {
+            return std::future::pending().await;
+        };
+        loop {
+            tokio::time::sleep(RENEWAL_INTERVAL).await;
+            match lease.lock().await.hold().await {
+                Err(taken @ LeaseError::Taken(_)) => return Failure::unavailable(taken),
+                // If the cluster does not answer for long, the copy itself fails.
+                Ok(()) | Err(LeaseError::Store(_)) => {}
+            }
+        }
+    }
+
+    /// Releases the lock and closes the store.
+    pub async fn close(self) -> Outcome {
+        let released = match self.lease {
+            Some(lease) => lease.into_inner().release().await,
+            None => Ok(()),
+        };
+        self.store.close().await.map_err(Failure::unavailable)?;
+        released.map_err(Failure::unavailable)
+    }
+}
+
+/// Opens a store for a copy.
+pub async fn open_for_copy(settings: &Settings) -> Outcome<CopyStore> {
+    let OpenStore {
+        store, maintenance, ..
+    } = open_store(settings, MissingSchema::Refuse).await?;
+    let lease = match &maintenance.store {
+        StoreByKind::Cassandra(cassandra) => match cassandra.lease_for_copy().await {
+            Ok(lease) => Some(tokio::sync::Mutex::new(lease)),
+            Err(error) => {
+                store.close().await.map_err(Failure::unavailable)?;
+                return Err(Failure::unavailable(error));
+            }
+        },
+        StoreByKind::Memory | StoreByKind::Embedded(_) => None,
+    };
+    Ok(CopyStore {
+        store,
+        maintenance,
+        lease,
+    })
+}

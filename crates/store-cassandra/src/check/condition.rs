@@ -1,0 +1,95 @@
+//! Measures what changes while a cluster ages: its disks, its clocks, and its last repair.
+//!
+//! Cassandra tells no client how full a disk is. The estimate here adds up what its threshold
+//! counts, except for memtables, running compactions and foreign files.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::{join, join_all};
+use scylla::client::session::Session;
+use scylla::cluster::Node;
+
+use super::{CheckedCluster, guardrails, nodes, repairs, settings};
+use crate::Options;
+use crate::cluster::node_query::{QueryError, grant, query_node};
+use crate::statements::node_queries;
+
+/// The state of a cluster at one moment.
+#[derive(Debug, Clone, Default)]
+pub struct ClusterCondition {
+    /// The nodes that have answered, by their addresses.
+    pub nodes: BTreeMap<String, NodeCondition>,
+    /// None if the cluster has not answered.
+    pub repair: Option<RepairState>,
+}
+
+/// The state of a Cassandra node.
+#[derive(Debug, Clone, Copy)]
+pub struct NodeCondition {
+    /// Bytes of the keyspace; each table is rounded up to MiB.
+    pub keyspace_bytes: u64,
+    /// Bytes of all keyspaces and snapshots.
+    pub used_bytes: u64,
+    /// The setting `data_disk_usage_max_disk_size`.
+    pub disk_bytes: Option<u64>,
+    /// The percentage of the disk above which new mail is deferred.
+    pub limit_percent: Option<u64>,
+    /// How far its clock is certainly ahead of that of this process, in seconds.
+    pub clock_ahead: i64,
+}
+
+/// Whether the keyspace was repaired in time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RepairState {
+    /// It was, or needs no repair yet.
+    InTime,
+    /// Removed mail can soon come back.
+    Overdue,
+    /// The role may not ask; with the statement that allows it.
+    Hidden(String),
+}
+
+pub(crate) async fn measure(session: &Session, options: &Options) -> ClusterCondition {
+    let state = session.get_cluster_state();
+    let nodes = state.get_nodes_info().iter();
+    let nodes = join_all(nodes.map(|node| of_node(session, options, node)));
+    let cluster = CheckedCluster { session, options };
+    let (nodes, is_overdue) = join(nodes, repairs::is_overdue(&cluster)).await;
+    ClusterCondition {
+        nodes: nodes.into_iter().flatten().collect(),
+        repair: match is_overdue {
+            Ok(false) => Some(RepairState::InTime),
+            Ok(true) => Some(RepairState::Overdue),
+            Err(QueryError::Forbidden) => {
+                Some(RepairState::Hidden(grant("system_distributed", options)))
+            }
+            Err(QueryError::Failed(_)) => None,
+        },
+    }
+}
+
+async fn of_node(
+    session: &Session,
+    options: &Options,
+    node: &Arc<Node>,
+) -> Result<(String, NodeCondition), QueryError> {
+    let clock = nodes::own(session, options, node).await?;
+    let settings = settings::settings(session, node).await?;
+    let snapshots = query_node::<(i64,)>(session, node, node_queries::SNAPSHOTS).await?;
+    let tables = query_node::<(String, i64)>(session, node, node_queries::DISK_USAGE).await?;
+    let bytes = |(_, mebibytes): &(String, i64)| u64::try_from(*mebibytes).unwrap_or(0) << 20;
+    let own = tables.iter().filter(|(name, _)| *name == options.keyspace);
+    let snapshots = snapshots.iter().map(|(bytes,)| bytes.unsigned_abs());
+    let setting = |name| settings.get(&format!("data_disk_usage_{name}"));
+    let percent = |name| setting(name)?.parse().ok();
+    let condition = NodeCondition {
+        keyspace_bytes: own.map(bytes).sum(),
+        used_bytes: tables.iter().map(bytes).chain(snapshots).sum(),
+        disk_bytes: setting("max_disk_size").and_then(|it| guardrails::octets(it)),
+        limit_percent: percent("percentage_fail_threshold")
+            .or_else(|| percent("percentage_warn_threshold")),
+        clock_ahead: clock.ahead.signum() * (clock.ahead.abs() - clock.doubt).max(0) / 1000,
+    };
+    Ok((clock.address, condition))
+}

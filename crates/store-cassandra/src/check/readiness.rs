@@ -1,0 +1,189 @@
+//! Checks a cluster before the tables are created, and chooses the replication. Writes nothing.
+
+use std::collections::BTreeMap;
+
+use super::nodes::{self, QueriedNode, center_sizes};
+use super::replication::{self, MIN_REPLICAS, Replicas};
+use super::{COMMIT_LOG_TOPIC, CheckedCluster, Finding, State, node_topics, tables};
+use crate::cluster::contact::{check_reachable, connect};
+use crate::cluster::node_query::{QueryError, role};
+use crate::schema::checked_keyspace;
+use crate::statements::{Cql, node_queries};
+use crate::{CommitLog, OpenError, Options, Replication};
+
+/// What a cluster lacks for cassmail.
+#[derive(Debug, Clone)]
+pub struct Readiness {
+    /// The addresses of the nodes in the own data center.
+    pub local_nodes: Vec<String>,
+    /// That of the keyspace if it exists, else the wanted one, else the advised one.
+    pub replication: Replication,
+    /// Why the tables cannot be created.
+    pub obstacles: Vec<Finding>,
+    /// All other warnings and failures.
+    pub findings: Vec<Finding>,
+}
+
+/// Checks a cluster for a keyspace with the `wanted` replicas, which may be empty.
+pub async fn check_readiness(
+    options: &Options,
+    wanted: Replication,
+) -> Result<Readiness, OpenError> {
+    checked_keyspace(&options.keyspace)?;
+    let session = connect(options).await?;
+    check_reachable(&session, options)?;
+    let queried = nodes::query_all(&session, options).await;
+    let local = queried
+        .iter()
+        .filter(|it| it.data_center == options.data_center);
+    let versions = queried
+        .iter()
+        .filter(|it| it.answer.is_ok())
+        .map(nodes::of_node);
+    let mut readiness = Readiness {
+        local_nodes: local.map(|node| node.address.clone()).collect(),
+        replication: wanted,
+        obstacles: versions.filter(|it| it.state == State::Failed).collect(),
+        findings: Vec::new(),
+    };
+    // Another database would answer each further question with an error.
+    if !readiness.obstacles.is_empty() {
+        return Ok(readiness);
+    }
+    for topic in node_topics(&session, options, &queried) {
+        for mut finding in topic.findings {
+            // As a new store does at its start, also if a node hides its commit log.
+            if topic.name == COMMIT_LOG_TOPIC && finding.state != State::Ok {
+                finding.state = match options.commit_log {
+                    CommitLog::MustBeSynced => State::Failed,
+                    CommitLog::MayBePeriodic => State::Warning,
+                };
+            }
+            readiness.add(finding.about == "local_datacenter", finding);
+        }
+    }
+    // A session sends its queries to one data center, and that of the options may not exist.
+    let mut reachable = options.clone();
+    if let ([], [node, ..]) = (&readiness.local_nodes[..], &queried[..]) {
+        reachable.data_center.clone_from(&node.data_center);
+    }
+    let cluster = CheckedCluster {
+        session: &connect(&reachable).await?,
+        options,
+    };
+    let checked = readiness.check_keyspace(&cluster, &queried).await;
+    checked.map_err(OpenError::other("read the replication"))?;
+    Ok(readiness)
+}
+
+impl Readiness {
+    fn add(&mut self, is_obstacle: bool, finding: Finding) {
+        let is_same = |it: &Finding| it.about == finding.about && it.found == finding.found;
+        if is_obstacle {
+            self.obstacles.push(finding);
+        } else if finding.state != State::Ok && !self.findings.iter().any(is_same) {
+            self.findings.push(finding);
+        }
+    }
+
+    async fn check_keyspace(
+        &mut self,
+        cluster: &CheckedCluster<'_>,
+        queried: &[QueriedNode],
+    ) -> Result<(), QueryError> {
+        let (options, sizes) = (cluster.options, center_sizes(queried));
+        let is_forbidden =
+            |answer: Result<Vec<(Option<String>,)>, _>| answer == Err(QueryError::Forbidden);
+        if let Some(replicas) = replication::replication(cluster, &options.keyspace).await? {
+            self.check_existing(options, &replicas, &sizes);
+            let read = Cql::ReadMeta.text_in(&options.keyspace);
+            if is_forbidden(cluster.ask(&read, &["schema"]).await) {
+                self.obstacles.push(tables::forbidden(cluster));
+            }
+        } else {
+            self.check_new(options, queried, &sizes);
+            if is_forbidden(cluster.ask(node_queries::MAY_CREATE_KEYSPACE, &[]).await) {
+                let remedy = format!("GRANT CREATE ON ALL KEYSPACES TO {}", role(options));
+                let found = "the role of cassmail may not create this keyspace";
+                self.obstacles
+                    .push(Finding::failure(&options.keyspace, found, remedy));
+            }
+        }
+        if options.login.is_some() {
+            let logins = replication::replication(cluster, "system_auth").await?;
+            self.add(
+                false,
+                replication::of_logins(&logins.unwrap_or_default(), &sizes),
+            );
+        }
+        Ok(())
+    }
+
+    fn check_existing(
+        &mut self,
+        options: &Options,
+        replicas: &Replicas,
+        sizes: &BTreeMap<&str, usize>,
+    ) {
+        let count = |name: &&str| Some(((*name).to_owned(), replicas.get(*name)?.parse().ok()?));
+        self.replication.0 = sizes.keys().filter_map(count).collect();
+        let mut centers = self.replication.0.iter();
+        let lacks_quorum = centers.any(|(name, count)| !has_quorum(*count, sizes[&**name]));
+        for finding in replication::of_mail(&options.keyspace, replicas, sizes) {
+            self.add(lacks_quorum && finding.state == State::Failed, finding);
+        }
+    }
+
+    fn check_new(
+        &mut self,
+        options: &Options,
+        queried: &[QueriedNode],
+        sizes: &BTreeMap<&str, usize>,
+    ) {
+        const MINIMUM: &str = "minimum_replication_factor_fail_threshold";
+        let advised = sizes.iter().map(|(name, size)| {
+            let count = u32::try_from(MIN_REPLICAS.min(*size)).unwrap_or(1);
+            ((*name).to_owned(), count)
+        });
+        let advised = Replication(advised.collect());
+        let remedy = format!("store.cassandra.replication = {advised}");
+        if self.replication.0.is_empty() {
+            self.replication = advised;
+        }
+        let settings = queried
+            .iter()
+            .filter_map(|it| it.answer.as_ref().ok()?.settings.as_ref().ok());
+        let minimum = settings
+            .filter_map(|it| it.get(MINIMUM)?.parse::<u32>().ok())
+            .min();
+        for (name, count) in self.replication.0.clone() {
+            let about = format!("{} in {name}", options.keyspace);
+            let Some(&size) = sizes.get(&*name) else {
+                let found = format!("data center {name} does not exist");
+                self.obstacles.push(Finding::failure(about, found, &remedy));
+                continue;
+            };
+            let found = format!("replicas: {count}, nodes: {size}");
+            if count as usize > size {
+                self.add(
+                    !has_quorum(count, size),
+                    Finding::failure(about, found, &remedy),
+                );
+            } else if Some(count) < minimum {
+                // No obstacle for a superuser, to whom guardrails do not apply.
+                let remedy = format!(
+                    "use three nodes and replicas, or remove {MINIMUM} and default_keyspace_rf \
+                     from cassandra.yaml"
+                );
+                self.add(false, Finding::failure(about, found, remedy));
+            } else if (count as usize) < MIN_REPLICAS {
+                let remedy = "use three nodes and replicas: with fewer, mail stops when one fails";
+                self.add(false, Finding::warning(about, found, remedy));
+            }
+        }
+    }
+}
+
+fn has_quorum(replicas: u32, nodes: usize) -> bool {
+    replicas as usize / 2 < nodes
+}
