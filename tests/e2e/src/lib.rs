@@ -47,7 +47,7 @@ pub use http::{ask, ask_with};
 pub use keyspace::Keyspace;
 pub use later::faketime;
 pub use machine::Machine;
-pub use manual::{ManualStep, is_alike, manual_steps};
+pub use manual::{ManualStep, is_alike, manual_section, manual_steps};
 pub use name_server::{NameServer, Record, serve_names};
 pub use pebble::Pebble;
 pub use pop3::Maildrop;

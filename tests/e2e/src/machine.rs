@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::{Deadline, EnclosedProgram, Enclosure, ProgramResult};
 
-/// The time limit of each command.
-const COMMAND_TIMEOUT: Duration = Duration::from_mins(3);
+/// The time limit of each command. The longest loads snapshots into Cassandra.
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(12);
 
 /// Keeps the network open, and says which process has it.
 const BEGIN: &str = "ip link set lo up

@@ -34,6 +34,20 @@ pub fn manual_steps(page: &str) -> Vec<ManualStep> {
     steps(&text.expect("a page of the manual"))
 }
 
+/// The steps from a heading of a page to the next heading.
+///
+/// # Panics
+///
+/// If there is no such page or heading, or no step.
+pub fn manual_section(page: &str, heading: &str) -> Vec<ManualStep> {
+    let text = std::fs::read_to_string(Path::new("../../docs").join(page));
+    let text = text.expect("a page of the manual");
+    let (_, rest) = text.split_once(&format!("# {heading}\n")).expect(heading);
+    let steps = steps(rest.split("\n#").next().unwrap_or(rest));
+    assert!(!steps.is_empty(), "{heading}");
+    steps
+}
+
 fn steps(page: &str) -> Vec<ManualStep> {
     let mut steps = Vec::new();
     let mut intro = "";

@@ -2,6 +2,7 @@
 //! mail, through upgrades, and away again.
 
 mod certificates;
+mod cluster;
 mod container;
 mod fail2ban;
 mod internet;

@@ -41,7 +41,7 @@ for word in "$@"; do
 done
 echo "$verb" >> /run/systemctl.log
 case $name in
-    cassmail-backup.timer)
+    *.timer)
         # A timer never elapses here.
         link=/etc/systemd/system/timers.target.wants/$name
         case $verb in

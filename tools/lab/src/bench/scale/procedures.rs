@@ -1,5 +1,5 @@
-//! The steps of docs/manual/cassandra.md that add a node, remove one, and add a data center. A test
-//! compares their commands with the manual.
+//! The steps of docs/manual/cassandra-operation.md that add a node, remove one, and add a data
+//! center. A test compares their commands with the manual.
 
 use anyhow::{Context as _, Result};
 
@@ -118,11 +118,14 @@ mod tests {
 
     #[test]
     fn the_steps_have_exactly_the_commands_of_the_manual() {
-        let manual = std::fs::read_to_string(root().join("docs/manual/cassandra.md")).unwrap();
+        let manual =
+            std::fs::read_to_string(root().join("docs/manual/cassandra-operation.md")).unwrap();
         let (_, rest) = manual.split_once("### Add a Cassandra node\n").unwrap();
         let (procedures, _) = rest.split_once("### Remove a data center\n").unwrap();
         let code = procedures.lines().filter(|line| line.starts_with("    "));
-        let documented: Vec<&str> = code.map(str::trim).collect();
+        let documented: Vec<&str> = code
+            .map(|line| line.trim_start_matches([' ', '$']))
+            .collect();
         let steps = STEPS.iter().flat_map(|(_, step)| commands(*step));
         assert_eq!(steps.collect::<Vec<_>>(), documented);
     }

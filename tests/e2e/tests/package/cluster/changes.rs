@@ -1,0 +1,63 @@
+//! Passwords and certificates change, repairs fall due, and a data center is given up.
+
+use super::site::{CHANGING_RING, OPERATION_PAGE, SETUP_PAGE, Site};
+
+#[test]
+fn new_passwords_and_certificates_are_used_without_a_restart() {
+    let Some(site) = Site::start("1x1 --tls") else {
+        return;
+    };
+    let folder = std::path::absolute("../../target/cassandra/net-237/encryption").unwrap();
+    let folder = folder.display();
+    let install = |from: &str, to: &str| {
+        site.typed(&format!(
+            "install -D -m 640 -g cassmail {folder}/{from} /etc/cassmail/cassandra-{to}.pem"
+        ));
+    };
+    let install_own = || {
+        install("client.pem", "certificate");
+        install("client.key", "key");
+    };
+    install("authority.pem", "ca");
+    install_own();
+    site.follow(SETUP_PAGE, "The first server");
+    site.typed(&format!(
+        "lab cql 1 \"ALTER ROLE cassmail WITH PASSWORD = 'NEW'\"
+        nodetool drain; lab stop; rm -r {folder}; lab start 1x1 --tls"
+    ));
+    site.wait_for(
+        "cassmail status",
+        "the certificate of Cassandra is not valid",
+    );
+    install("authority.pem", "ca");
+    install_own();
+    site.wait_for("cassmail status", "Cassandra refuses the login");
+    site.follow(OPERATION_PAGE, "Change passwords and certificates");
+    site.wait_until_mail_flows();
+}
+
+#[test]
+fn the_timers_repair_the_whole_ring_and_a_data_center_can_be_removed() {
+    let Some(site) = Site::start(&format!("2x1 {CHANGING_RING}")) else {
+        return;
+    };
+    site.follow(SETUP_PAGE, "The first server");
+    site.wait_until_mail_flows();
+    for (node, repaired) in [(1, "% of the ring repaired"), (2, "whole ring repaired")] {
+        site.elapse("cassmail-repair", node);
+        site.wait_for("cassmail store check --connect | grep ' item '", repaired);
+    }
+    let page = std::fs::read_to_string(format!("../../docs/{OPERATION_PAGE}")).unwrap();
+    let (_, rest) = page.split_once("### Remove a data center\n").unwrap();
+    let section = rest.lines().take_while(|line| !line.starts_with('#'));
+    for line in section.filter_map(|line| line.strip_prefix("       ")) {
+        if line.starts_with("ALTER") {
+            site.typed(&format!("lab cql 1 \"{}\"", line.replace(": 3", ": 1")));
+        } else {
+            site.typed(&format!("{line}; lab kill 2"));
+        }
+    }
+    site.wait_for("cassmail cluster", "on the disks of a quorum of replicas.");
+    site.wait_until_mail_flows();
+    assert_eq!(site.typed("mail-users show ann").lines().count(), 2);
+}

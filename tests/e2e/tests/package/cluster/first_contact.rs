@@ -1,0 +1,68 @@
+//! A newcomer meets a cluster.
+
+use cassmail_e2e::{ManualStep, manual_section};
+
+use super::site::{HOST, SETUP_PAGE, Site, for_this_site};
+use crate::setup::SETUP;
+
+#[test]
+fn a_stock_node_carries_a_first_mail_after_one_command() {
+    let Some(site) = Site::start("1x1 --stock") else {
+        return;
+    };
+    let [ManualStep::Run { command, .. }] = &manual_section(SETUP_PAGE, "Try it")[..] else {
+        panic!("more than one command");
+    };
+    let command = for_this_site(command);
+    site.typed(&format!(
+        "TMPDIR=/run setsid {command} > /run/dev 2>&1 < /dev/null & sleep 1"
+    ));
+    let introduction = site.wait_for("cat /run/dev", "a 250 means less");
+    let pasted: Vec<_> = introduction
+        .lines()
+        .filter(|it| it.contains("curl "))
+        .collect();
+    assert!(site.typed(&pasted.join("\n")).contains("It works."));
+}
+
+#[test]
+fn setup_names_all_problems_and_a_second_server_joins() {
+    let Some(site) = Site::start("1x1 --sync periodic") else {
+        return;
+    };
+    let refused = |words: [&str; 2]| {
+        let ended = site.run(&format!("{SETUP} --cassandra {HOST}"));
+        assert!(
+            words.iter().all(|it| ended.stderr.contains(it)),
+            "{ended:?}"
+        );
+        assert_eq!(site.typed("ls /etc/cassmail"), "cassandra-password\n");
+    };
+    site.typed(
+        "mkdir -p /etc/cassmail; echo cassmail > /etc/cassmail/cassandra-password
+        lab cql 1 'REVOKE CREATE ON ALL KEYSPACES FROM cassmail'",
+    );
+    let grant = "GRANT CREATE ON ALL KEYSPACES TO cassmail";
+    refused(["commitlog_sync: batch", grant]);
+    site.typed(&format!(
+        "lab cql 1 '{grant}'; lab stop; lab start 1x1; {SETUP} --cassandra {HOST}"
+    ));
+    site.wait_until_mail_flows();
+    site.typed("runuser -u cassmail -- $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/cassmail-scrub.service)");
+
+    site.typed(
+        "systemctl stop cassmail; rm -r /var/lib/cassmail
+        cp -r /etc/cassmail /run/first; cd /etc/cassmail; rm *.toml *.pem *-secret",
+    );
+    refused(["store-secret: missing", "salt-secret: missing"]);
+    site.typed("cp /run/first/*-secret /etc/cassmail");
+    site.follow(SETUP_PAGE, "Further servers");
+    assert_eq!(site.typed("mail-users show ann").lines().count(), 1);
+
+    site.typed("lab cql 1 'REVOKE ALL ON KEYSPACE cassmail FROM cassmail'");
+    site.typed("lab cql 1 'REVOKE ALL ON cassmail.meta FROM cassmail'");
+    site.wait_for(
+        "cassmail store migrate",
+        "GRANT ALL PERMISSIONS ON KEYSPACE cassmail",
+    );
+}

@@ -1,0 +1,59 @@
+//! Snapshots, and what comes back from them.
+
+use super::site::{HOST, OPERATION_PAGE, SETUP_PAGE, Site};
+
+const ALL_MAIL: &str = "mail-users show ann; PASSWORD='four red buses' mail-users show bob";
+
+/// A cluster with small, large, shared and removed mail, and its backup.
+fn backed_up(nodes: u32) -> Option<Site> {
+    let site = Site::start(&format!("1x{nodes}"))?;
+    site.follow(SETUP_PAGE, "The first server");
+    site.add_bob_and_waiting_mail();
+    site.typed(
+        "for size in 100 500000; do
+            mail-users send ann@clinic.example 5 $size
+            mail-users send ann@clinic.example,bob@clinic.example 5 $size
+        done
+        mail-users remove ann 1
+        echo 'four red buses' | cassmail account password bob@clinic.example --password-stdin",
+    );
+    for node in (1..=nodes).rev() {
+        site.go_to(node);
+        site.follow(OPERATION_PAGE, "Back up");
+    }
+    assert!(!site.typed("nodetool listsnapshots").contains("cassmail"));
+    Some(site)
+}
+
+#[test]
+fn after_the_loss_of_all_nodes_new_ones_have_the_snapshot_and_hold_its_queue() {
+    let Some(site) = backed_up(3) else { return };
+    let before = site.typed(ALL_MAIL);
+    assert_eq!(before.lines().count(), 29);
+    site.typed("lab wipe; kill -9 $(cat /run/cassmail.pid); rm /run/cassmail.pid; lab start 1x4");
+    site.start_smarthost();
+    site.follow(OPERATION_PAGE, "Restore a whole cluster");
+    assert_eq!(site.typed(ALL_MAIL), before);
+    site.wait_for("cassmail queue list", "carl@far.example");
+    site.typed("cassmail queue retry --all --yes; sleep 20");
+    assert_eq!(site.typed("cat /run/smarthost"), "");
+    site.follow(OPERATION_PAGE, "Release the queue");
+    site.wait_for_waiting_mail();
+}
+
+#[test]
+fn removed_mail_of_one_mailbox_comes_back_into_the_running_cluster() {
+    let Some(site) = backed_up(1) else { return };
+    let texts = "mail-users show ann | cut -d ' ' -f 1,3 | sort";
+    let before = site.typed(texts);
+    site.typed("mail-users remove ann 12");
+    let obvious = site.run(&format!(
+        "cassmail-cassandra restore /var/backups/mail -d {HOST}"
+    ));
+    assert!(
+        obvious.stderr.contains("restore into a new one"),
+        "{obvious:?}"
+    );
+    site.follow(OPERATION_PAGE, "Restore one mailbox");
+    assert_eq!(site.typed(texts), before);
+}

@@ -1,0 +1,13 @@
+# Installs the commands of a machine that is all nodes of Cassandra; /run/node says which it is now.
+# $lab runs the cluster.
+tool() {
+    printf '#!/bin/sh\n%s\n' "$2" > "/usr/local/bin/$1"
+    chmod 755 "/usr/local/bin/$1"
+}
+tool lab "${JAVA_HOME:+JAVA_HOME=$JAVA_HOME} ${CASSANDRA_HOME:+CASSANDRA_HOME=$CASSANDRA_HOME} \
+    exec $lab \"\$@\""
+tool nodetool 'exec lab nodetool "$(cat /run/node)" "$@"'
+tool sstableloader 'exec lab sstableloader "$@"'
+tool hostname 'echo "node$(cat /run/node)"'
+tool mail-users 'exec python3 /run/users.py "$@"'
+echo 1 > /run/node
