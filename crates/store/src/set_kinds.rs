@@ -180,6 +180,9 @@ item_sets! {
     Unblocks = "unblocks", "the unblocked logins" { is_copied: false, is_rewritten: false }
     /// When a node has last run, and the last time in which none has for too long.
     Downtime = "downtime", "the last downtime" { is_copied: false }
+    /// An item for each queue entry that the last pass of a move has brought, or was about to.
+    MovedEntries = "moved-entries", "the copied queue entries"
+        { is_copied: false, is_rewritten: false, page_size: LARGE_PAGE_SIZE }
     /// An item for each job, with its last run.
     JobRuns = "job-runs", "the runs of jobs" { is_copied: false, is_rewritten: false }
     /// An item for each domain whose DNS records are not known to be right.

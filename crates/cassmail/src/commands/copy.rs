@@ -5,7 +5,7 @@ use std::time::Duration;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::settings::{self, Target};
 use cassmail_server::wiring::copy_store::{CopyStore, open_for_copy};
-use cassmail_server::{data_folder, print, store_owner};
+use cassmail_server::{data_folder, paths, print, store_owner};
 use cassmail_store::Timeout;
 use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy_pass};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -37,6 +37,13 @@ pub(crate) fn run(runtime: &Runtime, what: &CopyArgs) -> Outcome {
         (&what.from, &what.to)
     {
         store_owner::become_owner(folder)?;
+    }
+    // Opening would create a store there, whose mark would keep the right one away.
+    if let (StoreName::Embedded(folder), Some(_)) = (&what.from, what.pass)
+        && !paths::is_store(folder)
+    {
+        let error = anyhow::anyhow!("no store found in {}", folder.display());
+        return Err(Failure::unavailable(error));
     }
     runtime.block_on(async {
         let source = open(&what.from, CopySide::Source).await?;

@@ -4,7 +4,11 @@
 use std::sync::Arc;
 
 use axum::Router;
-use cassmail_admin::{AdminServices, Monitoring, administration};
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::middleware::{Next, from_fn};
+use axum::response::{IntoResponse as _, Response};
+use cassmail_admin::{AdminServices, Monitoring, Problem, administration};
 use cassmail_config::{Settings, StoreKind};
 use cassmail_net::ProcessClock;
 use cassmail_server::data_folder::{check_owner, prepare};
@@ -14,6 +18,7 @@ use cassmail_server::wiring::cluster::MissingSchema;
 use cassmail_server::wiring::outbound::{self, Passwords};
 use cassmail_server::wiring::{self, OpenStore};
 use cassmail_service::Services;
+use cassmail_store::copy::is_marked;
 use cassmail_telemetry::Metrics;
 use serde::{Deserialize, Serialize};
 
@@ -73,7 +78,7 @@ impl LocalStore {
             let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.clone());
             format!("created a new store in {}", folder.display())
         });
-        match local_api(settings, &opened) {
+        match local_api(settings, &opened).await {
             Ok((services, router)) => Ok(Self {
                 opened,
                 services,
@@ -101,7 +106,7 @@ impl LocalStore {
 }
 
 /// Builds the services and the router that answer commands in this process.
-fn local_api(settings: &Settings, opened: &OpenStore) -> Outcome<(Services, Router)> {
+async fn local_api(settings: &Settings, opened: &OpenStore) -> Outcome<(Services, Router)> {
     let metrics = Arc::new(Metrics::new());
     let outbound = outbound::setup(settings, Passwords::LeaveOut, None)?;
     let clock = ProcessClock::system();
@@ -117,5 +122,18 @@ fn local_api(settings: &Settings, opened: &OpenStore) -> Outcome<(Services, Rout
     let maintenance = Arc::clone(&opened.maintenance);
     let administered = AdminServices::new(&services, None);
     let router = administration(administered, maintenance, monitoring);
+    // A store that cannot be read gives each command an error of its own.
+    if is_marked(&*opened.store).await.unwrap_or(false) {
+        return Ok((services, router.layer(from_fn(refuse_changes))));
+    }
     Ok((services, router))
+}
+
+async fn refuse_changes(request: Request, next: Next) -> Response {
+    if request.method().is_safe() {
+        return next.run(request).await;
+    }
+    let why = "this store waits for the last pass of a move, which would undo each change; make \
+               it on the old server, or after: cassmail copy --pass last";
+    Problem::new(StatusCode::CONFLICT, why).into_response()
 }

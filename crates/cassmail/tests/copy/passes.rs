@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script};
 use cassmail_mail::{
-    Delivery, MessageId, Needs, QueueHint, QueuePart, RemoteDelivery, ReversePath, SenderOptions,
-    UnixTime,
+    Delivery, EntryId, MessageId, Needs, QueueHint, QueuePart, RecipientResult, RemoteDelivery,
+    RemoteReply, ReversePath, SenderOptions, UnixTime,
 };
 use cassmail_store::copy::{
     CopyError, CopyOptions, CopyPass, CopyReport, PassRefusal, Progress, clear_mark, copy_pass,
 };
-use cassmail_store::{EntryState, ErrorKind, MemoryStore, Store};
+use cassmail_store::{Attempt, EntryState, ErrorKind, MemoryStore, Store};
 use cassmail_store_embedded::{Embedded, Options};
 
 use crate::contents::StoreContents;
@@ -128,9 +128,9 @@ async fn a_plain_copy_brings_last_logins_and_pauses() {
     }
 }
 
-#[tokio::test]
-async fn only_the_last_pass_brings_the_queue_and_held_mail_stays_held() {
-    let (source, target) = (History::new(1), memory());
+/// A source with two entries in its queue, and the ID of the first.
+async fn with_queue() -> (History, EntryId) {
+    let source = History::new(1);
     let part = |to| QueuePart {
         recipients: vec![address(to)],
         hint: QueueHint::default(),
@@ -160,6 +160,61 @@ async fn only_the_last_pass_brings_the_queue_and_held_mail_stays_held() {
     let _stored = writer.commit(delivery, STORE_TIMEOUT).await.unwrap();
     let queue = source.store.queue().unwrap();
     let first = queue.due(None, now, 1).await.unwrap()[0].position.id;
+    (source, first)
+}
+
+#[tokio::test]
+async fn what_the_source_completes_after_a_failed_last_pass_is_not_sent_again() {
+    for step in 1..1000 {
+        let ((source, first), target, script) = (with_queue().await, memory(), Script::new());
+        let last = source.pass(true);
+        source.copy(&target, source.pass(false)).await.unwrap();
+        script.fail(
+            At::Operation(step),
+            InjectedFault::Before(ErrorKind::Indeterminate),
+        );
+        let faulty: Arc<dyn Store> = Arc::new(FaultyStore::new(Arc::clone(&target), &script));
+        if source.copy(&faulty, last).await.is_ok() {
+            return;
+        }
+        let attempt = Attempt {
+            number: 1,
+            at: last.as_of,
+            server: String::new(),
+            results: vec![(
+                address("ann@far.example"),
+                RecipientResult::Rejected(RemoteReply::new(550, None, "no")),
+            )],
+            due: last.as_of,
+            hint: QueueHint::default(),
+        };
+        source
+            .store
+            .queue()
+            .unwrap()
+            .record(first, attempt.into())
+            .await
+            .unwrap();
+        source.copy(&target, last).await.unwrap();
+        let (queue, mut active) = (target.queue().unwrap(), Vec::new());
+        for due in queue.due(None, last.as_of, 10).await.unwrap() {
+            let entry = queue.entry(due.position.id).await.unwrap().unwrap();
+            active.extend(
+                entry
+                    .waiting()
+                    .filter(|_| entry.state == EntryState::Active)
+                    .cloned(),
+            );
+        }
+        assert_eq!(active, [address("bob@near.example")], "step {step}");
+    }
+    panic!("no pass has succeeded");
+}
+
+#[tokio::test]
+async fn only_the_last_pass_brings_the_queue_and_held_mail_stays_held() {
+    let ((source, first), target) = (with_queue().await, memory());
+    let (queue, now) = (source.store.queue().unwrap(), source.pass(true).as_of);
     queue.control(first, EntryState::Held, now).await.unwrap();
 
     let entries = async |store: &Arc<dyn Store>| {

@@ -99,6 +99,9 @@ pub async fn create_tables(settings: &Settings, options: &Options) -> Outcome<Ve
         return Err(refuse(&obstacles));
     }
     init(options, &replication).await.map_err(open_failure)?;
+    if settings.cassandra.replication.0.is_empty() {
+        print::remark(format!("replicas: {replication}"));
+    }
     Ok(findings)
 }
 

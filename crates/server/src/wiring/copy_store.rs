@@ -64,12 +64,16 @@ impl CopyStore {
         if is_last && file.exists() {
             return Err(Failure::failed(anyhow!(
                 "the source is a backup, which lacks the latest mail; the last pass needs the data \
-                 folder of the stopped service. If that is lost, remove {}",
+                 folder of the stopped service. If it is the latest state, remove {}",
                 file.display()
             )));
         }
         let label = fs::read_to_string(file).unwrap_or_default();
         let now = ProcessClock::system().wall_micros();
+        if !is_last && label.is_empty() {
+            // A snapshot of the file system, or the backup of an older version.
+            label_backup(&self.maintenance.data_dir, now).map_err(Failure::unavailable)?;
+        }
         Ok(CopyPass {
             source: store.id(),
             as_of: UnixTime::from_micros(label.parse().unwrap_or(now)),

@@ -109,8 +109,8 @@ impl StoreControl for StoreMaintenance {
                     Ok(backup_report(&folder, copied))
                 }
                 StoreByKind::Cassandra(_) => Err(
-                    "a Cassandra store is backed up on each Cassandra node, with nodetool \
-                     snapshot: see docs/manual/cassandra-operation.md"
+                    "a Cassandra store is backed up on each Cassandra node, with \
+                     cassmail-cassandra snapshot: see docs/manual/cassandra-operation.md"
                         .to_owned(),
                 ),
             }

@@ -34,7 +34,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 
 use self::passes::Mirror;
-pub use self::passes::{CopyPass, clear_mark};
+pub use self::passes::{CopyPass, clear_mark, is_marked};
 pub use self::progress::{Progress, ProgressSnapshot};
 pub use self::report::{CopyError, CopyFault, CopyReport, MessageFault, PassRefusal};
 pub use self::transfer::return_path;

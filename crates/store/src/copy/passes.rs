@@ -1,9 +1,9 @@
 //! Guards a move in passes, each of which makes the target like the source.
 //!
 //! A pass removes what the source does not have. That is safe only while all data of the target
-//! came from this source. The *mark* says so: it is written only into an empty target, and a server
-//! clears it before it accepts anything. So a pass checks the mark after it has found something to
-//! remove or replace.
+//! came from this source. The *mark* says so: it is written only into an empty target, commands
+//! change no marked store, and a server clears it before it accepts anything. So a pass checks the
+//! mark after it has found something to remove or replace.
 
 use cassmail_mail::{MessageId, UnixTime};
 
@@ -54,7 +54,7 @@ impl Mirror {
             }
             None => return Err(PassRefusal::NotEmpty.into()),
         }
-        // What a pass removes cannot come back under its ID, so the target must not go back in time.
+        // What a pass removes cannot come back under its ID, so no older state may follow.
         let as_of = pass.as_of.as_micros().into();
         let begun = read(target, BEGUN).await.map_err(CopyError::Target)?;
         if begun > Some(as_of) && !pass.is_last {
@@ -107,9 +107,14 @@ impl Copier<'_> {
     }
 }
 
+/// Whether a store is the target of a move, and waits for its last pass.
+pub async fn is_marked(store: &dyn Store) -> StoreResult<bool> {
+    Ok(read(store, MARK).await?.is_some())
+}
+
 /// Keeps all later passes away from a store. Returns whether it was waiting for its last pass.
 pub async fn clear_mark(store: &dyn Store) -> StoreResult<bool> {
-    let is_marked = read(store, MARK).await?.is_some();
+    let is_marked = is_marked(store).await?;
     if is_marked {
         store
             .put_row(RecordKind::WorkerState, MARK.to_owned(), Vec::new())

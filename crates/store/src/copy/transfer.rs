@@ -83,7 +83,7 @@ pub(super) async fn checksum_of(body: Opening<'_>) -> StoreResult<Option<Checksu
 /// A body that the target has, and that is not committed yet.
 pub(super) struct WrittenBody {
     pub(super) writer: Box<dyn MessageWriter>,
-    pub(super) checksum: Checksum,
+    checksum: Checksum,
     reverse_path: ReversePath,
 }
 

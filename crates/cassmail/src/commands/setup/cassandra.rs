@@ -14,6 +14,7 @@ use cassmail_server::print;
 use cassmail_server::runtime::runtime;
 use cassmail_server::wiring::cluster::{open_failure, print_findings, refuse};
 use cassmail_service::draw_secret;
+use cassmail_store::copy::is_marked;
 use cassmail_store::{Accounts as _, DomainEntry, Records as _, Store as _};
 use cassmail_store_cassandra::{
     Cassandra, CommitLog, Encryption, EncryptionFiles, Finding, Login, OpenError, Options,
@@ -89,6 +90,12 @@ impl Cluster {
             cluster.options.keyspace,
             cluster.readiness.replication
         ));
+        if args.keyspace != "cassmail" {
+            print::remark(
+                "on the machines of Cassandra, put the name of this keyspace into excluded_tables \
+                 of cassandra.yaml, and into /etc/default/cassmail-cassandra",
+            );
+        }
         Ok(cluster)
     }
 
@@ -255,9 +262,18 @@ async fn served_domains(options: &Options) -> Outcome<Vec<Domain>> {
         Err(OpenError::NoSchema { .. }) => return Ok(Vec::new()),
         opened => opened.map_err(open_failure)?,
     };
-    let read = tokio::try_join!(store.records(None, 1), store.list_records::<DomainEntry>());
+    let read = tokio::try_join!(
+        store.records(None, 1),
+        store.list_records::<DomainEntry>(),
+        is_marked(&store)
+    );
     store.close().await.map_err(Failure::unavailable)?;
-    let (addresses, mut domains) = read.map_err(Failure::unavailable)?;
+    let (addresses, mut domains, is_moving) = read.map_err(Failure::unavailable)?;
+    if is_moving {
+        return Err(Failure::failed(anyhow!(
+            "mail is being moved into this keyspace; run setup after: cassmail copy --pass last"
+        )));
+    }
     domains.retain(|_| !addresses.is_empty());
     Ok(domains.into_iter().map(|domain| domain.name).collect())
 }
