@@ -60,10 +60,11 @@ data_disk_usage_percentage_warn_threshold: 80
 # Prevents the start of a node that was down for longer than tombstones are kept, since it would
 # bring back removed mail. The excluded tables keep tombstones for one to three days, and hold no
 # mail that could come back; with them, a node that was down for a weekend would not start. The
-# value is one text, and each name begins with the keyspace.
+# value is one text, and each name begins with the keyspace: change them if yours is not cassmail.
 startup_checks:
   check_data_resurrection:
     enabled: true
+    excluded_keyspaces: "cassmail_dev"
     excluded_tables: "cassmail.audit, cassmail.blob, cassmail.mbox_dir, cassmail.node,
       cassmail.outbound, cassmail.outbound_body, cassmail.outbound_cache, cassmail.outbound_due,
       cassmail.outbound_mark, cassmail.scrub_run, cassmail.scrub_suspect, cassmail.seen,

@@ -43,10 +43,14 @@ fn the_timers_repair_the_whole_ring_and_a_data_center_can_be_removed() {
     };
     site.follow(SETUP_PAGE, "The first server");
     site.wait_until_mail_flows();
+    let set_apart = "nodetool tablestats cassmail | grep -c 'Bytes repaired: .*[1-9]' || true";
+    site.typed("nodetool repair cassmail mbox_dir");
+    site.wait_for(set_apart, "1");
     for (node, repaired) in [(1, "% of the ring repaired"), (2, "whole ring repaired")] {
         site.elapse("cassmail-repair", node);
         site.wait_for("cassmail store check --connect | grep ' item '", repaired);
     }
+    assert_eq!(site.typed(set_apart), "0\n");
     let page = std::fs::read_to_string(format!("../../docs/{OPERATION_PAGE}")).unwrap();
     let (_, rest) = page.split_once("### Remove a data center\n").unwrap();
     let section = rest.lines().take_while(|line| !line.starts_with('#'));

@@ -40,7 +40,9 @@ fn setup_names_all_problems_and_a_second_server_joins() {
     };
     site.typed(
         "mkdir -p /etc/cassmail; echo cassmail > /etc/cassmail/cassandra-password
-        lab cql 1 'REVOKE CREATE ON ALL KEYSPACES FROM cassmail'",
+        lab cql 1 'REVOKE CREATE ON ALL KEYSPACES FROM cassmail'
+        # Cassandra caches permissions.
+        nodetool invalidatepermissionscache",
     );
     let grant = "GRANT CREATE ON ALL KEYSPACES TO cassmail";
     refused(["commitlog_sync: batch", grant]);

@@ -1,6 +1,6 @@
 //! Snapshots, and what comes back from them.
 
-use super::site::{HOST, OPERATION_PAGE, SETUP_PAGE, Site};
+use super::site::{OPERATION_PAGE, SETUP_PAGE, Site};
 
 const ALL_MAIL: &str = "mail-users show ann; PASSWORD='four red buses' mail-users show bob";
 
@@ -47,13 +47,14 @@ fn removed_mail_of_one_mailbox_comes_back_into_the_running_cluster() {
     let texts = "mail-users show ann | cut -d ' ' -f 1,3 | sort";
     let before = site.typed(texts);
     site.typed("mail-users remove ann 12");
-    let obvious = site.run(&format!(
-        "cassmail-cassandra restore /var/backups/mail -d {HOST}"
-    ));
+    let obvious = site.run("cassmail-cassandra restore /var/backups/mail");
     assert!(
         obvious.stderr.contains("restore into a new one"),
         "{obvious:?}"
     );
+    site.typed("cassmail-cassandra snapshot /var/backups/mail/tuesday/node1");
+    let mixed = site.run("cassmail-cassandra restore /var/backups/mail");
+    assert!(mixed.stderr.contains("several times"), "{mixed:?}");
     site.follow(OPERATION_PAGE, "Restore one mailbox");
     assert_eq!(site.typed(texts), before);
 }
