@@ -1,11 +1,12 @@
 //! `scrub`: checks and fixes a whole store on Cassandra while its servers run.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cassmail_config::{Settings, StoreKind};
-use cassmail_mail::Clock as _;
+use cassmail_mail::{AccountId, Clock as _};
 use cassmail_net::ProcessClock;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
@@ -13,6 +14,7 @@ use cassmail_server::settings::{self, Target};
 use cassmail_server::wiring;
 use cassmail_server::wiring::cluster::{self, MissingSchema};
 use cassmail_service::{RecountMode, RecountReport};
+use cassmail_store::Store;
 use cassmail_store_cassandra::scrub::{
     Begin, Bodies, Count, Effect, Finding, Heal, Meaning, Options, Progress, Scrub, ScrubEnd,
     ScrubError, ScrubReport,
@@ -57,23 +59,44 @@ async fn scrub(settings: &Settings, how: &cli::ScrubArgs) -> Outcome {
     bar.finish_and_clear();
     scrub.close().await;
     let report = result.map_err(failure)?;
-    let recounted = recount(settings, how, &is_stopped).await?;
+    let store = wiring::open_store(settings, MissingSchema::Refuse)
+        .await?
+        .store;
+    let addresses = addresses(&*store, &report).await;
+    let recounted = recount(&*store, settings, how, &is_stopped).await;
+    store.close().await.map_err(Failure::unavailable)?;
+    let recounted = recounted?;
     if how.json {
-        print::data(in_json(&report, recounted, how));
+        print::data(in_json(&report, &addresses, recounted, how));
     } else {
-        print_report(&report, how);
+        print_report(&report, &addresses, how);
         print_recount(recounted);
     }
     verdict(&report)
 }
 
+/// The addresses of accounts, by which all other commands name them.
+type Addresses = BTreeMap<AccountId, String>;
+
+/// Looks up the accounts of all findings, as far as they exist and the store answers.
+async fn addresses(store: &dyn Store, report: &ScrubReport) -> Addresses {
+    let mut addresses = Addresses::new();
+    for id in report.findings().filter_map(|finding| finding.account) {
+        let Ok(account) = store.account(id).await else {
+            break;
+        };
+        addresses.extend(account.map(|(profile, _)| (id, profile.address.to_string())));
+    }
+    addresses
+}
+
 /// Counts the mailboxes that have a quota. Unless it is a dry run, corrects their saved usage.
 async fn recount(
+    store: &dyn Store,
     settings: &Settings,
     how: &cli::ScrubArgs,
     is_stopped: &AtomicBool,
 ) -> Outcome<RecountReport> {
-    let opened = wiring::open_store(settings, MissingSchema::Refuse).await?;
     let recounting = if how.dry_run {
         RecountMode::Report
     } else {
@@ -88,8 +111,7 @@ async fn recount(
             ControlFlow::Continue(())
         }
     };
-    let recounted = cassmail_service::recount(&*opened.store, how, now, on_progress).await;
-    opened.store.close().await.map_err(Failure::unavailable)?;
+    let recounted = cassmail_service::recount(store, how, now, on_progress).await;
     recounted.map_err(Failure::unavailable)
 }
 
@@ -170,7 +192,7 @@ fn failure(error: ScrubError) -> Failure {
 }
 
 /// Prints what was checked, the errors by kind, and then each error.
-fn print_report(report: &ScrubReport, how: &cli::ScrubArgs) {
+fn print_report(report: &ScrubReport, addresses: &Addresses, how: &cli::ScrubArgs) {
     for &count in Count::ALL {
         let number = report.get(count);
         if number > 0 && count.meaning() == Meaning::Size {
@@ -185,7 +207,10 @@ fn print_report(report: &ScrubReport, how: &cli::ScrubArgs) {
         print::data(format!("{mark}{number} {}", count.words()));
     }
     for finding in report.findings() {
-        print::data(format!("  {finding}"));
+        print::data(match finding.account.and_then(|id| addresses.get(&id)) {
+            Some(address) => format!("  {finding} address={address}"),
+            None => format!("  {finding}"),
+        });
     }
     print::data(summary_line(report, how));
 }
@@ -194,7 +219,7 @@ fn summary_line(report: &ScrubReport, how: &cli::ScrubArgs) -> &'static str {
     match (report.is_empty(), report.has_trouble(), how.dry_run) {
         (true, ..) => "no errors found",
         (false, true, _) => {
-            "some errors cannot be fixed automatically: see docs/manual/cassandra-operation.md#scrub"
+            "some errors cannot be fixed automatically: see docs/manual/cassandra-operation.md"
         }
         (false, false, true) => {
             "nothing was changed; a scrub without --dry-run would fix these errors"
@@ -206,7 +231,12 @@ fn summary_line(report: &ScrubReport, how: &cli::ScrubArgs) -> &'static str {
     }
 }
 
-fn in_json(report: &ScrubReport, recounted: RecountReport, how: &cli::ScrubArgs) -> Value {
+fn in_json(
+    report: &ScrubReport,
+    addresses: &Addresses,
+    recounted: RecountReport,
+    how: &cli::ScrubArgs,
+) -> Value {
     let counts = Count::ALL
         .iter()
         .map(|&count| (count.key().to_owned(), json!(report.get(count))));
@@ -225,13 +255,14 @@ fn in_json(report: &ScrubReport, recounted: RecountReport, how: &cli::ScrubArgs)
             "mended": recounted.corrected,
             "full": recounted.full,
         },
-        "findings": report.findings().map(finding_in_json).collect::<Vec<_>>(),
+        "findings": report.findings().map(|it| finding_in_json(it, addresses)).collect::<Vec<_>>(),
     })
 }
 
-fn finding_in_json(finding: &Finding) -> Value {
+fn finding_in_json(finding: &Finding, addresses: &Addresses) -> Value {
     json!({
         "what": finding.count.key(),
+        "address": finding.account.and_then(|id| addresses.get(&id)),
         "account": finding.account.map(|account| account.to_string()),
         "bucket": finding.bucket.map(|bucket| bucket.to_string()),
         "id": finding.id.map(|id| id.to_string()),
