@@ -66,6 +66,7 @@ mod senders;
 mod sending_limits;
 mod sending_stops;
 mod set_kinds;
+mod shared_secrets;
 mod signing_keys;
 mod small_records;
 mod sts_policies;
@@ -142,6 +143,7 @@ pub use sending_stops::{
     put_sending_stops, sending_stops,
 };
 pub use set_kinds::{DomainGeneration, ItemSet, SetKind, SetOwner};
+pub use shared_secrets::{is_shared_secret, note_shared_secret};
 pub use signing_keys::{
     StoredKey, put_signing_keys, remove_signing_keys, signing_keys, signing_keys_everywhere,
 };

@@ -263,6 +263,7 @@ async fn serve_store(
     let services = wiring::services(settings, opened, &clock, metrics, tokens, outbound)?;
     let preparing = async {
         wiring::copy_store::take_into_service(opened).await?;
+        wiring::cluster::note_secrets(settings, &*opened.store).await;
         services.prepare().await;
         match mode {
             Mode::Development { .. } => {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cassmail_config::{Settings, StoreKind};
 use cassmail_mail::IdMinter;
 use cassmail_net::ProcessClock;
+use cassmail_store::{Store, note_shared_secret};
 use cassmail_store_cassandra::{
     Cassandra, CommitLog, Encryption, EncryptionFiles, Finding, Login, OpenError, Options,
     PasswordSource, Readiness, Replication, State, check_readiness, init,
@@ -138,6 +139,21 @@ pub(super) async fn open_snapshot(file: &Path) -> Outcome<Cassandra> {
     Cassandra::open_to_read(&options)
         .await
         .map_err(open_failure)
+}
+
+/// Lets `setup` on further machines check their secret files.
+pub(crate) async fn note_secrets(settings: &Settings, store: &dyn Store) {
+    for (setting, file) in [
+        ("store.secret_file", &settings.store.secret_file),
+        ("login.salt_secret_file", &settings.login.salt_secret_file),
+    ] {
+        if settings.store.kind == StoreKind::Cassandra
+            && let Some(Ok(secret)) = file.as_deref().map(cassmail_config::read_secret)
+        {
+            // Mail does not depend on it, and the next start tries again.
+            let _ = note_shared_secret(store, setting, secret.expose()).await;
+        }
+    }
 }
 
 /// What to do if the keyspace does not exist.

@@ -108,7 +108,8 @@ pub(super) fn alter(keyspace: &str, sizes: &BTreeMap<&str, usize>) -> String {
         .iter()
         .map(|(name, size)| format!("'{name}': {}", MIN_REPLICAS.min(*size)));
     format!(
-        "ALTER KEYSPACE \"{keyspace}\" WITH replication = {{'class': 'NetworkTopologyStrategy', {}}}",
+        "ALTER KEYSPACE \"{keyspace}\" WITH replication = \
+         {{'class': 'NetworkTopologyStrategy', {}}}",
         centers.collect::<Vec<_>>().join(", ")
     )
 }

@@ -89,7 +89,13 @@ pub(crate) async fn connect(options: &Options) -> Result<Session, OpenError> {
 fn explained(error: &str, options: &Options) -> String {
     let lines: Vec<&str> = error.lines().map(str::trim).collect();
     let error = lines.join(" ");
-    if let Some(refusal) = refusal(&error) {
+    // Without the layers of the driver before the cause, and its advice to programmers after it.
+    let error = error
+        .rsplit("connection failed with: ")
+        .next()
+        .unwrap_or(&error);
+    let error = error.split(". You can use").next().unwrap_or(error);
+    if let Some(refusal) = refusal(error) {
         return format!("{refusal}: {error}");
     }
     let is_silent = error.contains("Connection broken");
@@ -104,7 +110,7 @@ fn explained(error: &str, options: &Options) -> String {
         }
         _ => "",
     };
-    error + hint
+    format!("{error}{hint}")
 }
 
 /// Fails if the contact points answer, but no node does at the address that it announces.

@@ -15,7 +15,7 @@ use cassmail_server::runtime::runtime;
 use cassmail_server::wiring::cluster::{open_failure, print_findings, refuse};
 use cassmail_service::draw_secret;
 use cassmail_store::copy::is_marked;
-use cassmail_store::{Accounts as _, DomainEntry, Records as _, Store as _};
+use cassmail_store::{Accounts as _, DomainEntry, Records as _, is_shared_secret};
 use cassmail_store_cassandra::{
     Cassandra, CommitLog, Encryption, EncryptionFiles, Finding, Login, OpenError, Options,
     Readiness, Replication, State, check_readiness, init,
@@ -71,15 +71,15 @@ impl Cluster {
             .partition(|it| it.state == State::Failed);
         print_findings(&warnings);
         if obstacles.is_empty() {
-            match runtime.block_on(served_domains(&cluster.options)) {
-                Ok(domains) => cluster.domains = domains,
+            match runtime.block_on(cluster.read_keyspace()) {
+                Ok(secrets) => problems.extend(secrets),
                 Err(failure) => {
                     print_findings(&problems);
                     return Err(failure);
                 }
             }
         }
-        problems.extend(obstacles.into_iter().chain(cluster.missing_secrets()));
+        problems.extend(obstacles);
         if !problems.is_empty() {
             return Err(refuse(&problems));
         }
@@ -104,23 +104,61 @@ impl Cluster {
         !self.domains.is_empty()
     }
 
-    fn missing_secrets(&self) -> impl Iterator<Item = Finding> {
-        let secrets = [
+    /// Finds out whether other servers use the keyspace; returns what this one lacks to join them.
+    async fn read_keyspace(&mut self) -> Outcome<Vec<Finding>> {
+        let options = Options {
+            commit_log: CommitLog::MayBePeriodic,
+            ..self.options.clone()
+        };
+        let store = match Cassandra::open_to_read(&options).await {
+            Err(OpenError::NoSchema { .. }) => return Ok(Vec::new()),
+            opened => opened.map_err(open_failure)?,
+        };
+        let read = tokio::try_join!(
+            store.records(None, 1),
+            store.list_records::<DomainEntry>(),
+            is_marked(&store)
+        );
+        let (addresses, domains, is_moving) = read.map_err(Failure::unavailable)?;
+        if is_moving {
+            return Err(Failure::failed(anyhow!(
+                "mail is being moved into this keyspace; run setup after: cassmail copy --pass last"
+            )));
+        }
+        // Without addresses it is new, or its setup was interrupted.
+        if addresses.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.domains = domains.into_iter().map(|domain| domain.name).collect();
+        self.check_secrets(&store).await
+    }
+
+    async fn check_secrets(&self, store: &Cassandra) -> Outcome<Vec<Finding>> {
+        let mut problems = Vec::new();
+        for (name, setting) in [
             (STORE_SECRET, "store.secret_file"),
             (SALT_SECRET, "login.salt_secret_file"),
-        ];
-        secrets.into_iter().filter_map(|(name, setting)| {
+        ] {
             let file = self.folder.join(name);
-            (self.is_joined() && !file.exists()).then(|| Finding {
+            let mut found = "missing";
+            if file.exists() {
+                let is_same = is_shared_secret(store, setting, &secret_in(&file)?).await;
+                if is_same.map_err(Failure::unavailable)? != Some(false) {
+                    continue;
+                }
+                found = "differs from that of the server that has started last";
+            }
+            problems.push(Finding {
                 state: State::Failed,
                 about: file.display().to_string(),
-                found: "missing, and all servers of a keyspace need the same".to_owned(),
+                found: format!("{found}; all servers of a keyspace need the same"),
                 remedy: Some(format!(
                     "copy it from another server, where {setting} names it; if that is not set, \
                      copy its configuration instead of running setup"
                 )),
-            })
-        })
+            });
+        }
+        Ok(problems)
     }
 
     /// Writes the secrets, so that only the service can read them, and creates the tables.
@@ -236,11 +274,7 @@ async fn log_in(host: &str, args: &SetupArgs, folder: &Path) -> Outcome<Options>
 
 fn password_of(user: &str, file: &Path) -> Outcome<String> {
     if file.exists() {
-        let text =
-            fs::read_to_string(file).with_context(|| format!("failed to read {}", file.display()));
-        let text = text.map_err(Failure::configuration)?;
-        let line = text.strip_suffix('\n').unwrap_or(&text);
-        return Ok(line.strip_suffix('\r').unwrap_or(line).to_owned());
+        return secret_in(file);
     }
     if PasswordSource::Terminal.check().is_err() {
         return Err(Failure::configuration(anyhow!(
@@ -252,28 +286,12 @@ fn password_of(user: &str, file: &Path) -> Outcome<String> {
     Ok(typed.expose().to_owned())
 }
 
-/// The domains of a keyspace that has addresses. One without is new, or its setup was interrupted.
-async fn served_domains(options: &Options) -> Outcome<Vec<Domain>> {
-    let options = Options {
-        commit_log: CommitLog::MayBePeriodic,
-        ..options.clone()
-    };
-    let store = match Cassandra::open_to_read(&options).await {
-        Err(OpenError::NoSchema { .. }) => return Ok(Vec::new()),
-        opened => opened.map_err(open_failure)?,
-    };
-    let read = tokio::try_join!(
-        store.records(None, 1),
-        store.list_records::<DomainEntry>(),
-        is_marked(&store)
-    );
-    store.close().await.map_err(Failure::unavailable)?;
-    let (addresses, mut domains, is_moving) = read.map_err(Failure::unavailable)?;
-    if is_moving {
-        return Err(Failure::failed(anyhow!(
-            "mail is being moved into this keyspace; run setup after: cassmail copy --pass last"
-        )));
-    }
-    domains.retain(|_| !addresses.is_empty());
-    Ok(domains.into_iter().map(|domain| domain.name).collect())
+/// Reads a secret as the server will, but whatever its permissions are so far.
+fn secret_in(file: &Path) -> Outcome<String> {
+    let failed = || format!("failed to read {}", file.display());
+    let text = fs::read_to_string(file)
+        .with_context(failed)
+        .map_err(Failure::configuration)?;
+    let line = text.strip_suffix('\n').unwrap_or(&text);
+    Ok(line.strip_suffix('\r').unwrap_or(line).to_owned())
 }

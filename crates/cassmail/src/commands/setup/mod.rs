@@ -75,7 +75,7 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
         )));
     }
     // Scripts name the domain, and are asked nothing more than they answer.
-    if authority.is_none() && args.domain.is_none() {
+    if authority.is_none() && args.domain.is_none() && std::io::stdin().is_terminal() {
         authority = acme::offer(&server.hostname)?;
     }
     let setup = Setup {

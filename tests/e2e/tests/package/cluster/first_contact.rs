@@ -31,12 +31,13 @@ fn setup_names_all_problems_and_a_second_server_joins() {
         return;
     };
     let refused = |words: [&str; 2]| {
+        let files = site.typed("ls /etc/cassmail");
         let ended = site.run(&format!("{SETUP} --cassandra {HOST}"));
         assert!(
             words.iter().all(|it| ended.stderr.contains(it)),
             "{ended:?}"
         );
-        assert_eq!(site.typed("ls /etc/cassmail"), "cassandra-password\n");
+        assert_eq!(site.typed("ls /etc/cassmail"), files);
     };
     site.typed(
         "mkdir -p /etc/cassmail; echo cassmail > /etc/cassmail/cassandra-password
@@ -50,13 +51,17 @@ fn setup_names_all_problems_and_a_second_server_joins() {
         "lab cql 1 '{grant}'; lab stop; lab start 1x1; {SETUP} --cassandra {HOST}"
     ));
     site.wait_until_mail_flows();
-    site.typed("runuser -u cassmail -- $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/cassmail-scrub.service)");
+    site.typed(
+        "runuser -u cassmail -- \
+         $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/cassmail-scrub.service)",
+    );
 
     site.typed(
         "systemctl stop cassmail; rm -r /var/lib/cassmail
-        cp -r /etc/cassmail /run/first; cd /etc/cassmail; rm *.toml *.pem *-secret",
+        cp -r /etc/cassmail /run/first; cd /etc/cassmail; rm *.toml *.pem *-secret
+        echo of-another-cluster > salt-secret",
     );
-    refused(["store-secret: missing", "salt-secret: missing"]);
+    refused(["store-secret: missing", "salt-secret: differs"]);
     site.typed("cp /run/first/*-secret /etc/cassmail");
     site.follow(SETUP_PAGE, "Further servers");
     assert_eq!(site.typed("mail-users show ann").lines().count(), 1);
