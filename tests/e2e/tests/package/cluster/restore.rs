@@ -55,6 +55,9 @@ fn removed_mail_of_one_mailbox_comes_back_into_the_running_cluster() {
     site.typed("cassmail-cassandra snapshot /var/backups/mail/tuesday/node1");
     let mixed = site.run("cassmail-cassandra restore /var/backups/mail");
     assert!(mixed.stderr.contains("several times"), "{mixed:?}");
+    let partial =
+        site.run("cd /var/backups/mail/tuesday; rm */*/blob/*; cassmail-cassandra restore .");
+    assert!(partial.stderr.contains("are missing"), "{partial:?}");
     site.follow(OPERATION_PAGE, "Restore one mailbox");
     assert_eq!(site.typed(texts), before);
 }
