@@ -56,6 +56,14 @@ pub(crate) fn run(runtime: &Runtime, what: &CopyArgs) -> Outcome {
         };
         warn(what);
         let copied = copy_until_interrupted(&source, &target, what.pass).await;
+        if what.pass == Some(Pass::Last)
+            && copied.as_ref().is_ok_and(|it| it.faults.is_empty())
+            && let Err(error) = source.retire(&what.to.to_string())
+        {
+            print::remark(format!(
+                "warning: the source is not marked as moved: {error}"
+            ));
+        }
         let closed = target.close().await;
         source.close().await?;
         let copied = copied?;

@@ -93,6 +93,8 @@ fn the_last_pass_needs_the_data_folder_and_a_target_that_no_server_has_used() {
     );
     pass("last", "data", &old.path("copy")).done();
     assert_eq!(accounts(&old, "copy"), "rob@here.example\n");
+    let refused = old.run(&["serve"]);
+    assert!(refused.stderr.contains("has moved to"), "{refused:?}");
     assert!(
         used.run(&["domain", "add", "lost.example"])
             .error(1)

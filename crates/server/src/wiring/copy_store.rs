@@ -23,6 +23,9 @@ use crate::exit::{Failure, Outcome};
 /// The file in a backup that no server has used. It has the time of the backup, in microseconds.
 const BACKUP_FILE: &str = "BACKUP";
 
+/// The file in a data folder whose last pass has ended. It names the target.
+const MOVED_FILE: &str = "MOVED";
+
 /// Notes in a new backup that it is one.
 pub(super) fn label_backup(folder: &Path, micros: u64) -> io::Result<()> {
     fs::write(folder.join(BACKUP_FILE), micros.to_string())
@@ -30,6 +33,16 @@ pub(super) fn label_backup(folder: &Path, micros: u64) -> io::Result<()> {
 
 /// Notes that a server uses a store, which is then neither a backup nor the target of a pass.
 pub(crate) async fn take_into_service(opened: &OpenStore) -> Outcome {
+    let file = opened.maintenance.data_dir.join(MOVED_FILE);
+    if let (StoreByKind::Embedded(_), Ok(target)) =
+        (&opened.maintenance.store, fs::read_to_string(&file))
+    {
+        return Err(Failure::configuration(anyhow!(
+            "this store has moved to {target}; serve that one. To go back to the mail and the \
+             queue of that time, remove {}",
+            file.display()
+        )));
+    }
     // Usually there is none. If it stays, a last pass names it.
     let _ = fs::remove_file(opened.maintenance.data_dir.join(BACKUP_FILE));
     if clear_mark(&*opened.store)
@@ -38,8 +51,8 @@ pub(crate) async fn take_into_service(opened: &OpenStore) -> Outcome {
     {
         tracing::warn!(
             event = event::SERVICE_ADVICE,
-            "serving a copy whose last pass has not succeeded; it may lack recent changes, and \
-             accepts no further pass"
+            "serving a copy whose last pass has not succeeded; it may lack recent changes, may \
+             send mail again, and accepts no further pass"
         );
     }
     Ok(())
@@ -81,6 +94,11 @@ impl CopyStore {
         })
     }
 
+    /// Keeps servers away from this source: no pass would bring their mail to the target.
+    pub fn retire(&self, target: &str) -> io::Result<()> {
+        fs::write(self.maintenance.data_dir.join(MOVED_FILE), target)
+    }
+
     /// Fails if a server uses this store: a pass would remove the mail that it accepts.
     pub async fn check_unused(&self) -> Outcome {
         let nodes = self.maintenance.running_nodes().await;
@@ -91,7 +109,7 @@ impl CopyStore {
         {
             None => Ok(()),
             Some(node) => Err(Failure::failed(anyhow!(
-                "the node {} runs on the target; stop all nodes there until the last pass has ended",
+                "the node {} runs on the target; stop all nodes there until after the last pass",
                 node.id
             ))),
         }

@@ -12,6 +12,7 @@ use cassmail_store::{
 };
 
 use crate::cassandra::Core;
+use crate::cluster::profiles::Profile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::error::Verb;
 use crate::mail::listing::Body;
@@ -79,7 +80,14 @@ impl Core {
         due: UnixTime,
     ) -> StoreResult<()> {
         let _lock = self.message_locks.wait_for(id.message).await;
-        let log = self.known_log(CONTROL, id.message).await?;
+        let mut log = self.known_log(CONTROL, id.message).await?;
+        if log.is_none() {
+            // After an uncertain commit a single replica may have the message, which is sent later.
+            log = self
+                .read_log_at(Profile::Proof, CONTROL, id.message)
+                .await?
+                .map(Arc::new);
+        }
         let log = log.filter(|log| log.open_entry(id.part).is_some());
         let log = log.ok_or_else(|| StoreError::new(ErrorKind::Missing, CONTROL))?;
         let part = id.part;

@@ -78,7 +78,10 @@ impl Mirror {
         faults: &[CopyFault],
     ) -> Result<(), CopyError> {
         self.check_mark(target).await?;
-        let differs = |fault: &CopyFault| matches!(fault, CopyFault::Message { what, .. } if *what == MessageFault::DifferentBytes);
+        let differs = |fault: &CopyFault| match fault {
+            CopyFault::Message { what, .. } => *what == MessageFault::DifferentBytes,
+            _ => false,
+        };
         if !faults.iter().any(differs) {
             write(target, VERIFIED, self.pass.as_of.as_micros().into()).await?;
         }

@@ -81,7 +81,8 @@ impl Copier<'_> {
         }
         let wanted = checksum_of(from.open_queued(entry.id.message)).await;
         let found = checksum_of(to.open_queued(copy.message)).await;
-        if wanted.map_err(CopyError::Source)? != found.map_err(CopyError::Target)? {
+        let found = found.map_err(CopyError::Target)?;
+        if wanted.map_err(CopyError::Source)? != found || found.is_none() {
             self.add_fault(CopyFault::Queued(entry.id));
         }
         Ok(())

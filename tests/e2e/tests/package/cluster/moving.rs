@@ -34,6 +34,8 @@ fn a_move_under_load_loses_nothing_and_brings_nothing_twice() {
     let_users_work();
     site.follow(SETUP_PAGE, "Move from one machine");
     let_users_work();
+    let shown = site.typed("cassmail --config /etc/cassmail/cluster.toml store status");
+    assert!(shown.contains("cassandra"), "{shown}");
     let wrong = site.run(&format!(
         "{LAST_PASS}/move --to cassandra:/etc/cassmail/cluster.toml"
     ));
