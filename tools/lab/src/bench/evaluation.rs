@@ -61,7 +61,7 @@ mod tests {
     fn the_document_has_a_place_for_each_section() {
         let document = std::fs::read_to_string(root().join(DOCUMENT)).unwrap();
         let of_scale = ["machines", "nodes", "failure", "growth"];
-        for name in of_scale.iter().chain(&["settings", "mailboxes"]) {
+        for name in of_scale.iter().chain(&["settings", "mailboxes", "space"]) {
             for mark in ["begin", "end"] {
                 let mark = format!("<!-- {mark} {name} -->\n");
                 assert_eq!(document.matches(&mark).count(), 1, "{mark}");

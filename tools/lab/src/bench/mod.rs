@@ -33,6 +33,7 @@ mod results;
 mod scale;
 mod smarthost;
 mod soak;
+mod space;
 mod spread;
 mod summary;
 mod tombstones;
@@ -107,6 +108,10 @@ enum Benchmark {
     ///
     /// Results are saved in target/bench-tuning.json, and the next run continues.
     Tuning,
+    /// The disk space of Cassandra while mail comes and goes; some ninety minutes.
+    ///
+    /// Results are saved in target/bench-space.json, and the next run continues.
+    Space,
     /// Mails and polls against the number of machines; needs root and eighty minutes or more.
     ///
     /// Results are saved in target/bench-scale.json, and the next run continues.
@@ -145,6 +150,7 @@ pub(crate) fn run(arguments: Arguments) -> Result<()> {
         Benchmark::Tombstones { days, mails_a_day } => tombstones::run(options, days, mails_a_day),
         Benchmark::James => james::run(options),
         Benchmark::Tuning => tuning::run(options),
+        Benchmark::Space => space::run(options),
         Benchmark::Scale { parts, c1 } => scale::run(options, &parts, c1),
         Benchmark::Faults { names } => faults::run(options, &names),
     }
