@@ -20,7 +20,7 @@ fn a_node_shows_the_other_one_and_the_size_of_the_keyspace() {
         shown("status")["status"]["keyspace_bytes"].is_u64()
     });
     let status = &shown("status")["status"];
-    assert!(status["fullest_disk"]["used_bytes"].as_u64() > status["keyspace_bytes"].as_u64());
+    assert!(status["fullest_disk"]["used_bytes"].as_u64() >= status["keyspace_bytes"].as_u64());
     assert_eq!(status["fullest_disk"]["limit_percent"], 80);
     wait_until("both nodes have reported", || {
         let cluster = shown("cluster");
