@@ -118,9 +118,16 @@ impl Reloader {
         settings::check(&new, &self.overrides)?;
         let level = settings::level(&new.settings)?;
         let keys = self.read_keys()?;
-        if new.settings.store.kind == cassmail_config::StoreKind::Cassandra {
-            // New connections read these files by themselves. A bad one should be noticed now.
-            wiring::cluster::configured_options(&new.settings, None)?;
+        // New connections read these files by themselves, so a bad one must not stop a reload.
+        if new.settings.store.kind == cassmail_config::StoreKind::Cassandra
+            && let Err(failure) = wiring::cluster::configured_options(&new.settings, None)
+        {
+            let text = "credentials for Cassandra not usable, the previous ones stay in effect";
+            tracing::warn!(
+                event = event::SERVICE_ADVICE,
+                error = failure.reason(),
+                "{text}"
+            );
         }
         let certificates = self.reloadable.certificates.clone();
         let described = || {
