@@ -203,10 +203,11 @@ fn print_report(copied: &CopyReport, pass: Option<Pass>) -> Outcome {
         copied.octets,
         copied.renamed
     ));
+    let removed = print::count(copied.removed, "message", "messages");
     match pass {
+        Some(Pass::First) => print::data(format!("{removed} removed")),
         Some(Pass::Last) => print::data(format!(
-            "{} removed, {} copied",
-            print::count(copied.removed, "message", "messages"),
+            "{removed} removed, {} copied",
             print::count(copied.queued, "queue entry", "queue entries")
         )),
         None if copied.queued > 0 => print::remark(format!(
@@ -214,7 +215,7 @@ fn print_report(copied: &CopyReport, pass: Option<Pass>) -> Outcome {
              send them",
             copied.queued
         )),
-        None | Some(Pass::First) => {}
+        None => {}
     }
     match copied.faults.len() {
         0 if pass == Some(Pass::First) => {

@@ -103,11 +103,13 @@ async fn the_last_pass_reads_back_only_what_it_writes_and_clears_the_mark() {
         max_concurrent: 1,
         timeout: STORE_TIMEOUT,
     };
+    let before = StoreContents::of(&*target).await.messages() as u64;
     let (last, progress) = (source.pass(true), Progress::default());
     let report = copy_pass(&source.store, &target, Some(last), options, &progress)
         .await
         .unwrap();
     assert!(report.present > 0 && report.messages > 0, "{report:?}");
+    assert_eq!(report.present + report.removed, before);
     assert_eq!(progress.snapshot().verified, report.messages);
     assert_eq!(
         refusal(source.copy(&target, last).await),

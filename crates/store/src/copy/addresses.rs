@@ -73,6 +73,8 @@ impl Copier<'_> {
         };
         let account = self.source.account(id).await.map_err(CopyError::Source)?;
         if account.is_none() && self.may_replace().await? {
+            let listed = self.target.list(id).await.map_err(CopyError::Target)?;
+            self.report.lock().removed += listed.len() as u64;
             self.clear_sets(SetOwner::Account(id)).await?;
             self.target
                 .remove_account(address)

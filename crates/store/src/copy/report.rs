@@ -23,7 +23,7 @@ pub struct CopyReport {
     pub renamed: u64,
     /// Size of all messages in bytes, as their owners get them.
     pub octets: u64,
-    /// Messages that a pass has removed from accounts that stay, since the source has.
+    /// Messages that a pass has removed, also with their accounts, since the source has.
     pub removed: u64,
     /// Entries in the queue of the source. Only a last pass copies them.
     pub queued: u64,
