@@ -194,7 +194,7 @@ mod tests {
     use super::super::nodes::tests::node;
     use super::*;
 
-    const GOOD: [(&str, &str); 13] = [
+    const GOOD: [(&str, &str); 14] = [
         ("allow_filtering_enabled", "false"),
         ("simplestrategy_enabled", "false"),
         ("minimum_replication_factor_fail_threshold", "3"),
@@ -203,6 +203,7 @@ mod tests {
         ("in_select_cartesian_product_fail_threshold", "50"),
         ("column_value_size_fail_threshold", "1MiB"),
         ("data_disk_usage_percentage_warn_threshold", "80"),
+        ("data_disk_usage_max_disk_size", "1800GiB"),
         ("data_disk_usage_percentage_fail_threshold", "-1"),
         (
             "write_consistency_levels_disallowed",
@@ -256,6 +257,7 @@ mod tests {
             ("maximum_timestamp_fail_threshold", "null"),
             ("write_consistency_levels_disallowed", "[]"),
             ("data_disk_usage_percentage_warn_threshold", "-1"),
+            ("data_disk_usage_max_disk_size", "null"),
             ("data_disk_usage_percentage_fail_threshold", "90"),
         ] {
             let found = with(setting, value);
