@@ -47,6 +47,23 @@ fn is_mapped(address: IpAddr) -> bool {
     matches!(address, IpAddr::V6(address) if address.to_ipv4_mapped().is_some())
 }
 
+/// Why nothing follows from an address of this server for which [`is_private`] holds.
+pub const PRIVATE_VIEW: &str = "only a private address of this server is known here, as from \
+    /etc/hosts or behind NAT; set dns.name_servers to name servers that show the public DNS";
+
+/// Whether an address means something only on this machine or in its network. That includes
+/// link-local addresses, and those of providers behind their NAT.
+pub fn is_private(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(v4) => {
+            v4.is_private()
+                || v4.is_link_local()
+                || matches!(v4.octets(), [0 | 127, ..] | [100, 64..=127, ..])
+        }
+        IpAddr::V6(v6) => v6.is_loopback() || v6.is_unique_local() || v6.is_unicast_link_local(),
+    }
+}
+
 /// Whether a server in the internet can have this address, by the registries of special-purpose
 /// addresses at IANA.
 fn is_public(address: IpAddr) -> bool {
@@ -58,15 +75,6 @@ fn is_public(address: IpAddr) -> bool {
 
 fn is_public_ipv4(address: Ipv4Addr) -> bool {
     let octets = address.octets();
-    // With loopback, link-local addresses, and those of providers behind their NAT.
-    let is_internal = matches!(
-        octets,
-        [0 | 10 | 127, ..]
-            | [100, 64..=127, ..]
-            | [169, 254, ..]
-            | [172, 16..=31, ..]
-            | [192, 168, ..]
-    );
     // Protocol assignments, documentation, former relays to IPv6, benchmarks.
     let is_special = matches!(
         octets,
@@ -77,7 +85,7 @@ fn is_public_ipv4(address: Ipv4Addr) -> bool {
             | [203, 0, 113, _]
     );
     let is_multicast_or_reserved = matches!(octets, [224..=255, ..]);
-    !(is_internal || is_special || is_multicast_or_reserved)
+    !(is_private(address.into()) || is_special || is_multicast_or_reserved)
 }
 
 fn is_public_ipv6(address: Ipv6Addr) -> bool {

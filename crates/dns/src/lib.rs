@@ -44,7 +44,7 @@ mod resolver;
 mod shuffle;
 mod table;
 
-pub use allowed_networks::AllowedNetworks;
+pub use allowed_networks::{AllowedNetworks, PRIVATE_VIEW, is_private};
 pub use answer::{DnsAnswer, DnsFailure, LookupError, ProofError};
 pub use client_lookups::ClientLookups;
 pub use dns_resolver::{DnsLimits, DnsResolver};

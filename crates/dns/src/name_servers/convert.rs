@@ -107,7 +107,8 @@ fn record_of(record: &Record) -> Option<DnsRecord> {
         _ => return None,
     };
     Some(DnsRecord {
-        owner: text_of(&record.name)?,
+        // Macros of SPF can put spaces into a name.
+        owner: text_with_spaces(&record.name)?,
         data,
         keep: seconds(record.ttl),
     })
@@ -115,7 +116,11 @@ fn record_of(record: &Record) -> Option<DnsRecord> {
 
 /// A name as text, if every label can be written without escapes.
 fn text_of(name: &Name) -> Option<String> {
-    let is_plain = |label: &[u8]| label.iter().all(|c| c.is_ascii_graphic() && *c != b'.');
+    text_with_spaces(name).filter(|text| !text.contains(' '))
+}
+
+fn text_with_spaces(name: &Name) -> Option<String> {
+    let is_plain = |label: &[u8]| label.iter().all(|c| matches!(c, b' '..=b'~') && *c != b'.');
     if !name.iter().all(is_plain) {
         return None;
     }

@@ -1,6 +1,7 @@
 //! Asks name servers, over UDP and, for large answers, over TCP.
 
 mod convert;
+mod name_server;
 mod resolv_conf;
 mod responses;
 #[cfg(test)]
@@ -15,19 +16,18 @@ use std::time::Instant;
 use std::{fmt, fs};
 
 use arc_swap::ArcSwap;
-use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolverOpts};
-use hickory_resolver::net::runtime::TokioRuntimeProvider;
-use hickory_resolver::net::xfer::{DnsHandle, FirstAnswer};
+use hickory_resolver::config::ResolverOpts;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::{DnsRequestOptions, DnsResponse, Query};
 use hickory_resolver::proto::rr::{Name, RecordType};
-use hickory_resolver::{NameServerPool, PoolContext, ResponseCache, TlsConfig, TtlConfig};
+use hickory_resolver::{ResponseCache, TtlConfig};
 use tokio::time::{sleep, timeout};
 
 use crate::answer::{DnsFailure, MAX_TTL, ProofError};
 use crate::dns_resolver::DnsLimits;
 use crate::record::{QueryMode, RecordKind, ServerAnswer};
 use convert::{Response, answer_of, query_for};
+use name_server::NameServer;
 use responses::Responses;
 
 /// The answers of at most this many questions are cached.
@@ -54,7 +54,7 @@ pub fn unsupported_name_servers(configured: &[SocketAddr]) -> Vec<String> {
 
 /// The name servers to ask, in their order, and a cache of their answers.
 pub(crate) struct NameServers {
-    servers: ArcSwap<Vec<NameServer>>,
+    servers: ArcSwap<Vec<Arc<NameServer>>>,
     cache: ResponseCache,
     /// The answers to questions that need a proof.
     proved: ResponseCache,
@@ -65,13 +65,6 @@ pub(crate) struct NameServers {
     /// Where the servers come from; none if they are configured.
     resolv_conf: Option<PathBuf>,
     hosts: PathBuf,
-}
-
-/// A name server with its connections.
-#[derive(Clone)]
-struct NameServer {
-    address: SocketAddr,
-    pool: NameServerPool<TokioRuntimeProvider>,
 }
 
 impl NameServers {
@@ -224,7 +217,7 @@ impl NameServers {
             let Some(server) = ahead.pop_front() else {
                 break responses.next().await?;
             };
-            responses.push(server.pool.lookup(query.clone(), options).first_answer());
+            responses.push(server.ask(query.clone(), options));
             if let Ok(Ok(response)) = timeout(self.limits.next_server_delay, responses.next()).await
             {
                 break response;
@@ -235,7 +228,7 @@ impl NameServers {
 
     /// Reads the system's name servers again. They change when the machine gets another network,
     /// perhaps only after cassmail has started. Returns them if they have changed.
-    fn read_again(&self) -> Vec<NameServer> {
+    fn read_again(&self) -> Vec<Arc<NameServer>> {
         let Some(path) = &self.resolv_conf else {
             return Vec::new();
         };
@@ -258,23 +251,9 @@ impl fmt::Debug for NameServers {
     }
 }
 
-/// Prepares connections to the servers. Sockets are opened with the first question.
-fn connect(addresses: &[SocketAddr], options: &ResolverOpts) -> Vec<NameServer> {
-    let connect = |address: &SocketAddr| {
-        let connections = [ConnectionConfig::udp(), ConnectionConfig::tcp()];
-        let connections = connections.map(|mut connection| {
-            connection.port = address.port();
-            connection
-        });
-        let config = NameServerConfig::new(address.ip(), true, connections.to_vec());
-        let context = PoolContext::new(options.clone(), TlsConfig::new().ok()?);
-        let provider = TokioRuntimeProvider::default();
-        Some(NameServer {
-            address: *address,
-            pool: NameServerPool::from_config([config], Arc::new(context), provider),
-        })
-    };
-    addresses.iter().filter_map(connect).collect()
+fn connect(addresses: &[SocketAddr], options: &ResolverOpts) -> Vec<Arc<NameServer>> {
+    let server = |address: &SocketAddr| NameServer::new(*address, options).map(Arc::new);
+    addresses.iter().filter_map(server).collect()
 }
 
 #[expect(

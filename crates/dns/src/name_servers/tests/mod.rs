@@ -609,3 +609,26 @@ async fn the_answers_of_another_machine_prove_nothing() {
     let expected = Err(ProofError::NotLocal(far.ip()));
     assert_eq!(resolver.check_dnssec().await, expected);
 }
+
+#[tokio::test]
+async fn a_lost_packet_is_repeated_over_udp_whatever_was_asked_before() {
+    let is_first = AtomicBool::new(true);
+    let server = ScriptedServer::start(move |question, transport, mut response| {
+        let is_udp = transport == Transport::Udp;
+        if question.starts_with("lost") && (!is_udp || is_first.swap(false, Ordering::Relaxed)) {
+            return Vec::new();
+        }
+        response.metadata.truncation = is_udp && question.starts_with("large");
+        let owner = response.queries[0].name().clone();
+        let found = Record::from_rdata(owner, 600, ipv4("192.0.2.1"));
+        let found = (!question.starts_with("junk")).then_some(found);
+        vec![from_records(found.as_slice(), response)]
+    })
+    .await;
+    let servers = NameServers::new(vec![server.address], &DnsLimits::default());
+    let junk = std::iter::repeat_n(("junk.example", 0), 50);
+    for (name, count) in junk.chain([("large.example", 1), ("lost packet.example", 1)]) {
+        let answer = servers.ask(name, RecordKind::Ipv4, QueryMode::Uncached);
+        assert_eq!(answer.await.unwrap().records.len(), count, "{name}");
+    }
+}
