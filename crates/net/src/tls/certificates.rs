@@ -1,7 +1,6 @@
-//! Loads, selects and reloads the server's certificates: the configured ones, and those that are
+//! Loads and reloads the server's certificates: the configured ones, and those that are
 //! issued while it runs.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,17 +8,17 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use parking_lot::RwLock;
 use rustls::crypto::aws_lc_rs::sign::any_supported_type;
+use rustls::pki_types::UnixTime;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
-use rustls::{Error, InconsistentKeys, SignatureScheme};
-use webpki::EndEntityCert;
+use rustls::{Error, InconsistentKeys};
 
 use super::advice::advice;
 use super::client::TlsClient;
 use super::error::TlsError;
 use super::issued::IssuedCertificate;
-use super::outline::Outline;
 use super::pem::{CHAIN, KEY, Origin, parse_chain, parse_key};
+use super::selection::{Issued, NamedCertificate, Request};
 
 /// The files of a certificate and its key, in PEM form.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -120,9 +119,10 @@ impl Certificates {
         Ok(())
     }
 
-    /// Names the host whose issued certificate is for clients that ask for no known name.
+    /// Names the host for which a certificate is ordered. That is for clients that ask for no known
+    /// name, too.
     pub fn set_hostname(&self, hostname: &str) {
-        self.store.issued.write().hostname = hostname.to_ascii_lowercase();
+        self.store.issued.write().hostname = Some(hostname.to_ascii_lowercase());
     }
 
     /// Uses a certificate for its name from the next handshake on, in place of any other.
@@ -139,8 +139,10 @@ impl Certificates {
     /// The configured certificates that no issued ones have replaced, then the issued ones.
     fn in_use(&self) -> Vec<NamedCertificate> {
         let (configured, issued) = (self.store.in_use.load(), self.store.issued.read());
-        let configured = configured.iter().filter(|one| !issued.replaces(one));
-        configured.chain(issued.by_name.values()).cloned().collect()
+        let shown = configured
+            .iter()
+            .filter(|one| !issued.replaces(one, &configured));
+        shown.chain(issued.by_name.values()).cloned().collect()
     }
 
     /// When the certificates in use expire, in their order. Expired ones stay in use: most mail
@@ -149,8 +151,10 @@ impl Certificates {
     /// Of the issued ones it has only that of the hostname: others expire when their names move.
     pub fn expiries(&self) -> Vec<Expiry> {
         let (configured, issued) = (self.store.in_use.load(), self.store.issued.read());
-        let configured = configured.iter().filter(|one| !issued.replaces(one));
-        let watched = configured.chain(issued.by_name.get(&issued.hostname));
+        let shown = configured
+            .iter()
+            .filter(|one| !issued.replaces(one, &configured));
+        let watched = shown.chain(issued.of_hostname());
         watched.map(NamedCertificate::expiry).collect()
     }
 
@@ -162,9 +166,21 @@ impl Certificates {
 
     /// The first name of each certificate in use that is self-signed.
     pub fn self_signed(&self) -> Vec<String> {
-        let is_self_signed =
-            |one: &NamedCertificate| one.outline().is_some_and(|own| own.is_self_signed());
-        let own = self.in_use().into_iter().filter(is_self_signed);
+        // A placeholder from before the first order may have a former hostname.
+        let configured = self.store.in_use.load();
+        let placeholder = self
+            .store
+            .issued
+            .read()
+            .of_hostname()
+            .and(configured.first());
+        let is_placeholder = |one: &NamedCertificate| {
+            placeholder.is_some_and(|first| Arc::ptr_eq(&one.key, &first.key))
+        };
+        let own = self
+            .in_use()
+            .into_iter()
+            .filter(|one| one.is_self_signed && !is_placeholder(one));
         own.map(|one| one.names.into_iter().next().unwrap_or_default())
             .collect()
     }
@@ -172,24 +188,28 @@ impl Certificates {
     /// Whether a client that asks for this name gets a certificate that is not self-signed, and
     /// that `client` would accept at this time.
     pub fn has_valid(&self, name: &str, wall_micros: u64, client: &TlsClient) -> bool {
-        let name = name.to_ascii_lowercase();
-        let is_valid = |one: &NamedCertificate| {
-            one.is_valid_for(&name, wall_micros)
-                && client.accepts(&one.key.cert, &name, wall_micros / 1_000_000)
-        };
-        match self.store.issued.read().by_name.get(&name) {
-            Some(issued) => is_valid(issued),
-            None => self.store.in_use.load().iter().any(is_valid),
-        }
+        let (name, now) = (&name.to_ascii_lowercase(), wall_micros / 1_000_000);
+        let (configured, issued) = (self.store.in_use.load(), self.store.issued.read());
+        let chosen = issued.choose(
+            &configured,
+            Request {
+                name: Some(name),
+                schemes: None,
+                now,
+            },
+        );
+        chosen.is_some_and(|one| {
+            one.is_valid_for(name, now) && client.accepts(&one.key.cert, name, now)
+        })
     }
 
     /// Whether a configured certificate has this name in lower case, is valid at this time, and is
-    /// not self-signed.
+    /// not self-signed. An additional one with an RSA key does not count: it is for old clients.
     pub fn has_valid_configured(&self, name: &str, wall_micros: u64) -> bool {
         let configured = self.store.in_use.load();
-        configured
-            .iter()
-            .any(|one| one.is_valid_for(name, wall_micros))
+        configured.iter().enumerate().any(|(number, one)| {
+            (number == 0 || !one.is_rsa()) && one.is_valid_for(name, wall_micros / 1_000_000)
+        })
     }
 
     /// Reasons why clients refuse the configured certificates, or will soon. `hostname` is the name
@@ -197,8 +217,7 @@ impl Certificates {
     pub fn advice(&self, hostname: &str, wall_micros: u64) -> Vec<String> {
         let (configured, issued) = (self.store.in_use.load(), self.store.issued.read());
         let of = |(number, certificate): (usize, &NamedCertificate)| {
-            let hostname =
-                (number == 0 && !issued.by_name.contains_key(hostname)).then_some(hostname);
+            let hostname = (number == 0 && issued.hostname.is_none()).then_some(hostname);
             let wanted = hostname.filter(|name| certificate.fits(name).is_none());
             advice(
                 &certificate.key.cert,
@@ -208,81 +227,13 @@ impl Certificates {
             )
         };
         let numbered = configured.iter().enumerate();
-        let in_use = numbered.filter(|(_, one)| !issued.replaces(one));
+        let in_use = numbered.filter(|(_, one)| !issued.replaces(one, &configured));
         in_use.flat_map(of).collect()
     }
 
     pub(super) fn resolver(&self) -> Arc<dyn ResolvesServerCert> {
         Arc::clone(&self.store) as Arc<dyn ResolvesServerCert>
     }
-}
-
-/// A certificate with its key and its names.
-#[derive(Debug, Clone)]
-pub(super) struct NamedCertificate {
-    pub(super) key: Arc<CertifiedKey>,
-    /// In lower case; some begin with `*.`.
-    pub(super) names: Vec<String>,
-}
-
-impl NamedCertificate {
-    pub(super) fn new(key: CertifiedKey) -> Self {
-        let names = names_in(&key);
-        Self {
-            key: Arc::new(key),
-            names,
-        }
-    }
-
-    fn outline(&self) -> Option<Outline<'_>> {
-        Outline::of(self.key.cert.first()?)
-    }
-
-    fn expiry(&self) -> Expiry {
-        Expiry(self.outline().map(|outline| outline.not_after))
-    }
-
-    /// Whether clients that trust its issuer accept it for this name at this time.
-    fn is_valid_for(&self, name: &str, wall_micros: u64) -> bool {
-        let now = wall_micros / 1_000_000;
-        let is_valid = |own: Outline<'_>| {
-            !own.is_self_signed() && (own.not_before..own.not_after).contains(&now)
-        };
-        self.fits(name).is_some() && self.outline().is_some_and(is_valid)
-    }
-
-    fn is_known(&self, schemes: &[SignatureScheme]) -> bool {
-        self.key.key.choose_scheme(schemes).is_some()
-    }
-
-    /// Whether it has this name, and how exactly.
-    fn fits(&self, name: &str) -> Option<Fit> {
-        let is = |wanted: &str| self.names.iter().any(|own| own == wanted);
-        if is(name) {
-            return Some(Fit::Exactly);
-        }
-        // A wildcard stands for one label (RFC 9525 6.3).
-        let (_, parent) = name.split_once('.')?;
-        is(&format!("*.{parent}")).then_some(Fit::AsWildcard)
-    }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Fit {
-    Exactly,
-    AsWildcard,
-    /// The first certificate, for all other names.
-    AsFirst,
-}
-
-/// The names in the certificate (RFC 5280 4.2.1.6). One that cannot be read has none, and can still
-/// be the first.
-fn names_in(key: &CertifiedKey) -> Vec<String> {
-    let Some(Ok(certificate)) = key.cert.first().map(EndEntityCert::try_from) else {
-        return Vec::new();
-    };
-    let names = certificate.valid_dns_names();
-    names.map(str::to_ascii_lowercase).collect()
 }
 
 struct CertificateStore {
@@ -292,73 +243,17 @@ struct CertificateStore {
     issued: RwLock<Issued>,
 }
 
-/// The certificates that were issued while the server runs. Each is preferred for its name.
-#[derive(Default)]
-struct Issued {
-    by_name: BTreeMap<String, NamedCertificate>,
-    /// The name whose certificate is for clients that ask for none that the server has.
-    hostname: String,
-}
-
-impl Issued {
-    fn choose(
-        &self,
-        configured: &[NamedCertificate],
-        name: Option<&str>,
-    ) -> Option<&NamedCertificate> {
-        let is_configured = |name: &str| configured.iter().any(|one| one.fits(name).is_some());
-        match name.map(str::to_ascii_lowercase) {
-            Some(name) if self.by_name.contains_key(&name) => self.by_name.get(&name),
-            Some(name) if is_configured(&name) => None,
-            _ => self.by_name.get(&self.hostname),
-        }
-    }
-
-    /// Whether all names of a configured certificate have an issued one.
-    fn replaces(&self, configured: &NamedCertificate) -> bool {
-        let mut names = configured.names.iter();
-        names.len() > 0 && names.all(|name| self.by_name.contains_key(name))
-    }
-}
-
 impl ResolvesServerCert for CertificateStore {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let (name, schemes) = (hello.server_name(), hello.signature_schemes());
+        let name = hello.server_name().map(str::to_ascii_lowercase);
+        let request = Request {
+            name: name.as_deref(),
+            schemes: Some(hello.signature_schemes()),
+            now: UnixTime::now().as_secs(),
+        };
         let (configured, issued) = (self.in_use.load(), self.issued.read());
-        match issued.choose(&configured, name) {
-            Some(chosen) if chosen.is_known(schemes) => Some(Arc::clone(&chosen.key)),
-            _ => choose(&configured, name, schemes),
-        }
+        Some(Arc::clone(&issued.choose(&configured, request)?.key))
     }
-}
-
-/// The certificate that matches the name best (RFC 6066 3, RFC 9325 3.7), of those whose key the
-/// client can verify. A client of TLS 1.2 may know RSA only, so one name can have certificates of
-/// both kinds.
-fn choose(
-    set: &[NamedCertificate],
-    name: Option<&str>,
-    schemes: &[SignatureScheme],
-) -> Option<Arc<CertifiedKey>> {
-    let name = name.map(str::to_ascii_lowercase);
-    let fit = |(index, certificate): (usize, &NamedCertificate)| {
-        let fit = name.as_deref().and_then(|name| certificate.fits(name));
-        fit.or((index == 0).then_some(Fit::AsFirst))
-    };
-    let mut fitting: Vec<_> = set
-        .iter()
-        .enumerate()
-        .filter_map(|(index, certificate)| Some((fit((index, certificate))?, certificate)))
-        .collect();
-    fitting.sort_by_key(|(fit, _)| *fit);
-    let is_known = |certificate: &&NamedCertificate| certificate.is_known(schemes);
-    let mut fitting = fitting.into_iter().map(|(_, certificate)| certificate);
-    let best = fitting.clone().find(is_known);
-    // Without a name, any certificate that the client can verify is better than none.
-    let chosen = best
-        .or_else(|| set.iter().find(is_known))
-        .or_else(|| fitting.next());
-    chosen.map(|certificate| Arc::clone(&certificate.key))
 }
 
 impl fmt::Debug for CertificateStore {
@@ -413,6 +308,8 @@ pub(super) fn certified_key(chain: Origin<'_>, key: Origin<'_>) -> Result<Certif
 
 #[cfg(test)]
 mod tests {
+    use rustls::SignatureScheme;
+
     use super::*;
 
     struct Pem {
@@ -472,11 +369,19 @@ mod tests {
         }
         let chosen = |name| {
             let issued = certificates.store.issued.read();
-            let chosen = issued.choose(&certificates.store.in_use.load(), name);
+            let configured = certificates.store.in_use.load();
+            let chosen = issued.choose(
+                &configured,
+                Request {
+                    name,
+                    schemes: None,
+                    now: 0,
+                },
+            );
             chosen.map(|one| one.names.concat())
         };
-        assert_eq!(chosen(Some("POP.example")).unwrap(), "pop.example");
-        assert_eq!(chosen(Some("other.example")), None);
+        assert_eq!(chosen(Some("pop.example")).unwrap(), "pop.example");
+        assert_eq!(chosen(Some("other.example")).unwrap(), "other.example");
         assert_eq!(chosen(None).unwrap(), "mx.example");
         assert_eq!(certificates.described().len(), 3);
         certificates.remove_issued("pop.example");
@@ -554,7 +459,13 @@ mod tests {
 
     /// The index of the certificate that is chosen.
     fn chosen(set: &[NamedCertificate], name: Option<&str>, schemes: &[SignatureScheme]) -> usize {
-        let key = choose(set, name, schemes).unwrap();
+        let (name, schemes) = (name.map(str::to_ascii_lowercase), Some(schemes));
+        let request = Request {
+            name: name.as_deref(),
+            schemes,
+            now: UnixTime::now().as_secs(),
+        };
+        let key = Issued::default().choose(set, request).unwrap().key.clone();
         let is_it = |certificate: &NamedCertificate| Arc::ptr_eq(&certificate.key, &key);
         set.iter().position(is_it).unwrap()
     }

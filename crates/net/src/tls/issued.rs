@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use super::certificates::{NamedCertificate, certified_key};
+use super::certificates::certified_key;
 use super::client::TlsClient;
 use super::error::TlsError;
 use super::outline::{self, Outline};
+use super::selection::NamedCertificate;
 
 /// A certificate that fits its key and has the name for which it was ordered.
 #[derive(Debug)]

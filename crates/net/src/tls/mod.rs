@@ -13,6 +13,7 @@ mod key_proof;
 mod outline;
 mod pem;
 mod provider;
+mod selection;
 mod server;
 mod verifier;
 
