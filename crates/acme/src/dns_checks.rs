@@ -47,13 +47,26 @@ impl Acme {
         let Self { options, parts, .. } = self;
         let addresses = parts.internet.addresses(name).await;
         let obstacle = names::obstacle(kind, addresses.as_deref(), own)?;
-        if obstacle != Obstacle::PointsElsewhere {
+        if !matches!(obstacle, Obstacle::PointsElsewhere | Obstacle::PrivateView) {
             return Some(obstacle);
         }
         let target = parts.internet.alias_target(name).await;
         let mut configured = options.names.iter().chain([&options.hostname]);
         let is_alias = configured.any(|own| Some(own.canonical()) == target);
         (!is_alias).then_some(obstacle)
+    }
+
+    /// Whether the DNS cannot show when the hostname appears in public.
+    pub(crate) async fn is_hidden_hostname(&self, name: &Domain) -> bool {
+        *name == self.options.hostname
+            && self
+                .parts
+                .internet
+                .addresses(name)
+                .await
+                .into_iter()
+                .flatten()
+                .any(cassmail_dns::is_private)
     }
 
     /// The addresses of all configured names; none if the DNS answers for none of them.

@@ -83,7 +83,8 @@ impl Acme {
     pub(crate) fn set_names(&self, of_domains: &[Domain]) {
         let listeners = &self.parts.listeners;
         let soon = self.parts.clock.wall().after(EXPIRY_MARGIN);
-        let mut wanted = names::wanted(&self.options, of_domains);
+        let copied = local_copy::names(&self.options.folder);
+        let mut wanted = names::wanted(&self.options, &[of_domains, &copied].concat());
         wanted.retain(|name, _| !listeners.has_configured(name, soon));
         let mut inventory = self.inventory.lock();
         let is_unwanted = |name: &Domain, _: &mut NameState| wanted.remove(name).is_none();
@@ -92,7 +93,7 @@ impl Acme {
         }
         for (name, kind) in wanted {
             let mut state = NameState::new(kind);
-            if kind != Kind::OfDomain {
+            if copied.contains(&name) {
                 let copy = local_copy::read(&self.options.folder, &name);
                 state.certificate = copy.and_then(|copy| self.install_stored(&name, &copy));
             }
@@ -191,7 +192,7 @@ impl Acme {
             return;
         }
         state.certificate = Some(held);
-        if state.kind != Kind::OfDomain
+        if (state.kind != Kind::OfDomain || local_copy::exists(&self.options.folder, name))
             && let Err(error) = local_copy::write(&self.options.folder, name, stored)
         {
             let text = "failed to copy the certificate into data_dir; a start needs the store";
@@ -204,6 +205,7 @@ impl Acme {
         for (name, state) in &mut self.inventory.lock().names {
             if state.has_lapsed(now) {
                 self.parts.listeners.remove(name);
+                local_copy::remove(&self.options.folder, name);
                 state.certificate = None;
             }
         }

@@ -1,5 +1,7 @@
 //! Keeps the certificates of the configured names in files, too. So the first client after a start
 //! gets the right one, whether the store answers or not.
+//!
+//! A file outlasts its setting, since mail programs go on using a former hostname.
 
 use std::io::{self, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
@@ -27,6 +29,29 @@ pub(crate) fn write(
     file.as_file().sync_all()?;
     file.persist(path(folder, name))?;
     Ok(())
+}
+
+/// The names that have a copy.
+pub(crate) fn names(folder: &Path) -> Vec<Domain> {
+    let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    files
+        .filter_map(|file| {
+            file.file_name()
+                .to_str()?
+                .strip_suffix(".json")?
+                .parse()
+                .ok()
+        })
+        .collect()
+}
+
+pub(crate) fn exists(folder: &Path, name: &Domain) -> bool {
+    path(folder, name).exists()
+}
+
+/// A copy that stays costs only questions to the DNS.
+pub(crate) fn remove(folder: &Path, name: &Domain) {
+    let _ = std::fs::remove_file(path(folder, name));
 }
 
 fn path(folder: &Path, name: &Domain) -> PathBuf {

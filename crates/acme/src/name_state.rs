@@ -16,6 +16,9 @@ const FIRST_CHECK_DELAY: Duration = Duration::from_secs(20);
 /// one that does not reach the authority.
 const YIELD_TIME: Duration = Duration::from_mins(1);
 
+/// After this many failed renewals, which take about five days, a name counts as moved away.
+const MAX_BLIND_RENEWALS: u32 = 10;
+
 /// The state of a name, for an administrator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NameStatus {
@@ -129,7 +132,11 @@ impl NameState {
 
     fn obstacle(&self) -> Option<Obstacle> {
         let check = self.check.as_ref().filter(|_| self.depends_on_dns());
-        check?.obstacle
+        // If the DNS cannot tell whether a name has moved, the authority does.
+        let is_tried = self.certificate.is_some() && self.record.failures < MAX_BLIND_RENEWALS;
+        check?
+            .obstacle
+            .filter(|why| !(is_tried && *why == Obstacle::PrivateView))
     }
 
     /// Notes what the DNS has said. Most names of domains never point here, so they are asked for

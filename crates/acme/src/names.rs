@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use cassmail_dns::{PRIVATE_VIEW, is_private};
 use cassmail_mail::Domain;
 use cassmail_store::DomainEntry;
 
@@ -19,7 +20,7 @@ pub(crate) enum Kind {
     Hostname,
     /// It is in `tls.acme.names`.
     Configured,
-    /// A mail domain may need it; that shows in the DNS.
+    /// A mail domain may need it, or it was configured before; that shows in the DNS.
     OfDomain,
 }
 
@@ -32,6 +33,8 @@ pub(crate) enum Obstacle {
     PointsElsewhere,
     #[error("the DNS does not answer")]
     NoAnswer,
+    #[error("unknown whether it points to this server: {PRIVATE_VIEW}")]
+    PrivateView,
 }
 
 /// The names that a domain may need. Other servers keep their mail back if a host of its MTA-STS
@@ -70,7 +73,12 @@ pub(crate) fn obstacle(
         (Some(addresses), Some(own)) => {
             // The authority may choose any of them.
             let is_here = addresses.iter().all(|address| own.contains(address));
-            (!is_here).then_some(Obstacle::PointsElsewhere)
+            let obstacle = if own.iter().copied().any(is_private) {
+                Obstacle::PrivateView
+            } else {
+                Obstacle::PointsElsewhere
+            };
+            (!is_here).then_some(obstacle)
         }
         _ => Some(Obstacle::NoAnswer),
     }

@@ -25,6 +25,11 @@ const CLAIM_DELAY: Duration = Duration::from_secs(1);
 /// An order ends well before its claim.
 const ORDER_TIMEOUT: Duration = schedule::CLAIM_TTL.saturating_sub(Duration::from_mins(5));
 
+/// If only the authority can tell whether the DNS has a new server's name, it is asked this often,
+/// for a day. Let's Encrypt allows five failures in an hour.
+const BLIND_ORDER_INTERVAL: Duration = Duration::from_mins(20);
+const MAX_BLIND_ORDERS: u32 = 72;
+
 /// Places the orders of a node.
 pub(crate) struct Orderer<'a> {
     acme: &'a Acme,
@@ -143,7 +148,15 @@ impl<'a> Orderer<'a> {
                 (Some(stored), schedule::issued(claim, &facts, now))
             }
             Err(error) => {
-                let record = schedule::failed(claim, error.line(), transport.retry_after(), now);
+                let mut record =
+                    schedule::failed(claim, error.line(), transport.retry_after(), now);
+                if matches!(error, OrderError::NotVerified(_))
+                    && record.failures <= MAX_BLIND_ORDERS
+                    && self.replaceable(&name).is_none()
+                    && self.acme.is_hidden_hostname(&name).await
+                {
+                    record.wait_until = record.wait_until.min(now.after(BLIND_ORDER_INTERVAL));
+                }
                 tracing::warn!(
                     event = event::ACME_ORDER,
                     %name,

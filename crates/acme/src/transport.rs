@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cassmail_mail::UnixTime;
 use futures_util::future::BoxFuture;
 use http::header::{CONTENT_TYPE, DATE, RETRY_AFTER};
-use http::{HeaderMap, Request, Response};
+use http::{HeaderMap, Method, Request, Response};
 use http_body_util::BodyExt as _;
 use instant_acme::{BodyWrapper, BytesResponse, HttpClient};
 use jiff::fmt::rfc2822::DateTimeParser;
@@ -15,6 +15,16 @@ use parking_lot::Mutex;
 
 use crate::Parts;
 use crate::error::OrderError;
+
+/// The pauses before a request is repeated, unless the authority asks for longer ones.
+const RETRY_DELAYS: [Duration; 3] = [
+    Duration::from_secs(1),
+    Duration::from_secs(3),
+    Duration::from_secs(9),
+];
+
+/// An order is given up if the authority asks to wait for longer than this.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(30);
 
 /// The requests of one order. Clones are the same.
 #[derive(Clone)]
@@ -36,11 +46,42 @@ impl Transport {
         *self.retry_after.lock()
     }
 
+    /// Repeats a request after an error that may pass, so that an order is not lost. A request that
+    /// had its effect has used up its nonce; the library then signs it again.
+    async fn exchange(&self, request: Request<Bytes>) -> Result<Response<Bytes>, String> {
+        let (mut delays, is_signed) = (RETRY_DELAYS.into_iter(), request.method() == Method::POST);
+        loop {
+            *self.retry_after.lock() = None;
+            let answer = self.parts.internet.request(request.clone()).await;
+            let asked = answer
+                .as_ref()
+                .ok()
+                .and_then(|answer| retry_after(answer.headers(), self.parts.clock.wall()));
+            *self.retry_after.lock() = asked;
+            let may_pass = match answer.as_ref().map(|answer| answer.status().as_u16()) {
+                Ok(500..) => true,
+                Ok(429) => asked.is_some(),
+                // A replica of its database may not have a new order yet.
+                Ok(404) | Err(_) => is_signed,
+                Ok(_) => false,
+            };
+            match delays
+                .next()
+                .map(|delay| delay.max(asked.unwrap_or_default()))
+            {
+                Some(delay) if may_pass && delay <= MAX_RETRY_AFTER => {
+                    self.parts.clock.sleep(delay).await;
+                }
+                _ => return answer,
+            }
+        }
+    }
+
     async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, OrderError> {
-        *self.retry_after.lock() = None;
-        let answer = self.parts.internet.request(request).await;
-        let answer = answer.map_err(OrderError::Unreachable)?;
-        *self.retry_after.lock() = retry_after(answer.headers(), self.parts.clock.wall());
+        let answer = self
+            .exchange(request)
+            .await
+            .map_err(OrderError::Unreachable)?;
         if answer.status().is_success() {
             return Ok(answer);
         }

@@ -28,6 +28,8 @@ pub(crate) enum Behavior {
     Slow,
     /// It refuses the nonce of every other request.
     BadNonces,
+    /// The request with this number gets this status.
+    FailsOnce(usize, u16),
     /// Orders stay pending.
     Stuck,
     /// New orders are refused, with `Retry-After` of these seconds.
@@ -92,6 +94,12 @@ impl Authority {
             Behavior::Down => return Err("connection refused".to_owned()),
             Behavior::Slow => clock.sleep(Duration::from_secs(55)).await,
             Behavior::Maintenance => return Ok(response(503, &[], "<h1>Sorry</h1>")),
+            Behavior::FailsOnce(number, status)
+                if number == count && (status != 404 || request.method() == "POST") =>
+            {
+                let problem = problem("serverInternal", "retry later").to_string();
+                return Ok(response(status, &[("retry-after", "2")], &problem));
+            }
             Behavior::BadNonces if count % 2 == 1 && request.method() == "POST" => {
                 return Ok(response(
                     400,

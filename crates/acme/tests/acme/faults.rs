@@ -50,6 +50,22 @@ fn a_refused_nonce_costs_no_order() {
 }
 
 #[test]
+fn one_failed_answer_at_any_step_costs_no_order() {
+    for status in [404, 503] {
+        for number in 1.. {
+            let mut world = World::new();
+            world.authority().behavior = Behavior::FailsOnce(number, status);
+            let node = world.start();
+            world.run(10 * SECOND);
+            assert_eq!(node.certificate(HOSTNAME).unwrap().serial, b"0", "{number}");
+            if world.authority().requests < number {
+                break;
+            }
+        }
+    }
+}
+
+#[test]
 fn retries_become_rarer_also_across_restarts() {
     let mut world = World::new();
     for _ in 0..2 * 64 {

@@ -69,6 +69,44 @@ fn the_hosts_of_a_policy_keep_their_certificates_when_the_hostname_changes() {
 }
 
 #[test]
+fn a_former_hostname_keeps_its_certificate_while_it_points_here() {
+    let mut world = World::new();
+    world.point("new.clinic.example", HERE);
+    let folder = tempfile::tempdir().unwrap();
+    let before = world.start_with(|setup| setup.options.folder = folder.path().into());
+    world.run(MINUTE);
+    world.stop();
+    let node = world.start_with(|setup| {
+        setup.options.folder = folder.path().into();
+        setup.options.hostname = name("new.clinic.example");
+    });
+    assert!(node.certificate(HOSTNAME).is_some());
+    world.point("new.clinic.example", [127, 0, 1, 1]);
+    world.skip(DAY, 62);
+    assert_ne!(node.certificate(HOSTNAME), before.certificate(HOSTNAME));
+    world.point("new.clinic.example", HERE);
+    world.point(HOSTNAME, ELSEWHERE);
+    world.skip(DAY, 92);
+    assert_eq!(node.acme.statuses().len(), 1);
+}
+
+#[test]
+fn a_private_address_of_the_hostname_says_nothing_about_the_public_dns() {
+    let mut world = World::new();
+    world.add_domain("clinic.example");
+    world.point(HOSTNAME, [127, 0, 1, 1]);
+    world.point(AUTOCONFIG, HERE);
+    world.authority().unreachable_names = vec![HOSTNAME.to_owned()];
+    let node = world.start();
+    world.run(4 * HOUR);
+    assert!(node.problem(AUTOCONFIG).contains("dns.name_servers"));
+    assert!(world.orders().len() < 4 * 4);
+    world.authority().unreachable_names.clear();
+    world.run(25 * MINUTE);
+    assert!(node.certificate(HOSTNAME).is_some());
+}
+
+#[test]
 fn the_hostname_waits_for_the_dns_without_an_order() {
     let mut world = World::new();
     world.network.addresses.lock().clear();

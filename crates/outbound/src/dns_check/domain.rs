@@ -6,7 +6,7 @@ use std::iter::successors;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use cassmail_dns::{LookupError, MailHost};
+use cassmail_dns::{LookupError, MailHost, is_private};
 use cassmail_mail::{Domain, UnixTime};
 use cassmail_sender_auth::{SpfError, SpfQuery, SpfResult, is_spf_record, may_allow_others};
 use cassmail_telemetry::chain;
@@ -49,7 +49,9 @@ impl DnsCheck {
         let mx = self.mx(domain, hosts.result, &own);
         // The SPF term that allows this server: `mx`, unless the domain has other MX hosts.
         let role = match mx.state {
-            RecordState::Different => format!("a:{}", self.options.hostname),
+            RecordState::Different | RecordState::Unknown if !mx.found.is_empty() => {
+                format!("a:{}", self.options.hostname)
+            }
             _ => "mx".to_owned(),
         };
         let spf = self.spf(domain, texts.result, role, own.clone()).await;
@@ -136,6 +138,7 @@ impl DnsCheck {
                     DnsRecord::new("MX", domain, RecordState::Different)
                         .with_found(found)
                         .with_note(&"right only if that server passes the mail on to this one")
+                        .unless_private(of_hostname)
                 }
             }
             Err(error) => DnsRecord::not_found("MX", domain, error),
@@ -203,7 +206,7 @@ impl DnsCheck {
     /// The SPF terms that let this server send. `own` allows the addresses of the hostname.
     fn spf_terms(&self, own: String, of_hostname: &[IpAddr]) -> String {
         let sources = self.sources(of_hostname.to_vec());
-        let is_known = |address: &&IpAddr| of_hostname.contains(address);
+        let is_known = |address: &&IpAddr| of_hostname.contains(address) || is_private(**address);
         let others = sources.iter().filter(|address| !is_known(address));
         let others = others.map(|address| match address {
             IpAddr::V4(address) => format!("ip4:{address}"),
@@ -232,13 +235,7 @@ impl DnsCheck {
             Err(error) => return Some((state_after(&error), error.to_string())),
         }
         // A smarthost on this machine or in its network may send from the address of this server.
-        let is_near = |address: &IpAddr| {
-            let is_private = match address {
-                IpAddr::V4(address) => address.is_private(),
-                IpAddr::V6(address) => address.is_unique_local(),
-            };
-            is_private || address.is_loopback() || own.contains(address)
-        };
+        let is_near = |address: &IpAddr| is_private(*address) || own.contains(address);
         let addresses = self.resolver().configured_host(smarthost, 0).await.result;
         let state = if addresses.is_ok_and(|all| all.iter().any(is_near)) {
             RecordState::Unknown
@@ -258,6 +255,7 @@ impl DnsCheck {
         terms: &str,
         sources: &[IpAddr],
     ) -> DnsRecord {
+        let mut undecided = Vec::new();
         for address in sources {
             let query = SpfQuery {
                 client: *address,
@@ -266,6 +264,9 @@ impl DnsCheck {
                 helo: self.options.hostname.as_str(),
             };
             match query.evaluate(self.resolver(), text.as_bytes()).await {
+                // A record that allows this server by its name does so in each view of the DNS.
+                Ok(SpfResult::Pass) if !text.to_ascii_lowercase().contains(" ip") => {}
+                Ok(_) if is_private(*address) => undecided.push(*address),
                 Ok(SpfResult::Pass) => {}
                 Ok(_) => {
                     let rest = text.split_once(' ').map_or("-all", |(_, rest)| rest);
@@ -284,7 +285,7 @@ impl DnsCheck {
                 }
             }
         }
-        record.with_value(text)
+        record.with_value(text).unless_private(&undecided)
     }
 
     /// Checks the DMARC record of a domain. That of a parent domain applies, too.

@@ -11,7 +11,7 @@ mod public_port;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use cassmail_dns::{LookupError, Resolver};
+use cassmail_dns::{LookupError, PRIVATE_VIEW, Resolver, is_private};
 use cassmail_mail::{Address, Clock, TlsNeed};
 use cassmail_smtp::client::TlsUse;
 use cassmail_telemetry::chain;
@@ -57,7 +57,7 @@ pub enum RecordState {
     Recommended,
     /// The record is there, but no longer needed.
     Obsolete,
-    /// The DNS or the store does not answer.
+    /// The DNS or the store does not answer, or the public address of this server is not known.
     Unknown,
 }
 
@@ -119,6 +119,17 @@ impl DnsRecord {
         Self { note, ..self }
     }
 
+    /// Withdraws a verdict if one of the addresses of this server on which it rests is private.
+    fn unless_private(self, own: &[IpAddr]) -> Self {
+        if !own.iter().copied().any(is_private) {
+            return self;
+        }
+        Self {
+            state: RecordState::Unknown,
+            ..self.with_note(&PRIVATE_VIEW)
+        }
+    }
+
     /// The record after a lookup that found nothing.
     fn not_found(kind: &'static str, name: &impl ToString, error: LookupError) -> Self {
         match error {
@@ -175,10 +186,10 @@ impl DnsCheck {
             }
             Err(error) => DnsRecord::not_found("A", hostname, *error),
         };
-        let mut records = vec![own];
         let addresses = addresses.unwrap_or_default();
+        let mut records = vec![own.unless_private(&addresses)];
         for address in self.sources(addresses.clone()) {
-            records.push(self.reverse(address).await);
+            records.push(self.reverse(address).await.unless_private(&[address]));
         }
         records.push(self.hostname_spf(addresses).await);
         records

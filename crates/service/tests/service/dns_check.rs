@@ -299,3 +299,27 @@ async fn the_way_to_a_recipient_is_shown() {
     };
     assert!(reason.contains("accepts no mail"), "{reason}");
 }
+
+#[tokio::test]
+async fn nothing_follows_from_a_private_address_of_the_hostname() {
+    use RecordState::{Present, Unknown};
+    for (own, spf, state) in [
+        ("127.0.1.1", "ip4:203.0.113.5", Unknown),
+        ("192.168.1.10", "ip4:192.168.1.10", Unknown),
+        ("192.168.1.10", "a:box.example", Present),
+    ] {
+        let world =
+            World::adjusted(|options| options.hostname = "box.example".parse().unwrap()).await;
+        world
+            .dns
+            .add(&format!("box.example A {own}\n{own} PTR box.example\n"));
+        world.dns.add(&format!(
+            "here.example TXT v=spf1 {spf} -all\nhere.example MX 10 mx.here.example\n"
+        ));
+        for record in &world.check().server().await[..2] {
+            assert_eq!(record.state, Unknown);
+            assert!(record.note.as_ref().unwrap().contains("dns.name_servers"));
+        }
+        assert_eq!(world.states().await[..2], [Unknown, state]);
+    }
+}

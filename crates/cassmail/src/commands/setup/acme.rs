@@ -33,7 +33,10 @@ pub(super) fn of_options(args: &SetupArgs) -> Outcome<Option<Authority>> {
         return Ok(None);
     }
     if let Some(why) = machine::occupied(&PORTS, PortUse::of).filter(|_| !args.no_start) {
-        let text = format!("{why}; or omit --accept-acme-terms");
+        let text = format!(
+            "to keep a web server, omit --accept-acme-terms, and follow \"Behind a web server\" in \
+             the manual's public-web.md. Otherwise: {why}"
+        );
         return Err(Failure::unavailable(anyhow::anyhow!(text)));
     }
     let directory = args.acme_directory.clone();

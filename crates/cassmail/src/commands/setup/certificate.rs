@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use cassmail_mail::Domain;
+use cassmail_net::{CertificateFiles, Certificates, ProcessClock};
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::wiring::certificates::self_signed;
 
@@ -33,8 +34,25 @@ pub(super) fn files(folder: &Path) -> [PathBuf; 2] {
 
 /// Whether certbot has a certificate for this name.
 pub(super) fn has_one_of_certbot(hostname: &Domain) -> bool {
-    let issued = files(&Path::new(CERTBOT_FOLDER).join(hostname.as_str()));
-    issued.iter().all(|file| file.exists())
+    of_certbot(Path::new(CERTBOT_FOLDER), hostname).is_some()
+}
+
+/// The files of a certificate with this name. Its folder has only the first of its names.
+fn of_certbot(folder: &Path, hostname: &Domain) -> Option<[PathBuf; 2]> {
+    let named = files(&folder.join(hostname.as_str()));
+    if named.iter().all(|file| file.exists()) {
+        return Some(named);
+    }
+    let now = ProcessClock::system().wall_micros();
+    let mut others = fs::read_dir(folder)
+        .ok()?
+        .flatten()
+        .map(|one| files(&one.path()));
+    others.find(|files| {
+        let [chain, key] = files.clone();
+        let read = Certificates::from_files(&CertificateFiles { chain, key }, &[]);
+        read.is_ok_and(|read| read.has_valid_configured(hostname.as_str(), now))
+    })
 }
 
 /// Writes chain and key into the folder of the configuration, unless they are there.
@@ -48,8 +66,7 @@ pub(super) fn install(
     if own.iter().all(|file| file.exists()) {
         return Ok(CertificateOrigin::Kept);
     }
-    let issued = files(&certbot_folder.join(hostname.as_str()));
-    let (texts, origin) = if issued.iter().all(|file| file.exists()) {
+    let (texts, origin) = if let Some(issued) = of_certbot(certbot_folder, hostname) {
         let read = |file: &PathBuf| {
             let text = fs::read(file).with_context(|| format!("failed to read {}", file.display()));
             text.map_err(Failure::failed)
