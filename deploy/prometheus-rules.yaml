@@ -179,10 +179,13 @@ groups:
           summary: "{{ $labels.instance }} refuses {{ $value }} connections per second"
           runbook: docs/manual/alerts.md#cassmailturnedaway
 
+      # A certificate that was renewed within five days is one with a short life.
       - alert: CassmailCertificateEnds
         expr: >-
           (cassmail_tls_certificate_not_after_seconds > 0)
           and (cassmail_tls_certificate_not_after_seconds - time() < 7 * 86400)
+          and (changes(cassmail_tls_certificate_not_after_seconds[5d]) == 0
+          or cassmail_tls_certificate_not_after_seconds - time() < 3600)
         labels: {severity: page}
         annotations:
           summary: "certificate {{ $labels.certificate }} of {{ $labels.instance }} expires within a week"
@@ -288,6 +291,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot check all incoming mail: {{ $labels.part }} fails"
           runbook: docs/manual/alerts.md#cassmailchecksfail
+
+      - alert: CassmailPartFails
+        expr: cassmail_failing_parts > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a web port or the drop folder of {{ $labels.instance }} does not work"
+          runbook: docs/manual/alerts.md#cassmailpartfails
 
       - alert: CassmailKeyUnreadable
         expr: cassmail_outbound_keys_unreadable > 0

@@ -215,7 +215,13 @@ pub fn level(settings: &Settings) -> Outcome<Level> {
 }
 
 fn read(path: &Path) -> Outcome<String> {
-    let read = std::fs::read_to_string(path);
+    let read = std::fs::read(path).and_then(|bytes| {
+        String::from_utf8(bytes).map_err(|error| {
+            let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+            let line = valid.split(|byte| *byte == b'\n').count();
+            std::io::Error::other(format!("line {line} is not UTF-8; save the file as UTF-8"))
+        })
+    });
     read.with_context(|| format!("failed to read the configuration {}", path.display()))
         .map_err(Failure::configuration)
 }

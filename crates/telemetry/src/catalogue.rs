@@ -19,7 +19,7 @@ use crate::labels::{
     PerLabelPair, Protection, Protocol, QueueState, ReplyClass, SmtpVerb, StoreFault,
     StoreOperation, TraceFate,
 };
-use crate::process;
+use crate::{FailingParts, Flow, process};
 
 /// Declares the metrics: their handles, their registration and their documentation.
 macro_rules! catalogue {
@@ -38,6 +38,12 @@ macro_rules! catalogue {
         /// ```
         pub struct Metrics {
             registry: Registry,
+            /// The last messages that clients have brought, for the status.
+            pub receiving: Flow,
+            /// The last messages for other servers, for the status.
+            pub sending: Flow,
+            /// The last POP3 sessions of users, for the status.
+            pub fetching: Flow,
             $(#[doc = concat!("`", $name, "`: ", $help, " ", $question)] pub $field: $kind,)+
         }
 
@@ -50,7 +56,8 @@ macro_rules! catalogue {
                     help: $help,
                 });)+
                 register_build_info(&mut registry);
-                let metrics = Self { registry, $($field,)+ };
+                let (receiving, sending, fetching) = Default::default();
+                let metrics = Self { registry, receiving, sending, fetching, $($field,)+ };
                 metrics.start_time_seconds.set(process::started_at());
                 metrics
             }
@@ -258,6 +265,9 @@ catalogue! {
         "Has mail been forgotten on hold?";
     store_requests_total: Counter = "cassmail_store_requests_total",
         "Requests to Cassandra; a batch is one.", "What does a mail cost?";
+    failing_parts: FailingParts = "cassmail_failing_parts",
+        "Ports for HTTP that cannot be opened, and the drop folder if it cannot be read.",
+        "Does everything work that is configured?";
     log_lines_dropped_total: Counter = "cassmail_log_lines_dropped_total",
         "Log lines that were dropped because standard error was too slow.", "Is the log complete?";
     panics_total: Counter = "cassmail_panics_total",
@@ -524,8 +534,8 @@ impl Metrics {
         text
     }
 
-    /// Reads the values that are not counted but taken from the system.
-    fn read_process(&self) {
+    /// Updates the metrics that the system has about the process.
+    pub fn read_process(&self) {
         self.cpu_seconds_total.set(process::processor_seconds());
         self.resident_memory_bytes
             .set(process::resident_memory_bytes());

@@ -20,7 +20,10 @@ pub type Gauge = gauge::Gauge<i64, AtomicI64>;
 /// Durations, in buckets from a millisecond to ten seconds: below is the noise of any machine, and
 /// above, no client waits patiently.
 #[derive(Debug)]
-pub struct Seconds(Histogram);
+pub struct Seconds {
+    histogram: Histogram,
+    slow: Counter,
+}
 
 impl Seconds {
     const BUCKETS: [f64; 13] = [
@@ -29,7 +32,15 @@ impl Seconds {
 
     /// Records a duration.
     pub fn observe(&self, took: Duration) {
-        self.0.observe(took.as_secs_f64());
+        self.histogram.observe(took.as_secs_f64());
+        if took > Duration::from_secs(5) {
+            self.slow.inc();
+        }
+    }
+
+    /// The number of durations above five seconds.
+    pub fn slow_count(&self) -> u64 {
+        self.slow.get()
     }
 }
 
@@ -113,7 +124,10 @@ impl Kind for Seconds {
     const NAME: &'static str = "histogram";
 
     fn register(registry: &mut Registry, declared: &MetricDeclaration) -> Self {
-        Self(register(registry, declared, Histogram::new(Self::BUCKETS)))
+        Self {
+            histogram: register(registry, declared, Histogram::new(Self::BUCKETS)),
+            slow: Counter::default(),
+        }
     }
 }
 

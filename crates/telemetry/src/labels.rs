@@ -105,6 +105,8 @@ labels! {
         BlockList = "block-list",
         /// The content filter.
         Filter = "filter",
+        /// The virus scanner of the content filter.
+        VirusScanner = "virus-scanner",
         /// The files for large messages.
         Buffer = "buffer",
     }

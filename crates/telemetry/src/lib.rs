@@ -14,6 +14,8 @@ mod catalogue;
 mod chain;
 mod documentation;
 pub mod event;
+mod failing_parts;
+mod flow;
 mod kind;
 mod labels;
 mod log_levels;
@@ -24,6 +26,8 @@ mod process;
 pub use catalogue::{ClusterFigures, Metrics};
 pub use chain::chain;
 pub use documentation::documentation;
+pub use failing_parts::FailingParts;
+pub use flow::{Flow, FlowFailure, FlowVerdict};
 pub use kind::{Certificates, Counter, Gauge, ProcessorSeconds, Seconds};
 pub use labels::{
     DeliveryResult, Duty, InboundAction, InboundPart, InboundRule, Label, Limit, Outcome, PerLabel,

@@ -75,8 +75,12 @@ impl Levels {
 pub fn start(format: Format, level: Level, dropped: Counter) -> io::Result<LogGuard> {
     let (level, levels) = reload::Layer::new(level);
     let buffer = Arc::new(Buffer::new(BUFFER_CAPACITY, dropped));
+    let lines = LineWriters {
+        buffer: Arc::clone(&buffer),
+        is_journal: is_journal(),
+    };
     tracing_subscriber::registry()
-        .with(layer(format, LineWriters(Arc::clone(&buffer))).with_filter(level))
+        .with(layer(format, lines).with_filter(level))
         .try_init()
         .map_err(io::Error::other)?;
     let shared = Arc::clone(&buffer);
@@ -88,6 +92,18 @@ pub fn start(format: Format, level: Level, dropped: Counter) -> io::Result<LogGu
         buffer,
         writer: Some(writer),
         levels: Levels(levels),
+    })
+}
+
+/// Whether standard error is the journal (systemd.exec(5), `$JOURNAL_STREAM`).
+#[expect(
+    clippy::disallowed_methods,
+    reason = "no setting: systemd describes the process"
+)]
+fn is_journal() -> bool {
+    use std::os::unix::fs::MetadataExt as _;
+    std::fs::metadata("/proc/self/fd/2").is_ok_and(|own| {
+        std::env::var("JOURNAL_STREAM") == Ok(format!("{}:{}", own.dev(), own.ino()))
     })
 }
 
@@ -206,7 +222,11 @@ impl Buffer {
 }
 
 /// Creates a writer for each line.
-struct LineWriters(Arc<Buffer>);
+struct LineWriters {
+    buffer: Arc<Buffer>,
+    /// Whether lines begin with their priority, which the journal of systemd removes.
+    is_journal: bool,
+}
 
 /// One line, which is appended when it is dropped.
 struct LogLine<'a> {
@@ -220,8 +240,18 @@ impl<'a> MakeWriter<'a> for LineWriters {
     fn make_writer(&'a self) -> LogLine<'a> {
         LogLine {
             text: Vec::with_capacity(512),
-            buffer: &self.0,
+            buffer: &self.buffer,
         }
+    }
+
+    fn make_writer_for(&'a self, event: &tracing::Metadata<'_>) -> LogLine<'a> {
+        let mut line = self.make_writer();
+        match *event.level() {
+            tracing::Level::ERROR if self.is_journal => line.text.extend(b"<3>"),
+            tracing::Level::WARN if self.is_journal => line.text.extend(b"<4>"),
+            _ => {}
+        }
+        line
     }
 }
 
@@ -283,7 +313,10 @@ mod tests {
     /// The lines that are written for the events of `log`.
     fn written(format: Format, level: &str, log: impl FnOnce()) -> String {
         let buffer = buffer(BUFFER_CAPACITY);
-        let lines = LineWriters(Arc::clone(&buffer));
+        let lines = LineWriters {
+            buffer: Arc::clone(&buffer),
+            is_journal: false,
+        };
         let layer = layer(format, lines).with_filter(parse_level(level).unwrap());
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), log);
         finish(&buffer)
@@ -314,7 +347,10 @@ mod tests {
     #[test]
     fn log_lines_are_written_complete_and_in_order() {
         let buffer = buffer(BUFFER_CAPACITY);
-        let lines = LineWriters(Arc::clone(&buffer));
+        let lines = LineWriters {
+            buffer: Arc::clone(&buffer),
+            is_journal: false,
+        };
         for number in 0..3 {
             writeln!(lines.make_writer(), "line {number}").unwrap();
         }
@@ -324,7 +360,10 @@ mod tests {
     #[test]
     fn log_lines_above_the_limit_are_dropped_and_counted() {
         let buffer = buffer(10);
-        let lines = LineWriters(Arc::clone(&buffer));
+        let lines = LineWriters {
+            buffer: Arc::clone(&buffer),
+            is_journal: false,
+        };
         writeln!(lines.make_writer(), "fits").unwrap();
         writeln!(lines.make_writer(), "does not").unwrap();
         writeln!(lines.make_writer(), "does").unwrap();
@@ -338,7 +377,10 @@ mod tests {
         let shared = Arc::clone(&buffer);
         let (release, stuck) = std::sync::mpsc::sync_channel(0);
         let writer = std::thread::spawn(move || shared.write_all_to(&mut BlockedWriter(stuck)));
-        let lines = LineWriters(Arc::clone(&buffer));
+        let lines = LineWriters {
+            buffer: Arc::clone(&buffer),
+            is_journal: false,
+        };
         for _ in 0..1000 {
             writeln!(lines.make_writer(), "this is dropped").unwrap();
         }

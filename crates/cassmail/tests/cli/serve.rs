@@ -40,13 +40,12 @@ fn a_port_in_use_is_reported_with_its_listener() {
 fn a_monitoring_port_in_use_is_reported_with_its_setting() {
     let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let address = taken.local_addr().unwrap();
-    let server = ServerFolder::configured(&format!(
+    let server = ServerFolder::running(&format!(
         "{MEMORY}[admin]\nmetrics_listen = \"{address}\"\n"
     ));
-    let result = server.run(&["serve"]);
-    let expected =
-        format!("failed to listen on {address}; set admin.metrics_listen to another address: ");
-    assert!(result.error(69).starts_with(&expected), "{result:?}");
+    let result = server.run(&["status"]);
+    let expected = format!("Port {address} of admin.metrics_listen");
+    assert!(result.done().contains(&expected), "{result:?}");
 }
 
 #[test]

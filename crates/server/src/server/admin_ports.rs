@@ -18,6 +18,7 @@ use tokio::time::timeout;
 
 use super::app_context::AppContext;
 use super::http::{self, ServingTask, bind_tcp};
+use super::optional_port::OptionalPort;
 use super::public_ports;
 use crate::exit::{Failure, Outcome};
 use crate::settings;
@@ -77,9 +78,15 @@ impl AdminPorts {
         let traffic_task = traffic.run(Arc::clone(metrics), clock, stopped.clone());
         let mut monitored: Vec<ServingTask> = vec![Box::pin(traffic_task)];
         if let Some(address) = settings.admin.metrics_listen {
-            let listener = bind_tcp("admin.metrics_listen", address)?;
+            let port = OptionalPort {
+                name: "metrics",
+                setting: "admin.metrics_listen",
+                address,
+                bind: bind_tcp,
+            };
             let router: Router = monitoring_routes(monitoring);
-            monitored.push(Box::pin(serve_monitoring(listener, router, stopped)));
+            let serve = |listener, stopped| serve_monitoring(listener, router, stopped);
+            monitored.push(port.serve(context, &stopped, serve)?);
         }
         Ok(Self {
             stop,

@@ -1,7 +1,6 @@
 //! Serves the admin API over TCP: ports, TLS and authentication.
 
 use std::future::Future;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -12,11 +11,11 @@ use cassmail_admin::{
     Pages, RemoteAccess, Tls, Transport, remote_administration, serve_http,
 };
 use cassmail_net::TlsService;
-use cassmail_telemetry::event;
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, watch};
 
 use super::app_context::AppContext;
+use super::optional_port::OptionalPort;
 use crate::exit::{Failure, Outcome};
 use crate::wiring;
 
@@ -49,23 +48,26 @@ pub(crate) fn listen(
         .map(|address| ("admin.listen_in_clear", *address, Arc::clone(&in_clear)));
     let mut served = Vec::new();
     for (setting, address, tls) in with_tls.chain(without_tls) {
-        let port = HttpListener {
-            listener: bind_tcp(setting, address)?,
-            tls,
-            connections: Arc::clone(&connections),
-            admission: None,
-            handshake: context.settings.tls.handshake_timeout.0,
+        let port = OptionalPort {
+            name: "admin",
+            setting,
+            address,
+            bind: bind_tcp,
         };
-        announce("admin", &port, address);
-        let serving = serve_http(port, router.clone(), stopped.clone());
-        served.push(Box::pin(serving) as ServingTask);
+        let (router, connections) = (router.clone(), Arc::clone(&connections));
+        let handshake = context.settings.tls.handshake_timeout.0;
+        served.push(port.serve(context, stopped, move |listener, stopped| {
+            let port = HttpListener {
+                listener,
+                tls,
+                connections,
+                admission: None,
+                handshake,
+            };
+            serve_http(port, router, stopped)
+        })?);
     }
     Ok(served)
-}
-
-pub(crate) fn announce(listener: &str, port: &HttpListener, asked: SocketAddr) {
-    let address = port.listener.local_addr().unwrap_or(asked);
-    tracing::info!(event = event::LISTENER_READY, listener, server.address = %address);
 }
 
 fn router(context: &AppContext<'_>, monitoring: &Monitoring) -> Outcome<Router> {
@@ -124,7 +126,8 @@ impl Tls for ServerTls {
     }
 }
 
-pub(crate) fn bind_tcp(setting: &str, address: SocketAddr) -> Outcome<tokio::net::TcpListener> {
+pub(super) fn bind_tcp(port: &OptionalPort) -> Outcome<tokio::net::TcpListener> {
+    let (setting, address) = (port.setting, port.address);
     let bound = std::net::TcpListener::bind(address).and_then(|listener| {
         listener.set_nonblocking(true)?;
         tokio::net::TcpListener::from_std(listener)

@@ -12,6 +12,7 @@ mod domain_advice;
 mod http;
 mod listeners;
 mod old_servers;
+mod optional_port;
 mod pickup;
 mod process_control;
 mod public_ports;

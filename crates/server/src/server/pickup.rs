@@ -105,13 +105,36 @@ fn machine_names() -> Vec<Domain> {
     let text = std::fs::read_to_string(MAIL_NAME_FILE).unwrap_or_default();
     let first_word = text.split_whitespace().next();
     let mail_name = first_word.and_then(|name| name.parse().ok());
-    let names = [settings::machine_name(), mail_name];
-    names.into_iter().flatten().collect()
+    let own = settings::machine_name();
+    let hosts = std::fs::read("/etc/hosts").unwrap_or_default();
+    let full_name = own
+        .as_ref()
+        .and_then(|own| full_name(&String::from_utf8_lossy(&hosts), own));
+    [own, full_name, mail_name].into_iter().flatten().collect()
+}
+
+/// What `hostname --fqdn` prints: the first name in a line of `/etc/hosts` that has the short one.
+fn full_name(hosts: &str, short: &Domain) -> Option<Domain> {
+    hosts.lines().find_map(|line| {
+        let mut names = line.split('#').next()?.split_whitespace().skip(1);
+        let first = names.next().filter(|name| name.contains('.'))?;
+        names.find(|name| name.eq_ignore_ascii_case(short.as_str()))?;
+        first.parse().ok()
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_full_name_of_the_machine_is_the_first_in_its_line() {
+        let hosts =
+            "::1 localhost box\n::2 other.example # box\n127.0.1.1\tbox.hoster.example Box\n";
+        let found = |short: &str| full_name(hosts, &short.parse().unwrap());
+        assert_eq!(found("box"), "box.hoster.example".parse().ok());
+        assert_eq!(found("other"), None);
+    }
 
     #[test]
     fn only_the_installed_server_picks_up_without_a_drop_dir_of_its_own() {

@@ -19,6 +19,7 @@ use tokio::sync::{Semaphore, watch};
 use super::app_context::AppContext;
 use super::http::{self, ServingTask};
 use super::listeners::listen_failure;
+use super::optional_port::OptionalPort;
 use crate::exit::{Failure, Outcome};
 use crate::wiring;
 
@@ -34,25 +35,42 @@ pub(crate) fn listen(
         transport: Transport::Clear,
     });
     let mut served = Vec::new();
-    for (name, addresses, tls) in [
-        ("https", &web.listen, http::tls(context)?),
-        ("http", &web.listen_in_clear, Some(in_clear)),
+    for (name, setting, addresses, tls) in [
+        ("https", "web.listen", &web.listen, http::tls(context)?),
+        (
+            "http",
+            "web.listen_in_clear",
+            &web.listen_in_clear,
+            Some(in_clear),
+        ),
     ] {
         let Some(tls) = tls else { continue };
         // Each has limits of its own, so that visitors of the page keep no authority out.
         let connections = Arc::new(Semaphore::new(web.max_connections as usize));
         let admission = admission(name, context)?;
         for &address in addresses {
-            let bound = cassmail_net::bind(name, address);
-            let port = HttpListener {
-                listener: bound.map_err(|error| listen_failure(&error))?,
-                tls: Arc::clone(&tls),
-                connections: Arc::clone(&connections),
-                admission: Some(Arc::clone(&admission)),
-                handshake: context.settings.tls.handshake_timeout.0,
+            let bind = |port: &OptionalPort| {
+                cassmail_net::bind(port.name, port.address).map_err(|error| listen_failure(&error))
             };
-            http::announce(name, &port, address);
-            served.push(Box::pin(serve_http(port, router.clone(), stopped.clone())) as ServingTask);
+            let port = OptionalPort {
+                name,
+                setting,
+                address,
+                bind,
+            };
+            let (router, tls, connections) = (router.clone(), tls.clone(), connections.clone());
+            let admission = Some(Arc::clone(&admission));
+            let handshake = context.settings.tls.handshake_timeout.0;
+            served.push(port.serve(context, stopped, move |listener, stopped| {
+                let port = HttpListener {
+                    listener,
+                    tls,
+                    connections,
+                    admission,
+                    handshake,
+                };
+                serve_http(port, router, stopped)
+            })?);
         }
     }
     Ok(served)
