@@ -138,7 +138,14 @@ pub(crate) fn parse(text: &str, place: &impl Fn(usize) -> Origin) -> Result<Laye
     let table = DeTable::parse(text).map_err(|error| {
         let offset = error.span().map_or(0, |span| span.start);
         // The parser's message about one error may have several lines.
-        let message = error.message().replace('\n', ", ");
+        let mut message = error.message().replace('\n', ", ");
+        if message == "duplicate key"
+            && let Some(name) = error.span().and_then(|span| text.get(span))
+        {
+            message = format!(
+                "{message} {name}: a table or a setting may stand only once; merge the two"
+            );
+        }
         Problems(vec![Problem {
             place: place(offset).to_string(),
             key: String::new(),

@@ -267,7 +267,7 @@ fn needed(line: Line<Alias>) -> Line<Alias> {
             return Ok(alias);
         }
         Err(NoEntry::left_out(if alias.had_vacation {
-            "cassmail sends no vacation replies"
+            "a vacation reply; set it with: cassmail account vacation"
         } else {
             OWN_MAIL
         }))

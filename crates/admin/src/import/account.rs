@@ -152,6 +152,14 @@ impl<'a> RowRules<'a> {
         if found == PasswordValue::Password(&value) {
             notes.extend(self.password_warning(&value));
         }
+        if row.passwd.is_none() && secret::has_lock_sign(&value) {
+            notes.push(match found {
+                PasswordValue::Locked(_) => {
+                    "disabled because of the ! or *; if this is a password, write {PLAIN} before it"
+                }
+                _ => "the ! or * is taken as a part of the password, so the account is not locked",
+            });
+        }
         let mut account = ImportedAccount {
             line,
             address,

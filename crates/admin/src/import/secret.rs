@@ -44,6 +44,22 @@ pub enum UnusableHash {
 const LOCK_WORDS: [&str; 3] = ["*LOCKED*", "*LK*", "*NP*"];
 const LOCK_SIGNS: [char; 2] = ['!', '*'];
 
+/// Words that people write between signs in place of a password. Anyone could guess them.
+const LOCK_NOTES: [&str; 12] = [
+    "blocked",
+    "deleted",
+    "disable",
+    "disabled",
+    "expired",
+    "inactive",
+    "invalid",
+    "lock",
+    "locked",
+    "nologin",
+    "none",
+    "suspended",
+];
+
 /// The first words of hashes such as `sha256:...` and `pbkdf2_sha256$...`.
 const ALGORITHMS: [&str; 15] = [
     "argon2", "bcrypt", "crypt", "md5", "pbkdf2", "scram", "scrypt", "sha", "sha1", "sha256",
@@ -75,13 +91,12 @@ pub(super) fn of_table(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     })
 }
 
-/// Reads a value from a table that has hashes. There, what looks like DES-CRYPT or begins with the
-/// sign of a lock is no password.
+/// Reads a value from a table that has hashes. There, what looks like DES-CRYPT is no password.
 pub(super) fn among_hashes(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     let found = of_table(value)?;
     match found {
         PasswordValue::Password(_) if is_des(value) => Err(unsupported("DES-CRYPT")),
-        PasswordValue::Password(_) if value.starts_with(LOCK_SIGNS) => {
+        PasswordValue::Password(_) if is_des(value.trim_start_matches(LOCK_SIGNS)) => {
             Ok(PasswordValue::Locked(None))
         }
         found => Ok(found),
@@ -91,6 +106,7 @@ pub(super) fn among_hashes(value: &str) -> Result<PasswordValue<'_>, UnusableHas
 /// Reads a value from a passwd file, where everything without a mark is a hash.
 pub(super) fn of_passwd_file(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     match among_hashes(value)? {
+        PasswordValue::Password(_) if has_lock_sign(value) => Ok(PasswordValue::Locked(None)),
         PasswordValue::Password(_) if marked_password(value).is_none() => {
             Err(UnusableHash::NoScheme)
         }
@@ -129,6 +145,11 @@ pub(super) fn may_be_hash(password: &str) -> bool {
     is_digest || is_des(password.trim_start_matches(LOCK_SIGNS))
 }
 
+/// Whether a value begins as that of a locked account does.
+pub(super) fn has_lock_sign(value: &str) -> bool {
+    value.starts_with(LOCK_SIGNS)
+}
+
 /// Reads the value of a locked account; none if it is no such value.
 fn locked(value: &str) -> Option<PasswordValue<'_>> {
     let after_word = LOCK_WORDS.iter().find_map(|word| value.strip_prefix(word));
@@ -136,10 +157,11 @@ fn locked(value: &str) -> Option<PasswordValue<'_>> {
     if hash == value || unmarked_scheme(value) == Some(MYSQL) {
         return None;
     }
+    let is_note = LOCK_NOTES.contains(&&*hash.trim_end_matches(LOCK_SIGNS).trim().to_lowercase());
     match hash_scheme(hash) {
         Ok(Some(scheme)) => Some(PasswordValue::Locked(Some((hash, scheme)))),
         // A password may begin with a sign.
-        Ok(None) if after_word.is_none() && !hash.is_empty() => None,
+        Ok(None) if after_word.is_none() && !hash.is_empty() && !is_note => None,
         Ok(None) | Err(_) => Some(PasswordValue::Locked(None)),
     }
 }
@@ -304,9 +326,12 @@ mod tests {
             let expected = Ok(PasswordValue::Locked(Some((SHA512_CRYPT, "SHA512-CRYPT"))));
             assert_eq!(of_table(&locked), expected);
         }
-        for value in ["!locked", "*star*"] {
-            assert_eq!(of_table(value), Ok(PasswordValue::Password(value)));
-            assert_eq!(among_hashes(value), Ok(PasswordValue::Locked(None)));
+        for value in ["!Summer2026", "*star*"] {
+            assert_eq!(among_hashes(value), Ok(PasswordValue::Password(value)));
+            assert_eq!(of_passwd_file(value), Ok(PasswordValue::Locked(None)));
+        }
+        for value in ["!locked", "*Disabled*"] {
+            assert_eq!(of_table(value), Ok(PasswordValue::Locked(None)));
         }
         assert_eq!(of_table(""), Ok(PasswordValue::Missing));
     }

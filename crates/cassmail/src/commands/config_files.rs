@@ -55,6 +55,9 @@ pub(super) fn check_files(loaded: &Loaded) -> Outcome<Vec<String>> {
         wiring::proxies(listener)?;
     }
     let hostname = settings::hostname(settings);
+    if let Some(certificates) = certificates.as_ref().filter(|_| settings.acme.accept_terms) {
+        certificates.set_hostname(hostname.as_str());
+    }
     let advice = certificates.map(|all| all.advice(hostname.as_str(), clock.wall_micros()));
     let advice = advice.into_iter().flatten();
     Ok(advice.chain(outbound::advice(settings)).collect())

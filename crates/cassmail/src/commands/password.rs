@@ -98,8 +98,10 @@ fn ask(prompt: &str) -> Outcome<Secret> {
 }
 
 fn read_line() -> Outcome<Secret> {
+    /// Far more than any password or hash may have, so what is cut is refused later.
+    const MAX_LINE_SIZE: u64 = 16 * 1024;
     let mut line = String::new();
-    let read = std::io::stdin().lock().read_line(&mut line);
+    let read = std::io::Read::take(std::io::stdin().lock(), MAX_LINE_SIZE).read_line(&mut line);
     read.map_err(|error| {
         Failure::failed(anyhow::Error::new(error).context("failed to read a password"))
     })?;

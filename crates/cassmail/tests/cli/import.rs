@@ -173,7 +173,8 @@ fn locked_accounts_and_those_without_a_password_are_imported(target: CommandTarg
     assert_eq!(result.done(), "");
     assert_eq!(
         result.stderr,
-        "2 accounts created, 0 lines rejected\n1 account is disabled, as before\n2 accounts have \
+        "-:1: disabled because of the ! or *; if this is a password, write {PLAIN} before it\n\
+         2 accounts created, 0 lines rejected\n1 account is disabled, as before\n2 accounts have \
          no password; set one with: cassmail account password ADDRESS\n"
     );
     let listed = server.run(&["account", "list"]);

@@ -94,7 +94,7 @@ fn domain_aliases_and_vacations_of_postfixadmin_are_read() {
     let found = lines("alias_domain\ttarget_domain\nold.org\tx.org\n", None);
     assert_lines(&found, &["2 @old.org @x.org"]);
     let content = "address\tgoto\na@x\ta@x,a#x@autoreply.x\nb@x\tb@x,a@x,b#x@autoreply.x\n";
-    let expected = ["2 left out: cassmail sends no vacation...", "3 b@x b@x a@x"];
+    let expected = ["2 left out: a vacation reply; set it...", "3 b@x b@x a@x"];
     assert_lines(&lines(content, None), &expected);
 }
 

@@ -15,6 +15,18 @@ const MAX_FILE_SIZE: Size = Size(1 << 30);
 
 /// Reads a text file; `-` is standard input.
 pub(super) fn read(file: &Path) -> Outcome<Text> {
+    let too_large = || {
+        refused_file(
+            file,
+            format!("expected at most {MAX_FILE_SIZE}; split the file"),
+        )
+    };
+    if file
+        .metadata()
+        .is_ok_and(|found| found.len() > MAX_FILE_SIZE.0)
+    {
+        return Err(too_large());
+    }
     let bytes = if file == Path::new("-") {
         read_limited(std::io::stdin().lock())
     } else {
@@ -23,8 +35,7 @@ pub(super) fn read(file: &Path) -> Outcome<Text> {
     let bytes = bytes.with_context(|| format!("failed to read {}", file.display()));
     let bytes = bytes.map_err(Failure::failed)?;
     if bytes.len() as u64 > MAX_FILE_SIZE.0 {
-        let reason = format!("expected at most {MAX_FILE_SIZE}; split the file");
-        return Err(refused_file(file, reason));
+        return Err(too_large());
     }
     let text = Text::decode(&bytes).map_err(|reason| refused_file(file, reason))?;
     if text.is_windows_1252() {
