@@ -152,9 +152,9 @@ pub use sts_policies::{StoredStsPolicy, change_sts_policies, put_sts_policies, s
 pub use sts_setting::{OwnStsMode, StsSetting};
 pub use tls_sessions::{TlsDay, TlsFailures, TlsSessions, add_tls_sessions, tls_sessions};
 pub use traces::{
-    AcceptedMessage, EventId, EventKind, MailboxMessage, Page, RefusedCommand, RejectReason,
-    RemoteAttempt, RemovedBy, ResolvedRecipient, Search, SenderNotice, SmtpDetails, TraceEvent,
-    TraceKey, TraceQuery, Traces, pack, unpack,
+    AcceptedMessage, AffectedAccount, EventId, EventKind, MailboxMessage, MessageDetails, Page,
+    RefusedCommand, RejectReason, RemoteAttempt, RemovedBy, ResolvedRecipient, Search,
+    SenderNotice, SmtpDetails, TraceEvent, TraceKey, TraceQuery, Traces, pack, unpack,
 };
 pub use usage_records::{RecordedCount, UsageRecords};
 pub use usages::{MailboxCount, Usage, Usages};

@@ -75,8 +75,10 @@ fn accepted(fixture: &Fixture, message: MessageId) -> TraceEvent {
             named: Some(address("sales@example.org")),
             accounts: vec![alice()],
             copies: Vec::new(),
+            forwarders: Vec::new(),
         }],
         checks: vec!["dkim=none".to_owned(), "accepted rule=none".to_owned()],
+        details: None,
     };
     event(fixture, EventKind::Accepted(Box::new(acceptance)))
 }
@@ -93,6 +95,7 @@ fn refused(fixture: &Fixture, message: MessageId) -> TraceEvent {
         reply: "550 5.1.1 Recipient address rejected: User unknown".to_owned(),
         reason: RejectReason::UnknownRecipient,
         checks: Vec::new(),
+        details: None,
     };
     event(fixture, EventKind::Refused(Box::new(refusal)))
 }
@@ -274,6 +277,7 @@ pub async fn a_trace_with_a_thousand_recipients_is_found_by_each(fixture: Fixtur
         named: Some(address(&format!("user{n}@example.org"))),
         accounts: vec![AccountId::of(&address("list@example.org"), u64::from(n))],
         copies: Vec::new(),
+        forwarders: Vec::new(),
     };
     acceptance.recipients = (0..1000).map(recipient).collect();
     record(&fixture, std::slice::from_ref(&event)).await;

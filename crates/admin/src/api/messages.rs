@@ -14,6 +14,11 @@ pub const SEARCH: Endpoint<(), Query<TraceQuery>, Json<TracePage>> =
         .summary("Searches the message trace; administrators of single domains get their part.")
         .checked_by_handler();
 
+pub const LIST_OUTCOMES: Endpoint<(), Query<TraceQuery>, Json<MessagePage>> =
+    Endpoint::get("/v1/search/messages", Scope::TraceRead)
+        .summary("Finds messages that were accepted, refused or sent, each with what became of it.")
+        .checked_by_handler();
+
 pub const SHOW: Endpoint<MessageId, (), Json<MessageTrace>> =
     Endpoint::get("/v1/messages/{id}", Scope::TraceRead)
         .summary("Shows the history of a message, and which mailboxes contain it.")
@@ -37,13 +42,13 @@ pub(crate) const EVENTS: [&str; 9] = [
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct TraceQuery {
-    /// The address of a sender, recipient or mailbox.
+    /// The address of a sender, author, recipient, forward or mailbox.
     pub address: Option<String>,
     /// The `Message-ID` header, with or without angle brackets.
     pub message_id: Option<String>,
     /// An IP address, or a network of at most /24 (IPv4) or /64 (IPv6).
     pub source: Option<String>,
-    /// The domain of a recipient, of a mailbox, or of the account that sent the message.
+    /// The domain of a sender, author or recipient, with its subdomains and aliases.
     pub domain: Option<String>,
     /// The type of the events, such as `refused`.
     pub event: Option<String>,
@@ -70,6 +75,63 @@ pub struct TracePage {
     /// number of events, so a page can be short or empty although more follow.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
+}
+
+/// A page of messages.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct MessagePage {
+    /// Newest first.
+    pub messages: Vec<MessageRow>,
+    /// The value of `after` for the next page; omitted on the last page. A page can be short or
+    /// empty although more follow.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+}
+
+/// A message, and what became of it.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+pub struct MessageRow {
+    /// Null if its sender was refused.
+    pub id: Option<String>,
+    /// Its first event, in microseconds since 1970.
+    pub at: u64,
+    /// The sender in the envelope; empty for delivery reports (`<>`).
+    pub from: String,
+    /// The address in `From`; null unless the sender was checked.
+    pub author: Option<String>,
+    /// The recipients, as the sender has named them.
+    pub to: Vec<String>,
+    /// Whether it was marked as spam or as unverified.
+    pub marked: bool,
+    /// Whether it is a vacation reply of its author.
+    pub vacation: bool,
+    /// The worst first.
+    pub outcomes: Vec<RecipientsOutcome>,
+}
+
+/// What became of a message for some recipients, or for the targets of their forwards.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RecipientsOutcome {
+    pub outcome: MessageOutcome,
+    pub recipients: Vec<String>,
+    /// The reply for the first of them, unless all went well.
+    pub reply: Option<String>,
+}
+
+/// `failed`, `waiting` and `sent` are about other servers, `rejected` and `deferred` about this
+/// one. `accepted`: no more is known yet. `removed`: without being fetched.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum MessageOutcome {
+    Failed,
+    Rejected,
+    Deferred,
+    Waiting,
+    Removed,
+    Accepted,
+    Delivered,
+    Fetched,
+    Sent,
 }
 
 /// One message.
@@ -120,6 +182,15 @@ pub struct TraceEventInfo {
     /// Empty for delivery reports (`<>`).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
+    /// The address in `From`, if the sender was checked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
+    /// The address here that has forwarded the message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forwarded_by: Option<String>,
+    /// The sender for whom `from` stands, if that is an SRS address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub original_sender: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recipients: Vec<TraceRecipient>,
     /// The recipient that was refused; `recipients` has those that were accepted before.

@@ -12,30 +12,23 @@ use cassmail_store::{
     ResolvedRecipient, TraceEvent,
 };
 
-use super::{Api, ApiResult, Call, Routes};
+use super::{Api, ApiResult, Call, Routes, message_rows};
 use crate::api::messages::{
-    EVENTS, MessageMailbox, MessageTrace, SEARCH, SHOW, TraceEventInfo, TracePage, TraceQuery,
-    TraceRecipient,
+    EVENTS, LIST_OUTCOMES, MessageMailbox, MessagePage, MessageTrace, SEARCH, SHOW, TraceEventInfo,
+    TracePage, TraceQuery, TraceRecipient,
 };
 use crate::api::{optional, page_size};
 use crate::problem::Problem;
 
 pub(super) fn serve(routes: Routes) -> Routes {
-    routes.serve(SEARCH, search).serve(SHOW, show)
+    routes
+        .serve(SEARCH, search)
+        .serve(LIST_OUTCOMES, list_outcomes)
+        .serve(SHOW, show)
 }
 
 async fn search(api: Api, call: Call<(), Query<TraceQuery>>) -> ApiResult<Json<TracePage>> {
-    let criteria = TraceCriteria {
-        visible: own_domains(&call.by),
-        ..read(&call.input)?
-    };
-    if let (Some(own), Some(domain)) = (&criteria.visible, &criteria.domain)
-        && !own.contains(domain)
-    {
-        let text = format!("permission denied: you do not administer {domain}");
-        return Err(Problem::forbidden(text).about("domain"));
-    }
-    let found = api.trace_search.find(&criteria).await?;
+    let found = api.trace_search.find(&read(&call.input, &call.by)?).await?;
     if found.events.is_empty() {
         is_on(&api)?;
     }
@@ -43,6 +36,27 @@ async fn search(api: Api, call: Call<(), Query<TraceQuery>>) -> ApiResult<Json<T
     let events = found.events.iter().map(|event| shown.event(event));
     Ok(Json(TracePage {
         events: events.collect(),
+        next: found.more.map(|id| id.to_string()),
+    }))
+}
+
+async fn list_outcomes(
+    api: Api,
+    call: Call<(), Query<TraceQuery>>,
+) -> ApiResult<Json<MessagePage>> {
+    let found = api
+        .trace_search
+        .find_messages(&read(&call.input, &call.by)?)
+        .await?;
+    if found.messages.is_empty() {
+        is_on(&api)?;
+    }
+    let rows = found
+        .messages
+        .iter()
+        .map(|(event, history)| message_rows::row(event.transferred(), history));
+    Ok(Json(MessagePage {
+        messages: rows.collect(),
         next: found.more.map(|id| id.to_string()),
     }))
 }
@@ -106,13 +120,13 @@ fn is_on(api: &Api) -> ApiResult<()> {
     Err(Problem::new(StatusCode::CONFLICT, text))
 }
 
-fn read(query: &TraceQuery) -> ApiResult<TraceCriteria> {
+fn read(query: &TraceQuery, by: &Principal) -> ApiResult<TraceCriteria> {
     let seconds = |seconds: u64| UnixTime::from_micros(seconds.saturating_mul(1_000_000));
     let event = choose("event", query.event.as_deref(), &EVENTS, |name| name)?;
     let rule_name = |rule: RejectReason| rule.as_str();
     Ok(TraceCriteria {
         domain: optional("domain", query.domain.as_deref())?,
-        visible: None,
+        visible: own_domains(by),
         event: event.map(str::to_owned),
         rule: choose("rule", query.rule.as_deref(), RejectReason::ALL, rule_name)?,
         is_marked: query.marked,
@@ -184,6 +198,10 @@ impl AccountAddresses {
             at: event.at().as_micros(),
             what: TraceSearch::name_of(&event.kind).to_owned(),
             marked: TraceSearch::is_marked(&event.kind),
+            author: event
+                .details()
+                .and_then(|details| details.author.as_ref())
+                .map(Address::to_string),
             node: event.node.clone(),
             session: event.session.map(|session| format!("{session:08x}")),
             source: event.source.map(|source| source.to_string()),
@@ -240,6 +258,8 @@ fn of_attempt(of: &RemoteAttempt) -> TraceEventInfo {
         recipients: of.recipients.iter().map(TraceRecipient::of).collect(),
         server: Some(of.server.clone()).filter(|server| !server.is_empty()),
         reply: Some(of.reply.clone()),
+        forwarded_by: of.alias.as_ref().map(Address::to_string),
+        original_sender: of.original_sender.as_ref().map(Address::to_string),
         next_at: of.next_at.map(UnixTime::as_micros),
         ..TraceEventInfo::default()
     }
@@ -271,7 +291,7 @@ fn of_refusal(refusal: &RefusedCommand) -> TraceEventInfo {
 }
 
 /// A path without its angle brackets.
-fn bare(path: &str) -> String {
+pub(super) fn bare(path: &str) -> String {
     let inner = path
         .strip_prefix('<')
         .and_then(|range| range.strip_suffix('>'));

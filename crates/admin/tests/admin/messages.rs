@@ -80,8 +80,10 @@ impl TracedMessage {
                 named: Some(address("sales@here.example")),
                 accounts: vec![account],
                 copies: Vec::new(),
+                forwarders: Vec::new(),
             }],
             checks: Vec::new(),
+            details: None,
         }))
     }
 
@@ -97,6 +99,7 @@ impl TracedMessage {
             reply: "550 5.1.1 Recipient address rejected: User unknown".to_owned(),
             reason: RejectReason::UnknownRecipient,
             checks: Vec::new(),
+            details: None,
         }))
     }
 
@@ -275,7 +278,10 @@ async fn administrators_of_a_domain_see_nothing_of_other_customers() {
     let get = async |path: &str| api.as_(&token, "GET", path, "").await;
     let path = format!("/v1/messages/{}", story.message);
     get(&path).await.problem(404);
-    get("/v1/messages?domain=here.example").await.problem(403);
+    assert_eq!(
+        get("/v1/messages?domain=here.example").await.json()["events"],
+        json!([])
+    );
 
     let mut shared = story.accepted_message(story.account("bob@here.example").await);
     if let EventKind::Accepted(accepted) = &mut shared {
@@ -285,6 +291,7 @@ async fn administrators_of_a_domain_see_nothing_of_other_customers() {
             named: Some(address("tom@there.example")),
             accounts: vec![story.account("tom@there.example").await],
             copies: vec![story.account("bob@here.example").await],
+            forwarders: Vec::new(),
         });
     }
     story.record(1, shared).await;
@@ -295,6 +302,8 @@ async fn administrators_of_a_domain_see_nothing_of_other_customers() {
         server: String::new(),
         reply: "250 OK".to_owned(),
         next_at: None,
+        alias: None,
+        original_sender: None,
     };
     story.record(1, EventKind::Sent(Box::new(forward))).await;
     for path in [
@@ -335,8 +344,8 @@ async fn the_next_owner_of_a_domain_sees_neither_its_trace_nor_its_audit_log() {
     api.clock.advance(Duration::from_mins(1));
     api.domain("here.example").await;
     api.account("dora@here.example").await;
-    // The one record is that of the new account.
-    assert_eq!(story.seen_by(&["here.example"]).await, (0, 1));
+    // The records are those of the new account and of the new token.
+    assert_eq!(story.seen_by(&["here.example"]).await, (0, 2));
     assert_eq!(story.search("domain=here.example").await.len(), 4);
 }
 
@@ -376,4 +385,61 @@ async fn a_vacation_reply_is_told_from_a_report() {
         [&found[0]["vacation"], &found[1]["vacation"]],
         [&json!(true), &Value::Null]
     );
+}
+
+#[tokio::test]
+async fn each_message_has_one_row_with_its_outcomes_whatever_the_size_of_a_page() {
+    let mut story = TracedMessage::told().await;
+    let bob = story.account("bob@here.example").await;
+    story.message = story.minter.mint(UnixTime::from_micros(NOW - HOUR));
+    story.record(1, story.accepted_message(bob)).await;
+    let attempt = Box::new(cassmail_store::RemoteAttempt {
+        message: story.message,
+        reverse_path: ReversePath::Null,
+        recipients: vec![address("bob@far.example")],
+        server: String::new(),
+        reply: "550 No".to_owned(),
+        next_at: None,
+        alias: Some(address("sales@here.example")),
+        original_sender: None,
+    });
+    for _ in 0..9 {
+        story.record(1, EventKind::Deferred(attempt.clone())).await;
+    }
+    story.record(0, EventKind::Failed(attempt)).await;
+    assert_eq!(
+        story
+            .search("address=sales@here.example&event=failed")
+            .await
+            .len(),
+        1
+    );
+    for limit in [1, 2, 50] {
+        let (mut rows, mut next) = (Vec::new(), Some(String::new()));
+        while let Some(after) = next {
+            let page = story
+                .api
+                .get(&format!("/v1/search/messages?limit={limit}{after}"))
+                .await
+                .json();
+            for row in page["messages"].as_array().unwrap() {
+                let outcomes = row["outcomes"].as_array().unwrap().iter();
+                rows.push(
+                    outcomes
+                        .map(|one| json!([one["outcome"], one["recipients"][0]]))
+                        .collect::<Value>(),
+                );
+            }
+            next = page["next"].as_str().map(|id| format!("&after={id}"));
+        }
+        let forwarded = [
+            ["failed", "bob@far.example"],
+            ["delivered", "sales@here.example"],
+        ];
+        let fetched = [
+            ["rejected", "unknown@here.example"],
+            ["fetched", "sales@here.example"],
+        ];
+        assert_eq!(rows, [json!(forwarded), json!(fetched)], "{limit}");
+    }
 }

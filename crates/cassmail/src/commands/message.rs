@@ -240,6 +240,10 @@ fn lines(event: &Value, naming: Naming) -> Vec<String> {
 fn accepted(event: &Value) -> Vec<String> {
     let size = event["size"].as_u64().unwrap_or_default();
     let mut lines = vec![format!("from <{}>, {size} bytes", text(&event["from"]))];
+    let author = event["author"]
+        .as_str()
+        .filter(|author| event["from"] != *author);
+    lines.extend(author.map(|author| format!("author <{author}>")));
     if let Some(id) = event["message_id"].as_str() {
         lines.push(format!("Message-ID <{id}>"));
     }

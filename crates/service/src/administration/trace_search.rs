@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_directory::Directory;
+use cassmail_dns::is_within;
 use cassmail_mail::{
     AccountId, Address, Clock, Domain, MessageId, Network, RejectReason, UnixTime,
 };
 use cassmail_store::{
-    AddressEntry, EventId, EventKind, ResolvedRecipient, Search, Store, StoreResult, TraceEvent,
-    TraceKey, TraceQuery,
+    AddressEntry, DomainEntry, EventId, EventKind, Records as _, ResolvedRecipient, Search, Store,
+    StoreResult, TraceEvent, TraceKey, TraceQuery,
 };
 use cassmail_telemetry::{InboundAction, Label as _};
 
@@ -43,7 +44,7 @@ pub struct TraceCriteria {
     pub header_id: Option<String>,
     /// The network of the client.
     pub source: Option<SourceRange>,
-    /// Only events of which the administrators of this domain may see a part.
+    /// Only events with an address in this domain, one of its subdomains or one of its aliases.
     pub domain: Option<Domain>,
     /// Only what administrators of these domains may see; none: everything.
     pub visible: Option<BTreeSet<Domain>>,
@@ -186,28 +187,41 @@ impl TraceSearch {
 
     /// Finds events, the newest first.
     pub async fn find(&self, criteria: &TraceCriteria) -> StoreResult<TracePage> {
-        let keys = self.keys(criteria).await?;
-        let addresses = match criteria.header_id {
-            Some(_) => self.keys_of(criteria.address.as_ref()).await?,
-            None if criteria.visible.is_some() => keys.iter().flatten().cloned().collect(),
-            // The search uses the address as its key.
-            None => Vec::new(),
-        };
-        let filter = EventFilter {
-            addresses,
+        self.find_with(&self.filter(criteria).await?, criteria.limit)
+            .await
+    }
+
+    pub(super) async fn filter<'a>(
+        &self,
+        criteria: &'a TraceCriteria,
+    ) -> StoreResult<EventFilter<'a>> {
+        let domains = self
+            .with_aliases(criteria.domain.iter().cloned().collect())
+            .await?;
+        Ok(EventFilter {
+            addresses: self.keys_of(criteria.address.as_ref()).await?,
+            domains: domains.iter().map(Domain::canonical).collect(),
+            is_wanted: |_| true,
             criteria,
+        })
+    }
+
+    pub(super) async fn find_with(
+        &self,
+        filter: &EventFilter<'_>,
+        limit: usize,
+    ) -> StoreResult<TracePage> {
+        let (criteria, keys) = (filter.criteria, filter.keys());
+        let is_own = |address: &Address| {
+            criteria
+                .visible
+                .iter()
+                .flatten()
+                .any(|own| own == address.domain())
         };
-        let view = |domains: BTreeSet<Domain>| {
-            let is_own = |address: &Address| domains.contains(address.domain());
-            let is_narrow =
-                criteria.header_id.is_some() || criteria.address.as_ref().is_some_and(is_own);
-            self.view(domains, is_narrow)
-        };
-        let mut visible = match criteria.visible.clone() {
-            Some(domains) => Some(view(domains).since_handovers().await?),
-            None => None,
-        };
-        let mut of_domain = criteria.domain.clone().map(|one| view([one].into()));
+        let is_narrow =
+            criteria.header_id.is_some() || criteria.address.as_ref().is_some_and(is_own);
+        let mut visible = self.view(criteria.visible.clone(), is_narrow).await?;
         let mut query = self.range(criteria);
         let mut events = Vec::new();
         for _ in 0..MAX_PAGES_PER_SEARCH {
@@ -225,13 +239,8 @@ impl TraceSearch {
                     None => Some(event),
                 };
                 let Some(event) = shown else { continue };
-                if let Some(view) = &mut of_domain
-                    && view.part_of(event.clone()).await?.is_none()
-                {
-                    continue;
-                }
                 events.push(event);
-                if events.len() >= criteria.limit {
+                if events.len() >= limit {
                     let more = Some(id);
                     return Ok(TracePage { events, more });
                 }
@@ -247,8 +256,7 @@ impl TraceSearch {
 
     /// The trace of a message, and the mailboxes where it is now.
     pub async fn message(&self, id: MessageId) -> StoreResult<MessageTrace> {
-        let events = self.store.find_traces(self.of_message(id)).await?;
-        self.with_locations(id, events).await
+        self.with_locations(id, self.history(id, None).await?).await
     }
 
     /// The part of the trace of a message that administrators of these domains may see.
@@ -257,37 +265,88 @@ impl TraceSearch {
         id: MessageId,
         domains: BTreeSet<Domain>,
     ) -> StoreResult<MessageTrace> {
-        let mut view = self.view(domains, true).since_handovers().await?;
-        let mut events = Vec::new();
-        for event in self.store.find_traces(self.of_message(id)).await? {
-            events.extend(view.part_of(event).await?);
+        let mut view = self.view(Some(domains), true).await?;
+        self.with_locations(id, self.history(id, view.as_mut()).await?)
+            .await
+    }
+
+    /// The visible events of a message and of its copies, the oldest first.
+    pub(super) async fn history(
+        &self,
+        id: MessageId,
+        view: Option<&mut TraceView<'_>>,
+    ) -> StoreResult<Vec<TraceEvent>> {
+        let mut events = self.store.find_traces(self.of_message(id)).await?;
+        for copy in copies_in(&events) {
+            let of_copy = self.store.find_traces(self.of_message(copy)).await?;
+            events.extend(
+                of_copy
+                    .into_iter()
+                    .filter(|event| event.details().is_none()),
+            );
         }
-        self.with_locations(id, events).await
+        events.sort_by_key(|event| event.id);
+        events.dedup_by_key(|event| event.id);
+        if let Some(view) = view {
+            for event in std::mem::take(&mut events) {
+                events.extend(view.part_of(event).await?);
+            }
+        }
+        Ok(events)
     }
 
-    fn view(&self, domains: BTreeSet<Domain>, is_narrow: bool) -> TraceView<'_> {
-        TraceView::new(self, &*self.store, domains, is_narrow)
+    /// The view for administrators of these domains; none for those of the server.
+    pub(super) async fn view(
+        &self,
+        domains: Option<BTreeSet<Domain>>,
+        is_narrow: bool,
+    ) -> StoreResult<Option<TraceView<'_>>> {
+        let Some(domains) = domains else {
+            return Ok(None);
+        };
+        let domains = self.with_aliases(domains).await?;
+        Ok(Some(
+            TraceView::new(self, &*self.store, domains, is_narrow).await?,
+        ))
     }
 
-    /// The query for all events of a message.
+    async fn with_aliases(&self, mut domains: BTreeSet<Domain>) -> StoreResult<BTreeSet<Domain>> {
+        if !domains.is_empty() {
+            let mut all = self.store.list_records::<DomainEntry>().await?;
+            all.retain(|one| {
+                one.alias_of
+                    .as_ref()
+                    .is_some_and(|name| domains.contains(name))
+            });
+            domains.extend(all.into_iter().map(|one| one.name));
+        }
+        Ok(domains)
+    }
+
+    /// The query for all events of a message. None is older than its ID, but clocks differ.
     pub(super) fn of_message(&self, id: MessageId) -> TraceQuery {
+        let from = Some(UnixTime::from_secs(
+            id.minted_at().as_secs().saturating_sub(2 * 3600),
+        ));
         TraceQuery {
             key: Some(TraceKey::Message(id)),
             limit: MAX_EVENTS_PER_MESSAGE,
-            ..self.range(&TraceCriteria::default())
+            ..self.range(&TraceCriteria {
+                from,
+                ..TraceCriteria::default()
+            })
         }
     }
 
-    /// Makes a trace of the events of a message, which come newest first.
     async fn with_locations(
         &self,
         id: MessageId,
-        mut events: Vec<TraceEvent>,
+        events: Vec<TraceEvent>,
     ) -> StoreResult<MessageTrace> {
-        events.reverse();
+        let ids = [vec![id], copies_in(&events)].concat();
         let mut locations = Vec::new();
         for account in accounts_of(&events).into_iter().take(MAX_LOCATIONS) {
-            locations.push(self.location(account, id).await?);
+            locations.push(self.location(account, &ids).await?);
         }
         Ok(MessageTrace { events, locations })
     }
@@ -307,19 +366,23 @@ impl TraceSearch {
         Ok(addresses)
     }
 
-    async fn location(&self, account: AccountId, id: MessageId) -> StoreResult<MessageLocation> {
+    async fn location(
+        &self,
+        account: AccountId,
+        ids: &[MessageId],
+    ) -> StoreResult<MessageLocation> {
         let found = self.store.account(account).await?;
         let listed = self.store.list(account).await?;
         Ok(MessageLocation {
             account,
             address: found.map(|(profile, _)| profile.address),
-            is_listed: listed.iter().any(|entry| entry.id == id),
+            is_listed: listed.iter().any(|entry| ids.contains(&entry.id)),
         })
     }
 
     /// The requested time, within the time that is kept. The clock of another node may be a little
     /// ahead.
-    fn range(&self, criteria: &TraceCriteria) -> TraceQuery {
+    pub(super) fn range(&self, criteria: &TraceCriteria) -> TraceQuery {
         const MAX_CLOCK_SKEW: Duration = Duration::from_mins(10);
         let now = self.clock.wall();
         let shifted = |by: Duration| u64::try_from(by.as_micros()).unwrap_or(u64::MAX);
@@ -333,21 +396,6 @@ impl TraceSearch {
             before: criteria.before,
             limit: PAGE_SIZE,
         }
-    }
-
-    /// The keys that find the fewest events; an address has several.
-    async fn keys(&self, criteria: &TraceCriteria) -> StoreResult<Vec<Option<TraceKey>>> {
-        if let Some(text) = &criteria.header_id {
-            return Ok(vec![Some(TraceKey::header_id(text))]);
-        }
-        if let Some(address) = &criteria.address {
-            let keys = self.keys_of(Some(address)).await?;
-            return Ok(keys.into_iter().map(Some).collect());
-        }
-        let source = criteria
-            .source
-            .map(|range| TraceKey::source(range.0.address()));
-        Ok(vec![source])
     }
 
     /// The keys of an address: its spellings, and the accounts that it is or was.
@@ -392,15 +440,43 @@ impl TraceSearch {
     }
 }
 
-/// Further conditions for an event that has the key.
-struct EventFilter<'a> {
+/// The criteria of a search but for its time, with what was looked up for them.
+pub(super) struct EventFilter<'a> {
     /// The event has one of these keys; empty: any event.
     addresses: Vec<TraceKey>,
+    /// The event has an address in or below one of these; empty: any event.
+    domains: Vec<Domain>,
+    pub(super) is_wanted: fn(&TraceEvent) -> bool,
     criteria: &'a TraceCriteria,
 }
 
 impl EventFilter<'_> {
-    fn matches(&self, event: &TraceEvent) -> bool {
+    /// The keys that find the fewest events; an address has several.
+    fn keys(&self) -> Vec<Option<TraceKey>> {
+        match &self.criteria.header_id {
+            Some(text) => vec![Some(TraceKey::header_id(text))],
+            None if !self.addresses.is_empty() => {
+                self.addresses.iter().cloned().map(Some).collect()
+            }
+            None => vec![
+                self.criteria
+                    .source
+                    .map(|range| TraceKey::source(range.0.address())),
+            ],
+        }
+    }
+
+    fn is_in_domains(&self, key: &TraceKey) -> bool {
+        let TraceKey::Address(address) = key else {
+            return false;
+        };
+        let name = address.domain().canonical();
+        self.domains
+            .iter()
+            .any(|domain| is_within(name.as_str(), domain.as_str()))
+    }
+
+    pub(super) fn matches(&self, event: &TraceEvent) -> bool {
         let keys = || event.keys();
         let has_address =
             self.addresses.is_empty() || keys().iter().any(|key| self.addresses.contains(key));
@@ -409,6 +485,12 @@ impl EventFilter<'_> {
         let has_rule = |rule| matches!(kind, EventKind::Refused(one) if one.reason == rule);
         let has_name = |name: &str| name == TraceSearch::name_of(kind);
         has_address
+            && (self.is_wanted)(event)
+            && (self.domains.is_empty() || keys().iter().any(|key| self.is_in_domains(key)))
+            && wanted
+                .header_id
+                .as_ref()
+                .is_none_or(|id| event.has(&TraceKey::header_id(id)))
             && wanted.source.is_none_or(is_from)
             && wanted.rule.is_none_or(has_rule)
             && wanted.event.as_deref().is_none_or(has_name)
@@ -416,6 +498,14 @@ impl EventFilter<'_> {
                 .is_marked
                 .is_none_or(|is| is == TraceSearch::is_marked(kind))
     }
+}
+
+fn copies_in(events: &[TraceEvent]) -> Vec<MessageId> {
+    let details = events.iter().filter_map(TraceEvent::details);
+    details
+        .flat_map(|details| &details.copies)
+        .copied()
+        .collect()
 }
 
 fn accounts_of(events: &[TraceEvent]) -> BTreeSet<AccountId> {

@@ -2,13 +2,14 @@
 //!
 //! They see the mail that their accounts send, and their own recipients of all other mail. Anybody
 //! can write a domain into the envelope, so only a login makes a message theirs. A domain is theirs
-//! only since it was added.
+//! only since it was added. Its aliases are theirs, too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_mail::{AccountId, Address, Domain, MessageId, ReversePath, UnixTime};
 use cassmail_store::{
-    AcceptedMessage, EventKind, RefusedCommand, ResolvedRecipient, Store, StoreResult, TraceEvent,
+    AcceptedMessage, EventKind, MessageDetails, RefusedCommand, ResolvedRecipient, Store,
+    StoreResult, TraceEvent,
 };
 
 use super::handovers::Handovers;
@@ -29,35 +30,32 @@ pub(super) struct TraceView<'a> {
 }
 
 /// The recipients of a message at other servers that may be shown.
-enum RemoteRecipients {
-    /// All: only these domains can have forwarded it.
-    All,
-    /// Those that the sender has named. The others may be forwards of other customers.
-    Named(Vec<Address>),
+#[derive(Default)]
+struct RemoteRecipients {
+    /// Whether only these domains can have forwarded it.
+    are_all_own: bool,
+    /// Those that an own sender has named. The others may be forwards of other customers.
+    named: Vec<Address>,
+    /// The addresses that lead only to own accounts, so that their forwards are shown.
+    aliases: Vec<Address>,
 }
 
 impl<'a> TraceView<'a> {
-    pub(super) fn new(
+    pub(super) async fn new(
         search: &'a TraceSearch,
         store: &'a dyn Store,
         domains: BTreeSet<Domain>,
         is_narrow: bool,
-    ) -> Self {
-        Self {
+    ) -> StoreResult<Self> {
+        Ok(Self {
             search,
             store,
+            handovers: Handovers::of(store, &domains).await?,
             domains,
-            handovers: Handovers::default(),
             is_narrow,
             accounts: BTreeMap::new(),
             remote: BTreeMap::new(),
-        }
-    }
-
-    /// Also hides what happened in each domain before it was added.
-    pub(super) async fn since_handovers(mut self) -> StoreResult<Self> {
-        self.handovers = Handovers::of(self.store, &self.domains).await?;
-        Ok(self)
+        })
     }
 
     /// The visible part of an event; none if it has none.
@@ -88,8 +86,15 @@ impl<'a> TraceView<'a> {
                 self.has(user, at)
             }
             EventKind::Sent(of) | EventKind::Deferred(of) | EventKind::Failed(of) => {
-                self.reduce_remote(of.message, &of.reverse_path, &mut of.recipients)
-                    .await?
+                // That of a forward which was not even tried is its sender's.
+                event.source = None;
+                of.alias.take_if(|alias| !self.has(alias, at));
+                self.reduce_remote(
+                    of.message,
+                    (&of.reverse_path, of.alias.as_ref()),
+                    &mut of.recipients,
+                )
+                .await?
             }
             EventKind::Notified(of) if of.recipients.iter().any(|one| self.has(one, at)) => {
                 of.recipients.retain(|one| self.has(one, at));
@@ -97,14 +102,35 @@ impl<'a> TraceView<'a> {
                 true
             }
             EventKind::Notified(of) => {
-                self.reduce_remote(of.message, &of.reverse_path, &mut of.recipients)
+                self.reduce_remote(of.message, (&of.reverse_path, None), &mut of.recipients)
                     .await?
             }
         };
         if is_of_other_user {
             event.source = None;
         }
-        Ok(is_visible.then_some(event))
+        match &mut event.kind {
+            _ if !is_visible => return Ok(None),
+            EventKind::Accepted(accepted) => self.reduce_details(&mut accepted.details).await?,
+            EventKind::Refused(refused) => self.reduce_details(&mut refused.details).await?,
+            _ => {}
+        }
+        Ok(Some(event))
+    }
+
+    async fn reduce_details(&mut self, details: &mut Option<MessageDetails>) -> StoreResult<()> {
+        if let Some(MessageDetails {
+            affected, sent_by, ..
+        }) = details
+        {
+            if let Some(account) = *sent_by {
+                *sent_by = self.own_address(account).await?.map(|_| account);
+            }
+            for one in std::mem::take(affected) {
+                affected.extend(self.own_address(one.account).await?.map(|_| one));
+            }
+        }
+        Ok(())
     }
 
     fn has(&self, address: &Address, at: UnixTime) -> bool {
@@ -134,7 +160,11 @@ impl<'a> TraceView<'a> {
         let mut is_whole = true;
         for mut recipient in std::mem::take(&mut accepted.recipients) {
             let mut first = None;
-            for accounts in [&mut recipient.accounts, &mut recipient.copies] {
+            for accounts in [
+                &mut recipient.accounts,
+                &mut recipient.copies,
+                &mut recipient.forwarders,
+            ] {
                 for id in std::mem::take(accounts) {
                     let address = self.own_address(id).await?;
                     is_whole &= address.is_some();
@@ -178,20 +208,21 @@ impl<'a> TraceView<'a> {
     async fn reduce_remote(
         &mut self,
         message: MessageId,
-        sender: &ReversePath,
+        (sender, alias): (&ReversePath, Option<&Address>),
         recipients: &mut Vec<Address>,
     ) -> StoreResult<bool> {
         let is_own_sender =
             matches!(sender, ReversePath::Mailbox(one) if self.domains.contains(one.domain()));
-        if !(self.is_narrow || is_own_sender) {
+        if !(self.is_narrow || is_own_sender || alias.is_some()) {
             return Ok(false);
         }
         if !self.remote.contains_key(&message) {
             let found = self.remote_recipients(message).await?;
             self.remote.insert(message, found);
         }
-        if let Some(RemoteRecipients::Named(named)) = self.remote.get(&message) {
-            recipients.retain(|one| named.contains(one));
+        let shown = &self.remote[&message];
+        if !(shown.are_all_own || alias.is_some_and(|alias| shown.aliases.contains(alias))) {
+            recipients.retain(|one| shown.named.contains(one));
         }
         Ok(!recipients.is_empty())
     }
@@ -206,21 +237,27 @@ impl<'a> TraceView<'a> {
             _ => None,
         });
         let Some((accepted, at)) = accepted else {
-            return Ok(RemoteRecipients::Named(Vec::new()));
+            return Ok(RemoteRecipients::default());
         };
-        let mut are_all_own = true;
+        let mut aliases = Vec::new();
         for recipient in &accepted.recipients {
-            are_all_own &= self.is_named(recipient, at);
-            for id in recipient.receivers() {
-                are_all_own = are_all_own && self.own_address(id).await?.is_some();
+            let mut is_own = self.is_named(recipient, at);
+            for id in recipient
+                .receivers()
+                .chain(recipient.forwarders.iter().copied())
+            {
+                is_own = is_own && self.own_address(id).await?.is_some();
             }
+            aliases.extend(recipient.named.clone().filter(|_| is_own));
         }
-        if are_all_own {
-            return Ok(RemoteRecipients::All);
-        }
+        let are_all_own = aliases.len() == accepted.recipients.len();
         let is_own = accepted.user.is_some_and(|user| self.has(&user, at));
         let named = accepted.recipients.into_iter().filter_map(|one| one.named);
-        Ok(RemoteRecipients::Named(named.filter(|_| is_own).collect()))
+        Ok(RemoteRecipients {
+            are_all_own,
+            named: named.filter(|_| is_own).collect(),
+            aliases,
+        })
     }
 
     async fn own_address(&mut self, id: AccountId) -> StoreResult<Option<Address>> {

@@ -9,15 +9,17 @@
 //! | what happened | by kind |
 //!
 //! Texts follow their length, lists their number of items; both are varints. Readers skip records
-//! of another version or kind, so nodes of two versions can share a store.
+//! of another version or kind, and what follows the fields that they know, so nodes of two versions
+//! can share a store. New fields are added at the end.
 
 use std::net::IpAddr;
 
 use cassmail_mail::{AccountId, MessageId, UnixTime};
 
 use super::{
-    AcceptedMessage, EventId, EventKind, MailboxMessage, RefusedCommand, RejectReason,
-    RemoteAttempt, RemovedBy, ResolvedRecipient, SenderNotice, SmtpDetails, TraceEvent,
+    AcceptedMessage, AffectedAccount, EventId, EventKind, MailboxMessage, MessageDetails,
+    RefusedCommand, RejectReason, RemoteAttempt, RemovedBy, ResolvedRecipient, SenderNotice,
+    SmtpDetails, TraceEvent,
 };
 use crate::encoding::queue::{put_address, put_path, take_address, take_path};
 use crate::encoding::{Decoder, octets, put_text, put_varint};
@@ -198,6 +200,8 @@ fn put_remote_attempt(out: &mut Vec<u8>, of: &RemoteAttempt) {
     put_option(out, of.next_at.as_ref(), |out, at| {
         put_varint(out, at.as_micros());
     });
+    put_option(out, of.alias.as_ref(), put_address);
+    put_option(out, of.original_sender.as_ref(), put_address);
 }
 
 fn put_accepted_message(out: &mut Vec<u8>, accepted: &AcceptedMessage) {
@@ -213,20 +217,33 @@ fn put_accepted_message(out: &mut Vec<u8>, accepted: &AcceptedMessage) {
         put_option(out, recipient.named.as_ref(), put_address);
         put_list(out, &recipient.accounts, |out, id| out.extend(id.to_key()));
     });
-    // Older versions do not read what is behind the recipients.
-    if !accepted.checks.is_empty() || accepted.recipients.iter().any(|to| !to.copies.is_empty()) {
-        for recipient in &accepted.recipients {
-            put_list(out, &recipient.copies, |out, id| out.extend(id.to_key()));
-        }
+    for recipient in &accepted.recipients {
+        put_list(out, &recipient.copies, |out, id| out.extend(id.to_key()));
     }
-    put_checks(out, &accepted.checks);
+    put_list(out, &accepted.checks, |out, text| put_text(out, text));
+    put_option(out, accepted.details.as_ref(), put_details);
+    for recipient in &accepted.recipients {
+        put_list(out, &recipient.forwarders, |out, id| {
+            out.extend(id.to_key());
+        });
+    }
 }
 
-/// Writes nothing if there are none, so they must be last.
-fn put_checks(out: &mut Vec<u8>, checks: &[String]) {
-    if !checks.is_empty() {
-        put_list(out, checks, |out, text| put_text(out, text));
-    }
+fn put_details(out: &mut Vec<u8>, details: &MessageDetails) {
+    put_option(out, details.author.as_ref(), put_address);
+    put_option(out, details.sent_by.as_ref(), |out, id| {
+        out.extend(id.to_key());
+    });
+    put_list(out, &details.affected, |out, one| {
+        out.extend(one.account.to_key());
+        put_option(out, one.remedy.as_ref(), |out, sender| {
+            put_text(out, &sender.to_string());
+        });
+    });
+    put_list(out, &details.copies, |out, id| out.extend(id.to_key()));
+    put_option(out, details.copy_of.as_ref(), |out, id| {
+        out.extend(id.to_key());
+    });
 }
 
 fn put_refusal(out: &mut Vec<u8>, refused: &RefusedCommand) {
@@ -241,7 +258,8 @@ fn put_refusal(out: &mut Vec<u8>, refused: &RefusedCommand) {
     put_option(out, refused.about.as_deref(), put_text);
     put_option(out, refused.recipient.as_ref(), put_address);
     put_text(out, &refused.reply);
-    put_checks(out, &refused.checks);
+    put_list(out, &refused.checks, |out, text| put_text(out, text));
+    put_option(out, refused.details.as_ref(), put_details);
 }
 
 fn put_option<T: ?Sized>(out: &mut Vec<u8>, some: Option<&T>, put: impl Fn(&mut Vec<u8>, &T)) {
@@ -329,24 +347,49 @@ fn accepted_message(decoder: &mut Decoder<'_>) -> Option<AcceptedMessage> {
                 named: decoder.option(take_address)?,
                 accounts: decoder.list(take_account)?,
                 copies: Vec::new(),
+                forwarders: Vec::new(),
             })
         })?,
         checks: Vec::new(),
+        details: None,
     };
-    if !decoder.is_empty() {
-        for recipient in &mut accepted.recipients {
-            recipient.copies = decoder.list(take_account)?;
-        }
+    for recipient in &mut accepted.recipients {
+        recipient.copies = take_added(decoder, |rest| rest.list(take_account))?;
     }
-    accepted.checks = take_checks(decoder)?;
+    accepted.checks = take_added(decoder, |rest| rest.list(take_text))?;
+    accepted.details = take_added(decoder, |rest| rest.option(take_details))?;
+    for recipient in &mut accepted.recipients {
+        recipient.forwarders = take_added(decoder, |rest| rest.list(take_account))?;
+    }
     Some(accepted)
 }
 
-fn take_checks(decoder: &mut Decoder<'_>) -> Option<Vec<String>> {
+/// Decodes a field that the records of older versions end before.
+fn take_added<T: Default>(
+    decoder: &mut Decoder<'_>,
+    take: impl Fn(&mut Decoder<'_>) -> Option<T>,
+) -> Option<T> {
     if decoder.is_empty() {
-        return Some(Vec::new());
+        return Some(T::default());
     }
-    decoder.list(take_text)
+    take(decoder)
+}
+
+fn take_details(decoder: &mut Decoder<'_>) -> Option<MessageDetails> {
+    Some(MessageDetails {
+        author: decoder.option(take_address)?,
+        sent_by: decoder.option(take_account)?,
+        affected: decoder.list(|decoder| {
+            Some(AffectedAccount {
+                account: take_account(decoder)?,
+                remedy: decoder
+                    .option(take_text)?
+                    .and_then(|sender| sender.parse().ok()),
+            })
+        })?,
+        copies: decoder.list(take_id)?,
+        copy_of: decoder.option(take_id)?,
+    })
 }
 
 fn refusal(decoder: &mut Decoder<'_>) -> Option<RefusedCommand> {
@@ -364,7 +407,8 @@ fn refusal(decoder: &mut Decoder<'_>) -> Option<RefusedCommand> {
         about: decoder.option(take_text)?,
         recipient: decoder.option(take_address)?,
         reply: take_text(decoder)?,
-        checks: take_checks(decoder)?,
+        checks: take_added(decoder, |rest| rest.list(take_text))?,
+        details: take_added(decoder, |rest| rest.option(take_details))?,
     })
 }
 
@@ -391,6 +435,8 @@ fn remote_attempt(decoder: &mut Decoder<'_>) -> Option<RemoteAttempt> {
         server: take_text(decoder)?,
         reply: take_text(decoder)?,
         next_at: decoder.option(|decoder| decoder.varint().map(UnixTime::from_micros))?,
+        alias: take_added(decoder, |rest| rest.option(take_address))?,
+        original_sender: take_added(decoder, |rest| rest.option(take_address))?,
     })
 }
 
@@ -416,6 +462,17 @@ mod tests {
         text.parse().unwrap()
     }
 
+    fn details(message: MessageId, account: AccountId) -> MessageDetails {
+        let remedy = "b.example".parse().ok();
+        MessageDetails {
+            author: Some(address("author@b.example")),
+            sent_by: Some(account),
+            affected: vec![AffectedAccount { account, remedy }],
+            copies: vec![message],
+            copy_of: Some(message),
+        }
+    }
+
     fn events() -> Vec<TraceEvent> {
         let minter = IdMinter::new(NodeId::from_random(7));
         let id = || minter.mint(UnixTime::from_micros(1_700_000_000_000_000));
@@ -437,10 +494,12 @@ mod tests {
                 .map(|copies| ResolvedRecipient {
                     named: None,
                     accounts: vec![account],
+                    forwarders: copies.clone(),
                     copies,
                 })
                 .to_vec(),
             checks: vec!["dkim=none".to_owned()],
+            details: Some(details(message, account)),
         };
         let refused = RefusedCommand {
             command: "RCPT".to_owned(),
@@ -453,6 +512,7 @@ mod tests {
             reply: "550 5.1.1 Recipient address rejected: User unknown".to_owned(),
             reason: RejectReason::UnknownRecipient,
             checks: vec!["dkim=none".to_owned()],
+            details: Some(details(message, account)),
         };
         let retrieved = EventKind::Retrieved {
             of: MailboxMessage {
@@ -484,6 +544,8 @@ mod tests {
             server: "mx.far.example [192.0.2.1]".to_owned(),
             reply: "450 4.2.0 Greylisted".to_owned(),
             next_at: Some(UnixTime::from_micros(1_700_000_300_000_000)),
+            alias: Some(address("sales@here.example")),
+            original_sender: Some(address("a@b.example")),
         };
         let notice = SenderNotice {
             is_vacation: true,

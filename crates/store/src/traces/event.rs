@@ -9,6 +9,8 @@ use cassmail_mail::{
 };
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::SenderPattern;
+
 /// The id of an event: of the same kind as message ids, and sorted by time like them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EventId(pub MessageId);
@@ -108,6 +110,34 @@ pub struct RemoteAttempt {
     pub reply: String,
     /// When it is tried again.
     pub next_at: Option<UnixTime>,
+    /// The address here that has forwarded the message.
+    pub alias: Option<Address>,
+    /// The sender for whom `reverse_path` stands, if that is an SRS address.
+    pub original_sender: Option<Address>,
+}
+
+/// What is known about a message besides its envelope.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct MessageDetails {
+    /// The address in `From`, if the sender was checked or is a user.
+    pub author: Option<Address>,
+    /// The account of the user who has sent it, which stays the same when it is renamed.
+    pub sent_by: Option<AccountId>,
+    /// The accounts for which it was marked or refused, by whichever address.
+    pub affected: Vec<AffectedAccount>,
+    /// The IDs of its additional copies. Each has events of its own.
+    pub copies: Vec<MessageId>,
+    /// The ID that the sender got, if this is an additional copy.
+    pub copy_of: Option<MessageId>,
+}
+
+/// An account for which a message was marked or refused.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AffectedAccount {
+    /// The account.
+    pub account: AccountId,
+    /// The sender whom its user could have allowed, to get the message without a mark.
+    pub remedy: Option<SenderPattern>,
 }
 
 /// A report to the sender of a message.
@@ -166,6 +196,8 @@ pub struct AcceptedMessage {
     pub recipients: Vec<ResolvedRecipient>,
     /// The results of the checks of its sender and what was decided, such as `spf=pass ...`.
     pub checks: Vec<String>,
+    /// None in the events of versions before 0.4.
+    pub details: Option<MessageDetails>,
 }
 
 /// Details of an SMTP session.
@@ -188,6 +220,8 @@ pub struct ResolvedRecipient {
     pub accounts: Vec<AccountId>,
     /// Further accounts, which got a copy as deputies of these.
     pub copies: Vec<AccountId>,
+    /// The accounts behind the address that forward their mail, and keep none.
+    pub forwarders: Vec<AccountId>,
 }
 
 impl ResolvedRecipient {
@@ -220,6 +254,8 @@ pub struct RefusedCommand {
     pub reason: RejectReason,
     /// As in [`AcceptedMessage`], if a message was refused.
     pub checks: Vec<String>,
+    /// None in the events of versions before 0.4.
+    pub details: Option<MessageDetails>,
 }
 
 /// A key by which events are found.
@@ -303,13 +339,50 @@ impl TraceEvent {
             EventKind::Sent(of) | EventKind::Deferred(of) | EventKind::Failed(of) => {
                 keys.push(TraceKey::Message(of.message));
                 put_path_keys(&mut keys, &of.reverse_path, &of.recipients);
+                keys.extend(
+                    of.alias
+                        .iter()
+                        .chain(&of.original_sender)
+                        .map(TraceKey::address),
+                );
             }
             EventKind::Notified(notice) => {
                 keys.extend([notice.message, notice.report].map(TraceKey::Message));
                 put_path_keys(&mut keys, &notice.reverse_path, &notice.recipients);
             }
         }
+        if let Some(details) = self.details() {
+            keys.extend(details.sent_by.map(TraceKey::Account));
+            keys.extend(details.author.as_ref().map(TraceKey::address));
+            keys.extend(
+                details
+                    .affected
+                    .iter()
+                    .map(|one| TraceKey::Account(one.account)),
+            );
+        }
         keys
+    }
+
+    /// The message that has come or gone by SMTP, or was meant to.
+    pub fn transferred(&self) -> Option<MessageId> {
+        match &self.kind {
+            EventKind::Accepted(accepted) => Some(accepted.message),
+            EventKind::Refused(refused) => refused.message,
+            EventKind::Sent(of) | EventKind::Deferred(of) | EventKind::Failed(of) => {
+                Some(of.message)
+            }
+            _ => None,
+        }
+    }
+
+    /// The details of a message that was accepted or refused.
+    pub fn details(&self) -> Option<&MessageDetails> {
+        match &self.kind {
+            EventKind::Accepted(accepted) => accepted.details.as_ref(),
+            EventKind::Refused(refused) => refused.details.as_ref(),
+            _ => None,
+        }
     }
 
     /// Whether the event is found by this key.
@@ -327,6 +400,7 @@ impl AcceptedMessage {
         for recipient in &self.recipients {
             keys.extend(recipient.named.as_ref().map(TraceKey::address));
             keys.extend(recipient.receivers().map(TraceKey::Account));
+            keys.extend(recipient.forwarders.iter().copied().map(TraceKey::Account));
         }
     }
 }

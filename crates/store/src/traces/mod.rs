@@ -12,8 +12,9 @@ mod search;
 pub use cassmail_mail::RejectReason;
 pub use encoding::{Page, pack, unpack};
 pub use event::{
-    AcceptedMessage, EventId, EventKind, MailboxMessage, RefusedCommand, RemoteAttempt, RemovedBy,
-    ResolvedRecipient, SenderNotice, SmtpDetails, TraceEvent, TraceKey,
+    AcceptedMessage, AffectedAccount, EventId, EventKind, MailboxMessage, MessageDetails,
+    RefusedCommand, RemoteAttempt, RemovedBy, ResolvedRecipient, SenderNotice, SmtpDetails,
+    TraceEvent, TraceKey,
 };
 pub use search::{Search, TraceQuery};
 

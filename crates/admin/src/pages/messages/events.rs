@@ -75,7 +75,11 @@ pub(in crate::pages) fn reason_words(rule: &str) -> &str {
 
 /// A sender is not proved, so it keeps its A-labels, and leads nowhere unless it has logged in.
 pub(super) fn sender(user: &PageUser, event: &TraceEventInfo) -> Markup {
-    match event.from.as_deref() {
+    match event.original_sender.as_deref().or(event.from.as_deref()) {
+        // The event has the envelope of the message that was answered.
+        _ if event.vacation => {
+            html! { @for one in &event.recipients { (user.address(&one.address)) } }
+        }
         Some("") => quiet("delivery report"),
         Some(from) if event.user.as_deref() == Some(from) => user.account(from),
         Some(from) => html! { bdi { (shortened(from)) } },
@@ -86,8 +90,12 @@ pub(super) fn sender(user: &PageUser, event: &TraceEventInfo) -> Markup {
 
 /// Whom an event is about: the recipient that was refused, the recipients, or the mailbox.
 pub(super) fn recipients(user: &PageUser, event: &TraceEventInfo) -> Vec<Markup> {
-    if let Some(refused) = &event.refused_recipient {
-        return vec![html! { bdi { (shortened(&readable_name(refused))) } }];
+    if let Some(only) = event
+        .refused_recipient
+        .as_ref()
+        .or(event.from.as_ref().filter(|_| event.vacation))
+    {
+        return vec![html! { bdi { (shortened(&readable_name(only))) } }];
     }
     let named = event.recipients.iter().map(|one| {
         if one.accounts.is_empty() {

@@ -8,7 +8,8 @@ use cassmail_mail::RejectReason;
 use maud::{Markup, html};
 
 use super::events::{self, EVENTS, reason_words};
-use crate::api::messages::{self, TraceEventInfo, TracePage, TraceQuery};
+use super::rows;
+use crate::api::messages::{self, MessagePage, TraceEventInfo, TracePage, TraceQuery};
 use crate::pages::frame::{Outcome, Page, PageUser, Tab, go_to};
 use crate::pages::parts::{
     Column, ListQuery, PAGE_SIZE, Table, button_link, count, empty, joined, shortened, size,
@@ -26,6 +27,9 @@ const PERIODS: [(&str, &str, Option<u64>); 4] = [
 /// The value of the filter `event` for messages that were accepted with a mark.
 const MARKED: &str = "marked";
 
+/// The value of the filter `event` for a row for each event, of any type.
+const ALL_EVENTS: &str = "all";
+
 fn period(list: &ListQuery) -> Result<(&'static str, Option<u64>), Problem> {
     let named = PERIODS
         .iter()
@@ -38,7 +42,9 @@ fn period(list: &ListQuery) -> Result<(&'static str, Option<u64>), Problem> {
 fn wanted(user: &PageUser, list: &ListQuery) -> Result<Query<TraceQuery>, Problem> {
     let mut wanted = TraceQuery {
         source: list.given("source"),
-        event: list.given("event").filter(|event| event != MARKED),
+        event: list
+            .given("event")
+            .filter(|event| ![MARKED, ALL_EVENTS].contains(&event.as_str())),
         marked: (list.text("event") == MARKED).then_some(true),
         rule: list.given("rule"),
         from: period(list)?
@@ -49,6 +55,7 @@ fn wanted(user: &PageUser, list: &ListQuery) -> Result<Query<TraceQuery>, Proble
         ..TraceQuery::default()
     };
     if let Some(text) = list.given("q") {
+        let text = text.trim_start_matches('@').to_owned();
         let field = match text.split('/').next().unwrap_or_default().parse::<IpAddr>() {
             Ok(_) => &mut wanted.source,
             _ if text.starts_with('<') => &mut wanted.message_id,
@@ -73,17 +80,41 @@ async fn is_message_id(user: &PageUser, list: &ListQuery) -> bool {
             .is_ok_and(|page| !page.events.is_empty())
 }
 
-pub(super) async fn show(user: PageUser, list: ListQuery) -> Outcome {
-    let found = async {
-        user.get(&messages::SEARCH, [], &wanted(&user, &list)?)
-            .await
+/// The table, unless nothing was found, and where the search continues. A filter for events gives
+/// a row for each event, and otherwise there is one for each message.
+async fn search(
+    user: &PageUser,
+    list: &ListQuery,
+) -> Result<(Option<Markup>, Option<String>), Problem> {
+    let wanted = wanted(user, list)?;
+    if wanted.event.is_some() || wanted.rule.is_some() || list.text("event") == ALL_EVENTS {
+        let Json(TracePage { events, next }) = user.get(&messages::SEARCH, [], &wanted).await?;
+        return Ok((
+            (!events.is_empty()).then(|| event_table(user, &events)),
+            next,
+        ));
     }
-    .await;
-    let has_events = found.as_ref().is_ok_and(|page| !page.events.is_empty());
-    if !has_events && list.after().is_none() && is_message_id(&user, &list).await {
+    let Json(MessagePage { messages, next }) =
+        user.get(&messages::LIST_OUTCOMES, [], &wanted).await?;
+    Ok((
+        (!messages.is_empty()).then(|| rows::table(user, &messages)),
+        next,
+    ))
+}
+
+pub(super) async fn show(user: PageUser, list: ListQuery) -> Outcome {
+    let found = search(&user, &list).await;
+    if !matches!(found, Ok((Some(_), _)))
+        && list.after().is_none()
+        && is_message_id(&user, &list).await
+    {
         return go_to(list.with("q", &format!("<{}>", list.text("q"))), "");
     }
-    let mut kinds = vec![("", "All events"), (MARKED, "Received and marked")];
+    let mut kinds = vec![
+        ("", "All messages"),
+        (MARKED, "Marked messages"),
+        (ALL_EVENTS, "All events"),
+    ];
     kinds.extend(EVENTS);
     let mut reasons = vec![("", "All reasons")];
     reasons.extend(
@@ -103,18 +134,16 @@ pub(super) async fn show(user: PageUser, list: ListQuery) -> Outcome {
         .search("source", "Client IP address")
         .choice("event", "Event", &kinds)
         .choice("rule", "Reason for the rejection", &reasons);
-    let found = found.map(|Json(page)| results(&user, &list, &page));
+    let found = found.map(|found| match found {
+        (Some(table), next) => html! { (table) (list.paging(next.as_deref())) },
+        (None, Some(next)) => list.search_on(&next),
+        (None, None) => nothing(&list),
+    });
     Page::new(Tab::Messages, "Messages")
         .show(html! { (filters.finish()) (list.or_problem(found)?) })
 }
 
-fn results(user: &PageUser, list: &ListQuery, page: &TracePage) -> Markup {
-    if page.events.is_empty() {
-        return page
-            .next
-            .as_ref()
-            .map_or_else(|| nothing(list), |next| list.search_on(next));
-    }
+fn event_table(user: &PageUser, events: &[TraceEventInfo]) -> Markup {
     let columns = [
         Column::short("Event"),
         Column::short("Time"),
@@ -123,7 +152,7 @@ fn results(user: &PageUser, list: &ListQuery, page: &TracePage) -> Markup {
         Column::number("Size").wide(),
     ];
     let mut table = Table::new("Events, the newest first", columns);
-    for event in &page.events {
+    for event in events {
         let title = match &event.messages[..] {
             [id] => user.message(id, events::title(event)),
             _ => html! { (events::title(event)) },
@@ -139,7 +168,7 @@ fn results(user: &PageUser, list: &ListQuery, page: &TracePage) -> Markup {
         ]);
         table.detail(detail(user, event));
     }
-    html! { (table) (list.paging(page.next.as_deref())) }
+    html! { (table) }
 }
 
 fn detail(user: &PageUser, event: &TraceEventInfo) -> Markup {

@@ -3,6 +3,7 @@
 mod events;
 mod list;
 mod one;
+mod rows;
 
 use axum::Router;
 use axum::routing::get;

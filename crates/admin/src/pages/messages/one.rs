@@ -35,6 +35,10 @@ pub(super) async fn show(user: PageUser, Path(id): Path<String>, list: ListQuery
         .show(html! {
             (facts([
                 ("From", accepted.map(|event| events::sender(&user, event))),
+                ("Author", trace.events.iter().find_map(|event| {
+                    let other = event.author.as_ref().filter(|_| event.author != event.from)?;
+                    Some(html! { bdi { (other) } })
+                })),
                 ("Message-ID", accepted.and_then(|event| Some(html! {
                     bdi { (event.message_id.as_ref()?) }
                 }))),
@@ -57,8 +61,10 @@ fn summary(user: &PageUser, trace: &MessageTrace, queued: usize) -> Markup {
     let of_kind = |kind: &'static str| trace.events.iter().filter(move |event| event.what == kind);
     let recipients = |kind| {
         of_kind(kind)
-            .map(|event| event.recipients.len())
-            .sum::<usize>()
+            .flat_map(|event| &event.recipients)
+            .map(|one| &one.address)
+            .collect::<BTreeSet<_>>()
+            .len()
     };
     let accepted = of_kind("accepted").flat_map(|event| &event.recipients);
     let mailboxes = accepted.flat_map(|one| one.accounts.iter().chain(&one.copies));
@@ -128,6 +134,7 @@ fn details(user: &PageUser, event: &TraceEventInfo) -> Markup {
     let texts = [
         ("Client", event.source.as_deref()),
         ("Login", event.user.as_deref()),
+        ("Forwarded by", event.forwarded_by.as_deref()),
         ("HELO name", event.helo.as_deref()),
         ("Protocol", event.with.as_deref()),
         ("TLS", event.tls.as_deref()),

@@ -1,0 +1,121 @@
+//! Describes a transaction for the message trace.
+
+use cassmail_directory::{Destinations, Directory, Receiver};
+use cassmail_mail::{AccountId, Address, MessageId};
+use cassmail_store::{AcceptedMessage, AffectedAccount, MessageDetails, ResolvedRecipient};
+
+use super::copies::RecipientCopy;
+use super::message::IncomingMessage;
+use super::transaction::{AcceptedRecipient, Transaction};
+
+/// Maximum number of accounts in the record of a refusal: strangers decide how many there are.
+const MAX_REFUSING_ACCOUNTS: usize = 100;
+
+impl Transaction {
+    pub(super) fn accepted(self, message: IncomingMessage, hostname: &str) -> AcceptedMessage {
+        let header_id = match (message.scan.message_id(), &self.sender.user) {
+            // The `Message-ID` that was added to the submission (RFC 6409 8.3).
+            (None, Some(_)) if !message.scan.seen().message_id => {
+                Some(format!("{}@{hostname}", self.id))
+            }
+            (found, _) => found,
+        };
+        let reached = |recipient: AcceptedRecipient| ResolvedRecipient {
+            forwarders: forwarders(&recipient.to).collect(),
+            ..resolved(recipient.named, &recipient.to.accounts)
+        };
+        AcceptedMessage {
+            message: self.id,
+            details: Some(self.details(message.author)),
+            smtp_details: message.smtp_details,
+            user: self.sender.user.map(|user| user.address),
+            reverse_path: self.sender.reverse_path,
+            size: message.size,
+            header_id,
+            recipients: self.recipients.into_iter().map(reached).collect(),
+            checks: self
+                .verdict
+                .map(|verdict| verdict.to_texts())
+                .unwrap_or_default(),
+        }
+    }
+
+    /// The details of a message that was stored.
+    fn details(&self, author: Option<Address>) -> MessageDetails {
+        let verdict = self.verdict.as_deref();
+        let marked = verdict.iter().flat_map(|verdict| &verdict.marked);
+        let affected = marked.filter_map(|target| {
+            let owner = || self.recipients.get(target.recipient)?.to.sole_owner();
+            Some(AffectedAccount {
+                account: target.mailbox.or_else(owner)?,
+                remedy: verdict?.remedy_for(target),
+            })
+        });
+        MessageDetails {
+            author: author.or_else(|| verdict?.author().cloned()),
+            sent_by: self.account,
+            affected: affected.collect(),
+            copies: self.further_ids.clone(),
+            copy_of: None,
+        }
+    }
+
+    /// The details of a refusal: of the recipient that was just named, or else of the message.
+    pub(crate) fn refusal_details(&self, is_of_recipient: bool) -> MessageDetails {
+        let mut details = self.details(None);
+        let all = self
+            .recipients
+            .iter()
+            .filter(|_| !is_of_recipient)
+            .map(|one| &one.to);
+        let accounts = all.chain(self.refused_to.as_deref()).flat_map(|to| {
+            to.accounts
+                .iter()
+                .map(|one| one.account)
+                .chain(forwarders(to))
+        });
+        let affected = accounts.take(MAX_REFUSING_ACCOUNTS).map(|account| {
+            let marked = details.affected.iter().find(|one| one.account == account);
+            let remedy = marked.and_then(|one| one.remedy.clone());
+            AffectedAccount { account, remedy }
+        });
+        details.affected = affected.collect();
+        details.copies.clear();
+        details
+    }
+
+    /// The messages of the rounds after the first, with their recipients.
+    pub(super) fn further(
+        &self,
+        directory: &Directory,
+    ) -> Vec<(MessageId, Vec<ResolvedRecipient>)> {
+        if self.further_ids.is_empty() {
+            return Vec::new();
+        }
+        let reached =
+            |&(receiver, named): &RecipientCopy<'_>| resolved(named.cloned(), &[receiver]);
+        let rounds = self.rounds(directory);
+        let rounds = rounds.iter().zip(self.ids()).skip(1);
+        rounds
+            .map(|(round, id)| (id, round.iter().map(reached).collect()))
+            .collect()
+    }
+}
+
+/// The accounts behind an address that keep none of its mail.
+fn forwarders(to: &Destinations) -> impl Iterator<Item = AccountId> {
+    let owners = to.forwarded_by.iter().flatten().copied();
+    owners.filter(|owner| to.accounts.iter().all(|one| one.account != *owner))
+}
+
+/// A recipient with its receivers, for the trace.
+fn resolved(named: Option<Address>, receivers: &[Receiver]) -> ResolvedRecipient {
+    let (copies, own): (Vec<_>, Vec<_>) = receivers.iter().partition(|to| to.is_deputy);
+    let accounts = |receivers: Vec<&Receiver>| receivers.iter().map(|to| to.account).collect();
+    ResolvedRecipient {
+        named,
+        accounts: accounts(own),
+        copies: accounts(copies),
+        forwarders: Vec::new(),
+    }
+}

@@ -1,0 +1,145 @@
+//! Finds checked mail in the trace by all who were involved.
+
+use cassmail_service::InboundMode::Mark;
+use cassmail_service::TraceCriteria;
+use cassmail_store::Access::Block;
+use cassmail_store::{SenderPattern, TraceEvent};
+
+use super::entries::set;
+use super::{BOB, CAROL, LIST, SHOP, SPAM, checking, last_mark, message, send};
+use crate::forwarding_accounts::forward;
+use crate::message_trace::id_in;
+use crate::node::{TestNode, address};
+use crate::remote::submit;
+
+/// The search for an address or a domain.
+fn criteria(text: &str) -> TraceCriteria {
+    TraceCriteria {
+        address: text.parse().ok(),
+        domain: text.parse().ok().filter(|_| !text.contains('@')),
+        limit: 100,
+        ..TraceCriteria::default()
+    }
+}
+
+/// What the users' page offers for each message that was marked or refused for an account.
+pub(super) async fn affected(node: &TestNode, name: &str) -> Vec<Option<SenderPattern>> {
+    assert!(node.recorder.flush().await);
+    let account = node.directory.account_at(&address(name)).await.unwrap();
+    let events = node
+        .trace_search
+        .find(&criteria(name))
+        .await
+        .unwrap()
+        .events;
+    let all = events
+        .iter()
+        .filter_map(TraceEvent::details)
+        .flat_map(|details| &details.affected);
+    all.filter(|one| Some(one.account) == account)
+        .map(|one| one.remedy.clone())
+        .collect()
+}
+
+async fn with_aliases() -> TestNode {
+    let node = checking(Mark).await;
+    let administration = &node.administration;
+    administration
+        .add_domain_alias(
+            "old.example".parse().unwrap(),
+            &"here.example".parse().unwrap(),
+        )
+        .await
+        .unwrap();
+    for (alias, targets) in [
+        ("sales@here.example", &[BOB][..]),
+        ("team@here.example", &[BOB, CAROL]),
+    ] {
+        administration
+            .add_alias(
+                &address(alias),
+                targets.iter().copied().map(address).collect::<Vec<_>>(),
+            )
+            .await
+            .unwrap();
+    }
+    node
+}
+
+#[tokio::test]
+async fn a_refusal_or_mark_is_recorded_once_for_its_account_by_whichever_address() {
+    let (node, sender) = (with_aliases().await, "a@shop.example");
+    set(&node, BOB, Block, sender).await;
+    for to in [
+        "sales@here.example",
+        "bob+x@here.example",
+        "bob@old.example",
+        "team@here.example",
+    ] {
+        send(&node, (SHOP, sender), &[to], &message(sender)).await;
+    }
+    assert_eq!(affected(&node, BOB).await, [None, None, None, None]);
+    assert_eq!(affected(&node, CAROL).await, []);
+}
+
+#[tokio::test]
+async fn a_message_is_found_once_by_each_address_and_domain_and_only_by_its_customer() {
+    let node = with_aliases().await;
+    forward(&node, CAROL, &["carol@far.example"], None).await;
+    let reply = send(
+        &node,
+        (LIST, "b-77@list.example"),
+        &["team@old.example"],
+        &message("news@mail.plain.example"),
+    )
+    .await;
+    assert!(node.recorder.flush().await);
+    for text in [
+        "b-77@list.example",
+        "list.example",
+        "news@mail.plain.example",
+        "plain.example",
+        "team@old.example",
+        "old.example",
+        "here.example",
+        BOB,
+        CAROL,
+    ] {
+        for (customer, count) in [
+            (None, 1),
+            (Some("here.example"), 1),
+            (Some("also.example"), 0),
+        ] {
+            let visible = customer.map(|name| [name.parse().unwrap()].into());
+            let wanted = TraceCriteria {
+                visible,
+                ..criteria(text)
+            };
+            let found = node.trace_search.find_messages(&wanted).await.unwrap();
+            assert_eq!(found.messages.len(), count, "{text} {customer:?}");
+        }
+    }
+    let trace = node.trace_search.message(id_in(&reply)).await.unwrap();
+    assert!(trace.locations[0].is_listed, "the copy has another ID");
+}
+
+#[tokio::test]
+async fn the_mail_of_a_user_is_blocked_and_found_by_its_author_and_found_after_a_renaming() {
+    let (node, author, renamed) = (
+        with_aliases().await,
+        "sales@here.example",
+        "robert@here.example",
+    );
+    set(&node, CAROL, Block, author).await;
+    submit(&node, &[CAROL], &message(author)).await;
+    assert_eq!(last_mark(&node, CAROL).await, SPAM);
+    assert!(node.recorder.flush().await);
+    node.administration
+        .rename_account(&address(BOB), &address(renamed))
+        .await
+        .unwrap();
+    for text in [author, renamed] {
+        let found = node.trace_search.find_messages(&criteria(text)).await;
+        assert_eq!(found.unwrap().messages.len(), 1, "{text}");
+    }
+}
