@@ -13,22 +13,25 @@ use cassmail_sender_auth::{AuthResults, Iprev};
 use cassmail_telemetry::InboundPart;
 use cassmail_wire::{BufferedText, FilterClient, HttpsRequest};
 use parking_lot::Mutex;
-use serde_json::Value;
 
 use super::alerts::Alerts;
+use super::filter_answer::FilterAnswer;
 use super::judge::Arrival;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
-const PROBE: &str = "Subject: cassmail tests its filter\r\n\r\nHello\r\n";
+
+/// Time between two probes while all works. Mail without attachments says nothing about the virus
+/// scanner.
+const IDLE_PROBE_INTERVAL: Duration = Duration::from_mins(1);
+
+const PROBE_HEADER: &str = "Subject: cassmail tests its filter\r\nMIME-Version: 1.0\r\n\
+    Content-Type: application/octet-stream\r\nContent-Transfer-Encoding: quoted-printable\r\n\
+    Content-Disposition: attachment; filename=probe.dat\r\n";
 
 /// rspamd resets the connection of a larger message, without an answer.
 pub(super) const MAX_MESSAGE_SIZE: u64 = 50 << 20;
 
 const MAX_ANSWER_SIZE: usize = 4 << 20;
-
-/// Maximum size of all header fields that are taken from an answer, and of one of their lines.
-const MAX_FIELDS_SIZE: usize = 16 * 1024;
-const MAX_LINE_LENGTH: usize = 900;
 
 /// Where rspamd is.
 #[derive(Clone)]
@@ -43,27 +46,6 @@ pub struct RspamdOptions {
     pub client: Arc<dyn FilterClient>,
 }
 
-/// What the content filter wants done.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) enum FilterAction {
-    #[default]
-    Accept,
-    Spam,
-    /// With a text for the sender, perhaps.
-    Defer(Option<String>),
-    Reject(Option<String>),
-}
-
-/// The answer of the content filter.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct FilterAnswer {
-    pub(super) action: FilterAction,
-    /// The header fields that it proposes, with their line ends.
-    pub fields: String,
-    /// Its action and score, for the message trace.
-    pub(super) summary: String,
-}
-
 /// The content filter, and its state.
 pub(super) struct Rspamd {
     options: RspamdOptions,
@@ -71,16 +53,24 @@ pub(super) struct Rspamd {
     state: Mutex<State>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
-    Unknown,
-    Up,
-    DownSince(Moment),
+#[derive(Default)]
+struct State {
+    probed_at: Option<Moment>,
+    down_since: Option<Moment>,
+    scanner_down_since: Option<Moment>,
+}
+
+/// The result of a check.
+pub(super) struct FilterResult {
+    /// None if rspamd has not answered.
+    pub(super) answer: Option<FilterAnswer>,
+    /// If the message is not fully checked: for how long the part that has failed has been down.
+    pub(super) outage: Option<Duration>,
 }
 
 impl Rspamd {
     pub(super) fn new(options: RspamdOptions, clock: Arc<dyn Clock>) -> Self {
-        let state = Mutex::new(State::Unknown);
+        let state = Mutex::default();
         Self {
             options,
             clock,
@@ -88,44 +78,85 @@ impl Rspamd {
         }
     }
 
-    /// Scans a message. The error is the time since the filter has last answered.
+    /// Scans a message.
     pub(super) async fn check(
         &self,
         (arrival, results): (&Arrival<'_>, Option<&AuthResults>),
         text: &BufferedText,
         alerts: &Alerts,
-    ) -> Result<FilterAnswer, Duration> {
-        let fields = envelope(arrival, results);
-        let answer = self.scan(fields, text.clone()).await;
-        let outage = self.note(answer.as_ref().err(), alerts);
-        answer.map_err(|_| outage)
+    ) -> FilterResult {
+        let answer = self
+            .ask(envelope(arrival, results), text.clone(), alerts)
+            .await;
+        let failing_since = match &answer {
+            None => self.state.lock().down_since.or(Some(self.clock.now())),
+            Some(answer) if answer.has_scanner_failed || answer.is_late => {
+                // The cause may be this message, so only a probe tells whether there is an outage.
+                if self.state.lock().scanner_down_since.is_none() {
+                    self.send_probe(alerts).await;
+                }
+                let of_message = answer.has_scanner_failed.then(|| self.clock.now());
+                self.state.lock().scanner_down_since.or(of_message)
+            }
+            Some(_) => None,
+        };
+        let outage = failing_since.map(|since| self.clock.now().since(since));
+        // A check that was cut short for this message alone would be so at each attempt.
+        let is_late = answer.as_ref().is_some_and(|answer| answer.is_late);
+        let outage = outage.or(is_late.then_some(Duration::MAX));
+        FilterResult { answer, outage }
     }
 
-    /// Finds out whether it works, unless that is known. `/ping` also answers while scans fail.
+    /// Finds out whether it works, unless it has recently. `/ping` also answers while scans fail.
     pub(super) async fn probe(&self, alerts: &Alerts) {
-        if *self.state.lock() != State::Up {
-            let text = BufferedText {
-                start: PROBE.into(),
-                file: None,
-                size: PROBE.len() as u64,
-            };
-            let answer = self.scan(vec![("IP", "127.0.0.1".to_owned())], text).await;
-            self.note(answer.as_ref().err(), alerts);
+        let is_due = |state: &State| {
+            let is_old = |at| self.clock.now().since(at) >= IDLE_PROBE_INTERVAL;
+            state.down_since.or(state.scanner_down_since).is_some()
+                || state.probed_at.is_none_or(is_old)
+        };
+        if is_due(&self.state.lock()) {
+            self.send_probe(alerts).await;
         }
     }
 
-    /// Returns how long it has been down.
-    fn note(&self, failure: Option<&String>, alerts: &Alerts) -> Duration {
+    async fn send_probe(&self, alerts: &Alerts) {
+        // New content each time, since rspamd caches the results of scans.
+        let text = format!(
+            "{PROBE_HEADER}\r\n=00=FF{}\r\n",
+            self.clock.wall().as_micros()
+        );
+        let text = BufferedText {
+            size: text.len() as u64,
+            start: text.into(),
+            file: None,
+        };
+        let fields = [("IP", "127.0.0.1"), ("Flags", "groups,no_log,no_stat")];
+        let fields = fields.map(|(name, value)| (name, value.to_owned()));
+        let Some(answer) = self.ask(fields.into(), text, alerts).await else {
+            return;
+        };
+        let is_down = answer.has_scanner_failed || answer.is_late;
+        let text = "the virus scanner of rspamd, such as clamd, fails or hangs";
+        alerts.set(InboundPart::VirusScanner, is_down.then(|| text.to_owned()));
+        let (mut state, now) = (self.state.lock(), self.clock.now());
+        state.probed_at = Some(now);
+        state.scanner_down_since = is_down.then_some(state.scanner_down_since.unwrap_or(now));
+    }
+
+    /// Scans a text, and notes whether rspamd has answered.
+    async fn ask(
+        &self,
+        fields: Vec<(&'static str, String)>,
+        text: BufferedText,
+        alerts: &Alerts,
+    ) -> Option<FilterAnswer> {
+        let answer = self.scan(fields, text).await;
         let RspamdOptions { host, port, .. } = &self.options;
         let text = |why| format!("rspamd at {host} port {port} does not check mail: {why}");
-        alerts.set(InboundPart::Filter, failure.map(text));
+        alerts.set(InboundPart::Filter, answer.as_ref().err().map(text));
         let (mut state, now) = (self.state.lock(), self.clock.now());
-        match (failure, *state) {
-            (Some(_), State::DownSince(since)) => return now.since(since),
-            (Some(_), _) => *state = State::DownSince(now),
-            (None, _) => *state = State::Up,
-        }
-        Duration::ZERO
+        state.down_since = answer.is_err().then_some(state.down_since.unwrap_or(now));
+        answer.ok()
     }
 
     async fn scan(
@@ -168,6 +199,7 @@ fn envelope(arrival: &Arrival<'_>, results: Option<&AuthResults>) -> Vec<(&'stat
         ("Helo", arrival.helo.to_owned()),
         ("From", arrival.reverse_path.to_string()),
         ("Queue-Id", arrival.id.to_string()),
+        ("Flags", "groups".to_owned()),
     ];
     // Without this field, rspamd adds points for a client without a name.
     match results
@@ -185,111 +217,4 @@ fn envelope(arrival: &Arrival<'_>, results: Option<&AuthResults>) -> Vec<(&'stat
         value.retain(|c| !c.is_control());
     }
     fields
-}
-
-impl FilterAnswer {
-    /// Reads an answer to `/checkv2`; none if it has no action.
-    pub fn parse(json: &[u8]) -> Option<Self> {
-        // Symbols repeat parts of the message, in any encoding.
-        let answer: Value = serde_json::from_str(&String::from_utf8_lossy(json)).ok()?;
-        let name = answer["action"].as_str()?;
-        let text = answer["messages"]["smtp_message"]
-            .as_str()
-            .map(str::to_owned);
-        let action = match name {
-            "no action" | "greylist" => FilterAction::Accept,
-            "soft reject" => FilterAction::Defer(text),
-            "reject" => FilterAction::Reject(text),
-            // Also `discard` and `quarantine`: nothing is hidden here.
-            _ => FilterAction::Spam,
-        };
-        let word = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
-        let name: String = name.chars().take(30).map(word).collect();
-        let score = answer["score"]
-            .as_f64()
-            .unwrap_or_default()
-            .clamp(-1e6, 1e6);
-        Some(Self {
-            action,
-            fields: proposed_fields(&answer["milter"]["add_headers"]),
-            summary: format!("rspamd={name} score={score:.1}"),
-        })
-    }
-}
-
-/// Only `X-Spam*` is taken, and not the flag: that follows the rules of the recipient.
-fn proposed_fields(proposals: &Value) -> String {
-    let mut fields = String::new();
-    for (name, proposal) in proposals.as_object().into_iter().flatten() {
-        let lower = name.to_ascii_lowercase();
-        let is_name =
-            name.len() < 80 && name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-');
-        if !is_name || !lower.starts_with("x-spam") || lower == "x-spam-flag" {
-            continue;
-        }
-        let values = proposal
-            .as_array()
-            .map_or(std::slice::from_ref(proposal), Vec::as_slice);
-        for value in values
-            .iter()
-            .filter_map(|one| one.as_str().or(one["value"].as_str()))
-        {
-            let printable = |c| if matches!(c, ' '..='~') { c } else { '?' };
-            let shown = |line: &str| line.chars().take(MAX_LINE_LENGTH).map(printable).collect();
-            let lines = value.lines().map(str::trim).filter(|line| !line.is_empty());
-            let field = format!(
-                "{name}: {}\r\n",
-                lines.map(shown).collect::<Vec<String>>().join("\r\n\t")
-            );
-            if fields.len() + field.len() <= MAX_FIELDS_SIZE {
-                fields.push_str(&field);
-            }
-        }
-    }
-    fields
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_action_has_its_meaning_and_unknown_ones_are_spam() {
-        let text = || Some("why".to_owned());
-        for (name, action) in [
-            ("no action", FilterAction::Accept),
-            ("greylist", FilterAction::Accept),
-            ("add header", FilterAction::Spam),
-            ("rewrite subject", FilterAction::Spam),
-            ("discard", FilterAction::Spam),
-            ("phishing", FilterAction::Spam),
-            ("soft reject", FilterAction::Defer(text())),
-            ("reject", FilterAction::Reject(text())),
-        ] {
-            let json = format!(r#"{{"action":"{name}","messages":{{"smtp_message":"why"}}}}"#);
-            assert_eq!(FilterAnswer::parse(json.as_bytes()).unwrap().action, action);
-        }
-        for json in [
-            "",
-            "pong",
-            "[]",
-            r#"{"error":"timeout"}"#,
-            r#"{"action":1}"#,
-        ] {
-            assert_eq!(FilterAnswer::parse(json.as_bytes()), None, "{json}");
-        }
-    }
-
-    #[test]
-    fn only_fields_about_spam_are_taken_and_their_values_stay_in_them() {
-        let json = br#"{"action":"no action","milter":{"add_headers":{
-            "Authentication-Results":"mx; spf=pass", "X-Spam-Flag":"NO", "X-Spam: a\r\nTo":"b",
-            "X-Spam-Level":[{"value":"*","order":1},"**"],
-            "X-Spamd-Result":{"value":"one\n\ttwo\r\n\r\nFrom: boss\rx"}}}}"#;
-        assert_eq!(
-            FilterAnswer::parse(json).unwrap().fields,
-            "X-Spam-Level: *\r\nX-Spam-Level: **\r\n\
-             X-Spamd-Result: one\r\n\ttwo\r\n\tFrom: boss?x\r\n"
-        );
-    }
 }
