@@ -44,15 +44,25 @@ impl VacationReply<'_> {
                 b"precedence" => words.any(|word| matches!(word, "bulk" | "list" | "junk")),
                 b"x-auto-response-suppress" => words.any(|word| matches!(word, "all" | "oof")),
                 b"x-spam-flag" => words.next() == Some("yes"),
+                b"x-autoreply" | b"x-autorespond" => true,
                 name => name.starts_with(b"list-"),
             }
         });
-        !is_automatic && !is_daemon(self.to)
+        !is_automatic && !self.senders().any(|sender| is_daemon(&sender))
     }
 
-    /// The addresses in `To` and `Cc`.
+    /// The sender in MAIL, which some services change for each message, and the author.
+    pub fn senders(&self) -> impl Iterator<Item = Address> {
+        std::iter::once(self.to.clone()).chain(self.addresses_in(&["From"]).last())
+    }
+
+    /// The addresses to which the message says that it was sent (RFC 5230 4.5).
     pub fn addressees(&self) -> impl Iterator<Item = Address> {
-        let values = self.original.values("To").chain(self.original.values("Cc"));
+        self.addresses_in(&["To", "Cc", "Resent-To", "Resent-Cc"])
+    }
+
+    fn addresses_in(&self, names: &'static [&str]) -> impl Iterator<Item = Address> {
+        let values = names.iter().flat_map(|name| self.original.values(name));
         let parts = values.flat_map(mailboxes);
         parts.filter_map(|part| str::from_utf8(&part).ok()?.parse().ok())
     }
@@ -68,14 +78,20 @@ impl VacationReply<'_> {
         let (from, to, date) = (from.canonical(), self.to.canonical(), date(now));
         let subject = self.repeated("Subject");
         let subject = subject.as_deref().unwrap_or("Out of office");
+        // An encoded word may fill a line (RFC 2047 2).
+        let subject = format!("Auto: {subject}").replace(" =?", "\r\n =?");
         let mut reply = format!(
             "Return-Path: <>\r\nDate: {date}\r\nFrom: <{from}>\r\nTo: <{to}>\r\n\
-             Subject: Auto: {subject}\r\nMessage-ID: <{id}@{hostname}>\r\n"
+             Subject: {subject}\r\nMessage-ID: <{id}@{hostname}>\r\n"
         );
         // Writing to a string cannot fail.
         let original_id = self.repeated("Message-ID");
         if let Some(id) = original_id.filter(|id| id.starts_with('<') && id.ends_with('>')) {
-            let _ = write!(reply, "In-Reply-To: {id}\r\nReferences: {id}\r\n");
+            let earlier = self
+                .repeated("References")
+                .map(|ids| ids + "\r\n ")
+                .unwrap_or_default();
+            let _ = write!(reply, "In-Reply-To: {id}\r\nReferences: {earlier}{id}\r\n");
         }
         let is_plain = |line: &str| line.len() <= MAX_LINE_LENGTH && is_printable(line);
         let body: String = text.lines().flat_map(|line| [line, "\r\n"]).collect();
@@ -152,6 +168,8 @@ mod tests {
             "Precedence:\r\n Bulk",
             "X-Auto-Response-Suppress: DR, OOF",
             "X-Spam-Flag: YES",
+            "X-Autoreply: yes",
+            "From: Shop <no-reply@shop.example>",
         ] {
             assert!(!is_wanted("bob", header), "{header}");
         }

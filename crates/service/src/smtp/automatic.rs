@@ -25,6 +25,9 @@ pub(crate) struct AutomaticMessage<'a> {
     pub(crate) destinations: Destinations,
     /// The domain whose key signs it for other servers.
     pub(crate) signing_domain: &'a Domain,
+    /// Its sender for a smarthost, since many refuse the null sender. None if its text must not
+    /// come back in a bounce.
+    pub(crate) smarthost_sender: Option<&'a Address>,
     pub(crate) tls: TlsNeed,
 }
 
@@ -57,7 +60,16 @@ impl SmtpService {
             ..
         } = message;
         let (outbound, mut remote) = (self.outbound.get(), None);
+        let mut reverse_path = ReversePath::Null;
         if let Some(outbound) = outbound {
+            if let Some(sender) = message.smarthost_sender
+                && destinations
+                    .remote
+                    .iter()
+                    .any(|to| outbound.uses_smarthost(to.domain()))
+            {
+                reverse_path = ReversePath::Mailbox(sender.canonical());
+            }
             let domain = Some(message.signing_domain);
             let signed = outbound.signed_delivery(&destinations.remote, &text, message.tls, domain);
             remote = signed.await;
@@ -71,7 +83,7 @@ impl SmtpService {
         });
         let now = self.clock.wall();
         let delivery = Delivery {
-            reverse_path: ReversePath::Null,
+            reverse_path,
             received_at: now,
             surrogate_size: sizer.finish(),
             owners: owners.collect(),

@@ -96,7 +96,7 @@ impl SmtpService {
         let Some(destinations) = self.automatic_destinations(account, reply.to).await? else {
             return Ok(None);
         };
-        if !self.note_reply(account, vacation, reply.to).await? {
+        if !self.note_reply(account, vacation, reply).await? {
             return Ok(None);
         }
         let id = self.mint();
@@ -107,6 +107,7 @@ impl SmtpService {
             to: reply.to,
             destinations,
             signing_domain: from.domain(),
+            smarthost_sender: Some(&from),
             tls: transaction.needs(Needs::default()).tls,
         };
         Ok(self.send_automatic(message).await?.then_some(id))
@@ -141,21 +142,33 @@ impl SmtpService {
         &self,
         account: AccountId,
         vacation: &Vacation,
-        to: &Address,
+        reply: &VacationReply<'_>,
     ) -> StoreResult<bool> {
-        let (set_at, to) = (
-            vacation.set_at.as_micros().to_be_bytes(),
-            SenderPattern::spelling(to).to_string(),
-        );
-        let key = SeenKey::of([b"vacation", &account.to_key()[..], &set_at, to.as_bytes()]);
+        let set_at = vacation.set_at.as_micros().to_be_bytes();
+        let key = |sender| {
+            let sender = SenderPattern::spelling(&sender).to_string();
+            SeenKey::of([
+                b"vacation",
+                &account.to_key()[..],
+                &set_at,
+                sender.as_bytes(),
+            ])
+        };
+        let mut keys: Vec<_> = reply.senders().map(key).collect();
+        keys.dedup();
         let now = self.clock.wall();
-        let last = self.store.seen_at(key).await?;
-        if last.is_some_and(|last| now.since(last) < REPLY_INTERVAL)
-            || !self.rates.vacation_reply(account, self.clock.now())
-        {
+        for &key in &keys {
+            let last = self.store.seen_at(key).await?;
+            if last.is_some_and(|last| now.since(last) < REPLY_INTERVAL) {
+                return Ok(false);
+            }
+        }
+        if !self.rates.vacation_reply(account, self.clock.now()) {
             return Ok(false);
         }
-        self.store.put_seen(key, now, REPLY_INTERVAL).await?;
+        for key in keys {
+            self.store.put_seen(key, now, REPLY_INTERVAL).await?;
+        }
         Ok(true)
     }
 }

@@ -8,6 +8,8 @@ use cassmail_service::VacationPeriod;
 
 use super::{BOB, CAROL, LIST, NAMELESS, SHOP, checking, message, send};
 use crate::node::{TestNode, address};
+use crate::outbound::smarthost;
+use crate::outbound::world::World;
 use crate::remote::submit;
 
 async fn with_absent(accounts: &[&str]) -> TestNode {
@@ -82,4 +84,45 @@ async fn two_absent_accounts_do_not_answer_each_other() {
     .await;
     assert_eq!(node.maildrop(BOB).await.len(), 1);
     assert_eq!(node.maildrop(CAROL).await.len(), 1);
+}
+
+#[tokio::test]
+async fn an_author_gets_one_reply_although_each_message_has_another_envelope() {
+    let node = with_absent(&[BOB]).await;
+    for (number, author) in ["no-reply", "support", "support", "support"]
+        .iter()
+        .enumerate()
+    {
+        let text = message(&format!("{author}@here.example"));
+        send(
+            &node,
+            (SHOP, &format!("carol+{number}@here.example")),
+            &[BOB],
+            &text,
+        )
+        .await;
+        assert_eq!(node.maildrop(CAROL).await.len(), number.min(1));
+    }
+}
+
+#[tokio::test]
+async fn a_smarthost_gets_a_reply_with_the_address_of_the_account() {
+    for (smarthost, sender) in [(None, ""), (Some(smarthost()), BOB)] {
+        let mut world = World::adjusted(|options| options.smarthost = smarthost).await;
+        world
+            .node
+            .administration
+            .set_vacation(&address(BOB), "Away.", VacationPeriod::default())
+            .await
+            .unwrap();
+        send(
+            &world.node,
+            ("127.0.0.1", "a@far.example"),
+            &[BOB],
+            &message("a@far.example"),
+        )
+        .await;
+        world.settle();
+        assert!(world.servers.last_mail().contains(&format!("<{sender}>")));
+    }
 }
