@@ -110,7 +110,12 @@ impl HeaderEditor {
                 let is_apart = value.first().is_none_or(u8::is_ascii_whitespace);
                 let space = if is_apart { "" } else { " " };
                 output.extend_from_slice(format!("Subject: {tag}{space}").as_bytes());
-                output.extend_from_slice(value);
+                // A reply repeats the tag of the message that it answers.
+                let repeated = format!("{tag} ");
+                match str::from_utf8(value) {
+                    Ok(text) => output.extend(text.replace(&repeated, "").bytes()),
+                    Err(_) => output.extend_from_slice(value),
+                }
             }
             None => output.extend_from_slice(&self.held),
         }

@@ -58,5 +58,5 @@ pub use fields::{Field, Fields};
 pub use filter::{Names, Surrogate};
 pub use marks::{SPAM_FLAG, SPAM_TAG, UNVERIFIED_TAG};
 pub use plain_text::PlainText;
-pub use scan::{HeaderScan, SeenFields, is_for_senders};
+pub use scan::{AGENT_FIELDS, HeaderScan, SeenFields, is_for_senders};
 pub use sizer::SurrogateSizer;

@@ -40,10 +40,15 @@ pub struct SeenFields {
     pub message_id: bool,
     /// A field that is not for recipients; see [`is_for_senders`].
     pub for_senders: bool,
+    /// One of the [`AGENT_FIELDS`].
+    pub agent: bool,
 }
 
+/// The fields besides `From` in which a sender names themselves (RFC 5322 3.6.2, 3.6.6).
+pub const AGENT_FIELDS: [&str; 3] = ["Sender", "Resent-From", "Resent-Sender"];
+
 /// The longest field name that matters, in octets. No more of other lines is kept.
-const MAX_NAME_LENGTH: usize = 12;
+const MAX_NAME_LENGTH: usize = 13;
 
 /// At most this many octets of a `Message-ID` are kept, which is enough for a search.
 const MAX_MESSAGE_ID_LENGTH: usize = 250;
@@ -166,6 +171,7 @@ impl HeaderScan {
         self.seen.received = self.seen.received.saturating_add(is("Received").into());
         self.seen.from |= is("From");
         self.seen.date |= is("Date");
+        self.seen.agent |= AGENT_FIELDS.into_iter().any(is);
         self.seen.for_senders |= is_for_senders(name);
         if name.eq_ignore_ascii_case(MESSAGE_ID) {
             self.seen.message_id = true;
@@ -191,6 +197,7 @@ mod tests {
     #[test]
     fn fields_are_counted_wherever_the_pieces_are_cut() {
         let expected = SeenFields {
+            agent: false,
             received: 2,
             from: true,
             date: false,

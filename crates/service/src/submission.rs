@@ -3,7 +3,7 @@
 //! removes the recipients of blind copies. Nothing else is fixed (RFC 5321 6.4).
 
 use bytes::Bytes;
-use cassmail_headers::{SeenFields, date, is_for_senders};
+use cassmail_headers::{Fields, SeenFields, addresses, date, is_for_senders};
 use cassmail_mail::{Address, MessageId, UnixTime};
 
 /// The longest header that is completed, in octets. A longer one is passed on as it is, so that the
@@ -82,6 +82,18 @@ impl HeaderCompletion {
         let from = (!seen.from).then(|| format!("From: <{}>\r\n", self.user));
         [message_id, date, from].into_iter().flatten().collect()
     }
+}
+
+/// The fields in the beginning of a message.
+pub(crate) fn header_in(start: &[u8]) -> Fields<'_> {
+    let end = memchr::memmem::find(start, b"\n\r\n").map_or(start.len(), |at| at + 1);
+    Fields::of(&start[..end])
+}
+
+/// The address in `From`.
+pub(crate) fn author_of(header: &Fields<'_>) -> Option<Address> {
+    let last = addresses(header.values("From").next()?).pop()?;
+    str::from_utf8(&last).ok()?.parse().ok()
 }
 
 /// The header without the fields that are for senders, and the lines that continue them.

@@ -217,7 +217,7 @@ fn commit_refusal(text: &str) -> Result<CommitRefusal, String> {
         "nomailbox" => CommitRefusal::NoMailbox,
         "toomanyremote" => CommitRefusal::TooManyRemote,
         "malformedfrom" => CommitRefusal::Author(AuthorRefusal::Malformed),
-        "notyours" => CommitRefusal::Author(AuthorRefusal::NotYours),
+        "notyours" => CommitRefusal::Author(AuthorRefusal::NotYours("From")),
         "fault" => CommitRefusal::Fault,
         "indeterminate" => CommitRefusal::Indeterminate,
         _ => return Err(format!("no answer to a commit: {text}")),

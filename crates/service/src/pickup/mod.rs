@@ -64,6 +64,7 @@ pub struct Pickup {
     retries: HashMap<Entry, Moment>,
     /// When the last warning about a user was logged; none stands for the folder itself.
     warnings: HashMap<Option<u32>, Moment>,
+    has_had_folder: bool,
 }
 
 /// Why a message stays in the drop folder.
@@ -94,6 +95,7 @@ impl Pickup {
             stopping,
             retries: HashMap::new(),
             warnings: HashMap::new(),
+            has_had_folder: false,
         }
     }
 
@@ -151,15 +153,22 @@ impl Pickup {
             let scan = folder.scan(self.service.clock.wall())?;
             Ok((folder, scan))
         });
-        let (folder, scan) = match scanned {
-            Ok(scanned) => scanned,
-            Err(error) => {
-                if error.kind() != io::ErrorKind::NotFound {
-                    self.warn_ignored(None, Path::new(""), &error);
-                }
-                return None;
-            }
-        };
+        // Without the package for sendmail, there is no folder.
+        self.has_had_folder |= scanned.is_ok();
+        let failure = scanned
+            .as_ref()
+            .err()
+            .filter(|error| self.has_had_folder || error.kind() != io::ErrorKind::NotFound);
+        let reason = failure.map(|error| format!("{}: {error}", self.options.folder.display()));
+        self.service
+            .events
+            .metrics
+            .failing_parts
+            .set("The drop folder of sendmail", reason);
+        if let Some(error) = failure {
+            self.warn_ignored(None, Path::new(""), error);
+        }
+        let (folder, scan) = scanned.ok()?;
         folder.remove_leftovers(&scan);
         folder.free_names(&scan, self.service.clock.wall());
         for (user, (path, why)) in &scan.ignored {

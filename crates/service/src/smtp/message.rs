@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cassmail_headers::{HeaderScan, SurrogateSizer};
-use cassmail_mail::{AccountId, Delivery, MessageId, Stored, UnixTime};
+use cassmail_mail::{AccountId, Address, Delivery, MessageId, Stored, UnixTime};
 use cassmail_outbound::{HeaderCopy, OutgoingText, TextScan};
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, SmtpDetails, Store, StoreError, StoreResult, Timeout,
@@ -12,7 +12,8 @@ use futures_util::{StreamExt, stream};
 
 use crate::smtp::header_end::HeaderEnd;
 use crate::smtp::outgoing_copy::{OutgoingCopy, OutgoingTexts};
-use crate::submission::HeaderCompletion;
+use crate::smtp::sender_rules::AgentFilter;
+use crate::submission::{HeaderCompletion, author_of, header_in};
 
 /// At most this many copies of a failed message are removed at once.
 const MAX_CONCURRENT_REMOVALS: usize = 32;
@@ -26,7 +27,10 @@ pub(crate) struct IncomingMessage {
     /// None after the header.
     header_end: Option<HeaderEnd>,
     pub(crate) scan: HeaderScan,
+    /// The author of a submission.
+    pub(super) author: Option<Address>,
     completion: Option<HeaderCompletion>,
+    agent_filter: Option<Box<AgentFilter>>,
     sizer: Option<SurrogateSizer>,
     text_scan: Option<Box<TextScan>>,
     outgoing_copy: Option<OutgoingCopy>,
@@ -52,6 +56,8 @@ struct WrittenRound {
 pub(crate) struct OptionalSteps {
     /// Completes the header of a submission; none on the MX port, where messages are not changed.
     pub(crate) completion: Option<HeaderCompletion>,
+    /// Filters the header of a submission, if other servers get it.
+    pub(crate) agent_filter: Option<Box<AgentFilter>>,
     /// Computes the size of the surrogate of internationalized mail.
     pub(crate) sizer: Option<SurrogateSizer>,
     /// Notes what other servers need, if they get the message.
@@ -81,7 +87,9 @@ impl IncomingMessage {
             added: Vec::new(),
             header_end: Some(HeaderEnd::default()),
             scan: HeaderScan::default(),
+            author: None,
             completion: steps.completion,
+            agent_filter: steps.agent_filter,
             sizer: steps.sizer,
             text_scan: steps.text_scan,
             outgoing_copy: steps.outgoing_copy,
@@ -152,6 +160,17 @@ impl IncomingMessage {
             return Ok(());
         };
         self.completion = None;
+        self.write_completed(ready).await
+    }
+
+    /// Writes the beginning of a submission, with its whole header.
+    async fn write_completed(&mut self, mut ready: Vec<Bytes>) -> StoreResult<()> {
+        let start = ready.concat();
+        self.author = author_of(&header_in(&start));
+        if let Some(filter) = self.agent_filter.take().filter(|_| self.scan.seen().agent) {
+            ready = Box::pin(filter.apply(start.into())).await?.into();
+            ready.retain(|piece| !piece.is_empty());
+        }
         for piece in ready {
             self.write(piece).await?;
         }
@@ -208,9 +227,8 @@ impl IncomingMessage {
             self.take_all(header_end.finish()).await?;
         }
         if let Some(completion) = self.completion.take() {
-            for piece in completion.finish(self.scan.seen()) {
-                self.write(piece).await?;
-            }
+            self.write_completed(completion.finish(self.scan.seen()))
+                .await?;
         }
         Ok(())
     }

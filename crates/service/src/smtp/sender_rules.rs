@@ -1,10 +1,16 @@
 //! The rule for the senders and authors of mail to other servers. They trust that a server lets
 //! its users write only in their own names.
 
+use std::sync::Arc;
+
+use bytes::Bytes;
 use cassmail_directory::{Directory, Resolution, is_local_user};
+use cassmail_headers::{AGENT_FIELDS, Field, HeaderEditor, addresses};
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_smtp::server::{AuthorRefusal, ForeignAuthor};
-use cassmail_store::{RecordRows, StoreResult, further_senders};
+use cassmail_store::{RecordRows, Store, StoreResult, further_senders};
+
+use crate::submission::header_in;
 
 /// At most this many addresses in `From`: each is looked up.
 const MAX_AUTHORS: usize = 20;
@@ -18,7 +24,7 @@ const MAX_AUTHORS: usize = 20;
 ///
 /// A local user without an account has only USER@hostname, and perhaps no domain that signs.
 pub(crate) async fn check_authors(
-    authors: &[Address],
+    authors: &[(&'static str, Address)],
     (id, account): (AccountId, &Address),
     directory: &Directory,
     store: &(impl RecordRows + ?Sized),
@@ -27,21 +33,21 @@ pub(crate) async fn check_authors(
         return Ok(Err(AuthorRefusal::Malformed));
     }
     if is_local_user(id, account) {
-        let is_own = |author| directory.canonical(author) == directory.canonical(account);
-        if !authors.iter().all(is_own) {
-            return Ok(Err(AuthorRefusal::NotYours));
+        let is_own = |author: &Address| directory.canonical(author) == directory.canonical(account);
+        if let Some((field, _)) = authors.iter().find(|(_, author)| !is_own(author)) {
+            return Ok(Err(AuthorRefusal::NotYours(field)));
         }
         return Ok(Ok(served_parent(account.domain(), directory).await?));
     }
     let (mut here, mut elsewhere) = (None, Vec::new());
-    for author in authors {
+    for (field, author) in authors {
         match directory.resolve(author).await? {
             Resolution::Found(to) if to.include(id) => {
                 here.get_or_insert_with(|| author.domain().clone());
             }
             Resolution::NotLocal => elsewhere.push(author),
             Resolution::Found(_) | Resolution::Unknown | Resolution::Disabled => {
-                return Ok(Err(AuthorRefusal::NotYours));
+                return Ok(Err(AuthorRefusal::NotYours(field)));
             }
         }
     }
@@ -99,4 +105,50 @@ pub(crate) async fn is_own_sender(
         }
         Resolution::Unknown | Resolution::Disabled => false,
     })
+}
+
+/// Removes `Sender` and its like from a user's mail for other servers, if they name a foreign
+/// address, such as that of a machine's user. This server must not sign that (RFC 6409 8.1).
+pub(crate) struct AgentFilter {
+    pub(super) account: AccountId,
+    pub(super) directory: Directory,
+    pub(super) store: Arc<dyn Store>,
+}
+
+impl AgentFilter {
+    /// Filters the beginning of a message, which has its whole header.
+    pub(super) async fn apply(&self, start: Bytes) -> StoreResult<[Bytes; 2]> {
+        let header = header_in(&start);
+        let agents = header
+            .all()
+            .filter(|field| AGENT_FIELDS.iter().any(|name| field.is(name)));
+        let parts = agents.flat_map(|field| {
+            addresses(field.value)
+                .into_iter()
+                .zip(std::iter::repeat(field))
+        });
+        let parts: Vec<_> = parts.take(MAX_AUTHORS).collect();
+        let mut foreign = Vec::new();
+        for (part, field) in parts {
+            if self.is_foreign(&part).await? {
+                foreign.push(field);
+            }
+        }
+        let removes = |field: Field<'_>| foreign.contains(&field);
+        let mut editor = HeaderEditor::new(None);
+        Ok([Some(start.clone()), None].map(|piece| editor.edit(piece, &removes)))
+    }
+
+    /// False for the addresses of this server, which [`check_authors`] judges.
+    async fn is_foreign(&self, part: &[u8]) -> StoreResult<bool> {
+        let Ok(address) = String::from_utf8_lossy(part).parse::<Address>() else {
+            return Ok(part.contains(&b'@'));
+        };
+        Ok(self
+            .directory
+            .cached_domain(address.domain())
+            .await?
+            .is_none()
+            && !is_own_sender(&address, self.account, &self.directory, &*self.store).await?)
+    }
 }

@@ -548,3 +548,32 @@ async fn a_store_error_loses_no_mail_for_other_servers_and_doubles_as_little_as_
     };
     assert_eq!(first, second, "one operation, with two faults");
 }
+
+/// RFC 6409 8.1.
+#[tokio::test]
+async fn a_foreign_sender_field_is_removed_and_that_of_another_account_is_refused() {
+    for (agent, is_kept) in [
+        ("www-data@web1.internal", false),
+        ("app@localhost", false),
+        ("a b@", false),
+        ("bob+app@here.example", true),
+        ("www-data", true),
+    ] {
+        let node = outbound_node().await;
+        let text =
+            format!("Sender: {agent}\r\nFrom: bob@here.example\r\n\r\nSender: a@b.example\r\n");
+        assert!(
+            is_stored(&submit(&node, &["ann@far.example"], &text).await),
+            "{agent}"
+        );
+        let sent = String::from_utf8(sent_octets(&node, &queued(&node).await[0]).await).unwrap();
+        assert_eq!(sent.contains(agent), is_kept, "{sent}");
+        assert!(sent.ends_with("From: bob@here.example\r\n\r\nSender: a@b.example\r\n"));
+    }
+    let text = "From: bob@here.example\r\nSender: carol@here.example\r\n\r\n";
+    let replies = submit(&outbound_node().await, &["ann@far.example"], text).await;
+    assert!(
+        replies.contains("550 5.7.1 Sender address rejected"),
+        "{replies}"
+    );
+}

@@ -489,9 +489,10 @@ impl Reply {
     pub(crate) fn author_refused(why: &AuthorRefusal) -> Self {
         let text = match why {
             AuthorRefusal::Malformed => "From header rejected: Missing or malformed".to_owned(),
-            AuthorRefusal::NotYours => "From address rejected: not owned by user, use the address \
-                of your account or one of its aliases"
-                .to_owned(),
+            AuthorRefusal::NotYours(field) => format!(
+                "{field} address rejected: not owned by user, use the address of your account or \
+                 one of its aliases"
+            ),
             AuthorRefusal::NotAllowed(foreign) => format!(
                 "From address rejected: not owned by user. An administrator can allow it: \
                  cassmail account senders {} --add {}",
@@ -659,7 +660,7 @@ mod tests {
         }
         replies.extend([TextFault::BareCr, TextFault::BareLf, TextFault::Nul].map(Reply::bad_text));
         replies.extend(
-            [AuthorRefusal::Malformed, AuthorRefusal::NotYours]
+            [AuthorRefusal::Malformed, AuthorRefusal::NotYours("From")]
                 .map(|why| Reply::author_refused(&why)),
         );
         for reply in replies {

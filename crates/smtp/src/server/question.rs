@@ -286,8 +286,8 @@ pub enum InboundRefusal {
 pub enum AuthorRefusal {
     /// The field is missing, or a part of it is no address.
     Malformed,
-    /// The field has an address of this server that does not deliver to the account.
-    NotYours,
+    /// The field with this name has an address of this server that does not deliver to the account.
+    NotYours(&'static str),
     /// The field has an address in another domain that the account may not use.
     NotAllowed(Box<ForeignAuthor>),
 }

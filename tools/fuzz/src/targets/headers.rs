@@ -117,9 +117,10 @@ fn as_one_would_explain_it(message: &[u8]) -> (SeenFields, Option<usize>) {
                 .eq_ignore_ascii_case(name.as_bytes())
         };
         // Longer names are ignored, including their trailing white space, which may be endless.
-        if colon < 14 {
+        if colon < 15 {
             seen.received += usize::from(is("Received"));
             seen.from |= is("From");
+            seen.agent |= is("Sender") || is("Resent-From") || is("Resent-Sender");
             seen.date |= is("Date");
             seen.message_id |= is("Message-ID");
             seen.for_senders |= is("Bcc") || is("Resent-Bcc") || is("Return-Path");
