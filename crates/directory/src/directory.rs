@@ -262,6 +262,13 @@ impl Directory {
         self.look_up(address, AccountForwards::Ignore).await
     }
 
+    /// Resolves an address for mail that must not go to other servers, without the cache. Accounts
+    /// that forward only there keep it.
+    pub async fn resolve_locally(&self, address: &Address) -> Result<Resolution, StoreError> {
+        let local = self.clone().forwarding(false);
+        local.look_up(address, AccountForwards::Follow).await
+    }
+
     async fn look_up(
         &self,
         address: &Address,

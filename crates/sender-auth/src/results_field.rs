@@ -56,8 +56,9 @@ impl AuthResults {
             texts.push(text);
         }
         if self.client.is_some() && self.has_unknown_authors {
-            texts
-                .push("dmarc=permerror reason=\"too many authors, or header too long\"".to_owned());
+            texts.push(
+                "dmarc=permerror reason=\"authors encoded, too many or too long\"".to_owned(),
+            );
         } else if self.client.is_some() && self.authors.is_empty() {
             texts.push("dmarc=none".to_owned());
         }

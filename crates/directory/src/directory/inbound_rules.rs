@@ -74,6 +74,11 @@ impl RuleOwners {
         }
     }
 
+    /// Whether only the rules of the server apply.
+    pub fn is_empty(&self) -> bool {
+        self.by_account.is_empty() && self.of_address.is_none()
+    }
+
     fn of(&self, account: Option<AccountId>) -> &[SetOwner] {
         let owners = account.and_then(|id| self.by_account.get(&id));
         owners.map_or(&[], Vec::as_slice)

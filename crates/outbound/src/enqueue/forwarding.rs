@@ -97,7 +97,7 @@ impl Forwarder {
     ) -> StoreResult<Result<ReversePath, AuthorRefusal>> {
         let kept_unless = |vouches: bool| {
             if vouches && !message.is_trusted {
-                return Err(AuthorRefusal::NotYours);
+                return Err(AuthorRefusal::NotYours("From"));
             }
             Ok(message.reverse_path.clone())
         };
@@ -139,7 +139,7 @@ impl Forwarder {
         }
         Ok(sender
             .map(ReversePath::Mailbox)
-            .ok_or(AuthorRefusal::NotYours))
+            .ok_or(AuthorRefusal::NotYours("From")))
     }
 
     /// Whether SPF for this domain names this server.

@@ -10,8 +10,8 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use cassmail_mail::{Address, Domain, LocalPart, UnixTime};
-use cassmail_store::ForwardingKey;
+use cassmail_mail::{Address, Domain, LocalPart, ReversePath, UnixTime};
+use cassmail_store::{ForwardingKey, QueueEntry};
 use ring::hmac;
 use subtle::ConstantTimeEq as _;
 
@@ -64,14 +64,30 @@ pub(crate) fn rewrite(
     rewritten.parse().ok()
 }
 
-/// Where bounces to an SRS address go; none if its signature is wrong or has expired.
-pub(crate) fn restore(address: &Address, keys: &[ForwardingKey], now: UnixTime) -> Option<Address> {
+/// The tag, the signature and the content of an SRS address.
+fn parts(address: &Address) -> Option<(&'static str, &str, &str)> {
     let local = address.local().as_str();
     let (kind, rest) = match strip_tag(local, SRS0) {
         Some(rest) => (SRS0, rest),
         None => (SRS1, strip_tag(local, SRS1)?),
     };
     let (signature, content) = rest[1..].split_once('=')?;
+    Some((kind, signature, content))
+}
+
+/// The sender with which a message has arrived, if an entry forwards it with an SRS address. For
+/// people who search: the signature is not checked.
+pub fn original_sender(entry: &QueueEntry) -> Option<Address> {
+    let (Some(_), ReversePath::Mailbox(sender)) = (entry.forward(), &entry.reverse_path) else {
+        return None;
+    };
+    let (kind, _, content) = parts(sender)?;
+    sender_in(kind, content)
+}
+
+/// Where bounces to an SRS address go; none if its signature is wrong or has expired.
+pub(crate) fn restore(address: &Address, keys: &[ForwardingKey], now: UnixTime) -> Option<Address> {
+    let (kind, signature, content) = parts(address)?;
     let signature = signature.to_ascii_lowercase();
     let days = (day(now).saturating_sub(MAX_AGE_DAYS)..=day(now) + 1).filter(|_| kind == SRS1);
     // Without a day: SRS0, and the SRS1 of earlier versions.
@@ -81,19 +97,21 @@ pub(crate) fn restore(address: &Address, keys: &[ForwardingKey], now: UnixTime) 
             expected.as_bytes().ct_eq(signature.as_bytes()).into()
         })
     });
-    if !is_signed {
-        return None;
-    }
+    let is_current = kind == SRS1
+        || day(now).saturating_sub(content.split_once('=')?.0.parse().ok()?) <= MAX_AGE_DAYS;
+    sender_in(kind, content).filter(|_| is_signed && is_current)
+}
+
+fn sender_in(kind: &str, content: &str) -> Option<Address> {
     if kind == SRS1 {
         let (domain, rest) = content.split_once('=')?;
         let local = LocalPart::from_name(&format!("{SRS0}{rest}")).ok()?;
         return Some(Address::new(local, domain.parse().ok()?));
     }
-    let (signed_on, original) = content.split_once('=')?;
-    let age = day(now).saturating_sub(signed_on.parse().ok()?);
+    let (_day, original) = content.split_once('=')?;
     let (domain, local) = original.split_once('=')?;
     let local = LocalPart::from_name(local).ok()?;
-    (age <= MAX_AGE_DAYS).then_some(Address::new(local, domain.parse().ok()?))
+    Some(Address::new(local, domain.parse().ok()?))
 }
 
 /// Days since 1970.

@@ -1,16 +1,10 @@
 //! Scans a message while it is stored, for what sending needs: extensions, authors, and loops.
 
-use cassmail_headers::{Fields, addresses, domains_in};
+use cassmail_headers::{AGENT_FIELDS, Fields, addresses, domains_in};
 use cassmail_mail::{Address, Domain, Needs, TlsNeed};
 use memchr::memmem;
 
 use super::forwarding::FORWARDED_BY;
-
-/// Maximum bytes of a header that are scanned. Most servers accept less.
-const MAX_HEADER_SIZE: usize = 128 * 1024;
-
-/// The fields besides `From` in which a sender names themselves (RFC 5322 3.6.2, 3.6.6).
-const AGENT_FIELDS: [&str; 3] = ["Sender", "Resent-From", "Resent-Sender"];
 
 /// Scans a message that is fed in pieces, which may be cut anywhere.
 #[derive(Debug, Default)]
@@ -34,9 +28,10 @@ pub struct OutgoingText {
     pub skipped: u64,
     /// The SMTP extensions that the message needs.
     pub needs: Needs,
-    /// The addresses of the authors: those of `From`, then those of [`AGENT_FIELDS`]. None unless
-    /// there is one `From` with nothing but addresses, in a header that is not too long.
-    pub authors: Option<Vec<Address>>,
+    /// The addresses of the authors: those of `From`, then those of [`AGENT_FIELDS`], each with the
+    /// name of its field. None unless there is one `From` with nothing but addresses, in a header
+    /// that is not too long.
+    pub authors: Option<Vec<(&'static str, Address)>>,
     /// Each domain that a program may find in `From`, however malformed that is. None if the header
     /// is too long to know them all.
     pub author_domains: Option<Vec<Domain>>,
@@ -51,6 +46,17 @@ impl Default for HeaderPart {
 }
 
 impl TextScan {
+    /// Maximum bytes of a header that are scanned. Most servers accept less.
+    pub const MAX_HEADER_SIZE: usize = 128 * 1024;
+
+    /// Scans the beginning of a message as it was received, without the fields of this server.
+    pub fn of_received(start: &[u8]) -> OutgoingText {
+        let mut scan = Self::default();
+        scan.feed(b"Return-Path: <>\r\n");
+        scan.feed(start);
+        scan.finish()
+    }
+
     /// The bytes of the header that are in memory.
     pub fn buffered(&self) -> usize {
         match &self.header {
@@ -70,7 +76,7 @@ impl TextScan {
         let HeaderPart::Open(header) = &mut self.header else {
             return piece;
         };
-        let room = MAX_HEADER_SIZE.saturating_sub(header.len());
+        let room = Self::MAX_HEADER_SIZE.saturating_sub(header.len());
         let fitting = &piece[..piece.len().min(room)];
         if let Some(end) = header_end(header, fitting) {
             let (last, body) = piece.split_at(end);
@@ -129,15 +135,24 @@ fn header_end(before: &[u8], piece: &[u8]) -> Option<usize> {
 }
 
 /// The addresses for [`OutgoingText::authors`]. `from` has the parts of each `From` field.
-fn authors(from: &[Vec<Vec<u8>>], fields: &Fields<'_>) -> Option<Vec<Address>> {
+fn authors(from: &[Vec<Vec<u8>>], fields: &Fields<'_>) -> Option<Vec<(&'static str, Address)>> {
     let [from] = from else { return None };
-    let agents = AGENT_FIELDS.iter().flat_map(|name| fields.values(name));
-    let agents = agents.flat_map(addresses);
-    // Scripts write the name of their user into `Sender`, which claims no address.
-    let agents: Vec<_> = agents.filter(|part| part.contains(&b'@')).collect();
-    let parse = |part: &Vec<u8>| std::str::from_utf8(part).ok()?.parse().ok();
-    let authors = from.iter().chain(&agents).map(parse);
-    authors.collect::<Option<_>>().filter(|_| !from.is_empty())
+    let parse = |part: &[u8]| std::str::from_utf8(part).ok()?.parse().ok();
+    let mut authors = Vec::new();
+    for part in from {
+        authors.push(("From", parse(part)?));
+    }
+    for name in AGENT_FIELDS {
+        // Scripts write the name of their user into `Sender`, which claims no address.
+        for part in fields
+            .values(name)
+            .flat_map(addresses)
+            .filter(|part| part.contains(&b'@'))
+        {
+            authors.push((name, parse(&part)?));
+        }
+    }
+    (!from.is_empty()).then_some(authors)
 }
 
 /// Reads `TLS-Required` (RFC 8689 3). The field is ignored if it occurs twice.
@@ -173,7 +188,7 @@ mod tests {
 
     fn authors_of(message: &str) -> Option<Vec<String>> {
         let authors = scanned(message.as_bytes()).authors?;
-        Some(authors.iter().map(ToString::to_string).collect())
+        Some(authors.iter().map(|(_, one)| one.to_string()).collect())
     }
 
     /// RFC 6152 3, RFC 6531 3.1.
@@ -268,13 +283,13 @@ mod tests {
 
     #[test]
     fn the_authors_of_an_endless_header_are_unknown() {
-        let long = "X: y\r\n".repeat(MAX_HEADER_SIZE / 6);
+        let long = "X: y\r\n".repeat(TextScan::MAX_HEADER_SIZE / 6);
         let message = format!("From: a@x.example\r\n{long}From: b@x.example\r\n\r\nbody\r\n");
         for pieces in [message.len(), 1000] {
             let mut scan = TextScan::default();
             for piece in message.as_bytes().chunks(pieces) {
                 scan.feed(piece);
-                assert!(scan.buffered() <= MAX_HEADER_SIZE);
+                assert!(scan.buffered() <= TextScan::MAX_HEADER_SIZE);
             }
             assert_eq!((scan.buffered(), scan.finish().authors), (0, None));
         }

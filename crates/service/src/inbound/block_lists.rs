@@ -22,6 +22,8 @@ pub(crate) struct BlockLists {
     lists: Vec<(BlockList, AtomicBool)>,
     /// Set by the first test, for which the first message after a start waits.
     tested: OnceCell<()>,
+    /// Whether a look-up has failed since the last test.
+    has_failed: AtomicBool,
 }
 
 impl BlockLists {
@@ -30,6 +32,7 @@ impl BlockLists {
         Self {
             lists: zones.iter().map(untested).collect(),
             tested: OnceCell::new(),
+            has_failed: AtomicBool::new(false),
         }
     }
 
@@ -63,14 +66,24 @@ impl BlockLists {
             .filter(|(_, is_usable)| is_usable.load(Ordering::Relaxed));
         let mut lookups = Vec::new();
         for (list, _) in usable {
-            lookups
-                .push(async move { (list.lists(dns, client).await == Ok(true)).then_some(list) });
+            lookups.push(async move {
+                let is_listed = list.lists(dns, client).await;
+                self.has_failed
+                    .fetch_or(is_listed.is_err(), Ordering::Relaxed);
+                (is_listed == Ok(true)).then_some(list)
+            });
         }
         join_all(lookups).await.into_iter().flatten().next()
     }
 
+    /// Whether the lists should be tested before their time.
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::Relaxed)
+    }
+
     /// Tests all lists; returns when they should be tested again.
     pub(super) async fn test(&self, dns: &dyn RecordSource, alerts: &Alerts) -> Duration {
+        self.has_failed.store(false, Ordering::Relaxed);
         let tests: Vec<_> = self.lists.iter().map(|(list, _)| list.test(dns)).collect();
         let mut faults = Vec::new();
         for ((list, is_usable), result) in self.lists.iter().zip(join_all(tests).await) {

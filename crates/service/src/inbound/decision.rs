@@ -1,4 +1,7 @@
-//! Decides what is done with a message for one mailbox or forward. The first rule that fits counts.
+//! Decides what is done with a message for one mailbox or forward.
+//!
+//! Entries and correspondents decide alone. Of the other rules, the most severe result counts, so
+//! more evidence against a message never helps it.
 
 use cassmail_dns::DnsFailure;
 use cassmail_mail::Domain;
@@ -14,20 +17,28 @@ pub(super) enum Action {
     Accept,
     /// Deferred for a while, then accepted.
     Greylist,
+    Mark,
     /// Deferred while the DNS may recover, then marked.
     AwaitDns,
-    Mark,
     Refuse,
+}
+
+/// What the content filter has found in a message that it does not reject.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Content {
+    Clean,
+    Spam,
+    /// To be quarantined or discarded, such as a virus. A known sender is no excuse for that.
+    Dangerous,
 }
 
 /// What is known about a message.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct MessageFacts<'a> {
     pub(super) results: &'a AuthResults,
-    /// The domains of its authors that are served here.
+    /// The domains of its unconfirmed authors that are served here.
     pub(super) own_domains: &'a [Domain],
-    /// Whether the content filter calls it spam.
-    pub(super) is_spam: bool,
+    pub(super) content: Content,
     /// Whether the client is on a block list.
     pub(super) is_listed: bool,
     pub(super) has_list_id: bool,
@@ -77,43 +88,66 @@ pub(super) fn is_about_client(rule: Rule) -> bool {
 
 /// The rule that fits, and what `enforce` does. The content filter has not rejected the message.
 pub(super) fn decide(message: &MessageFacts<'_>, target: TargetFacts) -> (Rule, Action) {
-    let (rule, action) = first_rule(message, target);
-    let may_be_backup = is_about_client(rule) && target.is_from_backup.is_err();
-    let action = match action {
-        _ if target.is_role => action.when_stored(),
-        Action::Refuse if may_be_backup => Action::AwaitDns,
-        Action::Greylist if may_be_backup => Action::Accept,
-        // Forwarding it would harm the reputation of this server.
-        Action::Mark if target.is_only_forwarded && !may_be_backup && !may_be_honest(message) => {
-            Action::Refuse
-        }
-        action => action,
+    let is_correspondent = target.is_correspondent && message.results.is_confirmed();
+    let is_known = target.entry.is_some() || is_correspondent;
+    let (rule, action) = match target.entry {
+        Some(Access::Block) => (Rule::Blocked, Action::Refuse),
+        _ if is_known && message.content == Content::Dangerous => (Rule::Spam, Action::Mark),
+        Some(Access::Allow) => (Rule::Allowed, Action::Accept),
+        None if is_correspondent => (Rule::Correspondent, Action::Accept),
+        None => judge_stranger(message, target),
     };
-    (rule, action)
+    (
+        rule,
+        if target.is_role {
+            action.when_stored()
+        } else {
+            action
+        },
+    )
 }
 
-fn first_rule(message: &MessageFacts<'_>, target: TargetFacts) -> (Rule, Action) {
+fn judge_stranger(message: &MessageFacts<'_>, target: TargetFacts) -> (Rule, Action) {
     let results = message.results;
-    let is_confirmed = results.is_confirmed();
-    match target.entry {
-        Some(Access::Block) => (Rule::Blocked, Action::Refuse),
-        Some(Access::Allow) => (Rule::Allowed, Action::Accept),
-        None if is_confirmed && target.is_correspondent => (Rule::Correspondent, Action::Accept),
-        None if message.is_spam => (Rule::Spam, Action::Mark),
-        None if is_confirmed && !message.is_listed => (Rule::Confirmed, Action::Accept),
-        None if results.client.is_none() || target.is_from_backup == Ok(true) => {
-            (Rule::None, Action::Accept)
-        }
-        None => match worst_author(message) {
-            Some(decision) => decision,
-            None if message.is_listed && is_confirmed => (Rule::BlockList, Action::Mark),
-            None if message.is_listed && may_be_confirmed(results) => {
-                (Rule::BlockList, Action::AwaitDns)
-            }
-            None if message.is_listed => (Rule::BlockList, Action::Refuse),
-            None if results.is_anonymous() => (Rule::Anonymous, Action::Greylist),
-            None => (Rule::None, Action::Accept),
-        },
+    let is_judged = results.client.is_some() && target.is_from_backup != Ok(true);
+    let of_client = [
+        results
+            .is_anonymous()
+            .then_some((Rule::Anonymous, Action::Greylist)),
+        message
+            .is_listed
+            .then(|| (Rule::BlockList, judge_listed(results))),
+        worst_author(message),
+    ];
+    let may_be_backup = target.is_from_backup.is_err();
+    let of_client = of_client.into_iter().flatten().filter(|_| is_judged);
+    let of_client = of_client.map(|(rule, action)| match action {
+        Action::Refuse if may_be_backup => (rule, Action::AwaitDns),
+        Action::Greylist if may_be_backup => (rule, Action::Accept),
+        _ => (rule, action),
+    });
+    let of_content = match message.content {
+        Content::Clean => None,
+        // Forwarding it would harm the reputation of this server.
+        _ if target.is_only_forwarded && !may_be_honest(message) => Some(Action::Refuse),
+        _ => Some(Action::Mark),
+    };
+    let findings = of_client.chain(of_content.map(|action| (Rule::Spam, action)));
+    // Of equal ones, this is the last.
+    match findings.max_by_key(|&(_, action)| action) {
+        Some(worst) => worst,
+        None if results.is_confirmed() => (Rule::Confirmed, Action::Accept),
+        None => (Rule::None, Action::Accept),
+    }
+}
+
+fn judge_listed(results: &AuthResults) -> Action {
+    if results.is_confirmed() {
+        Action::Mark
+    } else if may_be_confirmed(results) {
+        Action::AwaitDns
+    } else {
+        Action::Refuse
     }
 }
 
@@ -122,13 +156,15 @@ fn first_rule(message: &MessageFacts<'_>, target: TargetFacts) -> (Rule, Action)
 fn may_be_honest(message: &MessageFacts<'_>) -> bool {
     let results = message.results;
     let is_from_list = message.has_list_id && results.proved_domains().next().is_some();
-    !message.is_spam && (results.is_confirmed() || is_from_list)
+    results.is_confirmed() || is_from_list
 }
 
 /// Whether only failed look-ups keep the authors from being confirmed.
 fn may_be_confirmed(results: &AuthResults) -> bool {
     let is_open = |author: &AuthorResult| author.is_confirmed != Ok(false);
-    !results.authors.is_empty() && results.authors.iter().all(is_open)
+    !results.has_unknown_authors
+        && !results.authors.is_empty()
+        && results.authors.iter().all(is_open)
 }
 
 /// The decision about the most doubtful author; none if no author is doubtful.

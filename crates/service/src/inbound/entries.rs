@@ -2,7 +2,7 @@
 //!
 //! Block entries fit what is claimed, allow entries only what is proved. Of one owner's entries, a
 //! block entry goes first. The entries of users go before those of administrators, but never undo
-//! their block.
+//! their block, and excuse no forged colleague.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -10,13 +10,24 @@ use std::net::IpAddr;
 use cassmail_directory::{Destinations, Directory};
 use cassmail_dns::is_within;
 use cassmail_mail::{AccountId, Address, ReversePath};
-use cassmail_sender_auth::AuthResults;
 use cassmail_store::{Access, SenderPattern, SetOwner, StoreResult};
 
+use super::decision::{Content, MessageFacts};
 use super::{Inbound, InboundMode};
 
 /// An entry that fits.
 pub(super) type Entry = (SenderPattern, Access);
+
+/// What is known about a sender besides the envelope.
+#[derive(Clone, Copy)]
+pub(super) enum Evidence<'a> {
+    /// Nothing yet: the message of a stranger has not arrived.
+    Envelope,
+    /// The message of a stranger.
+    Message(&'a MessageFacts<'a>),
+    /// The sender has logged in with this address.
+    Login(&'a Address),
+}
 
 /// Searches the entries for one sender.
 pub(super) struct EntrySearch<'a> {
@@ -24,8 +35,7 @@ pub(super) struct EntrySearch<'a> {
     client: IpAddr,
     mail_from: Option<Address>,
     authors: Vec<Address>,
-    /// None before the message has arrived.
-    results: Option<&'a AuthResults>,
+    evidence: Evidence<'a>,
     searched: HashMap<SetOwner, FittingEntries>,
 }
 
@@ -46,9 +56,13 @@ impl<'a> EntrySearch<'a> {
     pub(super) fn new(
         directory: &'a Directory,
         (client, reverse_path): (IpAddr, &ReversePath),
-        results: Option<&'a AuthResults>,
+        evidence: Evidence<'a>,
     ) -> Self {
-        let authors = results.iter().flat_map(|known| &known.author_addresses);
+        let authors = match evidence {
+            Evidence::Envelope => &[],
+            Evidence::Message(message) => &message.results.author_addresses[..],
+            Evidence::Login(user) => std::slice::from_ref(user),
+        };
         Self {
             directory,
             client,
@@ -56,8 +70,8 @@ impl<'a> EntrySearch<'a> {
                 ReversePath::Mailbox(sender) => Some(SenderPattern::spelling(sender)),
                 ReversePath::Null => None,
             },
-            authors: authors.map(SenderPattern::spelling).collect(),
-            results,
+            authors: authors.iter().map(SenderPattern::spelling).collect(),
+            evidence,
             searched: HashMap::new(),
         }
     }
@@ -68,9 +82,16 @@ impl<'a> EntrySearch<'a> {
         to: &Destinations,
         target: Option<AccountId>,
     ) -> StoreResult<Option<Entry>> {
+        // Users block their own address against forgers.
+        if let Evidence::Login(user) = self.evidence
+            && let Some(own) = self.directory.account(user).await?
+            && [target, to.sole_owner()].contains(&Some(own))
+        {
+            return Ok(None);
+        }
         let mut of_user = None;
         for owner in to.rule_owners(target) {
-            let fitting = self.fitting_entries(owner).await?;
+            let fitting = self.fitting_entries(to, owner).await?;
             of_user = of_user.or(fitting.of_user);
             match fitting.of_administrator {
                 Some(block @ (_, Access::Block)) => return Ok(Some(block)),
@@ -81,48 +102,84 @@ impl<'a> EntrySearch<'a> {
         Ok(of_user)
     }
 
-    async fn fitting_entries(&mut self, owner: SetOwner) -> StoreResult<FittingEntries> {
+    /// The narrowest allow entry of a user that would let this message through, unless it is
+    /// blocked.
+    pub(super) fn remedy(&self) -> Option<SenderPattern> {
+        let Evidence::Message(message) = self.evidence else {
+            return None;
+        };
+        let author = self.authors.first().cloned().map(SenderPattern::Address);
+        let domains = message
+            .results
+            .proved_domains()
+            .filter_map(|name| name.parse().ok());
+        let mut candidates = author.into_iter().chain(domains.map(SenderPattern::Domain));
+        let found = candidates.find(|pattern| self.fits(&(pattern.clone(), Access::Allow)));
+        found.filter(|_| message.content != Content::Dangerous && !self.may_forge_colleague())
+    }
+
+    fn may_forge_colleague(&self) -> bool {
+        matches!(self.evidence, Evidence::Message(message)
+            if !message.own_domains.is_empty() || message.results.has_unknown_authors)
+    }
+
+    /// Whether an entry is meant for this kind of sender. Administrators block networks and their
+    /// own names against strangers. So among colleagues, only an account can block, and only an
+    /// address.
+    fn applies(&self, to: &Destinations, owner: &SetOwner, pattern: &SenderPattern) -> bool {
+        let Evidence::Login(user) = self.evidence else {
+            return true;
+        };
+        let own = user.domain().canonical();
+        match (owner, pattern) {
+            (SetOwner::Server, _) | (_, SenderPattern::Network(_)) => false,
+            (SetOwner::Domain(domain), _) => domain.name != own,
+            (SetOwner::Account(_), SenderPattern::Address(_)) => true,
+            (SetOwner::Account(id), _) => to.domain_with_rules(*id) != Some(&own),
+        }
+    }
+
+    async fn fitting_entries(
+        &mut self,
+        to: &Destinations,
+        owner: SetOwner,
+    ) -> StoreResult<FittingEntries> {
         if let Some(known) = self.searched.get(&owner) {
             return Ok(known.clone());
         }
         let rules = self.directory.inbound_rules(&owner).await?;
         let first = |entries: &[Entry]| {
-            let fitting = entries.iter().filter(|entry| self.fits(entry));
+            let fitting = entries
+                .iter()
+                .filter(|entry| self.fits(entry) && self.applies(to, &owner, &entry.0));
             fitting
                 .min_by_key(|(_, access)| *access == Access::Allow)
                 .cloned()
         };
         let fitting = FittingEntries {
             of_administrator: first(&rules.entries),
-            of_user: first(&rules.user_entries),
+            of_user: first(&rules.user_entries)
+                .filter(|(_, access)| *access == Access::Block || !self.may_forge_colleague()),
         };
         self.searched.insert(owner, fitting.clone());
         Ok(fitting)
     }
 
     fn fits(&self, (pattern, access): &Entry) -> bool {
-        match (pattern, access, self.results) {
+        match (pattern, access, self.evidence) {
             (SenderPattern::Network(network), ..) => network.contains(self.client),
-            (SenderPattern::Address(address), Access::Block, _) => self
-                .mail_from
-                .iter()
-                .chain(&self.authors)
-                .any(|claimed| claimed == address),
-            (SenderPattern::Domain(domain), Access::Block, results) => {
-                let authors = results.iter().flat_map(|known| &known.authors);
-                let of_sender = self.mail_from.iter().map(Address::domain);
-                let mut claimed = authors.map(|author| &author.domain).chain(of_sender);
-                claimed.any(|claimed| is_within(claimed.as_str(), domain.as_str()))
-            }
+            (_, Access::Block, _) | (.., Evidence::Login(_)) => self.is_claimed(pattern),
             // The message may still prove it.
-            (_, Access::Allow, None) => true,
-            (SenderPattern::Address(address), Access::Allow, Some(results)) => {
+            (.., Evidence::Envelope) => true,
+            (SenderPattern::Address(address), _, Evidence::Message(message)) => {
+                let results = message.results;
                 results.is_confirmed()
                     && results.authors.len() == 1
                     && !self.authors.is_empty()
                     && self.authors.iter().all(|author| author == address)
             }
-            (SenderPattern::Domain(domain), Access::Allow, Some(results)) => {
+            (SenderPattern::Domain(domain), _, Evidence::Message(message)) => {
+                let results = message.results;
                 let confirmed = results
                     .authors
                     .iter()
@@ -133,27 +190,44 @@ impl<'a> EntrySearch<'a> {
             }
         }
     }
+
+    fn is_claimed(&self, pattern: &SenderPattern) -> bool {
+        let mut addresses = self.mail_from.iter().chain(&self.authors);
+        // A malformed `From` has domains without addresses.
+        let authors = match self.evidence {
+            Evidence::Message(message) => &message.results.authors[..],
+            Evidence::Envelope | Evidence::Login(_) => &[],
+        };
+        match pattern {
+            SenderPattern::Network(_) => false,
+            SenderPattern::Address(address) => addresses.any(|claimed| claimed == address),
+            SenderPattern::Domain(domain) => {
+                let of_authors = authors.iter().map(|author| &author.domain);
+                let mut claimed = addresses.map(Address::domain).chain(of_authors);
+                claimed.any(|claimed| is_within(claimed.as_str(), domain.as_str()))
+            }
+        }
+    }
 }
 
 impl Inbound {
-    /// The entry that blocks the client or its sender, if one does for all targets of a recipient,
-    /// whatever the message will prove.
-    pub(crate) async fn blocking_entry(
+    /// Whether all targets block the client, its sender or its user, whatever the message proves.
+    pub(crate) async fn is_blocked(
         &self,
         sender: (IpAddr, &ReversePath),
+        user: Option<&Address>,
         to: &Destinations,
-    ) -> StoreResult<Option<SenderPattern>> {
+    ) -> StoreResult<bool> {
         if self.mode == InboundMode::Observe {
-            return Ok(None);
+            return Ok(false);
         }
-        let mut search = EntrySearch::new(&self.directory, sender, None);
-        let mut blocking = None;
+        let evidence = user.map_or(Evidence::Envelope, Evidence::Login);
+        let mut search = EntrySearch::new(&self.directory, sender, evidence);
         for target in targets(to) {
-            let Some((pattern, Access::Block)) = search.find(to, target).await? else {
-                return Ok(None);
-            };
-            blocking = Some(pattern);
+            if !matches!(search.find(to, target).await?, Some((_, Access::Block))) {
+                return Ok(false);
+            }
         }
-        Ok(blocking)
+        Ok(targets(to).next().is_some())
     }
 }

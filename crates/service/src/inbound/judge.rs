@@ -6,23 +6,25 @@ use std::time::Duration;
 
 use cassmail_directory::{Destinations, is_role};
 use cassmail_dns::DnsFailure;
-use cassmail_headers::{Field, Fields, SPAM_TAG, UNVERIFIED_TAG};
+use cassmail_headers::{Field, Fields};
 use cassmail_mail::{AccountId, Address, Domain, MessageId, ReversePath};
 use cassmail_outbound::is_return_address;
 use cassmail_sender_auth::{
     AuthResults, BlockList, Client, MailHostCheck, RESULTS_FIELD, authserv_id,
 };
 use cassmail_smtp::server::InboundRefusal;
-use cassmail_store::{SeenKey, SenderPattern, SetOwner, StoreResult};
+use cassmail_store::{Access, SeenKey, SenderPattern, SetOwner, StoreResult};
 use cassmail_telemetry::InboundRule as Rule;
 use futures_util::future::{OptionFuture, join};
 
-use super::decision::{Action, MessageFacts, TargetFacts, decide, is_about_client};
-use super::entries::{EntrySearch, targets};
+use super::decision::{Action, Content, MessageFacts, TargetFacts, decide, is_about_client};
+use super::entries::{EntrySearch, Evidence, targets};
+use super::filter_answer::FilterAction;
 use super::held_message::CompleteMessage;
-use super::rspamd::{FilterAction, MAX_MESSAGE_SIZE};
+use super::rspamd::{FilterResult, MAX_MESSAGE_SIZE};
 use super::verdict::{MarkedTarget, Verdict};
 use super::{Inbound, InboundMode, Scope};
+use crate::submission::author_of;
 
 /// How long a message waits for the DNS: for its sender, and then for the MX of its recipients.
 const SENDER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -65,6 +67,7 @@ struct Decision {
     mailbox: Option<AccountId>,
     rule: Rule,
     action: Action,
+    /// The entry that has decided.
     entry: Option<SenderPattern>,
 }
 
@@ -104,22 +107,32 @@ impl Inbound {
         verdict
             .notes
             .extend(listing.map(|list| format!("listed={list}")));
-        let is_spam = self.filter(arrival, message, &header, &mut verdict).await;
-        let Some(results) = verdict
-            .results
-            .as_ref()
-            .filter(|_| verdict.refusal.is_none())
-        else {
+        let content = self.filter(arrival, message, &header, &mut verdict).await;
+        if verdict.refusal.is_some() {
+            return Ok(verdict);
+        }
+        let Some(results) = &verdict.results else {
+            self.conclude(
+                &mut verdict,
+                self.decide_for_user(arrival, author_of(&header)).await?,
+            );
             return Ok(verdict);
         };
         let facts = MessageFacts {
             results,
             own_domains: &self.own_domains(results).await?,
-            is_spam,
+            content,
             is_listed: listing.is_some(),
             has_list_id: header.has("List-Id"),
         };
-        let decisions = self.decide_all(arrival, source, &facts).await?;
+        let sender = (arrival.client, arrival.reverse_path);
+        let mut entries = EntrySearch::new(&self.directory, sender, Evidence::Message(&facts));
+        let decisions = self
+            .decide_all(arrival, source, &facts, &mut entries)
+            .await?;
+        if decisions.iter().any(|one| one.action != Action::Accept) {
+            verdict.remedy = entries.remedy();
+        }
         verdict.refusal = self
             .refusal(arrival, &header, (results, listing), &decisions)
             .await;
@@ -127,60 +140,102 @@ impl Inbound {
         Ok(verdict)
     }
 
-    /// Asks the content filter, and notes its answer. Returns whether the message is spam.
+    /// Asks the content filter, and notes its answer.
     async fn filter(
         &self,
         arrival: &Arrival<'_>,
         message: &CompleteMessage,
         header: &Fields<'_>,
         verdict: &mut Verdict,
-    ) -> bool {
+    ) -> Content {
         let Some(rspamd) = &self.rspamd else {
-            return false;
+            return Content::Clean;
         };
-        let is_early = || {
-            self.seen
-                .is_early(attempt_key(FILTER_ATTEMPT, arrival, header), FILTER_DELAY)
-        };
-        let may_refuse = self.mode != InboundMode::Observe;
-        let answer = if message.text.size > MAX_MESSAGE_SIZE {
-            Err(FILTER_DELAY)
+        let FilterResult { answer, outage } = if message.text.size > MAX_MESSAGE_SIZE {
+            FilterResult {
+                answer: None,
+                outage: Some(FILTER_DELAY),
+            }
         } else {
             let sender = (arrival, verdict.results.as_ref());
             Box::pin(rspamd.check(sender, &message.text, &self.alerts)).await
         };
-        let summary = answer
-            .as_ref()
-            .map_or("rspamd=unchecked", |answer| &answer.summary);
-        verdict.notes.push(summary.to_owned());
-        let mut is_spam = false;
-        let mut fields = UNCHECKED.to_owned();
-        verdict.refusal = match answer.map(|answer| (answer.action, answer.fields)) {
-            Ok((FilterAction::Reject(text), _)) if may_refuse => {
-                Some(InboundRefusal::FilterRejects(text))
+        verdict
+            .notes
+            .extend(answer.as_ref().map(|answer| answer.summary.clone()));
+        verdict
+            .notes
+            .extend(outage.map(|_| "rspamd=unchecked".to_owned()));
+        let mut deferral = outage
+            .filter(|outage| *outage < FILTER_DELAY)
+            .map(|_| InboundRefusal::FilterDown);
+        let (mut content, mut fields, mut rejection) = (Content::Clean, None, None);
+        match answer.map(|answer| (answer.action, answer.fields)) {
+            Some((FilterAction::Reject(text), proposed)) => {
+                (content, fields, rejection) = (Content::Dangerous, Some(proposed), Some(text));
             }
-            Ok((FilterAction::Defer(text), _)) => {
-                let is_deferred = may_refuse && is_early().await != Some(false);
-                is_deferred.then_some(InboundRefusal::FilterDefers(text))
+            // The mail of a user cannot be marked for other servers.
+            Some((FilterAction::Deliver(Content::Dangerous), _)) if arrival.user.is_some() => {
+                rejection = Some(None);
             }
-            Ok((action, proposed)) => {
-                (is_spam, fields) = (action != FilterAction::Accept, proposed);
-                None
+            Some((FilterAction::Deliver(found), proposed)) => {
+                (content, fields) = (found, Some(proposed).filter(|_| outage.is_none()));
             }
-            Err(outage) => {
-                let is_deferred =
-                    may_refuse && outage < FILTER_DELAY && is_early().await != Some(false);
-                is_deferred.then_some(InboundRefusal::FilterDown)
+            Some((FilterAction::Defer(text), _)) => {
+                deferral = Some(InboundRefusal::FilterDefers(text));
             }
+            None => {}
+        }
+        verdict.refusal = match (rejection, deferral) {
+            _ if self.mode == InboundMode::Observe => None,
+            (Some(text), _) => Some(InboundRefusal::FilterRejects(text)),
+            (None, Some(deferral)) => {
+                let key = attempt_key(FILTER_ATTEMPT, arrival, header);
+                (self.seen.is_early(key, FILTER_DELAY).await != Some(false)).then_some(deferral)
+            }
+            (None, None) => None,
         };
         if verdict.refusal.is_some() {
             verdict.rule = Rule::Filter;
         }
         // What users send stays as they wrote it.
         if verdict.results.is_some() {
-            verdict.filter_fields = fields;
+            verdict.filter_fields = fields.unwrap_or_else(|| UNCHECKED.to_owned());
         }
-        is_spam
+        content
+    }
+
+    /// Marks the mail of a user for the mailboxes that block them, if RCPT could not refuse it.
+    async fn decide_for_user(
+        &self,
+        arrival: &Arrival<'_>,
+        author: Option<Address>,
+    ) -> StoreResult<Vec<Decision>> {
+        let evidence = arrival.user.map_or(Evidence::Envelope, Evidence::Login);
+        let author = author.map_or_else(|| arrival.reverse_path.clone(), ReversePath::Mailbox);
+        // Searched apart, so that a false `From` undoes no block.
+        let [mut of_sender, mut of_author] = [arrival.reverse_path, &author]
+            .map(|name| EntrySearch::new(&self.directory, (arrival.client, name), evidence));
+        let mut decisions = Vec::new();
+        for (recipient, &ArrivalRecipient { to, .. }) in arrival.recipients.iter().enumerate() {
+            for mailbox in targets(to).flatten().map(Some) {
+                let found = (
+                    of_sender.find(to, mailbox).await?,
+                    of_author.find(to, mailbox).await?,
+                );
+                if let (Some((entry, Access::Block)), _) | (_, Some((entry, Access::Block))) = found
+                {
+                    decisions.push(Decision {
+                        recipient,
+                        mailbox,
+                        rule: Rule::Blocked,
+                        action: Action::Mark,
+                        entry: Some(entry),
+                    });
+                }
+            }
+        }
+        Ok(decisions)
     }
 
     /// The domains of unconfirmed authors that are served here.
@@ -207,9 +262,8 @@ impl Inbound {
         arrival: &Arrival<'_>,
         source: IpAddr,
         message: &MessageFacts<'_>,
+        entries: &mut EntrySearch<'_>,
     ) -> StoreResult<Vec<Decision>> {
-        let sender = (arrival.client, arrival.reverse_path);
-        let mut entries = EntrySearch::new(&self.directory, sender, Some(message.results));
         let dns = self.dns.for_client(source, MAIL_HOST_TIMEOUT);
         let mut mail_hosts = MailHostCheck::new(&dns, arrival.client);
         let mut backups: Vec<(&Domain, Result<bool, DnsFailure>)> = Vec::new();
@@ -263,8 +317,8 @@ impl Inbound {
         }
     }
 
-    /// There is one reply for all recipients, so a message is refused or deferred only if that is
-    /// decided for all.
+    /// There is one reply for all recipients, so a message is refused or deferred only if none
+    /// of them takes it now.
     async fn refusal(
         &self,
         arrival: &Arrival<'_>,
@@ -275,7 +329,7 @@ impl Inbound {
         let actions = decisions
             .iter()
             .map(|one| one.action.in_mode(one.rule, self.mode));
-        match common(actions)? {
+        match for_all(actions)? {
             Action::Accept | Action::Mark => None,
             Action::Refuse => Some(match (decisions.first()?.rule, listing) {
                 (Rule::Blocked, _) => InboundRefusal::Blocked,
@@ -312,7 +366,7 @@ impl Inbound {
 
     fn conclude(&self, verdict: &mut Verdict, decisions: Vec<Decision>) {
         if self.mode != InboundMode::Enforce {
-            verdict.waived = common(decisions.iter().map(|one| one.action));
+            verdict.waived = for_all(decisions.iter().map(|one| one.action));
         }
         if let Some(worst) = decisions.iter().rev().max_by_key(|one| one.action) {
             verdict.rule = worst.rule;
@@ -323,17 +377,20 @@ impl Inbound {
         }
         let is_marked =
             |one: &Decision| one.action.in_mode(one.rule, self.mode).when_stored() == Action::Mark;
+        // All forwards have one text, and a flag can make other servers refuse it. So the block
+        // entry of one recipient does not flag the forward of another.
+        let is_forward_clean = decisions
+            .iter()
+            .any(|one| one.mailbox.is_none() && !is_marked(one));
+        let is_spared =
+            |one: &Decision| is_forward_clean && one.mailbox.is_none() && one.rule == Rule::Blocked;
         let marked = decisions
             .into_iter()
-            .filter(is_marked)
+            .filter(|one| is_marked(one) && !is_spared(one))
             .map(|one| MarkedTarget {
                 recipient: one.recipient,
                 mailbox: one.mailbox,
-                tag: if matches!(one.rule, Rule::OwnDomain | Rule::Dmarc) {
-                    UNVERIFIED_TAG
-                } else {
-                    SPAM_TAG
-                },
+                rule: one.rule,
             });
         verdict.marked = marked.collect();
     }
@@ -350,10 +407,11 @@ impl Inbound {
     }
 }
 
-/// The action, if all are the same.
-fn common(mut actions: impl Iterator<Item = Action>) -> Option<Action> {
-    let first = actions.next()?;
-    actions.all(|action| action == first).then_some(first)
+/// The mildest action; none if a recipient takes the message now.
+fn for_all(actions: impl Iterator<Item = Action>) -> Option<Action> {
+    actions
+        .map(|action| (action != action.when_stored()).then_some(action))
+        .min()?
 }
 
 /// A key that all attempts at one message have.

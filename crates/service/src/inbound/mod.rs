@@ -13,6 +13,7 @@ mod block_lists;
 mod counts;
 mod decision;
 mod entries;
+mod filter_answer;
 mod held_message;
 mod judge;
 mod rspamd;
@@ -20,13 +21,12 @@ mod seen;
 mod vacation_reply;
 mod verdict;
 
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use cassmail_directory::Directory;
-use cassmail_dns::{RecordCache, RecordSource};
+use cassmail_dns::{RecordCache, RecordSource, is_private};
 use cassmail_mail::{Clock, Domain, Moment};
 use cassmail_store::{Author, RuleChange, SetOwner, Store, StoreResult, change_inbound_rules};
 use cassmail_telemetry::{InboundPart, Metrics};
@@ -40,9 +40,10 @@ use self::seen::SeenSenders;
 
 pub use counts::COUNTED_DAYS;
 pub(crate) use counts::recent_counts;
+pub use filter_answer::FilterAnswer;
 pub(crate) use held_message::HeldMessage;
 pub(crate) use judge::{Arrival, ArrivalRecipient};
-pub use rspamd::{FilterAnswer, RspamdOptions};
+pub use rspamd::RspamdOptions;
 pub use vacation_reply::VacationReply;
 pub(crate) use verdict::Verdict;
 
@@ -93,7 +94,7 @@ impl std::fmt::Debug for InboundOptions {
 /// What is checked of the mail of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
-    /// A user's mail: only whether the content filter rejects it.
+    /// A user's mail: only whether the content filter rejects it, and who blocks the user.
     Content,
     /// Also signatures and entries. The address of the client is private, so it says nothing about
     /// the sender: it may be a printer, or a proxy.
@@ -177,7 +178,7 @@ impl Inbound {
                 self.dns.responds().await;
             }
             self.check_dns();
-            if self.clock.now() >= test_at {
+            if self.clock.now() >= test_at || self.block_lists.has_failed() {
                 let pause = self.block_lists.test(&self.dns, &self.alerts).await;
                 test_at = self.clock.now().after(pause);
             }
@@ -220,15 +221,5 @@ impl Inbound {
         };
         let text = failure.map(|why| format!("{why}, so senders are not checked"));
         self.alerts.set(InboundPart::Dns, text);
-    }
-}
-
-/// Private, shared (100.64/10), unique local and link-local addresses.
-fn is_private(address: IpAddr) -> bool {
-    match address {
-        IpAddr::V4(v4) => {
-            v4.is_private() || v4.is_link_local() || matches!(v4.octets(), [100, 64..=127, ..])
-        }
-        IpAddr::V6(v6) => v6.is_unique_local() || v6.is_unicast_link_local(),
     }
 }

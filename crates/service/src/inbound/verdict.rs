@@ -1,8 +1,10 @@
 //! What the checks have decided about a message.
 
-use cassmail_mail::{AccountId, ReversePath};
+use cassmail_headers::{SPAM_TAG, UNVERIFIED_TAG};
+use cassmail_mail::{AccountId, Address, ReversePath};
 use cassmail_sender_auth::AuthResults;
 use cassmail_smtp::server::InboundRefusal;
+use cassmail_store::SenderPattern;
 use cassmail_telemetry::{InboundAction, InboundRule, Label as _};
 
 use super::decision::Action;
@@ -16,7 +18,10 @@ pub(crate) struct Verdict {
     pub(super) rule: InboundRule,
     /// None if the message is to be stored.
     pub(crate) refusal: Option<InboundRefusal>,
+    /// Those who get the message with a mark, or who refuse it.
     pub(crate) marked: Vec<MarkedTarget>,
+    /// The allow entry of a user that would let it through, unless it is blocked.
+    pub(super) remedy: Option<SenderPattern>,
     /// Whether it is marked, or would be if the mode were not `observe`.
     pub(super) is_doubtful: bool,
     /// What `enforce` would have done with the whole message, if the mode is another one.
@@ -34,7 +39,17 @@ pub(crate) struct MarkedTarget {
     pub(crate) recipient: usize,
     /// None for the forwards of the recipient.
     pub(crate) mailbox: Option<AccountId>,
-    pub(crate) tag: &'static str,
+    pub(super) rule: InboundRule,
+}
+
+impl MarkedTarget {
+    /// What is put in front of the subject.
+    pub(crate) fn tag(&self) -> &'static str {
+        match self.rule {
+            InboundRule::OwnDomain | InboundRule::Dmarc => UNVERIFIED_TAG,
+            _ => SPAM_TAG,
+        }
+    }
 }
 
 impl Verdict {
@@ -44,11 +59,44 @@ impl Verdict {
             rule: InboundRule::None,
             refusal: None,
             marked: Vec::new(),
+            remedy: None,
             is_doubtful: false,
             waived: None,
             filter_fields: String::new(),
             notes: Vec::new(),
         }
+    }
+
+    /// The address in `From`; of several, the last, since the others may be in its display name.
+    pub(crate) fn author(&self) -> Option<&Address> {
+        self.results.as_ref()?.author_addresses.last()
+    }
+
+    /// The allow entry with which the user of a target would get such mail without a mark.
+    pub(crate) fn remedy_for(&self, target: &MarkedTarget) -> Option<SenderPattern> {
+        self.remedy
+            .clone()
+            .filter(|_| target.rule != InboundRule::Blocked)
+    }
+
+    /// Gives the mark of a recipient's forwards to the mailboxes that keep the message instead.
+    pub(crate) fn keep_forward(&mut self, recipient: usize, keepers: &[AccountId]) {
+        let is_forward = |one: &MarkedTarget| one.recipient == recipient && one.mailbox.is_none();
+        if let Some(position) = self.marked.iter().position(is_forward) {
+            let forward = self.marked.remove(position);
+            self.marked
+                .extend(keepers.iter().map(|&keeper| MarkedTarget {
+                    mailbox: Some(keeper),
+                    ..forward
+                }));
+        }
+    }
+
+    /// Notes that the message is refused, since it cannot be forwarded and nobody can keep it.
+    pub(crate) fn refuse_forward(&mut self) {
+        self.rule = InboundRule::OwnDomain;
+        self.refusal = Some(InboundRefusal::Unverified);
+        self.remedy = None;
     }
 
     pub(super) fn action(&self) -> InboundAction {
@@ -98,10 +146,9 @@ impl Verdict {
         }
     }
 
-    /// Whether both the authors and this sender are genuine, and the message is not doubtful.
+    /// Whether both the authors and this sender are genuine.
     pub(crate) fn is_genuine(&self, sender: &ReversePath) -> bool {
         self.results.as_ref().is_some_and(AuthResults::is_confirmed)
-            && !self.is_doubtful
             && (*sender == ReversePath::Null || self.proves(sender))
     }
 

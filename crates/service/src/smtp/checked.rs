@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cassmail_directory::{Destinations, Receiver, is_role};
 use cassmail_headers::{Field, HeaderEditor, SPAM_FLAG};
 use cassmail_mail::{AccountId, Address, Domain};
-use cassmail_smtp::server::{CommitRefusal, Hop, RecipientRefusal};
+use cassmail_smtp::server::{AuthorRefusal, CommitRefusal, Hop, RecipientRefusal};
 use cassmail_store::{ErrorKind, MarkStyle, Reason, StoreError, StoreResult};
 use cassmail_wire::{BufferError, BufferedText};
 
@@ -39,10 +39,11 @@ impl SmtpHandler {
     /// What is checked of the open transaction; none if its message streams to the store.
     fn scope(&self) -> Option<Scope> {
         let inbound = self.service.inbound.as_ref()?;
-        match (self.transaction.as_ref()?.user(), &self.without_login) {
+        let open = self.transaction.as_ref()?;
+        match (open.user(), &self.without_login) {
             (None, _) => Inbound::scope_of(&self.peer).filter(|_| self.checks_senders),
             (Some(_), WithoutLogin::LocalUser(_)) => None,
-            (Some(_), _) => inbound.has_filter().then_some(Scope::Content),
+            (Some(_), _) => (inbound.has_filter() || open.may_be_blocked).then_some(Scope::Content),
         }
     }
 
@@ -53,16 +54,23 @@ impl SmtpHandler {
         to: &Destinations,
     ) -> Result<(), RecipientRefusal> {
         let is_stranger = self.scope().is_some_and(|scope| scope != Scope::Content);
-        let (Some(inbound), Some(open)) = (&self.service.inbound, &self.transaction) else {
+        let is_checked = is_stranger || (!to.rule_owners.is_empty() && self.sends_as_account());
+        let (true, Some(inbound), Some(open)) =
+            (is_checked, &self.service.inbound, &mut self.transaction)
+        else {
             return Ok(());
         };
-        if !is_stranger || named.is_none_or(is_role) {
-            return Ok(());
-        }
         let sender = (self.peer.address.ip(), &open.sender.reverse_path);
-        match Box::pin(inbound.blocking_entry(sender, to)).await {
-            Ok(None) => Ok(()),
-            Ok(Some(_)) => Err(RecipientRefusal::Blocked),
+        let is_blocked = Box::pin(inbound.is_blocked(sender, open.user(), to)).await;
+        match is_blocked {
+            Ok(true) if !named.is_none_or(is_role) => {
+                open.refused_to = Some(Box::new(to.clone()));
+                Err(RecipientRefusal::Blocked)
+            }
+            Ok(_) => {
+                open.may_be_blocked |= !to.rule_owners.is_empty();
+                Ok(())
+            }
             Err(error) => {
                 self.store_failed(&error);
                 Err(RecipientRefusal::Fault)
@@ -92,11 +100,11 @@ impl SmtpHandler {
         };
         let begun = Box::pin(async {
             let forged = inbound.forged_fields().await?;
-            let mut message = open.begin(service, &self.peer, &held.hop).await?;
-            let removes = |field: Field<'_>| open.user().is_none() && forged(field);
-            let mut editor = HeaderEditor::new(None);
-            message.feed(editor.edit(Some(start), &removes)).await;
-            message.feed(editor.edit(None, &removes)).await;
+            let is_stranger = open.user().is_none();
+            let removes = |field: Field<'_>| is_stranger && forged(field);
+            let mut message = service
+                .begin_unchecked(open, (&self.peer, &held.hop), start, &removes)
+                .await?;
             message.size = held.message.size;
             Ok(message)
         });
@@ -149,14 +157,24 @@ impl SmtpHandler {
                 })
                 .collect(),
         };
-        let verdict = Box::new(inbound.judge(&arrival, &mut message).await?);
-        if let Some(why) = verdict.refusal.clone() {
-            inbound.counts.checked(&verdict, arrival.client);
-            let domain = arrival
+        let mut verdict = Box::new(inbound.judge(&arrival, &mut message).await?);
+        let mut refusal = verdict.refusal.clone().map(|why| {
+            let asked = arrival
                 .user
                 .or(arrival.recipients.first().and_then(|one| one.named));
-            let refusal =
-                CommitRefusal::Inbound(Box::new((why, domain.map(|to| to.domain().clone()))));
+            CommitRefusal::Inbound(Box::new((why, asked.map(|to| to.domain().clone()))))
+        });
+        let text = &message.text.start;
+        if refusal.is_none()
+            && !service
+                .withhold_forwards(transaction, Some(&mut verdict), text)
+                .await?
+        {
+            verdict.refuse_forward();
+            refusal = Some(CommitRefusal::Author(AuthorRefusal::NotYours("From")));
+        }
+        if let Some(refusal) = refusal {
+            inbound.counts.checked(&verdict, peer.address.ip());
             transaction.verdict = Some(verdict);
             return Ok(Err(refusal));
         }
@@ -237,7 +255,7 @@ impl SmtpService {
             let mark = if style == MarkStyle::Header {
                 Mark::Flag
             } else {
-                Mark::Tag(target.tag)
+                Mark::Tag(target.tag())
             };
             transaction.marks.insert(Some(mailbox), mark);
             if let (MarkStyle::Account(spam), Some(domain)) =

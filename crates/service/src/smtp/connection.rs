@@ -25,6 +25,7 @@ use cassmail_wire::{CloseReason, Handler, Peer};
 use super::checked::Held;
 use super::sender_rules::is_own_sender;
 use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction, incoming};
+use super::withheld_forwards::MessageStart;
 use super::without_login::{RateUsage, WithoutLogin};
 use super::{SmtpService, copies};
 use crate::events::Event;
@@ -50,6 +51,7 @@ impl SmtpService {
             checks_senders: false,
             transaction: None,
             held: None,
+            start: None,
             message: None,
             refused: None,
         }
@@ -84,6 +86,8 @@ pub struct SmtpHandler {
     pub(super) transaction: Option<Transaction>,
     /// The message of the transaction, once its text may come, if it is checked.
     pub(super) held: Option<Box<Held>>,
+    /// The message of the transaction, until it can stream to the store.
+    pub(super) start: Option<Box<MessageStart>>,
     /// The message of the transaction, once its text may come, if it streams to the store.
     pub(super) message: Option<IncomingMessage>,
     /// The transaction of a message that was just refused, for the notes of that.
@@ -115,6 +119,10 @@ impl Handler for SmtpHandler {
     async fn body(&mut self, piece: Bytes) {
         if let Some(message) = &mut self.message {
             message.feed(piece).await;
+        } else if let Some(start) = &mut self.start {
+            if start.feed(&piece) {
+                Box::pin(self.write_start()).await;
+            }
         } else {
             self.feed_held(piece).await;
         }
@@ -122,7 +130,8 @@ impl Handler for SmtpHandler {
 
     fn buffered(&self) -> usize {
         let held = self.held.as_deref().map_or(0, Held::buffered);
-        held + self.message.as_ref().map_or(0, IncomingMessage::buffered)
+        let start = self.start.as_ref().map_or(0, |start| start.text.len());
+        held + start + self.message.as_ref().map_or(0, IncomingMessage::buffered)
     }
 
     fn poll_revoked(&mut self, cx: &mut Context<'_>) -> Poll<()> {
@@ -137,6 +146,9 @@ impl Handler for SmtpHandler {
         let refused = self.refused.as_ref().filter(|_| is_of_message);
         let transaction = self.transaction.as_ref().or(refused);
         self.emit(Event::SmtpRefused(note, transaction));
+        if let Some(open) = &mut self.transaction {
+            open.refused_to = None;
+        }
     }
 
     fn closed(&mut self, session: &Session, reason: CloseReason) {
@@ -161,7 +173,9 @@ impl SmtpHandler {
     /// Drops the transaction. If its message had begun, the message is being refused, and the note
     /// of that comes next.
     fn forget(&mut self) {
-        let has_begun = self.message.take().is_some() || self.held.take().is_some();
+        let has_begun = self.message.take().is_some()
+            || self.held.take().is_some()
+            || self.start.take().is_some();
         self.refused = self.transaction.take().filter(|_| has_begun);
     }
 
@@ -225,7 +239,7 @@ impl SmtpHandler {
     }
 
     async fn open(&mut self, mut sender: Sender) -> Result<(), SenderRefusal> {
-        (self.transaction, self.held, self.message) = (None, None, None);
+        (self.transaction, self.held, self.start, self.message) = (None, None, None, None);
         match self.service.store.health() {
             Health::Full => return Err(SenderRefusal::Full),
             Health::Unreachable(_) | Health::Poisoned(_) => return Err(SenderRefusal::Fault),
@@ -253,6 +267,10 @@ impl SmtpHandler {
             release_at,
             verdict: None,
             marks: BTreeMap::new(),
+            account: self.account,
+            may_be_blocked: false,
+            withheld: Vec::new(),
+            refused_to: None,
         });
         Ok(())
     }
@@ -296,37 +314,51 @@ impl SmtpHandler {
             named @ Recipient::Mailbox(_) => named,
         };
         let to = self.destinations(&recipient).await?;
-        let to = Box::pin(self.hold_back(&recipient, to)).await?;
-        let named = match recipient {
-            Recipient::Mailbox(address) => Some(address),
+        let named = match &recipient {
+            Recipient::Mailbox(address) => Some(address.clone()),
             Recipient::Name(_) | Recipient::Postmaster => None,
         };
         self.check_entries(named.as_ref(), &to).await?;
+        let to = Box::pin(self.hold_back(&recipient, to)).await?;
+        let admitted = self.admit(named.as_ref(), &to).await;
+        let open = self.transaction.as_mut().ok_or(RecipientRefusal::Fault)?;
+        match admitted {
+            Ok(is_repeated) => open.recipients.push(AcceptedRecipient {
+                named,
+                to,
+                options,
+                is_repeated,
+            }),
+            Err(_) => open.refused_to = Some(Box::new(to)),
+        }
+        admitted.map(drop)
+    }
+
+    /// Checks whether a recipient that exists takes the message. Returns whether it was named
+    /// before.
+    async fn admit(
+        &mut self,
+        named: Option<&Address>,
+        to: &Destinations,
+    ) -> Result<bool, RecipientRefusal> {
         let open = self.transaction.as_ref().ok_or(RecipientRefusal::Fault)?;
-        let is_repeated = open.has_recipient(named.as_ref(), &self.service.directory);
+        let is_repeated = open.has_recipient(named, &self.service.directory);
         if !is_repeated && self.has_all_copies(&to.accounts) {
             return Err(RecipientRefusal::AnotherMessage);
         }
         if !is_repeated && !to.remote.is_empty() {
-            if open.user().is_none() && open.shares_target(named.as_ref(), &to.remote) {
+            if open.user().is_none() && open.shares_target(named, &to.remote) {
                 return Err(RecipientRefusal::AnotherMessage);
             }
             self.check_sender(open, to.remote.len())
                 .map_err(RecipientRefusal::Remote)?;
         }
-        let declared = self.transaction.as_ref().and_then(|open| open.sender.size);
-        let quotas = &self.service.quotas;
-        let room = quotas.room(&to.accounts, declared.unwrap_or_default());
+        let room = self
+            .service
+            .quotas
+            .room(&to.accounts, open.sender.size.unwrap_or_default());
         room.await.map_err(RecipientRefusal::NoRoom)?;
-        let transaction = self.transaction.as_mut().ok_or(RecipientRefusal::Fault)?;
-        let accepted = AcceptedRecipient {
-            named,
-            to,
-            options,
-            is_repeated,
-        };
-        transaction.recipients.push(accepted);
-        Ok(())
+        Ok(is_repeated)
     }
 
     /// Whether one of these mailboxes already gets as many copies as one message may have.
@@ -382,6 +414,10 @@ impl SmtpHandler {
             return Ok(());
         }
         let transaction = self.transaction.as_mut().ok_or(BeginRefusal::Fault)?;
+        self.start = MessageStart::if_needed(transaction, hop);
+        if self.start.is_some() {
+            return Ok(());
+        }
         let begun = transaction.begin(&self.service, &self.peer, hop).await;
         match begun {
             Ok(message) => {
@@ -400,6 +436,9 @@ impl SmtpHandler {
 
     async fn commit(&mut self) -> Result<Stored, CommitRefusal> {
         let begun_at = self.service.clock.now();
+        if self.start.is_some() {
+            Box::pin(self.write_start()).await;
+        }
         let mut transaction = self.transaction.take().ok_or(CommitRefusal::Fault)?;
         let message = match self.held.take() {
             Some(held) => Box::pin(self.release(&mut transaction, *held)).await,
@@ -420,12 +459,16 @@ impl SmtpHandler {
         self.note_stored(&transaction).await;
         let reported = message.header().map(|header| (transaction.clone(), header));
         let copies = transaction.further(&self.service.directory);
+        let withheld = std::mem::take(&mut transaction.withheld);
         let accepted = transaction.accepted(message, &self.service.options.hostname);
         self.emit(Event::MessageStored {
             begun_at,
             message: Box::new(accepted),
             copies,
         });
+        for forward in withheld {
+            self.emit(Event::ForwardWithheld(Box::new(forward)));
+        }
         if let Some((transaction, header)) = reported {
             Box::pin(self.report_arrival(&transaction, &header)).await;
             Box::pin(self.reply_for_absent(&transaction, &header)).await;

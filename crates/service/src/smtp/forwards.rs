@@ -18,7 +18,19 @@ use super::connection::SmtpHandler;
 use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction};
 use crate::inbound::InboundMode;
 
+/// Whether mail that arrives by this protocol (RFC 3848) comes from another server of the same
+/// operator, which authenticates its users.
+pub(super) fn is_from_own_server(protocol: &str) -> bool {
+    protocol.contains("LMTP")
+}
+
 impl AcceptedRecipient {
+    /// The address that was named, if it leads to other servers, with whether it is an alias.
+    pub(super) fn forwarding_address(&self) -> Option<(bool, &Address)> {
+        let named = self.named.as_ref().filter(|_| !self.to.remote.is_empty())?;
+        Some((self.alias().is_some(), named))
+    }
+
     /// The address that was named, if it is an alias or an account that forwards to other servers.
     fn alias(&self) -> Option<&Address> {
         let targets = &self.to.remote;
@@ -91,12 +103,10 @@ impl Transaction {
     /// The addresses that lead to other servers, each with whether it is an alias. The others are
     /// return addresses, and come first.
     fn forwarding_addresses(&self) -> Vec<(bool, &Address)> {
-        let forwarding = self
+        let mut addresses: Vec<_> = self
             .recipients
             .iter()
-            .filter(|one| !one.to.remote.is_empty());
-        let mut addresses: Vec<_> = forwarding
-            .filter_map(|one| Some((one.alias().is_some(), one.named.as_ref()?)))
+            .filter_map(AcceptedRecipient::forwarding_address)
             .collect();
         addresses.sort_by_key(|&(is_alias, _)| is_alias);
         addresses
@@ -206,6 +216,28 @@ impl SmtpService {
         })
     }
 
+    /// The message of a stranger, as an alias or a return address forwards it.
+    pub(super) fn forwarded_message<'a>(
+        &'a self,
+        (is_alias, address): (bool, &'a Address),
+        original: &'a ReversePath,
+        text: &'a OutgoingText,
+    ) -> ForwardedMessage<'a> {
+        ForwardedMessage {
+            // A return address is valid in each domain, so it lends its mail the name of none.
+            reverse_path: if is_alias {
+                original
+            } else {
+                &ReversePath::Null
+            },
+            domain: address.domain(),
+            author_domains: text.author_domains.as_deref(),
+            hostname: &self.options.hostname,
+            is_trusted: false,
+            is_disowned: false,
+        }
+    }
+
     /// What is forwarded of a message that no user has sent; or why it is not. `is_trusted` says
     /// whether another server of the same operator has brought it.
     pub(super) async fn forwarded(
@@ -237,19 +269,10 @@ impl SmtpService {
             let Entry::Vacant(unknown) = senders.entry((is_alias, address.domain())) else {
                 continue;
             };
-            // A return address is valid in each domain, so it lends its mail the name of none.
-            let reverse_path = if is_alias {
-                original
-            } else {
-                &ReversePath::Null
-            };
             let forwarded = ForwardedMessage {
-                reverse_path,
-                domain: address.domain(),
-                author_domains: text.author_domains.as_deref(),
-                hostname: &self.options.hostname,
                 is_trusted,
                 is_disowned,
+                ..self.forwarded_message((is_alias, address), original, &text)
             };
             match self.forwarder.sender(forwarded).await? {
                 Ok(sender) => unknown.insert(sender),

@@ -28,8 +28,10 @@ mod outgoing_copy;
 mod remote;
 pub(crate) mod sender_rules;
 mod sending;
+mod trace_records;
 mod transaction;
 mod vacation;
+mod withheld_forwards;
 mod without_login;
 
 use std::sync::{Arc, OnceLock};

@@ -18,6 +18,7 @@ use cassmail_store::StoreResult;
 
 use super::SmtpService;
 use super::connection::SmtpHandler;
+use super::forwards::is_from_own_server;
 use super::message::IncomingMessage;
 use super::outgoing_copy::OutgoingTexts;
 use super::sender_rules::check_authors;
@@ -176,7 +177,7 @@ impl SmtpHandler {
         let outgoing = match self.account.zip(transaction.user()) {
             Some(sender) => self.service.submitted(transaction, sender, text).await,
             None => {
-                let is_trusted = message.smtp_details.with.starts_with("LMTP");
+                let is_trusted = is_from_own_server(&message.smtp_details.with);
                 let forwarded = self.service.forwarded(transaction, text, is_trusted);
                 let forwarded = forwarded.await;
                 forwarded.map(|outgoing| outgoing.map(|outgoing| (outgoing, None)))

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cassmail_directory::{Destinations, Directory, Receiver};
+use cassmail_directory::{Destinations, Directory};
 use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{
     AccountId, Address, Delivery, MessageId, Needs, Owner, RcptOptions, RemoteDelivery,
@@ -11,13 +11,12 @@ use cassmail_mail::{
 };
 use cassmail_outbound::HeaderCopy;
 use cassmail_smtp::server::{Helo, Hop, Recipient, Sender};
-use cassmail_store::{
-    AcceptedMessage, ResolvedRecipient, SmtpDetails, StoreResult, delivered_size,
-};
+use cassmail_store::{RemoteAttempt, SmtpDetails, StoreResult, delivered_size};
 use cassmail_wire::Peer;
 
 use super::SmtpService;
 use super::copies::{self, RecipientCopy};
+use super::sender_rules::AgentFilter;
 use crate::inbound::Verdict;
 use crate::policy::quota::IncomingCopy;
 use crate::received_header::ReceivedHeader;
@@ -32,6 +31,8 @@ pub(crate) struct Transaction {
     /// The IDs of further copies, one for each round after the first.
     pub(super) further_ids: Vec<MessageId>,
     pub(crate) sender: Sender,
+    /// The account of the user who sends.
+    pub(super) account: Option<AccountId>,
     pub(crate) recipients: Vec<AcceptedRecipient>,
     /// How long its recipients at other servers have waited for the DNS.
     pub(super) waited_for_dns: Duration,
@@ -41,6 +42,12 @@ pub(crate) struct Transaction {
     pub(crate) verdict: Option<Box<Verdict>>,
     /// The marks of mailboxes; `None` stands for all forwards.
     pub(super) marks: BTreeMap<Option<AccountId>, Mark>,
+    /// Whether a recipient that was accepted has entries, which may block the sender or the author.
+    pub(super) may_be_blocked: bool,
+    /// The forwards that were left out, for the trace.
+    pub(super) withheld: Vec<RemoteAttempt>,
+    /// Where the recipient leads that was just refused, for the trace.
+    pub(super) refused_to: Option<Box<Destinations>>,
 }
 
 /// How a copy is marked.
@@ -163,6 +170,14 @@ impl Transaction {
                 let (id, hostname) = (self.id, &service.options.hostname);
                 HeaderCompletion::new(&user.address, id, hostname, received_at)
             }),
+            agent_filter: self.account.filter(|_| is_remote).map(|account| {
+                let (directory, store) = (service.directory.clone(), service.store.clone());
+                Box::new(AgentFilter {
+                    account,
+                    directory,
+                    store,
+                })
+            }),
             text_scan: is_remote.then(Box::default),
             header_copy: needs_header.then(HeaderCopy::default),
             outgoing_copy: is_remote.then(|| {
@@ -173,31 +188,6 @@ impl Transaction {
         };
         let arrival = (received_at, smtp_details(hop));
         IncomingMessage::begin(&*service.store, ids, fields, steps, arrival).await
-    }
-
-    pub(super) fn accepted(self, message: IncomingMessage, hostname: &str) -> AcceptedMessage {
-        let header_id = match (message.scan.message_id(), &self.sender.user) {
-            // The `Message-ID` that was added to the submission (RFC 6409 8.3).
-            (None, Some(_)) if !message.scan.seen().message_id => {
-                Some(format!("{}@{hostname}", self.id))
-            }
-            (found, _) => found,
-        };
-        let reached =
-            |recipient: AcceptedRecipient| resolved(recipient.named, &recipient.to.accounts);
-        AcceptedMessage {
-            message: self.id,
-            smtp_details: message.smtp_details,
-            user: self.sender.user.map(|user| user.address),
-            reverse_path: self.sender.reverse_path,
-            size: message.size,
-            header_id,
-            recipients: self.recipients.into_iter().map(reached).collect(),
-            checks: self
-                .verdict
-                .map(|verdict| verdict.to_texts())
-                .unwrap_or_default(),
-        }
     }
 
     pub(crate) fn user(&self) -> Option<&Address> {
@@ -272,8 +262,12 @@ impl Transaction {
         if !self.marks.is_empty() {
             rounds = copies::split_by(rounds, |copy| self.mark_of(Some(copy)));
         }
-        // A forwarded message has another sender, so it is a message of its own.
-        if self.is_forwarded() && rounds.iter().any(|round| !round.is_empty()) {
+        // Other servers get a message of its own if it has another sender, or lacks a mark.
+        let differs = self.sender.user.is_none() || !self.marks.is_empty();
+        if differs
+            && self.remote_recipients().next().is_some()
+            && rounds.iter().any(|round| !round.is_empty())
+        {
             rounds.insert(0, Vec::new());
         }
         rounds
@@ -304,36 +298,8 @@ impl Transaction {
     }
 
     /// One ID for each round of copies.
-    fn ids(&self) -> impl Iterator<Item = MessageId> {
+    pub(super) fn ids(&self) -> impl Iterator<Item = MessageId> {
         std::iter::once(self.id).chain(self.further_ids.iter().copied())
-    }
-
-    /// The messages of the rounds after the first, with their recipients.
-    pub(super) fn further(
-        &self,
-        directory: &Directory,
-    ) -> Vec<(MessageId, Vec<ResolvedRecipient>)> {
-        if self.further_ids.is_empty() {
-            return Vec::new();
-        }
-        let reached =
-            |&(receiver, named): &RecipientCopy<'_>| resolved(named.cloned(), &[receiver]);
-        let rounds = self.rounds(directory);
-        let rounds = rounds.iter().zip(self.ids()).skip(1);
-        rounds
-            .map(|(round, id)| (id, round.iter().map(reached).collect()))
-            .collect()
-    }
-}
-
-/// A recipient with its receivers, for the trace.
-fn resolved(named: Option<Address>, receivers: &[Receiver]) -> ResolvedRecipient {
-    let (copies, own): (Vec<_>, Vec<_>) = receivers.iter().partition(|to| to.is_deputy);
-    let accounts = |receivers: Vec<&Receiver>| receivers.iter().map(|to| to.account).collect();
-    ResolvedRecipient {
-        named,
-        accounts: accounts(own),
-        copies: accounts(copies),
     }
 }
 

@@ -2,7 +2,8 @@
 
 use cassmail_mail::{Address, RejectReason, ReversePath, UnixTime};
 use cassmail_store::{
-    EventKind, RefusedCommand, ResolvedRecipient, StoredRenaming, TraceEvent, user_page_items,
+    EventKind, RefusedCommand, ResolvedRecipient, SenderPattern, StoredRenaming, TraceEvent,
+    user_page_items,
 };
 
 use super::{UserPageResult, UserPageService, UserSession};
@@ -11,8 +12,8 @@ use crate::administration::TraceCriteria;
 /// Maximum number of messages that are shown.
 const MAX_MESSAGES: usize = 50;
 
-/// Maximum number of refusals that are examined. Most are of logins, or of mail that the user sent.
-const MAX_REFUSALS: usize = 1000;
+/// Maximum number of marks and of refusals that are examined. Many concern others, or logins.
+const MAX_EVENTS: usize = 1000;
 
 /// The reasons of refusals that are about the sender of a message.
 const REASONS: [RejectReason; 4] = [
@@ -27,8 +28,10 @@ const REASONS: [RejectReason; 4] = [
 pub struct FilteredMail {
     /// When it arrived.
     pub at: UnixTime,
-    /// Its sender in MAIL, which may be forged; none for a delivery report.
+    /// Its author, or else its sender in MAIL; both may be forged. None for a delivery report.
     pub sender: Option<Address>,
+    /// The allow entry that would have let it through.
+    pub remedy: Option<SenderPattern>,
     /// Why it was refused; none if it was accepted with a mark.
     pub refusal: Option<RejectReason>,
 }
@@ -44,21 +47,25 @@ impl UserPageService {
         }
         self.count_request(session)?;
         let renamings = user_page_items::<StoredRenaming>(self.store(), session.account).await?;
-        let renamed_at = renamings.values().map(|one| UnixTime::from_micros(one.at));
+        let renamed_at = renamings
+            .values()
+            .map(|one| UnixTime::from_micros(one.at))
+            .max();
+        // Events without details are known only by the address, which was somebody else's before.
+        let is_certain =
+            |event: &&TraceEvent| event.details().is_some() || Some(event.at()) >= renamed_at;
         let own = TraceCriteria {
             address: Some(session.address.clone()),
-            // Before that, the address was somebody else's.
-            from: renamed_at.chain([session.created_at]).max(),
+            from: Some(session.created_at),
+            limit: MAX_EVENTS,
             ..TraceCriteria::default()
         };
         let marked = TraceCriteria {
             is_marked: Some(true),
-            limit: MAX_MESSAGES,
             ..own.clone()
         };
         let refused = TraceCriteria {
             event: Some("refused".to_owned()),
-            limit: MAX_REFUSALS,
             ..own
         };
         let mut found = Vec::new();
@@ -67,6 +74,7 @@ impl UserPageService {
             found.extend(
                 events
                     .iter()
+                    .filter(is_certain)
                     .filter_map(|event| self.filtered(session, event)),
             );
         }
@@ -78,36 +86,56 @@ impl UserPageService {
     /// None if the event is not about mail for the account: the search also finds it as a sender.
     fn filtered(&self, session: &UserSession, event: &TraceEvent) -> Option<FilteredMail> {
         let (path, refusal) = match &event.kind {
+            EventKind::Accepted(message) => (&message.reverse_path, None),
+            EventKind::Refused(command) if is_about_sender(command) => {
+                (command.reverse_path.as_ref()?, Some(command.reason))
+            }
+            _ => return None,
+        };
+        let (author, remedy) = match event.details() {
+            Some(details) => {
+                let own = details
+                    .affected
+                    .iter()
+                    .find(|one| one.account == session.account)?;
+                (details.author.as_ref(), own.remedy.clone())
+            }
+            None if self.is_recipient(session, event) => (None, None),
+            None => return None,
+        };
+        let sender = match path {
+            ReversePath::Mailbox(sender) => author.or(Some(sender)),
+            ReversePath::Null => author,
+        };
+        Some(FilteredMail {
+            at: event.at(),
+            sender: sender.map(Address::canonical),
+            remedy,
+            refusal,
+        })
+    }
+
+    /// For the events of older versions, which do not name the accounts that were affected.
+    fn is_recipient(&self, session: &UserSession, event: &TraceEvent) -> bool {
+        let directory = &self.smtp.directory;
+        match &event.kind {
             EventKind::Accepted(message) => {
                 let mut receivers = message
                     .recipients
                     .iter()
                     .flat_map(ResolvedRecipient::receivers);
-                receivers.find(|&account| account == session.account)?;
-                (&message.reverse_path, None)
+                receivers.any(|account| account == session.account)
             }
-            EventKind::Refused(command) if self.is_refusal_for(&session.address, command) => {
-                (command.reverse_path.as_ref()?, Some(command.reason))
+            EventKind::Refused(command) => {
+                let mut recipients = command.recipient.iter().chain(&command.recipients);
+                recipients
+                    .any(|one| directory.canonical(one) == directory.canonical(&session.address))
             }
-            _ => return None,
-        };
-        let sender = match path {
-            ReversePath::Mailbox(sender) => Some(sender.canonical()),
-            ReversePath::Null => None,
-        };
-        Some(FilteredMail {
-            at: event.at(),
-            sender,
-            refusal,
-        })
+            _ => false,
+        }
     }
+}
 
-    fn is_refusal_for(&self, own: &Address, command: &RefusedCommand) -> bool {
-        let directory = &self.smtp.directory;
-        let mut recipients = command.recipient.iter().chain(&command.recipients);
-        let is_permanent = command.reply.starts_with('5');
-        is_permanent
-            && REASONS.contains(&command.reason)
-            && recipients.any(|one| directory.canonical(one) == directory.canonical(own))
-    }
+fn is_about_sender(command: &RefusedCommand) -> bool {
+    command.reply.starts_with('5') && REASONS.contains(&command.reason)
 }

@@ -211,6 +211,7 @@ impl UserPageService {
             to,
             destinations,
             signing_domain: from.domain(),
+            smarthost_sender: None,
             tls: TlsNeed::Usual,
         };
         Ok(self.smtp.send_automatic(message).await?)

@@ -12,7 +12,7 @@ const BOB: &str = "bob@here.example";
 const CAROL: &str = "carol@here.example";
 const MESSAGE: &str = "From: a@far.example\r\nSubject: x\r\n\r\nbody\r\n";
 
-async fn forward(node: &TestNode, of: &str, targets: &[&str], keeps_copy: Option<bool>) {
+pub(crate) async fn forward(node: &TestNode, of: &str, targets: &[&str], keeps_copy: Option<bool>) {
     let change = ForwardingChange {
         targets: Some(targets.iter().map(|target| address(target)).collect()),
         keeps_copy,

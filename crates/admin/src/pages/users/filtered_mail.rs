@@ -1,7 +1,8 @@
 //! The mail that was marked or rejected recently.
 
-use cassmail_mail::{Address, RejectReason};
+use cassmail_mail::RejectReason;
 use cassmail_service::FilteredMail;
+use cassmail_store::SenderPattern;
 use maud::{Markup, html};
 
 use super::{User, page_below_home, senders};
@@ -26,25 +27,20 @@ pub(super) async fn show(user: User) -> Outcome {
             || quiet("delivery report"),
             |sender| html! { bdi { (shortened(&sender.to_string())) } },
         );
-        // An allow entry undoes neither a block entry nor the verdict of a content filter.
-        let is_blocked = matches!(
-            mail.refusal,
-            Some(RejectReason::Blocked | RejectReason::Filter)
-        );
-        let allowable = mail.sender.as_ref().filter(|_| !is_blocked);
-        let buttons = allowable
-            .map(|sender| allow_buttons(&user, sender))
-            .unwrap_or_default();
+        let button = mail
+            .remedy
+            .as_ref()
+            .map(|sender| allow_button(&user, sender));
         table.row([
             &sender,
             &time_at(now, mail.at.as_secs()),
             &fate(mail),
-            &buttons,
+            &button.unwrap_or_default(),
         ]);
     }
     page.state(
-        "Senders can be forged, so allow only those whom you know. For a mailing list or a \
-         newsletter, allow its domain. Rejected mail has to be sent again.",
+        "Senders can be forged, so allow only those whom you know. Mail without a button cannot be \
+         allowed here; ask your administrator. Rejected mail has to be sent again.",
     )
     .show(table.or(empty("No mail was marked or rejected recently.", "")))
 }
@@ -58,13 +54,15 @@ fn fate(mail: &FilteredMail) -> &'static str {
     }
 }
 
-fn allow_buttons(user: &User, sender: &Address) -> Markup {
-    let button = |label, name: String| {
-        let form = user.form(senders::PATH).hidden("access", "allow");
-        form.hidden("sender", &name).button_for(label, &name)
-    };
-    html! {
-        (button("Allow", sender.to_string()))
-        (button("Allow domain", sender.domain().to_string()))
+fn allow_button(user: &User, sender: &SenderPattern) -> Markup {
+    let name = sender.to_string();
+    let form = user
+        .form(senders::PATH)
+        .hidden("access", "allow")
+        .hidden("sender", &name);
+    match sender {
+        SenderPattern::Address(_) => form.button_for("Allow", &name),
+        // The mailing list or the service that has sent it.
+        _ => form.button(&format!("Allow all mail via {name}")),
     }
 }

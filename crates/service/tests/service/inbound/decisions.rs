@@ -10,7 +10,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn the_first_rule_that_fits_decides() {
+async fn each_rule_has_its_result_in_each_mode() {
     let by_list = "a@here.example\r\nList-Id: <list.example>";
     let many = "a@a.example, a@b.example, a@c.example, a@d.example, a@e.example";
     let two_fields = "a@list.example\r\nFrom: boss@here.example";

@@ -9,12 +9,19 @@ use super::{
     outcome, send,
 };
 use crate::node::{TestNode, address};
+use crate::remote::{is_stored, queued, sent_octets, submit};
 
-async fn set(node: &TestNode, scope: &str, access: Access, sender: &str) {
+pub(super) async fn set(node: &TestNode, scope: &str, access: Access, sender: &str) {
     set_by(node, RuleAuthor::Administrator, scope, access, sender).await;
 }
 
-async fn set_by(node: &TestNode, author: RuleAuthor, scope: &str, access: Access, sender: &str) {
+pub(super) async fn set_by(
+    node: &TestNode,
+    author: RuleAuthor,
+    scope: &str,
+    access: Access,
+    sender: &str,
+) {
     let scope = match scope {
         "" => RulesScope::Server,
         _ if scope.contains('@') => RulesScope::Account(address(scope)),
@@ -138,4 +145,45 @@ async fn who_blocks_an_author_gets_a_mark_if_another_recipient_accepts() {
     .await;
     assert_eq!(last_mark(&node, BOB).await, PLAIN);
     assert_eq!(last_mark(&node, CAROL).await, SPAM);
+}
+
+#[tokio::test]
+async fn a_block_entry_holds_for_users_unless_it_guards_their_own_domain_against_strangers() {
+    const KIM: &str = "kim@also.example";
+    for (scope, entry, to, is_blocked) in [
+        (KIM, BOB, KIM, true),
+        (KIM, "here.example", KIM, true),
+        ("also.example", "here.example", KIM, true),
+        (CAROL, BOB, CAROL, true),
+        (BOB, BOB, BOB, false),
+        (CAROL, "here.example", CAROL, false),
+        ("here.example", BOB, CAROL, false),
+        ("", "here.example", KIM, false),
+        (KIM, "192.0.2.0/24", KIM, false),
+    ] {
+        let node = checking(Mark).await;
+        node.add_account(KIM).await;
+        set(&node, scope, Block, entry).await;
+        let replies = submit(&node, &[to], &message(BOB)).await;
+        assert_eq!(replies.contains("550 5.7.1"), is_blocked, "{scope} {entry}");
+        assert_eq!(is_stored(&replies), !is_blocked);
+    }
+}
+
+#[tokio::test]
+async fn the_mail_of_a_user_to_a_list_is_marked_only_for_those_who_block_them() {
+    let node = checking(Mark).await;
+    let (team, targets) = (
+        "team@here.example",
+        vec![address(CAROL), address("a@far.example")],
+    );
+    node.administration
+        .add_alias(&address(team), targets)
+        .await
+        .unwrap();
+    set(&node, CAROL, Block, BOB).await;
+    assert!(is_stored(&submit(&node, &[team], &message(BOB)).await));
+    assert_eq!(last_mark(&node, CAROL).await, SPAM);
+    let sent = sent_octets(&node, &queued(&node).await[0]).await;
+    assert!(!String::from_utf8(sent).unwrap().contains("Spam"));
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cassmail_service::InboundMode::{Enforce, Mark};
+use cassmail_service::InboundMode::Mark;
 use cassmail_service::{ForwardingChange, Marked, RulesScope};
 use cassmail_wire::BufferError;
 
@@ -136,11 +136,4 @@ async fn a_forward_does_not_vouch_for_marked_mail() {
         (is_rewritten, entry.forward().unwrap().is_sender_unverified)
     });
     assert_eq!(senders.collect::<Vec<_>>(), [(true, false), (false, true)]);
-
-    let enforcing = checking_beside(&node, Enforce, |_| {});
-    let reply = send(&enforcing, (LIST, "a@shop.example"), &[BOB], &text).await;
-    assert!(reply.starts_with("550 5.7.26"), "{reply}");
-    let post = format!("List-Id: <list.example>\r\n{text}");
-    let reply = send(&enforcing, (LIST, "a@list.example"), &[BOB], &post).await;
-    assert!(reply.starts_with("250"), "{reply}");
 }

@@ -6,6 +6,8 @@ mod faults;
 mod filter;
 mod forwards;
 mod marks;
+mod properties;
+mod trace;
 mod vacation;
 
 use std::net::IpAddr;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_mail::ReversePath;
 use cassmail_store::{
-    AcceptedMessage, AddressEntry, EventKind, RefusedCommand, RejectReason, ResolvedRecipient,
-    SmtpDetails,
+    AcceptedMessage, AddressEntry, AffectedAccount, EventKind, MessageDetails, RefusedCommand,
+    RejectReason, ResolvedRecipient, SmtpDetails,
 };
 use serde_json::{Value, json};
 
@@ -132,15 +132,24 @@ impl TestApi {
                 tls: None,
             },
             user: None,
-            reverse_path: ReversePath::Mailbox(from.parse().unwrap()),
+            reverse_path: ReversePath::Mailbox("b-77@service.example".parse().unwrap()),
             size: 1234,
             header_id: None,
             recipients: vec![ResolvedRecipient {
                 named: Some(to.parse().unwrap()),
                 accounts: vec![id],
                 copies: Vec::new(),
+                forwarders: Vec::new(),
             }],
             checks: vec!["marked".to_owned()],
+            details: Some(MessageDetails {
+                author: from.parse().ok(),
+                affected: vec![AffectedAccount {
+                    account: id,
+                    remedy: from.parse().ok(),
+                }],
+                ..MessageDetails::default()
+            }),
         };
         self.trace(EventKind::Accepted(Box::new(accepted))).await;
     }
@@ -157,6 +166,7 @@ impl TestApi {
             reply: "550 5.7.1 Access denied".to_owned(),
             reason,
             checks: Vec::new(),
+            details: None,
         };
         self.trace(EventKind::Refused(Box::new(refused))).await;
     }

@@ -1,7 +1,5 @@
 //! What users type and what strangers send stays text, in pages and in headers.
 
-use cassmail_store::RejectReason;
-
 use super::fixtures::{PROOF, with_busy_bob, with_forwarding};
 use crate::pages::foreign_texts::{AWKWARD, check_has_no_foreign_element};
 use crate::pages::with_accounts;
@@ -70,8 +68,7 @@ async fn what_is_typed_into_the_login_or_stands_in_a_cookie_stays_text() {
 async fn the_sender_of_filtered_mail_stays_text_and_can_be_allowed() {
     let api = with_accounts().await;
     let odd = "\"<b>/?#%&;\"@far.example";
-    api.trace_rejected(odd, "bob@here.example", RejectReason::Unverified)
-        .await;
+    api.trace_marked(odd, "bob@here.example").await;
     let mut bob = api.bob().await;
     let page = bob.open("/filtered").await;
     let allowed = bob.press(&page, "Allow", &[]).await.done();

@@ -119,13 +119,11 @@ async fn only_the_filtered_mail_for_the_account_is_listed_and_its_sender_can_be_
         ["blocked@c.example", "forged@b.example", "marked@a.example"]
     );
     page.lacks("Allow: blocked@");
-    for button in ["Allow: marked@a.example", "Allow domain: b.example"] {
-        bob.press(&page, button, &[]).await.done();
-    }
-    let allowed = [
-        "allow b.example bob@here.example",
-        "allow marked@a.example bob@here.example",
-    ];
+    page.lacks("Allow: forged@");
+    bob.press(&page, "Allow: marked@a.example", &[])
+        .await
+        .done();
+    let allowed = ["allow marked@a.example bob@here.example"];
     assert_eq!(api.inbound_entries(BOB).await, allowed);
 }
 
