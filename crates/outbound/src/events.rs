@@ -12,6 +12,7 @@ use cassmail_telemetry::{DeliveryResult, Metrics, chain, event as name};
 
 use crate::context::TraceSink;
 use crate::deliver::outcome::Results;
+use crate::enqueue::return_address::original_sender;
 use crate::queue::retry::released_at;
 use crate::route::mta_sts::error::FetchError;
 use crate::tls_reports::{ReportError, ReportUri};
@@ -72,12 +73,9 @@ impl OutboundEvents {
             let next_at = (is_open && kind == ResultKind::Deferred).then_some(attempt.due);
             self.record(|| {
                 let of = Box::new(RemoteAttempt {
-                    message: entry.id.message,
-                    reverse_path: entry.reverse_path.clone(),
-                    recipients,
                     server: attempt.server.clone(),
-                    reply: reply.to_string(),
                     next_at,
+                    ..traced(entry, recipients, reply.to_string())
                 });
                 match kind {
                     ResultKind::Sent => EventKind::Sent(of),
@@ -144,14 +142,8 @@ impl OutboundEvents {
     /// Traces what has become of a failed message that got no DSN.
     fn record_end(&self, entry: &QueueEntry, failed: &[(Address, RemoteReply)], end: &str) {
         self.record(|| {
-            EventKind::Failed(Box::new(RemoteAttempt {
-                message: entry.id.message,
-                reverse_path: entry.reverse_path.clone(),
-                recipients: failed.iter().map(|(to, _)| to.clone()).collect(),
-                server: String::new(),
-                reply: end.to_owned(),
-                next_at: None,
-            }))
+            let recipients = failed.iter().map(|(to, _)| to.clone()).collect();
+            EventKind::Failed(Box::new(traced(entry, recipients, end.to_owned())))
         });
     }
 
@@ -251,6 +243,20 @@ pub(crate) fn tls_failed(server: &str, reason: &str, falls_back: bool) {
         "TLS failed, the message waits and is sent in clear if it fails again"
     };
     tracing::warn!(event = name::OUTBOUND_CONNECTION, server, reason, "{text}");
+}
+
+/// The record of a result that no server has given.
+fn traced(entry: &QueueEntry, recipients: Vec<Address>, reply: String) -> RemoteAttempt {
+    RemoteAttempt {
+        message: entry.id.message,
+        reverse_path: entry.reverse_path.clone(),
+        recipients,
+        server: String::new(),
+        reply,
+        next_at: None,
+        alias: entry.forward().map(|forward| forward.alias.clone()),
+        original_sender: original_sender(entry),
+    }
 }
 
 fn split(result: &RecipientResult) -> (ResultKind, &RemoteReply) {

@@ -80,7 +80,7 @@ pub use enqueue::forwarding::{ForwardedMessage, Forwarder, forwarded_by_value};
 pub use enqueue::line_folder::LineFolder;
 pub use enqueue::recipient_check::{RECIPIENT_CHECK_TIMEOUT, RecipientCheck};
 pub use enqueue::remote_recipients::queue_parts;
-pub use enqueue::return_address::is_return_address;
+pub use enqueue::return_address::{is_return_address, original_sender};
 pub use enqueue::signing::{MailSigner, SigningOptions, TextToSign};
 pub use enqueue::text_scan::{OutgoingText, TextScan};
 pub use options::{DomainRoute, OutboundMode, OutboundOptions, Smarthost, SmarthostTls};

@@ -251,6 +251,11 @@ impl Outbound {
         self.options.uses_dkim()
     }
 
+    /// Whether mail for a domain goes to a smarthost.
+    pub fn uses_smarthost(&self, domain: &Domain) -> bool {
+        !self.options.is_direct(domain)
+    }
+
     /// The number of changes by administrators so far. An entry that was read at a lower number may
     /// be stale.
     pub(crate) fn seen_actions(&self) -> u64 {

@@ -2,6 +2,8 @@
 //! the message trace here, and nowhere else. Mail to other servers has its own events, in
 //! `events.rs` of the crate `outbound`.
 
+mod flow;
+
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
@@ -13,8 +15,8 @@ use cassmail_mail::{
 };
 use cassmail_smtp::{Class, Verb};
 use cassmail_store::{
-    AcceptedMessage, ErrorKind, EventKind, MailboxMessage, Reason, RefusedCommand, RemovedBy,
-    ResolvedRecipient, SenderNotice, StoreError,
+    AcceptedMessage, ErrorKind, EventKind, MailboxMessage, MessageDetails, Reason, RefusedCommand,
+    RemoteAttempt, RemovedBy, ResolvedRecipient, SenderNotice, StoreError,
 };
 use cassmail_telemetry::{
     Label as _, Limit, Metrics, Outcome, Protocol, ReplyClass, SmtpVerb, chain, event as name,
@@ -52,6 +54,8 @@ pub(crate) enum Event<'a> {
         begun_at: Moment,
         error: &'a StoreError,
     },
+    /// A message that was stored is not forwarded.
+    ForwardWithheld(Box<RemoteAttempt>),
     /// A user was told that their message has arrived.
     SenderNotified(Box<SenderNotice>),
     /// The sender of a message has got the reply of an absent recipient.
@@ -85,6 +89,7 @@ impl Events {
     pub(crate) fn emit(&self, peer: &Peer, event: Event<'_>) {
         let (metrics, client) = (&self.metrics, peer.address.ip());
         self.activity.note(self.clock.now());
+        self.note_flow(peer, &event);
         match event {
             Event::LoggedIn => metrics.login(self.protocol, Outcome::Ok),
             Event::LoginFailed(user, failure) => {
@@ -146,6 +151,10 @@ impl Events {
                         EventKind::Accepted(Box::new(AcceptedMessage {
                             message: id,
                             recipients,
+                            details: Some(MessageDetails {
+                                copy_of: Some(message.message),
+                                ..MessageDetails::default()
+                            }),
                             ..(*message).clone()
                         }))
                     });
@@ -159,6 +168,15 @@ impl Events {
                 if error.kind() != full && error.kind() != ErrorKind::Missing {
                     self.log_fault(peer, None, error);
                 }
+            }
+            Event::ForwardWithheld(forward) => {
+                tracing::info!(
+                    event = name::OUTBOUND_FAILED, message.id = %forward.message,
+                    mail.from = %forward.reverse_path,
+                    mail.to = %recipient_list(forward.recipients.iter().map(Some)),
+                    reply = forward.reply
+                );
+                self.record(peer, || EventKind::Failed(forward));
             }
             Event::SenderNotified(notice) => {
                 tracing::info!(
@@ -342,6 +360,8 @@ fn refused_by_smtp(
             Some(_) => Vec::new(),
             None => accepted.take(MAX_LISTED_RECIPIENTS).collect(),
         },
+        details: transaction
+            .map(|of| of.refusal_details(note.verb == Verb::Rcpt || recipient.is_some())),
         about: note.about,
         recipient,
         reply: note.reply.to_string(),
@@ -379,6 +399,7 @@ fn refused_by_pop3(
         reply,
         reason,
         checks: Vec::new(),
+        details: None,
     }))
 }
 

@@ -22,10 +22,12 @@ pub const LIST_ATTENTION: Endpoint<(), (), List<AttentionItem>> =
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[schema(as = Status)]
 pub struct StatusInfo {
-    /// "Mail is flowing.", or the worst that is true.
+    /// "Mail is flowing.", the worst that is true, or that no mail was seen.
     pub sentence: String,
-    /// How bad that is; null if mail is flowing.
+    /// How bad that is; null if nothing is known to be wrong.
     pub urgency: Option<Urgency>,
+    #[serde(default)]
+    pub flow: MailFlow,
     /// The hostname of this node.
     pub name: String,
     pub version: String,
@@ -54,6 +56,38 @@ pub struct StatusInfo {
     pub last_backup: Option<JobRun>,
 }
 
+/// What has happened to the mail of the last 24 hours on the nodes, since their start.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MailFlow {
+    pub receiving: FlowInfo,
+    pub sending: FlowInfo,
+    pub fetching: FlowInfo,
+}
+
+/// The mail in one direction.
+#[derive(
+    Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
+)]
+pub struct FlowInfo {
+    pub state: FlowState,
+    /// The last reply or error, if it is failing.
+    pub reason: Option<String>,
+}
+
+/// Whether mail passes.
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum FlowState {
+    /// Too little mail was seen.
+    #[default]
+    Unknown,
+    Working,
+    /// Nearly all recent mail has failed on a node.
+    Failing,
+}
+
 /// What the server holds. A large one is counted in the background.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ServerCounts {
@@ -78,7 +112,7 @@ pub struct AttentionItem {
     pub names: Vec<String>,
     /// How many it is about, including those in `names`.
     pub total: u64,
-    /// What to do outside of cassmail, such as on the machines of Cassandra.
+    /// The cause, or what to do outside of cassmail, such as on the machines of Cassandra.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
 }
@@ -103,6 +137,9 @@ pub enum AttentionKind {
     OutboundUnreachable,
     /// `outbound.mode` is `hold`.
     OutboundHeld,
+    ReceivingFails,
+    FetchingFails,
+    SendingFails,
     StorageDegraded,
     /// Mail will soon be deferred. Names: Cassandra nodes.
     FillingDisks,
@@ -134,6 +171,10 @@ pub enum AttentionKind {
     ExpiredMail,
     /// Incoming mail is not checked as configured.
     InboundChecks,
+    /// A port for HTTP or the drop folder does not work.
+    FailingPart,
+    /// The condition of an alert for Prometheus holds that has no other kind. Names: the alert.
+    Alert,
     /// Names: jobs.
     FailedJobs,
     /// Records are missing or different. Names: domains.

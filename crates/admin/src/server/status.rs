@@ -6,9 +6,9 @@ use cassmail_store::Health;
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;
 use crate::api::jobs::{self, JobInfo};
-use crate::api::status::{AttentionItem, LIST_ATTENTION, SHOW, StatusInfo, Urgency};
+use crate::api::status::{AttentionItem, LIST_ATTENTION, SHOW, StatusInfo};
 use crate::status::jobs::{BACKUP, CHECK, SCRUB, all as all_jobs};
-use crate::status::{attention, survey};
+use crate::status::{attention, mail_flow, node_reports, survey};
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -19,28 +19,27 @@ pub(super) fn serve(routes: Routes) -> Routes {
 
 /// Answers also while the store is away, without the figures that it has.
 async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
-    let (sentence, urgency) = match attention::of_mail_flow(&api).into_iter().next() {
-        _ if api.server.is_none() => ("The server is not running.".to_owned(), Some(Urgency::Now)),
-        Some(worst) => (worst.sentence, Some(worst.urgency)),
-        None => ("Mail is flowing.".to_owned(), None),
-    };
-    let (mut jobs, mut view) = (Vec::new(), None);
+    let (mut jobs, mut view, mut reports) = (Vec::new(), None, Vec::new());
     if !matches!(
         api.monitoring.store.health(),
         Health::Unreachable(_) | Health::Poisoned(_)
     ) {
         survey::refresh(&api).await;
+        reports = node_reports::of_other_nodes(&api).await.unwrap_or_default();
         jobs = all_jobs(&api).await.unwrap_or_default();
         if let Some(queue) = &api.queue {
             view = queue.recent_view().await.ok();
         }
     }
+    let flow = mail_flow::of_nodes(&api, &reports);
+    let (sentence, urgency) = mail_flow::headline(&api, &flow);
     let last_run = |name| jobs.iter().find(|job| job.name == name)?.last_run.clone();
     let condition = api.monitoring.status.cassandra.lock().clone();
     let machine = api.store_control.machine();
     Ok(Json(StatusInfo {
         sentence,
         urgency,
+        flow,
         name: machine.hostname,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         started_at: api.monitoring.status.started_at.get().copied(),

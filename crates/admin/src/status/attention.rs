@@ -13,7 +13,7 @@ use super::claims::{self, Claim};
 use super::dns_findings::{self, Finding};
 use super::node_reports::{self, NodeReport};
 use super::survey::{self, SurveyAge};
-use super::{blocked_logins, cassandra, counted, jobs};
+use super::{alerts, blocked_logins, cassandra, counted, jobs, mail_flow};
 use crate::api::jobs::JobOutcome;
 use crate::api::nodes::CertificateInfo;
 use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
@@ -52,10 +52,7 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
         items: Vec::new(),
     };
     let mut checks = Vec::new();
-    if is_of_server && may(Scope::ServiceRead) {
-        list.items = of_mail_flow(api);
-        list.process();
-    }
+    let mut flow = mail_flow::of_nodes(api, &[]);
     // Each read would only wait for its timeout.
     if matches!(
         api.monitoring.store.health(),
@@ -68,6 +65,7 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
     } else {
         list.survey_age = survey::refresh(api).await;
         let reports = node_reports::of_other_nodes(api).await;
+        flow = mail_flow::of_nodes(api, reports.as_deref().unwrap_or_default());
         if is_of_server && may(Scope::ServiceRead) {
             checks.push(("The nodes", reports.clone().map(|all| list.nodes(all))));
             checks.push(("The jobs", list.jobs().await));
@@ -95,6 +93,10 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
             checks.push(("The second factors", list.second_factors(by).await));
         }
     }
+    if is_of_server && may(Scope::ServiceRead) {
+        list.items.extend(mail_flow::items(api, &flow));
+        list.process();
+    }
     for (what, checked) in checks {
         if let Err(problem) = checked {
             // The reason may name accounts of other domains.
@@ -111,47 +113,6 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
     }
     list.items.sort_by_key(|item| (item.urgency, item.kind));
     list.items
-}
-
-/// What keeps mail from flowing, the worst first. The store is not asked.
-pub(crate) fn of_mail_flow(api: &Api) -> Vec<AttentionItem> {
-    let mut items = Vec::new();
-    match api.monitoring.store.health() {
-        Health::Healthy => {}
-        Health::Full => items.push(match api.store_control.topology() {
-            Some(topology) => cassandra::deferral_item(&topology.full_nodes),
-            None => item(
-                Kind::StorageFull,
-                "No mail is accepted: the disk is full.".to_owned(),
-            ),
-        }),
-        Health::Degraded(how) => {
-            items.push(item(
-                Kind::StorageDegraded,
-                format!("The storage is degraded: {how}."),
-            ));
-        }
-        Health::Unreachable(why) | Health::Poisoned(why) => {
-            items.push(item(
-                Kind::StorageAway,
-                format!("No mail is accepted or fetched: {why}."),
-            ));
-        }
-    }
-    if api.monitoring.metrics.outbound_unreachable.get() != 0 {
-        let text = "No mail is sent: no other server can be reached on port 25.";
-        items.push(item(Kind::OutboundUnreachable, text.to_owned()));
-    }
-    if api
-        .queue
-        .as_ref()
-        .is_some_and(cassmail_service::MailQueue::holds_all_mail)
-    {
-        let text = "No mail is sent to other servers: outbound.mode is hold.";
-        items.push(item(Kind::OutboundHeld, text.to_owned()));
-    }
-    items.sort_by_key(|item| item.kind);
-    items
 }
 
 /// The entries of a queue that are not held, from this class of age on.
@@ -173,6 +134,10 @@ pub(super) fn item(kind: Kind, sentence: String) -> AttentionItem {
             | Kind::StorageFull
             | Kind::OutboundUnreachable
             | Kind::OutboundHeld
+            | Kind::ReceivingFails
+            | Kind::SendingFails
+            | Kind::FetchingFails
+            | Kind::FailingPart
             | Kind::SilentNodes
             | Kind::HeldSenders
             | Kind::FullMailboxes
@@ -272,6 +237,13 @@ impl Attention<'_> {
         let Some(server) = &self.api.server else {
             return;
         };
+        for (part, reason) in self.api.monitoring.metrics.failing_parts.reasons() {
+            self.items.push(AttentionItem {
+                remedy: Some(format!("Reason: {reason}")),
+                ..item(Kind::FailingPart, format!("{part} does not work."))
+            });
+        }
+        self.items.extend(alerts::items(self.api));
         let certificates = server.certificates();
         let names_where = |is_meant: fn(&CertificateInfo) -> bool| -> Vec<_> {
             let meant = certificates.iter().filter(|one| is_meant(one));
@@ -442,8 +414,8 @@ impl Attention<'_> {
             "domains have DNS records that are missing or different",
         ];
         let unknown = [
-            "domain could not be checked, since the DNS did not answer",
-            "domains could not be checked, since the DNS did not answer",
+            "domain could not be checked, since the public DNS did not answer",
+            "domains could not be checked, since the public DNS did not answer",
         ];
         for (wanted, kind, words) in [
             (Finding::Wrong, Kind::DnsRecords, wrong),

@@ -3,12 +3,14 @@
 //!
 //! Read first: `worker`, then `attention`.
 
+mod alerts;
 pub(crate) mod attention;
 pub(crate) mod blocked_logins;
 mod cassandra;
 mod claims;
 pub(crate) mod dns_findings;
 pub(crate) mod jobs;
+pub(crate) mod mail_flow;
 pub(crate) mod node_reports;
 pub(crate) mod survey;
 pub(crate) mod traffic_history;
@@ -37,6 +39,7 @@ pub struct StatusState {
     survey_wanted: tokio::sync::Notify,
     pub(crate) cassandra: Mutex<CassandraCondition>,
     traffic: Mutex<traffic_history::OwnTraffic>,
+    samples: Mutex<alerts::Samples>,
 }
 
 impl Default for StatusState {
@@ -48,6 +51,7 @@ impl Default for StatusState {
             survey_wanted: tokio::sync::Notify::new(),
             cassandra: Mutex::default(),
             traffic: Mutex::default(),
+            samples: Mutex::default(),
         }
     }
 }

@@ -7,7 +7,9 @@ use cassmail_store::{DomainAccess, Health, ItemSet};
 use serde::{Deserialize, Serialize};
 
 use super::blocked_logins::{self, Orders};
+use super::mail_flow;
 use crate::api::limits::ThrottledInfo;
+use crate::api::status::MailFlow;
 use crate::server::{Api, ApiResult, told};
 
 /// Seconds after which a report is written again although nothing has changed.
@@ -46,6 +48,7 @@ pub(crate) struct NodeReport {
     pub(crate) waiting_for_healing: Option<u64>,
     pub(crate) link_wait_ms: Option<u64>,
     pub(crate) degraded: Option<String>,
+    pub(crate) flow: MailFlow,
     pub(crate) throttled: Vec<ThrottledInfo>,
     /// The orders to unblock lines of `throttled` that the node had followed before it listed them.
     pub(crate) followed: Orders,
@@ -77,6 +80,7 @@ impl NodeReport {
                 .unwrap_or_default(),
             waiting_for_healing: counts.map(|counts| counts.waiting_for_healing),
             degraded: degradation(api.monitoring.store.health()),
+            flow: mail_flow::of_nodes(api, &[]),
             ..Self::default()
         }
     }

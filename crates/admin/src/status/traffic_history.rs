@@ -80,16 +80,12 @@ fn totals(api: &Api) -> Counts {
             .get()
     };
     let failed = |protocol| metrics.logins_total.of(protocol, Outcome::Failed).get();
+    let attempts = |result| metrics.outbound_attempts_total.of(result).get();
     let named = [
         ("received", metrics.messages_total.of(Outcome::Ok).get()),
         ("marked", InboundRule::ALL.iter().map(marked).sum()),
-        (
-            "sent",
-            metrics
-                .outbound_attempts_total
-                .of(DeliveryResult::Sent)
-                .get(),
-        ),
+        ("sent", attempts(DeliveryResult::Sent)),
+        ("failed", attempts(DeliveryResult::Rejected)),
         ("fetched", metrics.pop3_retrieved_total.get()),
         (
             "failed_logins",
@@ -208,6 +204,7 @@ fn bar(counts: &Counts) -> TrafficBar {
         marked: count("marked"),
         rejected: rejections(counts).fold(0, |sum, (_, count)| sum.saturating_add(count)),
         sent: count("sent"),
+        failed: count("failed"),
         fetched: count("fetched"),
         failed_logins: count("failed_logins"),
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::node_reports::Reporter;
-use super::{cassandra, dns_findings, log_failure, survey, traffic_history};
+use super::{alerts, cassandra, dns_findings, log_failure, survey, traffic_history};
 use crate::server::Api;
 use crate::{AdminServices, Monitoring};
 
@@ -52,6 +52,7 @@ impl StatusWorker {
                 let interval = TRAFFIC_INTERVAL.as_secs();
                 let left = interval - (self.api.now() + 1) % interval;
                 clock.sleep(Duration::from_secs(left)).await;
+                alerts::sample(&self.api);
                 self.save_traffic().await;
             }
         };

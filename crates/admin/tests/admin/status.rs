@@ -41,7 +41,10 @@ async fn the_status_of_a_small_server_has_current_figures() {
     enqueue(&api, 2, BOB, "ann@far.example").await;
     assert_eq!(item(&api, "not_checked").await, Value::Null);
     let status = api.get("/v1/status").await.json();
-    assert_eq!(status["sentence"], "Mail is flowing.");
+    assert_eq!(
+        status["sentence"],
+        "Mail waits in the queue, and none was sent recently."
+    );
     assert_eq!(status["name"], "mx.here.example");
     assert_eq!(status["started_at"], 1_700_000_000);
     assert_eq!(status["queued"], 1);
@@ -460,4 +463,30 @@ async fn the_status_says_up_to_when_waiting_mail_may_have_expired() {
         shown.contains("11 days") && shown.contains("1 Nov 2023"),
         "{shown}"
     );
+}
+
+#[tokio::test]
+async fn the_headline_follows_what_has_happened_to_mail() {
+    let (api, now) = (TestApi::with_accounts().await, 1_700_000_000);
+    let headline = async || api.get("/v1/status").await.json()["sentence"].take();
+    assert_eq!(headline().await, "Ready, but no mail was seen recently.");
+    for (flow, kind) in [
+        (&api.metrics.receiving, "receiving_fails"),
+        (&api.metrics.sending, "sending_fails"),
+        (&api.metrics.fetching, "fetching_fails"),
+    ] {
+        flow.fail(
+            1,
+            now,
+            cassmail_telemetry::FlowFailure {
+                reason: "530 No".to_owned(),
+                is_general: true,
+            },
+        );
+        let item = item(&api, kind).await;
+        assert_eq!(headline().await, item["sentence"]);
+        assert_eq!(item["remedy"], "Last failure: 530 No");
+        flow.succeed(2, now);
+        assert_eq!(headline().await, "Mail is flowing.");
+    }
 }

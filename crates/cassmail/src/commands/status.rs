@@ -27,6 +27,12 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
     let (counts, disk) = (&status["counts"], &status["fullest_disk"]);
     let number = |value: &Value| value.as_u64().map(|number| number.to_string());
     let run = |run: &Value| run.is_object().then(|| job_run(run));
+    let flow = |name: &'static str| {
+        (
+            name,
+            status["flow"][name]["state"].as_str().map(str::to_owned),
+        )
+    };
     print::data(text(&status["sentence"]));
     for (name, value) in [
         ("name", Some(text(&status["name"]).to_owned())),
@@ -56,6 +62,9 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
         ("queue entries", number(&status["queued"])),
         ("last check", run(&status["last_check"])),
         ("last backup", run(&status["last_backup"])),
+        flow("receiving"),
+        flow("sending"),
+        flow("fetching"),
     ] {
         if let Some(value) = value {
             print::data(format!("{name}\t{value}"));
@@ -112,6 +121,7 @@ pub(crate) async fn traffic(client: &Client, args: TrafficArgs) -> Outcome {
         "sent",
         "fetched",
         "failed_logins",
+        "failed",
     ] {
         print::data(format!(
             "{}\t{}",

@@ -19,6 +19,7 @@ use super::sender_watch::{Judgement, Suspicion};
 use crate::Outbound;
 use crate::control::queue_control::QueueAction;
 use crate::deliver::outcome::{AttemptFacts, Results};
+use crate::deliver::verdict::Blame;
 use crate::events::{queue_failed, sender_held};
 use crate::queue::PAGE_SIZE;
 use crate::queue::task::Task;
@@ -128,6 +129,13 @@ impl Outbound {
         let suspicion = results.iter().find_map(|(to, result)| {
             let judgement = match result {
                 RecipientResult::Sent(_) => Judgement::Accepted,
+                // A smarthost that gives no reason mostly objects to this server.
+                RecipientResult::Rejected(_)
+                    if facts.blame(to) == Blame::Message
+                        && self.options.server_for(to.domain()).is_some() =>
+                {
+                    return None;
+                }
                 RecipientResult::Rejected(_) => {
                     Judgement::Rejected(entry.id.message, facts.blame(to))
                 }

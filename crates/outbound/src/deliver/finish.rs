@@ -120,6 +120,7 @@ impl Outbound {
         moment: (UnixTime, u64),
     ) -> Option<(Arc<Attempt>, bool)> {
         self.events.count_results(&results, &facts.server);
+        self.note_flow(entry, &results, facts);
         if let Some(account) = entry.account {
             // A user does not know the targets of an alias.
             if entry.forward().is_none() {

@@ -5,6 +5,7 @@
 //! decides what is deferred or bounced, and `finish.rs` makes that durable.
 
 pub(crate) mod finish;
+mod flow;
 pub(crate) mod handler;
 pub(crate) mod loopback;
 pub(crate) mod message_text;

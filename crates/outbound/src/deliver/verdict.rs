@@ -94,7 +94,7 @@ const CLOSING_CODE: u16 = 421;
 const NO_MAIL_HOST_CODE: u16 = 521;
 
 /// The code of a server that requires TLS or a login (RFC 3207 4, RFC 4954 6).
-const NOT_SECURE_CODE: u16 = 530;
+pub(super) const NOT_SECURE_CODE: u16 = 530;
 
 /// The code for a message that is too large, or a mailbox that is full (RFC 5321 4.2.3).
 const NO_STORAGE_CODE: u16 = 552;

@@ -2,6 +2,7 @@
 
 mod customers;
 mod faults;
+mod flow;
 mod forwards;
 mod full_queue;
 mod held_senders;

@@ -5,7 +5,8 @@ use maud::{Markup, html};
 use crate::api::status::{self, AttentionItem, AttentionKind as Kind, Urgency};
 use crate::api::store::StoreInfo;
 use crate::api::{
-    List, accounts, administrators, dns, domains, inbound, limits, nodes, queue, quota, store,
+    List, accounts, administrators, dns, domains, inbound, limits, messages, nodes, queue, quota,
+    store,
 };
 use crate::pages::frame::{PageUser, path, query};
 use crate::pages::parts::{button_link, number, section};
@@ -108,7 +109,10 @@ fn details(user: &PageUser, kind: Kind) -> Option<String> {
         Kind::StoreErrors | Kind::FailedJobs => user.offer(&nodes::LIST, "/nodes#jobs"),
         Kind::FailedOrders => user.offer(&nodes::LIST, "/nodes#certificates"),
         Kind::MissingSecondFactors => user.offer(&administrators::LIST, "/administrators"),
-        Kind::NotChecked | Kind::ExpiredMail => None,
+        Kind::ReceivingFails | Kind::SendingFails | Kind::FetchingFails => {
+            user.offer(&messages::SEARCH, "/messages")
+        }
+        Kind::NotChecked | Kind::ExpiredMail | Kind::FailingPart | Kind::Alert => None,
         Kind::StorageAway
         | Kind::StorageFull
         | Kind::StorageDegraded

@@ -12,7 +12,7 @@ use super::PageState;
 use super::frame::{Outcome, Page, PageUser, Tab, go_to};
 use super::parts::{ListQuery, domain_path, duration, empty, figures, number, section, size};
 use super::system::data_centers;
-use crate::api::status::{self, StatusInfo, Urgency};
+use crate::api::status::{self, FlowState, MailFlow, StatusInfo, Urgency};
 use crate::api::{cluster, domains};
 
 pub use first_steps::FirstSteps;
@@ -55,7 +55,7 @@ async fn show(user: PageUser, list: ListQuery) -> Outcome {
             span.bad[is_broken].warn[is_weak] { (status.sentence.trim_end_matches('.')) }
         })
         .state(html! {
-            "Version " (status.version) @if let Some(running) = running {
+            (directions(&status.flow)) "Version " (status.version) @if let Some(running) = running {
                 ", running for " (running)
             } "."
         })
@@ -69,6 +69,23 @@ async fn show(user: PageUser, list: ListQuery) -> Outcome {
             }
             (traffic::charts(&user, &list).await)
         })
+}
+
+fn directions(flow: &MailFlow) -> Markup {
+    let all = [
+        ("Receiving", &flow.receiving),
+        ("Sending", &flow.sending),
+        ("Fetching", &flow.fetching),
+    ];
+    html! {
+        @for (name, direction) in all {
+            @match direction.state {
+                FlowState::Working => { (name) " works. " }
+                FlowState::Failing => { span.bad { (name) " fails." } " " }
+                FlowState::Unknown => { (name) ": unknown. " }
+            }
+        }
+    }
 }
 
 fn numbers(status: &StatusInfo) -> Markup {

@@ -25,11 +25,12 @@ const PERIODS: [(Period, &str, &str, &str); 4] = [
 /// The name, the class and the value of a row.
 type Track = (&'static str, &'static str, fn(&TrafficBar) -> u64);
 
-const TRACKS: [Track; 6] = [
+const TRACKS: [Track; 7] = [
     ("Received", "received", |bar| bar.received),
     ("Of these marked", "marked", |bar| bar.marked),
     ("Rejected", "rejected", |bar| bar.rejected),
     ("Sent", "sent", |bar| bar.sent),
+    ("Failed", "rejected", |bar| bar.failed),
     ("Fetched", "fetched", |bar| bar.fetched),
     ("Failed logins", "failed", |bar| bar.failed_logins),
 ];

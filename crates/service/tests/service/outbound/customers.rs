@@ -175,7 +175,7 @@ async fn check_identity(world: &World, message: &Message, entry: &QueueEntry) ->
         .filter(|&one| Some(one) != message.customer)
     {
         let organization = other.trim_start_matches("shop.");
-        let lines = message.header.lines();
+        let lines = message.header.lines().filter(|line| text.contains(line));
         // Only `From` counts for DMARC, but users are trusted with the other fields, too.
         let mut claims =
             lines.filter(|line| message.customer.is_some() || line.starts_with("From"));

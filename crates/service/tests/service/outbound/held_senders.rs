@@ -191,3 +191,18 @@ async fn the_mail_of_an_account_is_found_whatever_sender_it_has_named() {
     world.node.submission(submission.as_bytes()).await;
     assert_eq!((of(DAVE).await - 1, of("bob@here.example").await), before);
 }
+
+#[tokio::test]
+async fn rejections_without_a_reason_get_no_account_held_if_they_come_from_the_smarthost() {
+    for (smarthost, held) in [(None, true), (Some(super::smarthost()), false)] {
+        let mut world = World::adjusted(|options| options.smarthost.clone_from(&smarthost)).await;
+        world.node.add_account(DAVE).await;
+        let no = Behaviour::Replies("550 relay not permitted");
+        world.servers.set("RCPT TO:<a@far.example>", Some(no));
+        for _ in 0..15 {
+            world.send_as(DAVE, &["a@far.example"]).await;
+            world.settle();
+        }
+        assert_eq!(submit(&world).await.contains("Your mail is held"), held);
+    }
+}
