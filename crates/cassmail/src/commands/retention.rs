@@ -3,12 +3,13 @@
 use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::retention::{CONFIRM_CLOCK, LIST_DUE, RequestedRetention, SHOW_CLOCK};
-use cassmail_admin::api::{Endpoint, PathVariable, RequestedBound};
+use cassmail_admin::api::{Endpoint, PathVariable, RequestedBound, effects};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 use serde_json::Value;
 
 use super::api::{call, each, text};
+use super::confirm::confirm_effects;
 use super::server::moment;
 use super::sizes::parse_size;
 use crate::cli::RetentionArgs;
@@ -53,7 +54,19 @@ pub(super) async fn set<At: PathVariable, Out>(
     name: &str,
     retention: &RetentionArgs,
 ) -> Outcome {
-    call(client, change_rule, [name], &change(retention)?).await?;
+    let change = change(retention)?;
+    if name.contains('@') {
+        confirm_effects(call(
+            client,
+            &effects::OF_ACCOUNT_RETENTION,
+            [name],
+            &change,
+        ))
+        .await?;
+    } else {
+        confirm_effects(call(client, &effects::OF_DOMAIN_RETENTION, [name], &change)).await?;
+    }
+    call(client, change_rule, [name], &change).await?;
     // The rule is set; without an answer there is nothing to warn of.
     if let Ok(shown) = call(client, show, [name], &()).await {
         let rule = in_words(&shown["retention"]);

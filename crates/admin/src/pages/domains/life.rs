@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use super::{page_of, read};
 use crate::api::accounts::{self, NewState};
 use crate::api::domains::{self, DomainUsageInfo, NewDomain, Renaming};
+use crate::api::effects;
 use crate::pages::frame::{Outcome, Page, PageUser, Submission, Tab, go_to};
 use crate::pages::parts::{Field, caution, count, domain_path, readable_name, size, word};
 use crate::problem::Problem;
@@ -102,6 +103,14 @@ pub(super) async fn rename(Path(name): Path<String>, sent: Submission) -> Outcom
     let new = Json(Renaming {
         to: sent.form.text("to").trim().to_owned(),
     });
+    let effects = sent.user.get(&effects::OF_RENAMING, [&name], &new);
+    if let Some(form) = sent
+        .second_step(domain_path(&name) + "/rename", effects)
+        .await?
+    {
+        return page_of(&name, "Merge domains")
+            .show(form.submit_removal("Merge domains", &domain_path(&name)));
+    }
     let Json(done) = sent.change(&domains::RENAME, [&name], &new).await?;
     let mut sentence = format!(
         "{} is now an alias of {}.",

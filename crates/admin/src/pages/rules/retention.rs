@@ -5,6 +5,7 @@ use axum::extract::Path;
 use maud::{Markup, html};
 
 use super::Owner;
+use crate::api::effects;
 use crate::api::retention::{self, Mode, RequestedRetention, RetentionInfo};
 use crate::pages::frame::{Outcome, PageUser, Submission, go_to};
 use crate::pages::parts::{Rows, Unit, caution, limit_changed, quiet};
@@ -111,6 +112,25 @@ pub(super) async fn set(Path(name): Path<String>, sent: Submission) -> Outcome {
         messages: limit_changed(&sent.form, "messages")?,
         octets: limit_changed(&sent.form, "octets")?,
     });
+    let effects = async {
+        if owner.is_account() {
+            sent.user
+                .get(&effects::OF_ACCOUNT_RETENTION, [&name], &new)
+                .await
+        } else {
+            sent.user
+                .get(&effects::OF_DOMAIN_RETENTION, [&name], &new)
+                .await
+        }
+    };
+    if let Some(form) = sent
+        .second_step(owner.path() + "/retention", effects)
+        .await?
+    {
+        return owner
+            .page("Automatic deletion")
+            .show(form.submit_removal("Save and delete", &owner.path()));
+    }
     if owner.is_account() {
         sent.change(&retention::SET_OF_ACCOUNT, [&name], &new)
             .await?;

@@ -3,6 +3,7 @@
 use axum::Json;
 use cassmail_admin::api::accounts::NewState;
 use cassmail_admin::api::domains::{self, NewDomain, Postmaster};
+use cassmail_admin::api::effects;
 use cassmail_admin::api::retention::SET_OF_DOMAIN;
 use cassmail_admin::api::sending_limits as limits_api;
 use cassmail_admin::{Client, ClientError};
@@ -15,7 +16,7 @@ use serde_json::Value;
 use super::{mta_sts, sending_limits, target_with_remark, warnings};
 use crate::cli;
 use crate::commands::api::{self, all_domains, call, refused, text};
-use crate::commands::confirm::{can_ask, is_confirmed};
+use crate::commands::confirm::{can_ask, confirm_effects, is_confirmed};
 use crate::commands::{dns, inbound, quota, retention};
 
 /// Runs a `domain` command.
@@ -198,6 +199,7 @@ async fn add_domain(client: &Client, new: NewDomain) -> Outcome {
 
 async fn rename_domain(client: &Client, old: &str, new: String) -> Outcome {
     let to = Json(domains::Renaming { to: new });
+    confirm_effects(call(client, &effects::OF_RENAMING, [old], &to)).await?;
     let moved = call(client, &domains::RENAME, [old], &to).await?;
     let domains::Renaming { to: new } = to.0;
     let counts = address_counts(&moved);

@@ -15,4 +15,4 @@ mod worker;
 pub use rule::{Days, RetentionLimits, RetentionMode, RetentionOptions, RetentionRule};
 pub use timeline::{ClockDoubt, Today};
 pub use trusted_clock::{ClockCheck, TrustedClock};
-pub use worker::{DueMessages, PassProgress, PassReport, RetentionWorker};
+pub use worker::{DueMessages, PassProgress, PassReport, ProposedRule, RetentionWorker};

@@ -20,9 +20,19 @@ use super::lease::{NextStep, RetentionLease};
 use super::rule::{RetentionLimits, RetentionMode, RetentionOptions, RetentionRule};
 use super::timeline::Today;
 use super::trusted_clock::{CLOCK_CHECK_INTERVAL, TrustedClock};
+use crate::administration::RetentionChange;
 use crate::import::ListedImports;
 use crate::policy::quota::{ListedSizes, QuotaLimits, Quotas};
 use crate::trace_recorder::TraceRecorder;
+
+/// Changes of rules that are not made yet.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ProposedRule {
+    /// The change for the domain of an account.
+    pub of_domain: RetentionChange,
+    /// The change for the account itself.
+    pub of_account: RetentionChange,
+}
 
 /// Address records per page.
 const PAGE_SIZE: usize = 100;
@@ -270,6 +280,15 @@ impl RetentionWorker {
     /// Lists what is due in these accounts; removes nothing. It works in every mode, so that an
     /// operator can see the effect of a rule before enabling it.
     pub async fn due(&self, page: Vec<Address>) -> Result<Vec<DueMessages>, StoreError> {
+        self.due_with(page, ProposedRule::default()).await
+    }
+
+    /// Lists what would be due in these accounts after a change of their rules.
+    pub async fn due_with(
+        &self,
+        page: Vec<Address>,
+        proposed: ProposedRule,
+    ) -> Result<Vec<DueMessages>, StoreError> {
         let mut domains = DomainPolicies::new();
         let today = self.trusted_clock.check().await?.today;
         let mut all = Vec::new();
@@ -277,7 +296,7 @@ impl RetentionWorker {
             let Some(AddressEntry::Account { id, .. }) = self.store.resolve(address).await? else {
                 continue;
             };
-            if let Some(found) = self.find(id, &mut domains).await? {
+            if let Some(found) = self.find(id, &mut domains, proposed).await? {
                 let entries = self.store.list(found.id).await?;
                 all.push(due_of(found, &entries, today));
             }
@@ -325,7 +344,7 @@ impl RetentionWorker {
         today: Today,
         total: &mut PassReport,
     ) -> Result<(), StoreError> {
-        let Some(found) = self.find(id, domains).await? else {
+        let Some(found) = self.find(id, domains, ProposedRule::default()).await? else {
             return Ok(());
         };
         if found.rule.keeps_all() {
@@ -381,6 +400,7 @@ impl RetentionWorker {
         &self,
         id: AccountId,
         domains: &mut DomainPolicies,
+        proposed: ProposedRule,
     ) -> Result<Option<RetainedAccount>, StoreError> {
         let Some((profile, _)) = self.store.account(id).await? else {
             return Ok(None);
@@ -398,7 +418,10 @@ impl RetentionWorker {
         Ok(is_in_service.then_some(RetainedAccount {
             id,
             address,
-            rule: self.options.of(domain.retention, retention),
+            rule: self.options.of(
+                proposed.of_domain.applied_to(domain.retention),
+                proposed.of_account.applied_to(retention),
+            ),
             quota: self.quotas.limits(quota.over(domain.quota)),
         }))
     }
