@@ -4,6 +4,7 @@ use axum::http::StatusCode;
 use cassmail_store::Scope;
 use serde_json::{Value, json};
 
+use super::open_lists::open_lists;
 use super::{Api, ApiResult, Call, ROUTES, Routes};
 use crate::api::description::{ApiDescription, SHOW};
 use crate::api::{About, Definition, Input, Output, Schemas, Verb};
@@ -28,7 +29,7 @@ pub fn description() -> Value {
             paths[*path][name_of(*method)] = operation.describe(&mut schemas);
         }
     }
-    json!({
+    let mut whole = json!({
         "openapi": "3.1.0",
         "info": {
             "title": "cassmail",
@@ -46,7 +47,9 @@ pub fn description() -> Value {
                 "token": { "type": "http", "scheme": "bearer" },
             },
         },
-    })
+    });
+    open_lists(&mut whole);
+    whole
 }
 
 /// Describes one call.

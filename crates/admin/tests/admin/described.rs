@@ -73,7 +73,7 @@ fn fits(schema: &Value, value: &Value, at: &str) -> SchemaResult {
                 Some(types) => types.iter().any(|one| is_of_type(one, value)),
                 None => is_of_type(said, value),
             },
-            "enum" => said.as_array().is_some_and(|all| all.contains(value)),
+            "enum" | "x-extensible-enum" => said.as_array().is_some_and(|all| all.contains(value)),
             "minimum" => value.is_null() || value.as_f64() >= said.as_f64(),
             "allOf" => {
                 let mut whole = json!({ "type": "object", "properties": {}, "required": [] });

@@ -10,7 +10,7 @@ from cassmail_client.api.accounts import (
     put_accounts_address_quota,
 )
 from cassmail_client.api.self_ import get_self
-from cassmail_client.models import NewAccount, Problem, QuotaChange
+from cassmail_client.models import DnsRecord, NewAccount, Problem, QuotaChange, TraceEvent
 
 address, token = sys.argv[1:]
 client = AuthenticatedClient(base_url=address, token=token)
@@ -33,3 +33,11 @@ assert quota.limits.octets == 5000 and quota.fullness == "ample", quota
 
 (account,) = get_accounts.sync(client=client, domain="here.example")
 assert account.state == "enabled" and account.limits.octets == 5000, account
+
+# A later version has words that this description does not know.
+later = {**me.to_dict(), "scopes": ["trash:read"]}
+assert type(me).from_dict(later).scopes == ["trash:read"]
+event = {"id": "0", "at": 0, "node": "mx", "event": "restored", "rule": "new-rule"}
+assert TraceEvent.from_dict(event).rule == "new-rule"
+record = {"type": "TXT", "name": "here.example", "state": "stale", "found": []}
+assert DnsRecord.from_dict(record).state == "stale"
