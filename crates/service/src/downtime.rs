@@ -137,6 +137,7 @@ impl SmtpService {
             to: &to,
             destinations,
             signing_domain: postmaster.domain(),
+            smarthost_sender: Some(&postmaster),
             tls: TlsNeed::Usual,
         };
         self.send_automatic(message).await

@@ -63,11 +63,11 @@ pub use administration::{
     AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins,
     AdminState, Administration, AdministrationError, AliasSummary, AppPasswordSummary, AuditFilter,
     AuditLog, AuditedChange, LiveStatus, LoginKind, MailQueue, MailboxExport, MailboxReport,
-    MessageHeader, MessageLocation, MessageSummary, MessageTrace, NewPassword, NewToken,
-    PasswordVersion, Principal, QueueChange, QueueEntrySummary, QueueFilter, QueuePage, QueueRange,
-    QuotaChange, QuotaReport, RetentionChange, SendersChange, SessionSummary, SourceRange,
-    SourceRangeError, StoredPassword, ThrottleSummary, ThrottleTarget, TraceCriteria, TracePage,
-    TraceSearch, draw_secret,
+    MergeEffects, MessageHeader, MessageHistories, MessageLocation, MessageSummary, MessageTrace,
+    NewPassword, NewToken, PasswordVersion, Principal, QueueChange, QueueEntrySummary, QueueFilter,
+    QueuePage, QueueRange, QuotaChange, QuotaReport, RetentionChange, SendersChange,
+    SessionSummary, SourceRange, SourceRangeError, StoredPassword, ThrottleSummary, ThrottleTarget,
+    TraceCriteria, TracePage, TraceSearch, draw_secret,
 };
 pub use administration::{AccountSurvey, StuckEntry};
 pub use administration::{
@@ -110,8 +110,9 @@ pub use policy::quota::{
 };
 pub use policy::rate_limits::RateOptions;
 pub use policy::retention::{
-    ClockCheck, ClockDoubt, Days, DueMessages, PassProgress, PassReport, RetentionLimits,
-    RetentionMode, RetentionOptions, RetentionRule, RetentionWorker, Today, TrustedClock,
+    ClockCheck, ClockDoubt, Days, DueMessages, PassProgress, PassReport, ProposedRule,
+    RetentionLimits, RetentionMode, RetentionOptions, RetentionRule, RetentionWorker, Today,
+    TrustedClock,
 };
 pub use pop3::{MaildropLock, Pop3Handler, Pop3Options, Pop3Service};
 pub use relays::{LocalUser, Proxies, RelayClient, RelayClientError, RelayNetwork};

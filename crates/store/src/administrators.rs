@@ -179,6 +179,8 @@ pub struct Token {
     /// The [`Administrator::password_epoch`] of its owner when it was created; none as long as
     /// older versions could change the password.
     pub password_epoch: Option<u64>,
+    /// The token that has created it, then those that have created that one.
+    pub created_by: Vec<TokenId>,
     /// When it was created.
     pub created_at: UnixTime,
     /// The time from which on it is invalid.
@@ -424,6 +426,8 @@ mod json {
         pub(super) owner_created_at: Option<u64>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) password_epoch: Option<u64>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pub(super) created_by: Vec<String>,
         pub(super) created_at: u64,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) expires_at: Option<u64>,
@@ -538,6 +542,7 @@ impl Record for Token {
             owner: self.owner.as_ref().map(ToString::to_string),
             owner_created_at: self.owner_created_at.map(UnixTime::as_micros),
             password_epoch: self.password_epoch,
+            created_by: self.created_by.iter().map(ToString::to_string).collect(),
             created_at: self.created_at.as_micros(),
             expires_at: self.expires_at.map(UnixTime::as_micros),
         })
@@ -555,6 +560,11 @@ impl Record for Token {
             owner,
             owner_created_at: json.owner_created_at.map(UnixTime::from_micros),
             password_epoch: json.password_epoch,
+            created_by: json
+                .created_by
+                .iter()
+                .map(|id| parse(WHAT, id))
+                .collect::<Result<_, _>>()?,
             created_at: UnixTime::from_micros(json.created_at),
             expires_at: json.expires_at.map(UnixTime::from_micros),
         })
@@ -584,6 +594,7 @@ mod tests {
             expires_at: Some(UnixTime::from_micros(9)),
             owner_created_at: None,
             password_epoch: None,
+            created_by: Vec::new(),
         }
     }
 

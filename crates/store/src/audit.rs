@@ -22,8 +22,8 @@ pub struct AuditRecord {
     pub action: String,
     /// The path in the API.
     pub resource: String,
-    /// The domain that it belongs to, if there is one.
-    pub domain: Option<Domain>,
+    /// The domains that it belongs to; none if it is about the server.
+    pub domains: Vec<Domain>,
     /// The value before, as JSON without secrets.
     pub old: Option<String>,
     /// The requested value, as JSON without secrets.
@@ -93,6 +93,9 @@ mod json {
         pub(super) resource: String,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) domain: Option<String>,
+        /// In place of `domain`, if there are several.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pub(super) domains: Vec<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) old: Option<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -106,13 +109,15 @@ impl AuditRecord {
     /// Encodes the record.
     pub fn encode(&self) -> Vec<u8> {
         let this = self.clone();
+        let mut domains: Vec<_> = this.domains.iter().map(Domain::to_string).collect();
         encode(&json::AuditRecord {
             id: this.id.to_string(),
             who: this.who,
             from: this.from,
             action: this.action,
             resource: this.resource,
-            domain: this.domain.map(|domain| domain.to_string()),
+            domain: domains.pop_if(|_| this.domains.len() == 1),
+            domains,
             old: this.old,
             new: this.new,
             outcome: this.outcome,
@@ -123,14 +128,18 @@ impl AuditRecord {
     pub fn decode(record: &[u8]) -> Result<Self, RecordError> {
         const WHAT: &str = "a change in the audit log";
         let json: json::AuditRecord = decode(WHAT, record)?;
-        let domain = json.domain.map(|name| parse(WHAT, &name)).transpose()?;
+        let domains = json
+            .domain
+            .iter()
+            .chain(&json.domains)
+            .map(|name| parse(WHAT, name));
         Ok(Self {
             id: parse(WHAT, &json.id)?,
             who: json.who,
             from: json.from,
             action: json.action,
             resource: json.resource,
-            domain,
+            domains: domains.collect::<Result<_, _>>()?,
             old: json.old,
             new: json.new,
             outcome: json.outcome,
@@ -150,7 +159,7 @@ mod tests {
             from: "192.0.2.1".to_owned(),
             action: "PUT".to_owned(),
             resource: "/v1/domains/x.example".to_owned(),
-            domain: "x.example".parse().ok(),
+            domains: "x.example".parse().into_iter().collect(),
             old: Some("{}".to_owned()),
             new: None,
             outcome: None,

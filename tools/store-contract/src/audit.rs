@@ -29,7 +29,7 @@ fn record(id: MessageId, outcome: Option<u16>) -> AuditRecord {
         from: "192.0.2.1".to_owned(),
         action: "PUT".to_owned(),
         resource: "/v1/domains/x.example".to_owned(),
-        domain: "x.example".parse().ok(),
+        domains: "x.example".parse().into_iter().collect(),
         old: None,
         new: Some("{\"postmaster\":null}".to_owned()),
         outcome: outcome.map(|status| AuditOutcome {

@@ -1,6 +1,7 @@
 //! Every request passes this gate. It checks permissions and `If-Match`, and writes each change to
 //! the audit log before and after.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::rejection::RawPathParamsRejection;
@@ -13,7 +14,7 @@ use axum::{Extension, Router};
 use bytes::Bytes;
 use cassmail_mail::{Clock, Domain};
 use cassmail_service::{AdministrationError, AuditedChange, Principal};
-use cassmail_store::{AuditOutcome, AuditRecord, StoreError};
+use cassmail_store::{AuditOutcome, AuditRecord, DomainAccess, StoreError};
 use cassmail_telemetry::{chain, event};
 use http_body_util::BodyExt as _;
 use serde_json::Value;
@@ -342,16 +343,37 @@ fn audited(
         Err(_) if request.body.is_empty() => None,
         Err(_) => Some(format!("\"{} bytes\"", request.body.len())),
     };
-    let is_one = domains.windows(2).all(|pair| pair[0] == pair[1]);
+    let domains = if definition.is_about_logins() {
+        domains_of_login(&request.by, [old.unwrap_or_default(), &request.body])
+    } else {
+        domains.iter().cloned().collect()
+    };
     let origin = request.parts.extensions.get::<Origin>();
     AuditedChange {
         who: request.by.identity.to_string(),
         from: origin.map_or_else(String::new, |origin| origin.0.clone()),
         action: request.parts.method.to_string(),
         resource: request.at.fill(definition.path),
-        domain: domains.first().filter(|_| is_one).cloned(),
+        domains: Vec::from_iter(domains),
         old: old.map(|old| String::from_utf8_lossy(old).into_owned()),
         new,
+    }
+}
+
+/// The domains of an administrator or a token before and after a change. If these name none, or one
+/// that the caller does not have, the record belongs to those of the caller.
+fn domains_of_login(by: &Principal, states: [&[u8]; 2]) -> BTreeSet<Domain> {
+    let states = states.map(|json| serde_json::from_slice::<Value>(json).unwrap_or_default());
+    let names = states
+        .iter()
+        .filter_map(|state| state["domains"].as_array())
+        .flatten();
+    let named: BTreeSet<_> = names
+        .filter_map(|name| name.as_str()?.parse().ok())
+        .collect();
+    match &by.rights.domain_access {
+        DomainAccess::Domains(own) if named.is_empty() || !named.is_subset(own) => own.clone(),
+        _ => named,
     }
 }
 

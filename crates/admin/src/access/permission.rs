@@ -2,12 +2,17 @@
 
 use cassmail_mail::Domain;
 use cassmail_service::Principal;
-use cassmail_store::DomainAccess;
+use cassmail_store::{DomainAccess, Scope};
 
 use crate::api::{About, Definition};
 use crate::problem::Problem;
 
 impl Definition {
+    /// Whether the call is about administrators or tokens.
+    pub(super) fn is_about_logins(&self) -> bool {
+        self.scope == Some(Scope::AdminsWrite) || self.path.starts_with("/v1/self/")
+    }
+
     /// Refuses logins without the scope, and those of single domains if the call is about the whole
     /// server.
     pub(crate) fn check_login(&self, login: &Principal) -> Result<(), Problem> {

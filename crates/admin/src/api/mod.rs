@@ -14,6 +14,7 @@ pub mod copies;
 pub mod description;
 pub mod dns;
 pub mod domains;
+pub mod effects;
 pub mod exports;
 pub mod file_imports;
 pub mod import_checks;
@@ -96,9 +97,12 @@ where
 
 /// The domains of these addresses; none if one of them cannot be read.
 fn domains_of<'a>(addresses: impl IntoIterator<Item = &'a String>) -> Vec<Domain> {
-    let domains = addresses.into_iter().map(|text| {
-        let address: Address = text.parse().ok()?;
-        Some(address.domain().clone())
-    });
+    let domains = addresses
+        .into_iter()
+        .map(|text| match text.parse::<Address>() {
+            Ok(address) => Some(address.domain().clone()),
+            // The handler says what is wrong with the name.
+            Err(_) => text.rsplit_once('@')?.1.parse().ok(),
+        });
     domains.collect::<Option<_>>().unwrap_or_default()
 }

@@ -218,6 +218,12 @@ pub struct QueueEntryInfo {
     pub message: String,
     /// Empty for delivery reports (`<>`).
     pub from: String,
+    /// The address here that forwards the message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forwarded_by: Option<String>,
+    /// The sender for whom `from` stands, if that is an SRS address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub original_sender: Option<String>,
     pub recipients: Vec<QueuedRecipientInfo>,
     pub size: u64,
     /// In seconds since 1970.

@@ -40,6 +40,10 @@ pub struct TokenInfo {
     pub domains: Option<Vec<String>>,
     /// The administrator who created it; null if it was created on the command line.
     pub owner: Option<String>,
+    /// The ID of the token that has created it, then of those that have created that one. It stays
+    /// valid when they are revoked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub created_by: Vec<String>,
     /// In seconds since 1970.
     pub created_at: u64,
     /// In seconds since 1970.

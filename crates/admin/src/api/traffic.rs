@@ -66,6 +66,9 @@ pub struct TrafficBar {
     pub rejected: u64,
     /// Recipients that other servers have accepted.
     pub sent: u64,
+    /// Recipients that other servers have rejected.
+    #[serde(default)]
+    pub failed: u64,
     /// Messages that were completely sent by POP3.
     pub fetched: u64,
     /// Failed logins of users.

@@ -154,6 +154,10 @@ async fn add(sent: Submission) -> Outcome {
         targets: sent.form.words("targets"),
         senders: Some(senders_sent(&sent.form)),
     });
+    if new.address.starts_with("*@") {
+        let text = "* is no wildcard here; set the catch-all on the page of the domain";
+        return Err(Problem::invalid("address", text).into());
+    }
     sent.change(&aliases::ADD, [], &new).await?;
     saved(&sent, &new.address, &new.targets).await
 }

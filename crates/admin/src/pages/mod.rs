@@ -14,6 +14,7 @@ mod accounts;
 mod administrators;
 mod aliases;
 mod domains;
+mod downloads;
 mod frame;
 mod imports;
 mod login;
@@ -105,6 +106,7 @@ pub(crate) fn with_pages(api: Router, state: PageState) -> Router {
         .merge(search::routes())
         .merge(domains::routes())
         .merge(accounts::routes())
+        .merge(downloads::routes())
         .merge(aliases::routes())
         .merge(rules::routes())
         .merge(imports::routes())

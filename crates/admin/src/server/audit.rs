@@ -30,7 +30,11 @@ impl From<AuditRecord> for AuditEntry {
             from: record.from,
             action: record.action,
             resource: record.resource,
-            domain: record.domain.map(|domain| domain.to_string()),
+            domain: record
+                .domains
+                .first()
+                .filter(|_| record.domains.len() == 1)
+                .map(ToString::to_string),
             old: value(record.old),
             new: value(record.new),
             status,

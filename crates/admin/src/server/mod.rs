@@ -15,6 +15,7 @@ mod days;
 mod description;
 mod dns;
 mod domains;
+mod effects;
 mod exports;
 mod file_imports;
 mod import_checks;
@@ -22,10 +23,12 @@ mod imports;
 mod inbound;
 mod limits;
 mod mailboxes;
+mod message_rows;
 mod messages;
 mod monitoring;
 mod mta_sts;
 mod nodes;
+mod open_lists;
 mod overviews;
 mod queue;
 mod quota;
@@ -74,6 +77,7 @@ use crate::public::PublicPort;
 pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
     let subjects = [
         domains::serve,
+        effects::serve,
         dns::serve,
         mta_sts::serve,
         accounts::serve,

@@ -252,6 +252,9 @@ impl From<QueueEntrySummary> for QueueEntryInfo {
                 ReversePath::Null => String::new(),
             },
             recipients: entry.recipients.iter().map(Into::into).collect(),
+            forwarded_by: entry.forward().map(|forward| forward.alias.to_string()),
+            original_sender: cassmail_outbound::original_sender(&entry)
+                .map(|sender| sender.to_string()),
             size: entry.size,
             accepted_at: entry.received_at.as_secs(),
             state: match entry.state {

@@ -108,7 +108,7 @@ async fn confirm_clock(api: Api, _: Call<(), ()>) -> ApiResult<Json<ClockInfo>> 
     Ok(Json(checked.into()))
 }
 
-fn read(api: &Api, change: &RequestedRetention) -> ApiResult<RetentionChange> {
+pub(super) fn read(api: &Api, change: &RequestedRetention) -> ApiResult<RetentionChange> {
     let change = RetentionChange {
         days: bound::read("days", change.days.as_ref())?,
         messages: bound::read("messages", change.messages.as_ref())?,

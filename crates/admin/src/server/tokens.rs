@@ -34,6 +34,7 @@ async fn info_of(api: &Api, token: Token) -> TokenInfo {
         scopes: scopes_of(&token.rights),
         domains: domains_of(&token.rights),
         owner: token.owner.map(|owner| owner.to_string()),
+        created_by: token.created_by.iter().map(ToString::to_string).collect(),
         created_at: token.created_at.as_secs(),
         expires_at: token.expires_at.map(UnixTime::as_secs),
         role: role_of(&token.rights),

@@ -367,3 +367,17 @@ async fn lists_continue_after_an_address_or_a_local_part() {
         assert!(problem.starts_with("after: "), "{problem}");
     }
 }
+
+#[tokio::test]
+async fn a_customer_gets_the_reason_for_a_typing_error_as_the_hoster_does() {
+    let api = TestApi::with_accounts().await;
+    let customer = api.token(json!({ "domains": ["here.example"] })).await;
+    let body = json!({ "address": "ann lee@here.example", "password": "open sesame" });
+    let own = api
+        .as_(&customer, "POST", "/v1/accounts", &body.to_string())
+        .await;
+    assert_eq!(
+        own.problem(422),
+        api.post("/v1/accounts", &body).await.problem(422)
+    );
+}

@@ -244,3 +244,33 @@ async fn a_change_of_many_accounts_is_recorded_with_those_for_which_it_failed() 
     let record = &api.get("/v1/audit?limit=1").await.json()[0];
     assert_eq!(record["problem"], "failed for x@here.example");
 }
+
+#[tokio::test]
+async fn a_customer_sees_the_changes_of_their_logins_and_no_others() {
+    let api = TestApi::with_accounts().await;
+    api.domain("there.example").await;
+    let own = api.token(json!({ "domains": ["here.example"] })).await;
+    let rival = api.token(json!({ "domains": ["there.example"] })).await;
+    let both = api
+        .token(json!({ "domains": ["here.example", "there.example"] }))
+        .await;
+    for (by, label, domains) in [
+        (&own, "by-own", None),
+        (&rival, "by-rival", Some(["here.example"])),
+        (&both, "by-both", None),
+    ] {
+        let body = json!({ "label": label, "days": 1, "domains": domains }).to_string();
+        api.as_(by, "POST", "/v1/tokens", &body).await;
+    }
+    for (reader, expected) in [
+        (&own, [true, false, false]),
+        (&rival, [false, true, false]),
+        (&both, [true; 3]),
+    ] {
+        let log = api.as_(reader, "GET", "/v1/audit", "").await.text;
+        assert_eq!(
+            ["by-own", "by-rival", "by-both"].map(|label| log.contains(label)),
+            expected
+        );
+    }
+}

@@ -73,6 +73,7 @@ async fn metrics_are_in_the_format_of_open_metrics() {
 #[tokio::test]
 async fn metrics_include_the_counts_of_the_store() {
     let api = TestApi::with_accounts().await;
+    *api.store_control.has_cluster_figures.lock() = true;
     let figures = api.get("/metrics").await.text;
     for line in [
         "cassmail_store_requests_total 7\n",

@@ -71,6 +71,8 @@ pub(crate) struct FakeStoreControl {
     /// The name of this node of a cluster, and the store of all its nodes.
     pub(crate) node: Option<(&'static str, Arc<MemoryStore>)>,
     pub(crate) data_center: Option<&'static str>,
+    /// Whether the metrics get the figures of a cluster in trouble.
+    pub(crate) has_cluster_figures: Mutex<bool>,
     pub(crate) waiting_for_healing: Mutex<u64>,
     pub(crate) condition: Mutex<CassandraCondition>,
     pub(crate) topology: Mutex<Option<Topology>>,
@@ -161,6 +163,9 @@ impl StoreControl for FakeStoreControl {
     }
 
     fn count(&self, metrics: &Metrics) {
+        if !*self.has_cluster_figures.lock() {
+            return;
+        }
         metrics.store_on_cluster(ClusterFigures {
             requests: 7,
             acknowledged_by_fewer: 3,

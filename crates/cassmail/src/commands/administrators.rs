@@ -15,6 +15,7 @@ use cassmail_store::{Extra, Role, Scope};
 use serde_json::Value;
 
 use super::api::{self, call, text};
+use super::confirm::{can_ask, is_confirmed};
 use super::message::seconds;
 use super::password::PasswordSource;
 use crate::cli::{AdminCommand, AuditArgs, RightsArgs, SecondFactorCommand, TokenCommand};
@@ -142,10 +143,11 @@ pub(crate) async fn token(client: &Client, command: TokenCommand) -> Outcome {
             if json {
                 print::data(format!("{made:#}"));
             } else {
-                print::data(text(&made["token"]));
                 let end = day(made["expires_at"].as_i64().unwrap_or_default());
                 let (id, rights) = (text(&made["id"]), rights_in_words(&made));
                 print::remark(format!("token {id} created with {rights}; expires {end}"));
+                // Last, for scripts that join both streams.
+                print::data(text(&made["token"]));
             }
         }
         TokenCommand::List { json } => {
@@ -156,8 +158,35 @@ pub(crate) async fn token(client: &Client, command: TokenCommand) -> Outcome {
                 list.iter().for_each(show_token);
             }
         }
-        TokenCommand::Revoke { id } => {
-            call(client, &tokens::REVOKE, [&id], &()).await?;
+        TokenCommand::Revoke { id } => revoke_token(client, &id).await?,
+    }
+    Ok(())
+}
+
+/// Revokes a token. Those that it has created stay unless a person says otherwise: scripts renew
+/// their token in this way.
+async fn revoke_token(client: &Client, id: &str) -> Outcome {
+    call(client, &tokens::REVOKE, [id], &()).await?;
+    print::remark(format!("token {id} revoked"));
+    let mut created = api::all(client, &tokens::LIST, "id")
+        .await
+        .unwrap_or_default();
+    created.retain(|token| {
+        token["created_by"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .any(|one| one == id)
+    });
+    for token in &created {
+        let (id, label) = (text(&token["id"]), text(&token["label"]));
+        print::remark(format!(
+            "warning: it has created token {id} ({label}), which still works"
+        ));
+    }
+    if !created.is_empty() && can_ask() && is_confirmed("Revoke what it has created, too?") {
+        for id in created.iter().map(|token| text(&token["id"])) {
+            call(client, &tokens::REVOKE, [id], &()).await?;
             print::remark(format!("token {id} revoked"));
         }
     }
@@ -244,8 +273,12 @@ fn show_admin(one: &Value) {
 
 fn show_token(token: &Value) {
     let end = token["expires_at"].as_i64().map_or("never".into(), day);
+    let creator = token["created_by"][0]
+        .as_str()
+        .map(|id| format!("\tcreated by token {id}"))
+        .unwrap_or_default();
     print::data(format!(
-        "{}\t{end}\t{}\t{}\t{}\t{}",
+        "{}\t{end}\t{}\t{}\t{}\t{}{creator}",
         text(&token["id"]),
         token["owner"].as_str().unwrap_or("owner"),
         text(&token["label"]),

@@ -247,6 +247,7 @@ fn token(label: &str) -> Token {
         owner: None,
         owner_created_at: None,
         password_epoch: None,
+        created_by: Vec::new(),
         created_at: UnixTime::from_micros(7),
         expires_at: None,
     }

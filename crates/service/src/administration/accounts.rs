@@ -154,6 +154,14 @@ pub struct RetentionChange {
 }
 
 impl RetentionChange {
+    pub(crate) fn applied_to(self, rule: Retention) -> Retention {
+        Retention {
+            days: self.days.unwrap_or(rule.days),
+            messages: self.messages.unwrap_or(rule.messages),
+            octets: self.octets.unwrap_or(rule.octets),
+        }
+    }
+
     pub(crate) fn into_change<R: MailboxSettings>(self) -> Change<R> {
         Change::from_iter([
             R::RETENTION_DAYS.set_if_given(self.days),

@@ -350,7 +350,8 @@ impl AdminAccounts {
         if !fits {
             return Err(AdminAccountsError::BadLabel);
         }
-        if self.tokens(&Principal::owner()).await?.len() >= MAX_TOKENS {
+        let all = self.tokens(&Principal::owner()).await?;
+        if all.len() >= MAX_TOKENS {
             return Err(AdminAccountsError::TooManyTokens);
         }
         let owner = match by.name() {
@@ -378,6 +379,7 @@ impl AdminAccounts {
             password_epoch: owner
                 .filter(|_| has_epoch)
                 .map(|owner| owner.password_epoch()),
+            created_by: creators(by, &all),
             created_at,
             expires_at: Some(expires_at),
         };
@@ -396,6 +398,20 @@ impl AdminAccounts {
         self.forget(LoginNote::LastUse(id.clone())).await;
         Ok(())
     }
+}
+
+/// The token of a login and those of its creators that still exist. So a token cannot hide where it
+/// comes from by revoking one in between.
+fn creators(by: &Principal, all: &[Token]) -> Vec<TokenId> {
+    let AdminIdentity::Token { id, .. } = &by.identity else {
+        return Vec::new();
+    };
+    let find = |id: &TokenId| all.iter().find(|token| token.id == *id);
+    let earlier = find(id).into_iter().flat_map(|own| &own.created_by);
+    std::iter::once(id)
+        .chain(earlier.filter(|id| find(id).is_some()))
+        .cloned()
+        .collect()
 }
 
 fn draw_id() -> Result<TokenId, getrandom::Error> {

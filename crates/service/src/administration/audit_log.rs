@@ -31,8 +31,8 @@ pub struct AuditedChange {
     pub action: String,
     /// The path in the API.
     pub resource: String,
-    /// The domain that the resource belongs to, if any.
-    pub domain: Option<Domain>,
+    /// The domains that the resource belongs to.
+    pub domains: Vec<Domain>,
     /// The old value, as JSON without secrets.
     pub old: Option<String>,
     /// The new value, as JSON without secrets.
@@ -93,7 +93,7 @@ impl AuditLog {
             from: change.from,
             action: change.action,
             resource: change.resource,
-            domain: change.domain,
+            domains: change.domains,
             old: change.old.map(shortened),
             new: change.new.map(shortened),
             outcome: None,
@@ -155,14 +155,12 @@ impl AuditLog {
     }
 }
 
+/// A record names all its domains, so it is shown only to those who administer all of them.
 fn is_visible(record: &AuditRecord, domain_access: &DomainAccess, handovers: &Handovers) -> bool {
-    match (domain_access, &record.domain) {
-        (DomainAccess::All, _) => true,
-        (DomainAccess::Domains(_), Some(domain)) => {
-            domain_access.has(domain) && !handovers.is_before(domain, record.id.minted_at())
-        }
-        (DomainAccess::Domains(_), None) => false,
-    }
+    let is_own =
+        |domain| domain_access.has(domain) && !handovers.is_before(domain, record.id.minted_at());
+    *domain_access == DomainAccess::All
+        || (!record.domains.is_empty() && record.domains.iter().all(is_own))
 }
 
 fn matches(record: &AuditRecord, filter: &AuditFilter) -> bool {
@@ -170,11 +168,15 @@ fn matches(record: &AuditRecord, filter: &AuditFilter) -> bool {
         part.as_ref()
             .is_none_or(|part| text.contains(part.as_str()))
     };
-    let canonical = |domain: &Option<Domain>| domain.as_ref().map(Domain::canonical);
-    let domain = canonical(&filter.domain);
+    let is_about = |wanted: &Domain| {
+        record
+            .domains
+            .iter()
+            .any(|one| one.canonical() == wanted.canonical())
+    };
     has(&record.who, &filter.who)
         && has(&record.resource, &filter.resource)
-        && (domain.is_none() || domain == canonical(&record.domain))
+        && filter.domain.as_ref().is_none_or(is_about)
 }
 
 /// Replaces a text that is too long by a note, which is valid JSON, too.

@@ -26,6 +26,8 @@ mod inbound;
 mod last_logins;
 mod live_status;
 mod mailboxes;
+mod merge_effects;
+mod message_search;
 mod mta_sts;
 mod name_scan;
 mod name_search;
@@ -76,6 +78,8 @@ pub use inbound::{
 pub use live_status::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
 pub(crate) use mailboxes::Removal;
 pub use mailboxes::{MailboxExport, MailboxReport, MessageHeader, MessageSummary};
+pub use merge_effects::MergeEffects;
+pub use message_search::MessageHistories;
 pub use name_scan::{AddressSelection, ListPage, ListPosition, ListPositionError, NamePattern};
 pub use name_search::{ExactName, FoundNames, NameMatches};
 pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Domain, EntryId, MessageId, ReversePath, UnixTime};
-use cassmail_outbound::{Outbound, QueueAction, QueueView, hint_may_match_domain};
+use cassmail_outbound::{Outbound, QueueAction, QueueView, hint_may_match_domain, original_sender};
 use cassmail_store::{
     DomainAccess, DueEntry, DuePosition, EntryState, HeldSender, QueueEntry, StoreResult,
     SuppressedRecipient,
@@ -33,7 +33,7 @@ pub struct QueueFilter {
     pub to: Option<AddressPattern>,
     /// The provider of the recipients, as the summary of the queue names it.
     pub provider: Option<String>,
-    /// The sender, or the account that has logged in to send.
+    /// The sender, the account that has logged in to send, or the address that forwards.
     pub from: Option<AddressPattern>,
     /// The time since their messages were accepted, at least.
     pub older_than: Option<Duration>,
@@ -309,9 +309,12 @@ impl QueueFilter {
     }
 
     fn matches(&self, entry: &QueueEntry, account: Option<AccountId>) -> bool {
-        let is_from = |from: &AddressPattern| match &entry.reverse_path {
-            ReversePath::Mailbox(sender) => from.matches(sender),
-            ReversePath::Null => false,
+        let is_from = |from: &AddressPattern| {
+            matches!(&entry.reverse_path, ReversePath::Mailbox(sender) if from.matches(sender))
+                || original_sender(entry).is_some_and(|sender| from.matches(&sender))
+                || entry
+                    .forward()
+                    .is_some_and(|forward| from.matches(&forward.alias))
         };
         let is_to = |to: &AddressPattern| entry.waiting().any(|one| to.matches(one));
         (self.from.as_ref().is_none_or(is_from) || (account.is_some() && entry.account == account))

@@ -215,7 +215,11 @@ fn change(number: usize) -> AuditedChange {
         from: "192.0.2.7".to_owned(),
         action: "PUT".to_owned(),
         resource: format!("/v1/domains/{number}.example"),
-        domain: format!("{number}.example").parse().ok(),
+        domains: format!("{number}.example")
+            .parse()
+            .ok()
+            .into_iter()
+            .collect(),
         old: None,
         new: None,
     }

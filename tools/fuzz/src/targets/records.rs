@@ -65,6 +65,7 @@ fn refusal() -> TraceEvent {
         reply: "550 5.1.1 Recipient address rejected: User unknown".to_owned(),
         reason: RejectReason::UnknownRecipient,
         checks: Vec::new(),
+        details: None,
     };
     TraceEvent {
         id: EventId(MessageId::from_key([8; 16])),

@@ -36,7 +36,7 @@ const SHOWN: [(&str, &str); 7] = [
 ];
 
 /// The accounts that the filters of a list match.
-pub(super) fn matching(list: &ListQuery) -> Result<AccountQuery, Problem> {
+pub(in crate::pages) fn matching(list: &ListQuery) -> Result<AccountQuery, Problem> {
     let shown = list.text("show");
     if !SHOWN.iter().any(|(value, _)| *value == shown) {
         return Err(Problem::invalid(
@@ -69,6 +69,7 @@ pub(super) async fn show(user: PageUser, list: ListQuery) -> Outcome {
     let buttons = html! {
         (main_link(user.offer(&accounts::ADD, query("/new/account", &of_domain)), "Add account"))
         (button_link(user.offer(&accounts::ADD, query("/import/accounts", &of_domain)), "Import"))
+        (list.download())
     };
     let counted = Query(FiguresQuery::default());
     let figures = match &domain {

@@ -10,6 +10,8 @@ mod passwords;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 
+pub(super) use list::matching;
+
 use super::PageState;
 use super::frame::{Page, PageUser, Tab, path};
 use super::parts::{account_path, readable_name};

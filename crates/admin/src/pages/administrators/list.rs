@@ -97,7 +97,10 @@ async fn token_table(user: &PageUser, own: &CallerInfo, list: &ListQuery) -> Sho
             }
         };
         table.row([
-            &html! { bdi { (one.label) } span.hint { (one.id) } },
+            &html! {
+                bdi { (one.label) } span.hint { (one.id) }
+                @if let Some(id) = one.created_by.first() { span.hint { "created by token " (id) } }
+            },
             &role_words(own, &one.role, &one.extras),
             &domain_words(user, one.domains.as_deref()),
             &one.owner

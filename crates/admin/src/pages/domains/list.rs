@@ -41,10 +41,9 @@ pub(super) async fn show(user: PageUser, list: ListQuery) -> Outcome {
     );
     let verb = if wanted.q.is_some() { " found" } else { "" };
     page.state(format!("{}{verb}.", count(found.count, "domain")))
-        .aside(main_link(
-            user.offer(&domains::ADD, "/new/domain"),
-            "Add domain",
-        ))
+        .aside(html! {
+            (main_link(user.offer(&domains::ADD, "/new/domain"), "Add domain")) (list.download())
+        })
         .show(html! {
             (own_attention(&user).await)
             (list.filters().search("q", "Part of a name").finish())

@@ -199,9 +199,14 @@ impl Typed {
 
     /// The words of a field, separated by spaces, commas or line ends.
     pub(in crate::pages) fn words(&self, name: &str) -> Vec<String> {
-        let words = self.text(name).split([' ', ',', '\t', '\r', '\n']);
+        let words = self.text(name).split([' ', ',', ';', '\t', '\r', '\n']);
         let words = words.filter(|word| !word.is_empty());
         words.map(str::to_owned).collect()
+    }
+
+    /// All fields with their values.
+    pub(in crate::pages) fn pairs(&self) -> &[(String, String)] {
+        &self.fields
     }
 
     pub(in crate::pages) fn is_set(&self, name: &str) -> bool {

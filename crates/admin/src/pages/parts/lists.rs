@@ -56,6 +56,16 @@ impl ListQuery {
         )
     }
 
+    /// The button for the whole list as a file, with the same filters.
+    pub(in crate::pages) fn download(&self) -> Markup {
+        let fields: Vec<_> = self
+            .filter_fields()
+            .map(|(name, value)| (&**name, &**value))
+            .collect();
+        let file = query(&format!("{}.csv", self.path), &fields);
+        html! { a.button href=(file) download { "Download CSV" } }
+    }
+
     /// The filters that are set.
     pub(in crate::pages) fn filter_fields(&self) -> impl Iterator<Item = &(String, String)> {
         self.kept.iter().filter(|(_, value)| !value.is_empty())

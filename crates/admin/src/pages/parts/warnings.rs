@@ -1,13 +1,39 @@
-//! Warnings after a change with which mail no longer arrives.
+//! Warnings before a change that cannot be undone, and after one with which mail no longer arrives.
 
 use axum::Json;
 
-use super::readable_name;
+use super::form::Form;
+use super::{caution, readable_name};
 use crate::api::List;
 use crate::api::addresses::{self, ReferenceInfo};
-use crate::pages::frame::Submission;
+use crate::api::effects::Effects;
+use crate::pages::frame::{CONFIRMED, FORM_TOKEN, Submission};
+use crate::problem::Problem;
 
 impl Submission {
+    /// The form that repeats this one with a tick, if its effects need one and it has none.
+    pub(in crate::pages) async fn second_step(
+        &self,
+        action: String,
+        effects: impl Future<Output = Result<Json<Effects>, Problem>>,
+    ) -> Result<Option<Form<'_>>, Problem> {
+        if self.form.is_set(CONFIRMED) {
+            return Ok(None);
+        }
+        let warnings = effects.await?.0.warnings;
+        let mut form = Form::new(action, self.user.form_token(), None);
+        for (name, value) in self
+            .form
+            .pairs()
+            .iter()
+            .filter(|(name, _)| name != FORM_TOKEN)
+        {
+            form = form.hidden(name, value);
+        }
+        let form = form.text(caution(warnings.join(" ")));
+        Ok((!warnings.is_empty()).then(|| form.confirmation("I know that this cannot be undone")))
+    }
+
     /// A notice, followed by warnings if mail for `address` does not arrive. `name` is what these
     /// call the entry.
     pub(in crate::pages) async fn with_warnings(

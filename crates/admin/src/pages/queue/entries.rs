@@ -128,7 +128,14 @@ pub(in crate::pages) fn entry_table(
 }
 
 fn sender(user: &PageUser, entry: &QueueEntryInfo) -> Markup {
-    if entry.from.is_empty() {
+    if let Some(alias) = entry
+        .forwarded_by
+        .as_ref()
+        .filter(|_| !entry.from.is_empty())
+    {
+        let sender = entry.original_sender.as_ref().unwrap_or(&entry.from);
+        html! { bdi { (sender) } span.hint { "forwarded by " (user.address(alias)) } }
+    } else if entry.from.is_empty() {
         quiet("delivery report")
     } else {
         user.address(&entry.from)

@@ -125,3 +125,18 @@ async fn a_change_during_a_cut_names_the_data_center_that_does_not_know_it() {
         "{page}"
     );
 }
+
+#[tokio::test]
+async fn a_star_is_refused_with_the_catch_all_and_semicolons_separate_targets() {
+    let api = with_accounts().await;
+    let mut browser = api.alice().await;
+    let targets = ("targets", "bob@here.example; carol@here.example");
+    let refused = browser
+        .submit("/new/alias", "Add alias", &[("name", "*"), targets])
+        .await;
+    refused.expect(422).shows("catch-all");
+    let added = browser
+        .submit("/new/alias", "Add alias", &[("name", "team"), targets])
+        .await;
+    added.done().shows("2 addresses");
+}

@@ -140,6 +140,7 @@ impl TestApi {
             named: Some(named.parse().unwrap()),
             accounts: vec![id],
             copies: Vec::new(),
+            forwarders: Vec::new(),
         });
         let accepted = AcceptedMessage {
             message,
@@ -154,6 +155,7 @@ impl TestApi {
             header_id: Some("m1@far.example".to_owned()),
             recipients: recipients.collect(),
             checks: Vec::new(),
+            details: None,
         };
         self.trace(EventKind::Accepted(Box::new(accepted))).await;
     }
@@ -170,6 +172,7 @@ impl TestApi {
             reply: reply.to_owned(),
             reason: RejectReason::UnknownRecipient,
             checks: Vec::new(),
+            details: None,
         };
         self.trace(EventKind::Refused(Box::new(refused))).await;
     }

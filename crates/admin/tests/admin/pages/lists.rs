@@ -224,3 +224,28 @@ async fn the_search_leads_to_what_is_typed() {
     }
     assert_eq!(browser.open("/search?q=nothing").await.problem(), "");
 }
+
+#[tokio::test]
+async fn lists_are_downloaded_with_names_as_text_and_only_what_the_login_may_see() {
+    let api = with_accounts().await;
+    api.domain("there.example").await;
+    for name in ["=2*3@here.example", "kim@there.example"] {
+        api.account(name).await;
+    }
+    api.administrator("hanna", json!({ "domains": ["here.example"] }))
+        .await;
+    let mut browser = api.browser_of("hanna").await;
+    for (list, rows, first) in [
+        ("/accounts", 3, "\"'=2*3@here.example\",enabled,0,0,"),
+        ("/accounts?q=bob", 1, "\"bob@here.example\","),
+        ("/domains", 1, "\"here.example\",3,0,0,0,2023-"),
+    ] {
+        let page = browser.open(list).await;
+        let file = browser.get(page.link("Download CSV").unwrap()).await;
+        let lines: Vec<_> = file.text.lines().skip(1).collect();
+        assert!(
+            file.kind.starts_with("text/csv") && lines.len() == rows && lines[0].starts_with(first),
+            "{file:?}"
+        );
+    }
+}

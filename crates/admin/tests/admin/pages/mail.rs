@@ -125,13 +125,15 @@ async fn the_trace_is_searched_by_what_is_typed() {
     )
     .await;
     let mut browser = api.alice().await;
-    let both = &["Rejected", "Received"][..];
+    let both = &["Rejected", "Delivered"][..];
     for (typed, expected) in [
-        (("q", BOB), &["Received"][..]),
+        (("q", BOB), &["Delivered"][..]),
         (("q", "here.example"), both),
         (("q", "198.51.100.0/24"), both),
-        (("q", "<m1@far.example>"), &["Received"]),
-        (("q", "m1@far.example"), &["Received"]),
+        (("q", "<m1@far.example>"), &["Delivered"]),
+        (("q", "m1@far.example"), &["Delivered"]),
+        (("q", "other.example"), &["Rejected"]),
+        (("event", "all"), &["Rejected", "Received"]),
         (("source", "192.0.2.1"), &[]),
         (("event", "refused"), &["Rejected"]),
         (("event", "marked"), &[]),
@@ -162,7 +164,7 @@ async fn a_traced_message_leads_to_its_place_in_the_mailbox() {
         .await;
     let mut browser = api.alice().await;
     let list = browser.open("/messages").await;
-    let message = browser.follow(&list, "Received").await;
+    let message = browser.follow(&list, "Delivered").await;
     for text in [
         "ann@far.example",
         "sales@here.example",

@@ -20,6 +20,7 @@ mod mail;
 mod many_accounts;
 mod own_login;
 mod queue;
+mod second_steps;
 mod sessions;
 mod sizes;
 mod system;

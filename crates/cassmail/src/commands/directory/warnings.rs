@@ -14,6 +14,11 @@ const MAX_WARNINGS: usize = 10;
 /// Warns if mail for an address, or for one of its targets, does not arrive. `name` is what the
 /// warning calls the entry.
 pub(super) async fn of_delivery(client: &Client, address: &str, name: &str) {
+    if let Some(domain) = address.strip_prefix("*@") {
+        warn(&[format!(
+            "* is no wildcard; set a catch-all: cassmail domain catch-all {domain} ADDRESS"
+        )]);
+    }
     if let Some(delivery) = delivery(client, address).await {
         warn(&delivery.warnings(name));
     }
