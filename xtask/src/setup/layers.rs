@@ -16,7 +16,7 @@ use crate::command::{command, root, say};
 
 /// The programs with which the tests send, fetch and compare: the name of the layers, and their
 /// packages. Thunderbird has 88 MB to download and 306 MB on the disk; only Firefox is as large.
-const LAYERS: [(&str, &[&str]); 17] = [
+const LAYERS: [(&str, &[&str]); 19] = [
     // With the program that installs a base for images.
     ("buildah", &["buildah", "debootstrap", "wget"]),
     // With an authority that it can ask without a network.
@@ -44,12 +44,18 @@ const LAYERS: [(&str, &[&str]); 17] = [
     ("knot", &["knot"]),
     // lintian excludes nothing, but has 125 packages.
     ("lintian", &["lintian"]),
+    ("nginx", &["nginx", "python3-certbot-nginx", "pebble"]),
     ("opendkim", &["opendkim"]),
     ("opensmtpd", &["opensmtpd"]),
     // With the mechanisms for a login at a smarthost.
     ("postfix", &["postfix", "libsasl2-modules"]),
     // With a scanner for viruses, without its signatures.
     ("rspamd", &["rspamd", "clamav-daemon"]),
+    // With a web server that takes port 80.
+    (
+        "systemd",
+        &["systemd", "systemd-container", "dbus", "apache2"],
+    ),
     ("thunderbird", &["thunderbird"]),
     // With programs that sign zones.
     ("unbound", &["unbound", "ldnsutils"]),

@@ -1,10 +1,12 @@
-//! The hook of the package, which gives the service each new certificate of certbot.
+//! Certificates from files: those of certbot, which a hook gives the service, and additional ones.
+
+use cassmail_e2e::{ManualStep, manual_section};
 
 use crate::machine::{DebianMachine, until_listening};
 use crate::setup::SETUP;
 
 /// An authority for tests: pebble, which looks for the answer on port 80.
-const PEBBLE: &str = r#"
+pub(crate) const PEBBLE: &str = r#"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost \
     -addext subjectAltName=DNS:localhost -keyout /run/pebble.key -out /run/pebble.pem 2> /dev/null
 cat > /run/pebble.json << 'END'
@@ -83,4 +85,87 @@ fn the_hook_ignores_certificates_of_other_servers() {
     machine.typed(&served("/run/new/fullchain.pem"));
     let modes = "stat --format '%a %G' /etc/cassmail/fullchain.pem /etc/cassmail/privkey.pem";
     assert_eq!(machine.typed(modes), "644 root\n640 cassmail\n");
+}
+
+#[test]
+fn behind_nginx_the_pages_and_the_mail_ports_have_the_certificate_of_certbot() {
+    let Some(machine) = DebianMachine::with_program("nginx") else {
+        return;
+    };
+    machine.install();
+    machine.typed("nginx");
+    machine.run(SETUP).assert_success();
+    let names = "mail.clinic.example autoconfig.clinic.example mta-sts.clinic.example";
+    let pebble = PEBBLE.replace(
+        "localhost mail.clinic.example",
+        &format!("localhost\n::1 {names}"),
+    );
+    machine.typed(&[pebble, until_listening(14000)].concat());
+    machine.typed(
+        "printf '%s\\n' '' non-interactive no-verify-ssl server=https://localhost:14000/dir \
+            agree-tos register-unsafely-without-email >> /etc/letsencrypt/cli.ini",
+    );
+    for step in manual_section("manual/public-web.md", "Behind a web server") {
+        match step {
+            ManualStep::Write { file, text } => {
+                machine.typed(&format!("cat >> {file} << 'END'\n{text}END"))
+            }
+            ManualStep::Run { command, .. } => machine.typed(&command),
+        };
+    }
+    for step in [
+        "true",
+        "certbot renew --force-renewal --no-random-sleep-on-renew",
+    ] {
+        machine.typed(step);
+        machine.typed(&served(
+            "/etc/letsencrypt/live/mail.clinic.example/fullchain.pem",
+        ));
+        machine.typed(
+            "curl -sk https://localhost:15000/roots/0 > /run/root.pem
+            get() { curl --silent --fail --location --cacert /run/root.pem \"$@\"; }
+            get http://autoconfig.clinic.example/mail/config-v1.1.xml | grep '<port>995'
+            get --connect-to ::127.0.0.1: https://mail.clinic.example/ | grep -i password",
+        );
+    }
+}
+
+#[test]
+fn an_additional_certificate_never_brings_the_self_signed_one_back() {
+    let Some(machine) = DebianMachine::on_the_internet() else {
+        return;
+    };
+    machine.install();
+    machine.publish_name();
+    machine.typed(&format!("{SETUP} --accept-acme-terms"));
+    machine.typed(
+        r#"cd /etc/cassmail
+        printf '[tls.additional_certificates]\n"%s" = "%s"\n' $PWD/2.pem $PWD/2.key \
+            >> cassmail.toml"#,
+    );
+    let issuer = |options: &str| {
+        machine.typed(&format!(
+            "openssl s_client -connect 127.0.0.1:995 {options} < /dev/null | grep ^issuer"
+        ))
+    };
+    for (kind, for_modern) in [
+        ("rsa:2048", "Pebble"),
+        ("ec -pkeyopt ec_paramgen_curve:P-256", "web"),
+    ] {
+        machine.typed(&format!(
+            "cd /etc/cassmail
+            openssl req -x509 -newkey {kind} -nodes -subj /CN=mail -keyout 2.key -out 2.pem \
+                -CA /run/internet/web.pem -CAkey /run/internet/web.key \
+                -addext basicConstraints=CA:false -addext subjectAltName=DNS:mail.clinic.example
+            chown cassmail 2.key
+            systemctl restart cassmail{}",
+            until_listening(443)
+        ));
+        machine.assert_trusted();
+        assert!(issuer("").contains(for_modern));
+        assert!(!machine.typed("cassmail status").contains("self-signed"));
+        if kind.starts_with("rsa") {
+            assert!(issuer("-tls1_2 -sigalgs RSA+SHA256").contains("web"));
+        }
+    }
 }

@@ -1,0 +1,73 @@
+//! The package under a real systemd, which boots the machine of the test in a container.
+
+use crate::machine::DebianMachine;
+use crate::setup::{CURL, SETUP};
+
+/// Boots with the real `systemctl`, and with no services of the system that runs the test.
+const BOOT: &str = "
+cp /run/systemctl /usr/bin/systemctl
+find /etc/systemd/system/multi-user.target.wants /etc/systemd/system/timers.target.wants \
+    -type l ! -name 'cassmail*' ! -name 'apache2*' -delete
+root=/run/root
+mkdir $root
+mount -t tmpfs -o mode=755 tmpfs $root
+for folder in usr etc var; do mkdir $root/$folder; mount --bind /$folder $root/$folder; done
+cp -a /bin /sbin /lib* $root
+setsid systemd-nspawn --directory $root --boot --register no --keep-unit --private-network \
+    --link-journal no --console pipe > /run/boot.log 2>&1 < /dev/null &
+for try in $(seq 600); do
+    nsenter --all --target \"$(pgrep -xo systemd)\" systemctl is-active multi-user.target && exit
+    sleep 0.2
+done
+cat /run/boot.log
+exit 1
+";
+
+#[test]
+fn mail_flows_after_a_boot_at_which_a_web_server_gets_port_80_first() {
+    let Some(machine) = DebianMachine::with_program("systemd") else {
+        return;
+    };
+    machine.install();
+    machine.typed(&format!(
+        "{SETUP} --accept-acme-terms --no-start
+        systemctl enable cassmail
+        mkdir /etc/systemd/system/cassmail.service.d
+        printf '[Unit]\\nAfter=apache2.service' > /etc/systemd/system/cassmail.service.d/late.conf"
+    ));
+    let layers = cassmail_e2e::layers("systemd").expect("it is installed");
+    let real = [
+        layers.join("usr/bin/systemctl"),
+        "/usr/bin/systemctl".into(),
+    ];
+    let real = real
+        .iter()
+        .find(|path| path.exists())
+        .expect("it is installed");
+    std::fs::copy(real, machine.file("/run/systemctl")).expect("free disk space");
+    machine.typed(BOOT);
+    let inside = |lines: &str| {
+        machine.typed(&format!(
+            "nsenter --all --target $(pgrep -xo systemd) sh -eux << 'END'
+            soon() {{ timeout 120 sh -c \"until $1; do sleep 0.5; done\"; }}
+            {lines}\nEND"
+        ))
+    };
+    inside(&format!(
+        "soon 'journalctl -u cassmail | grep service.started'
+        cassmail status | grep '^now.*0.0.0.0:80'
+        journalctl -u cassmail -p warning | grep 0.0.0.0:80
+        echo 'Subject: booted' | {CURL} smtps://mail.clinic.example --crlf -T - \
+            --mail-from ann@clinic.example --mail-rcpt ann@clinic.example
+        {CURL} pop3s://mail.clinic.example/1 | grep booted
+        systemctl reload cassmail
+        soon 'journalctl -u cassmail | grep service.reloaded'
+        systemctl stop apache2
+        soon '! cassmail status | grep :80'
+        curl --silent --include http://localhost/ | grep 308"
+    ));
+    assert_eq!(
+        inside("systemctl show --value -p NRestarts cassmail"),
+        "0\n"
+    );
+}
