@@ -131,7 +131,11 @@ fn a_name_that_points_elsewhere_is_not_ordered_and_holds_up_no_other() {
     scene.server.start_again_after(Duration::ZERO);
     assert_eq!(scene.trusted(scene.https, HOSTNAME), Some(own));
     scene.new_certificate(AUTOCONFIG, None);
-    scene.wait_for_line(MTA_STS, "not ordered: it does not point to this server");
+    // The server knows only its loopback address.
+    scene.wait_for_line(
+        MTA_STS,
+        "not ordered: unknown whether it points to this server",
+    );
     scene
         .server
         .administer(&["certificate", "renew", MTA_STS], "");

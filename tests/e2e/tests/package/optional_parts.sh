@@ -3,7 +3,7 @@ drop=/var/spool/cassmail
 authorities=/etc/ssl/certs/ca-certificates.crt
 
 soon() {
-    for try in $(seq 300); do "$@" && return; sleep 0.5; done
+    for try in $(seq 120); do "$@" && return; sleep 1; done
     cassmail status >&2
     return 1
 }
@@ -11,7 +11,7 @@ says() { cassmail status | grep -E "$1"; }
 lacks() { cassmail status > /run/status && ! grep -E "$1" /run/status; }
 is_well() { lacks 'does not work|not fully checked'; }
 renew() { cassmail certificate renew mail.clinic.example || true; }
-restart() { systemctl restart cassmail; soon test -S /run/cassmail/admin.sock; }
+restart() { systemctl restart cassmail; soon says 'running since'; }
 send() { python3 /run/world.py "$1"; }
 gets() { [ "$(send file)" = "$1" ]; }
 
