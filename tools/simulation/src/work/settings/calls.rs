@@ -131,8 +131,11 @@ mod tests {
     const OTHER_CALLS: &[&str] = &[
         // They change nothing that nodes share.
         "POST accounts/check",
+        "POST accounts/*/retention/effects",
         "POST aliases/check",
         "POST certificates/reload",
+        "POST domains/*/rename/effects",
+        "POST domains/*/retention/effects",
         "POST exports",
         "POST self/second-factor/key",
         "POST store/backup",
