@@ -8,6 +8,7 @@ use crate::setup::SETUP;
 /// An authority for tests: pebble, which looks for the answer on port 80.
 pub(crate) const PEBBLE: &str = r#"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost \
+    -addext basicConstraints=CA:FALSE \
     -addext subjectAltName=DNS:localhost -keyout /run/pebble.key -out /run/pebble.pem 2> /dev/null
 cat > /run/pebble.json << 'END'
 { "pebble": {
