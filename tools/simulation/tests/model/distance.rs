@@ -213,7 +213,8 @@ async fn twice_the_rate_of_the_link_continues_as_in_a_cut_until_the_load_falls()
     let full = Health::Degraded("the link to dc2 is full".to_owned());
     assert_eq!(states, [Health::Healthy, full]);
     assert!(site.servers[0].store.figures().is_link_full);
-    let (_, mut states) = join(site.offer(0, 60, 400_000, SECOND * 4), site.watch(240)).await;
+    // A probe fails by chance if it meets a message, so one recovery in twenty takes four minutes.
+    let (_, mut states) = join(site.offer(0, 200, 400_000, SECOND * 4), site.watch(800)).await;
     assert_eq!(states.pop(), Some(Health::Healthy));
     let is_healing = |state: &_| matches!(state, Health::Degraded(how) if how.contains("to heal"));
     assert!(states[1..].iter().all(is_healing), "{states:?}");
