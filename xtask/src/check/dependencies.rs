@@ -201,7 +201,12 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
     ("cassmail-sending-cases", &[], RUNTIMES),
     ("cassmail-skip", &[], RUNTIMES),
     ("cassmail-bench", &[], &["fjall", "scylla", "axum"]),
-    ("cassmail-e2e", &[], &["fjall", "scylla", "axum"]),
+    (
+        "cassmail-testbed",
+        &[],
+        &["tokio", "fjall", "scylla", "axum"],
+    ),
+    ("cassmail-e2e", &[], &[]),
     (
         "cassmail-fuzz",
         &[
@@ -263,7 +268,7 @@ const LICENCES: [&str; 13] = [
 /// Crates that may occur in two versions, each with its reason.
 const TWICE: [(&str, &str); 7] = [
     ("base64", "instant-acme has the older one"),
-    ("getrandom", "ring has the older one"),
+    ("getrandom", "scylla's rand has the older one"),
     (
         "hashbrown",
         "fjall's dashmap and quick_cache have older ones",
@@ -274,7 +279,7 @@ const TWICE: [(&str, &str); 7] = [
     ),
     ("rand", "scylla, the driver of Cassandra, has the older one"),
     ("rand_core", "below that rand"),
-    ("synstructure", "only at build time, below scylla"),
+    ("untrusted", "aws-lc-rs has the older one"),
 ];
 
 /// All violations.

@@ -3,7 +3,7 @@
 //! Packages of mail servers exclude each other, and a test must not change the system's mail. So
 //! apt installs each one in its own namespace, whose `/usr`, `/etc` and `/var` write to a folder
 //! under `target/layers`. Users, queues and settings are there as Debian creates them, and the
-//! system does not see them. The tests run the programs with these layers (`cassmail_e2e`,
+//! system does not see them. The tests run the programs with these layers (`cassmail_testbed`,
 //! `Enclosure`).
 
 use std::fs;

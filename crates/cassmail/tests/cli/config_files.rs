@@ -58,7 +58,7 @@ fn a_missing_file_fails_the_check_as_it_fails_the_start() {
     for (key, text) in cases() {
         let server = ServerFolder::configured("");
         let (chain, private) = (server.path("chain"), server.path("key"));
-        cassmail_e2e::write_certificate(&["here.example"], &chain, &private);
+        cassmail_testbed::write_certificate(&["here.example"], &chain, &private);
         let text = format!("data_dir = 'FOLDER/data'\n{LOCAL}{text}");
         let text = text.replace("FOLDER", server.folder.path().to_str().unwrap());
         std::fs::write(server.path("cassmail.toml"), text).unwrap();

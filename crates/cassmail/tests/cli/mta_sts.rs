@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use cassmail_e2e::{Record, serve_names};
+use cassmail_testbed::{Record, serve_names};
 
 use crate::run::{CommandResult, ServerFolder};
 

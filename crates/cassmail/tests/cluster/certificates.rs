@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use cassmail_e2e::{Configuration, Pebble, Port, Record, Server, free_port, serve_names};
+use cassmail_testbed::{Configuration, Pebble, Port, Record, Server, free_port, serve_names};
 
 use crate::daily_jobs::wait_until;
 

@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Conversation, Deadline, Maildrop, PASSWORD, Port, Server, settings,
 };
 

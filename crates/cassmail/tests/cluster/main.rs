@@ -29,7 +29,7 @@ mod status;
 mod timeouts;
 mod upgrade;
 
-use cassmail_e2e::settings;
+use cassmail_testbed::settings;
 
 fn contact_points() -> Vec<String> {
     settings::cassandra().contact_points

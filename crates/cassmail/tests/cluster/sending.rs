@@ -5,7 +5,7 @@ use std::fs;
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Conversation, Deadline, MailReceiver, PASSWORD, Port, Server, letter, settings,
     stuffed,
 };

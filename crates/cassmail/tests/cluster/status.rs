@@ -1,6 +1,6 @@
 //! `status` and `cluster` on Cassandra.
 
-use cassmail_e2e::{Configuration, Server};
+use cassmail_testbed::{Configuration, Server};
 use serde_json::Value;
 
 use crate::daily_jobs::wait_until;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use cassmail_e2e::{Server, run, settings};
+use cassmail_testbed::{Server, run, settings};
 use parking_lot::Mutex;
 
 use crate::released::{

@@ -1,4 +1,4 @@
-//! The real binary over real sockets, with the clients of `tests/e2e/src`.
+//! The real binary over real sockets, with the clients of `tools/testbed/src`.
 
 mod connections;
 mod transcripts;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_e2e::{PASSWORD, Server};
+use cassmail_testbed::{PASSWORD, Server};
 
 /// A command, and one that shows its result. `#` stands for a new number. Each record has several
 /// settings here; the first three are members of sets, and so all their numbers stay.

@@ -5,13 +5,13 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_e2e::{
-    Configuration, Conversation, Deadline, MailReceiver, Maildrop, PASSWORD, Port, ProgramResult,
-    Record, Server, letter, run, serve_names, settings, stuffed,
-};
 use cassmail_net::ProcessClock;
 use cassmail_store::{Store as _, sending_stops};
 use cassmail_store_cassandra::{Cassandra, Login, Options};
+use cassmail_testbed::{
+    Configuration, Conversation, Deadline, MailReceiver, Maildrop, PASSWORD, Port, ProgramResult,
+    Record, Server, letter, run, serve_names, settings, stuffed,
+};
 use tempfile::{NamedTempFile, TempDir};
 
 const BOB: &str = "bob@here.example";

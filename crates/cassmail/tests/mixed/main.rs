@@ -10,7 +10,7 @@ mod team;
 
 use std::time::Duration;
 
-use cassmail_e2e::{Server, settings};
+use cassmail_testbed::{Server, settings};
 
 use crate::administrator::Administrator;
 use crate::cluster::{Cluster, OutgoingMail, deliver_and_fetch, signing_keys};

@@ -1,6 +1,6 @@
 //! The owner of a mailbox, who changes her password and keeps her mail on the server.
 
-use cassmail_e2e::{Conversation, Maildrop, PASSWORD, Port, Server, Wire, letter, stuffed};
+use cassmail_testbed::{Conversation, Maildrop, PASSWORD, Port, Server, Wire, letter, stuffed};
 
 const ANN: &str = "ann@here.example";
 

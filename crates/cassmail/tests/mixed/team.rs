@@ -1,6 +1,6 @@
 //! Two mailboxes that get the same mail, in each stored form. One keeps it, the other removes it.
 
-use cassmail_e2e::{Conversation, Maildrop, PASSWORD, Port, Server, letter, stuffed};
+use cassmail_testbed::{Conversation, Maildrop, PASSWORD, Port, Server, letter, stuffed};
 
 const TEAM: &str = "both@here.example";
 const KEEPER: &str = "keeper@here.example";

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Deadline, NameServer, Pebble, Port, Record, Server, faketime, free_port,
     settings,
 };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Conversation, Deadline, MailReceiver, Maildrop, PASSWORD, Port, Server, Wire,
     ask, ask_with,
 };

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{Options, Port, Server, run};
+use cassmail_testbed::{Options, Port, Server, run};
 
 use crate::skip::present;
 

@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{Conversation, Maildrop, Message, Port, Server, delivery, large, settings};
+use cassmail_testbed::{Conversation, Maildrop, Message, Port, Server, delivery, large, settings};
 
 use crate::skip::keeps;
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{Configuration, Port, Server, run};
+use cassmail_testbed::{Configuration, Port, Server, run};
 
 use crate::skip::has_python_packages;
 

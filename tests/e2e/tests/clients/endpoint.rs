@@ -6,7 +6,7 @@ use std::process::Command;
 use std::thread::{self, ScopedJoinHandle};
 use std::time::Duration;
 
-use cassmail_e2e::{PASSWORD, Port, ProgramResult, Server, run};
+use cassmail_testbed::{PASSWORD, Port, ProgramResult, Server, run};
 
 /// How a connection starts TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

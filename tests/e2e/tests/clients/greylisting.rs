@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Conversation, Maildrop, PASSWORD, Port, Server, faketime, serve_names, settings,
 };
 

@@ -6,7 +6,7 @@
 use std::io::{Read, Write};
 use std::sync::Arc;
 
-use cassmail_e2e::{Port, Server, Wire};
+use cassmail_testbed::{Port, Server, Wire};
 use rustls::{ClientConfig, ClientConnection};
 
 const TLS_1_0: [u8; 2] = [3, 1];
@@ -122,7 +122,7 @@ fn agree(server: &Server, port: Port, config: &Arc<ClientConfig>) -> HandshakeRe
 
 fn offering(names: &[&str]) -> Arc<ClientConfig> {
     let mut config =
-        cassmail_e2e::without_verification().expect("the library has versions and suites");
+        cassmail_testbed::without_verification().expect("the library has versions and suites");
     config.alpn_protocols = names.iter().map(|name| name.as_bytes().to_vec()).collect();
     Arc::new(config)
 }

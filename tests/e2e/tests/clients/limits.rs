@@ -1,6 +1,6 @@
 //! Receives and delivers large messages with little memory.
 
-use cassmail_e2e::{Conversation, Maildrop, Port, Server, delivery, large, settings};
+use cassmail_testbed::{Conversation, Maildrop, Port, Server, delivery, large, settings};
 
 /// The size limit of development mode, in bytes.
 const MAX_MESSAGE_SIZE: usize = 50 * 1024 * 1024;

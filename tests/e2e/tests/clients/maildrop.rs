@@ -1,6 +1,6 @@
 //! Several POP3 sessions on one maildrop, and sessions that end early.
 
-use cassmail_e2e::{Conversation, Maildrop, Options, Port, Server};
+use cassmail_testbed::{Conversation, Maildrop, Options, Port, Server};
 
 use crate::skip::keeps;
 

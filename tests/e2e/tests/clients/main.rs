@@ -1,7 +1,7 @@
 //! Real clients, and connections that break, with the real binary in development mode.
 //!
 //! A client that is not installed is skipped, and the test says so. In CI that is a failure.
-//! See `cassmail_e2e::settings` for all variables.
+//! See `cassmail_testbed::settings` for all variables.
 
 mod acme;
 mod browser;

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{ManualStep, is_alike, manual_steps, run, settings};
+use cassmail_testbed::{ManualStep, is_alike, manual_steps, run, settings};
 
 /// The time limit of each command.
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::process::Command;
 
-use cassmail_e2e::{Conversation, Maildrop, PASSWORD, Port, Server};
+use cassmail_testbed::{Conversation, Maildrop, PASSWORD, Port, Server};
 
 use crate::endpoint::{
     ClientRun, DELIVERY, Endpoint, POP3_WITH_TLS, POP3_WITHOUT_TLS, TlsMode, login,

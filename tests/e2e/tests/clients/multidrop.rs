@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use cassmail_e2e::{Configuration, Conversation, GETMAIL, Maildrop, Port, Server, Wire};
+use cassmail_testbed::{Configuration, Conversation, GETMAIL, Maildrop, Port, Server, Wire};
 
 use crate::endpoint::{ClientRun, Endpoint, TlsMode, files, run_successfully};
 use crate::manual;

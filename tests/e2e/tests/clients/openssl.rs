@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{Configuration, Port, Server, run};
+use cassmail_testbed::{Configuration, Port, Server, run};
 
 use crate::skip::{present, say};
 

@@ -4,7 +4,7 @@
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Conversation, MailReceiver, PASSWORD, Port, Server, letter, settings, stuffed,
 };
 

@@ -1,6 +1,6 @@
 //! Messages that must be refused.
 
-use cassmail_e2e::{ACCOUNTS, Conversation, Maildrop, Message, Port, Server, refused};
+use cassmail_testbed::{ACCOUNTS, Conversation, Maildrop, Message, Port, Server, refused};
 
 #[test]
 fn a_message_that_breaks_the_rules_is_refused_and_nothing_of_it_is_delivered() {

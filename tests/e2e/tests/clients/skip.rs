@@ -3,8 +3,8 @@
 use std::io::Write;
 use std::path::Path;
 
-use cassmail_e2e::{Configuration, Server, installed, settings};
 use cassmail_skip::{NO_CLUSTER, NO_SECOND_DATA_CENTER, skip};
+use cassmail_testbed::{Configuration, Server, installed, settings};
 
 /// Whether a test with this client can run.
 pub(crate) fn present(program: &str) -> bool {

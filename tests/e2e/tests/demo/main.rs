@@ -8,7 +8,7 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{run, settings};
+use cassmail_testbed::{run, settings};
 use rustix::process::Signal;
 
 use terminal::{Terminal, demo_arguments, has_programs};

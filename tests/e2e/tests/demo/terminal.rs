@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
-use cassmail_e2e::{Deadline, Process, installed, run, settings};
 use cassmail_skip::skip;
+use cassmail_testbed::{Deadline, Process, installed, run, settings};
 use rustix::process::{Pid, Signal, geteuid, kill_process, kill_process_group};
 use tempfile::TempDir;
 

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use cassmail_e2e::{ACCOUNTS, Options, PASSWORD, Port, Server, run, settings};
+use cassmail_testbed::{ACCOUNTS, Options, PASSWORD, Port, Server, run, settings};
 
 /// The time of each scene, and until the server notices that its clients have left.
 const ATTACK_TIMEOUT: Duration = Duration::from_mins(10);

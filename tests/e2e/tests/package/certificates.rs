@@ -1,6 +1,6 @@
 //! Certificates from files: those of certbot, which a hook gives the service, and additional ones.
 
-use cassmail_e2e::{ManualStep, manual_section};
+use cassmail_testbed::{ManualStep, manual_section};
 
 use crate::machine::{DebianMachine, until_listening};
 use crate::setup::SETUP;

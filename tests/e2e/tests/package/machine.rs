@@ -9,8 +9,8 @@ use std::process::Command;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use cassmail_e2e::{Enclosure, Machine, installed, layers, run, settings};
 use cassmail_skip::skip;
+use cassmail_testbed::{Enclosure, Machine, installed, layers, run, settings};
 use tempfile::TempDir;
 
 /// The time limit for building the package.

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use cassmail_e2e::{ManualStep, is_alike, manual_steps, settings};
+use cassmail_testbed::{ManualStep, is_alike, manual_steps, settings};
 
 use crate::machine::{DebianMachine, package, until_listening};
 use crate::setup::{CURL, SETUP};

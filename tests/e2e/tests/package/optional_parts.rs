@@ -1,7 +1,7 @@
 //! Each optional part breaks in turn, while the server runs and before its start. Mail flows or is
 //! deferred as the manual says, and `status` names the part until it is mended.
 
-use cassmail_e2e::{ManualStep, manual_section};
+use cassmail_testbed::{ManualStep, manual_section};
 
 use crate::certificates::PEBBLE;
 use crate::machine::{DebianMachine, until_listening};

@@ -1,7 +1,7 @@
 //! What Debian's own tools say about the package.
 
-use cassmail_e2e::installed;
 use cassmail_skip::skip;
+use cassmail_testbed::installed;
 
 use crate::machine::{DebianMachine, package, sendmail_package};
 

@@ -35,7 +35,7 @@ fn mail_flows_after_a_boot_at_which_a_web_server_gets_port_80_first() {
         mkdir /etc/systemd/system/cassmail.service.d
         printf '[Unit]\\nAfter=apache2.service' > /etc/systemd/system/cassmail.service.d/late.conf"
     ));
-    let layers = cassmail_e2e::layers("systemd").expect("it is installed");
+    let layers = cassmail_testbed::layers("systemd").expect("it is installed");
     let real = [
         layers.join("usr/bin/systemctl"),
         "/usr/bin/systemctl".into(),

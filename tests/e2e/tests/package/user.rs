@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_e2e::{Deadline, ManualStep, ProgramResult, is_alike, manual_steps};
+use cassmail_testbed::{Deadline, ManualStep, ProgramResult, is_alike, manual_steps};
 
 use crate::machine::{DebianMachine, until_listening};
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cassmail_e2e::{EnclosedProgram, Enclosure};
+use cassmail_testbed::{EnclosedProgram, Enclosure};
 
 /// The port on the loopback only shows that it is ready.
 const CONFIGURATION: &str = "server:\n  listen: [198.18.0.53@53, 127.0.0.1@5301]\n  rundir: /run\n\

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{run, settings};
+use cassmail_testbed::{run, settings};
 
 use crate::skip::say;
 

@@ -6,8 +6,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 
-use cassmail_e2e::{Configuration, Record, Server, free_address, serve_names, write_certificate};
 use cassmail_skip::skip;
+use cassmail_testbed::{
+    Configuration, Record, Server, free_address, serve_names, write_certificate,
+};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
@@ -51,7 +53,7 @@ fn the_policy_of_a_domain_is_fetched_from_its_web_server() {
 
 /// Answers each request with the policy, until the tests end.
 fn serve_policy(listener: TcpListener, chain: &Path, key: &Path) {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let certificate = CertificateDer::from_pem_file(chain).expect("a certificate");
     let key = PrivateKeyDer::from_pem_file(key).expect("a key");
     let config = ServerConfig::builder_with_provider(provider)

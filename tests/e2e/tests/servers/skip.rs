@@ -3,8 +3,8 @@
 use std::io::Write;
 use std::path::PathBuf;
 
-use cassmail_e2e::layers;
 use cassmail_skip::skip;
+use cassmail_testbed::layers;
 
 /// The layers of a package, if they are there.
 pub(crate) fn installed(package: &str) -> Option<PathBuf> {

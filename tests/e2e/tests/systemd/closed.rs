@@ -1,7 +1,7 @@
 //! Folders with wrong permissions or owners.
 
-use cassmail_e2e::installed;
 use cassmail_skip::skip;
+use cassmail_testbed::installed;
 
 use crate::backup::{CASSMAIL, CONFIGURATION, furnish};
 use crate::file::{SHIPPED, Unit};

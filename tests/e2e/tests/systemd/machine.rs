@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use cassmail_e2e::{Deadline, Process, ProgramResult, run, settings};
 use cassmail_skip::skip;
+use cassmail_testbed::{Deadline, Process, ProgramResult, run, settings};
 use tempfile::TempDir;
 
 use crate::file::Unit;

@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use cassmail_e2e::{Deadline, Process, ProgramResult, run, settings};
 use cassmail_skip::skip;
+use cassmail_testbed::{Deadline, Process, ProgramResult, run, settings};
 use rustix::fs::{CWD, FileType, Mode, OFlags, mknodat};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;

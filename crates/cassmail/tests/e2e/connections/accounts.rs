@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 
-use cassmail_e2e::{Configuration, Maildrop, Port, Server, Wire};
+use cassmail_testbed::{Configuration, Maildrop, Port, Server, Wire};
 
 const SECRET: &str = "secret";
 

@@ -1,6 +1,6 @@
 //! The HTTP API on its ports: with TLS, and in clear on this machine.
 
-use cassmail_e2e::{Port, Server, Wire, ask, write_certificate};
+use cassmail_testbed::{Port, Server, Wire, ask, write_certificate};
 
 use super::accounts::with_accounts;
 

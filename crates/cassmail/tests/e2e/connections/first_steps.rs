@@ -1,6 +1,6 @@
 //! The pages of `serve --dev`, as a newcomer opens them.
 
-use cassmail_e2e::{Options, PASSWORD, Port, Server, Wire, ask_with};
+use cassmail_testbed::{Options, PASSWORD, Port, Server, Wire, ask_with};
 
 /// Logs in, and returns the first page.
 fn first_page(connect: impl Fn() -> Wire, name: &str) -> String {

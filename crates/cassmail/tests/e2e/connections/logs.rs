@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use cassmail_e2e::{Configuration, Conversation, Maildrop, Port, Server, Wire};
+use cassmail_testbed::{Configuration, Conversation, Maildrop, Port, Server, Wire};
 
 use super::accounts::{add_accounts, greeted, maildrop};
 

@@ -2,7 +2,7 @@
 
 use std::io::{Read, Write};
 
-use cassmail_e2e::{Port, Server, Wire};
+use cassmail_testbed::{Port, Server, Wire};
 
 use super::accounts::{LineConnection, maildrop, with_accounts};
 

@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::Ipv4Addr;
 
-use cassmail_e2e::{Configuration, Conversation, Port, Server, Wire, ask, ask_with, free_port};
+use cassmail_testbed::{Configuration, Conversation, Port, Server, Wire, ask, ask_with, free_port};
 
 /// A server, and its ports without TLS and with it. `web` are more lines of `[web]`.
 fn with_public_port(configuration: &Configuration, web: &str) -> (Server, u16, u16) {

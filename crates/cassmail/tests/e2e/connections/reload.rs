@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use cassmail_e2e::{Port, Server, Wire, write_certificate};
+use cassmail_testbed::{Port, Server, Wire, write_certificate};
 
 use super::accounts::{greeted, with_accounts};
 

@@ -5,7 +5,7 @@ use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
-use cassmail_e2e::{Configuration, Port, Server};
+use cassmail_testbed::{Configuration, Port, Server};
 
 use super::accounts::{LineConnection, add_accounts, maildrop, with_accounts};
 

@@ -4,7 +4,9 @@
 use std::collections::BTreeSet;
 use std::io::Result;
 
-use cassmail_e2e::{Configuration, Conversation, Maildrop, Port, Server, Wire, delivery, stuffed};
+use cassmail_testbed::{
+    Configuration, Conversation, Maildrop, Port, Server, Wire, delivery, stuffed,
+};
 use cassmail_transcript::{Connection, Live, Pace, run_live_at};
 
 use super::world::{Plan, TranscriptServer, connect};

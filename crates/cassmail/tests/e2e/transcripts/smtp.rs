@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use cassmail_e2e::{Configuration, Maildrop, Port, Server, Wire, delivery};
+use cassmail_testbed::{Configuration, Maildrop, Port, Server, Wire, delivery};
 use cassmail_transcript::{Pace, Transcript, run_live_at};
 
 use super::world::{LivePort, Plan, TranscriptServer};

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::io::{Read, Result, Write};
 use std::path::Path;
 
-use cassmail_e2e::{Configuration, Port, Server, Wire};
+use cassmail_testbed::{Configuration, Port, Server, Wire};
 use cassmail_transcript::{Connection, Live, Transcript, transcripts_in};
 
 /// Where a transcript can run.

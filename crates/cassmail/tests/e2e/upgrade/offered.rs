@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use cassmail_e2e::{ProgramResult, run, settings};
+use cassmail_testbed::{ProgramResult, run, settings};
 use serde_json::Value;
 
 use super::released::{folder, read};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{Configuration, Maildrop, Port, Record, Server, Wire, run, serve_names};
+use cassmail_testbed::{Configuration, Maildrop, Port, Record, Server, Wire, run, serve_names};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -66,7 +66,7 @@ pub(crate) fn sending_settings(expected: &Value) -> String {
     format!(
         "{SETTINGS}[dns]\nname_servers = [\"127.0.0.1:{port}\"]\n\
          [outbound.smarthost]\nhost = \"127.0.0.1:{}\"\ntls = \"off\"\n",
-        cassmail_e2e::free_port()
+        cassmail_testbed::free_port()
     )
 }
 

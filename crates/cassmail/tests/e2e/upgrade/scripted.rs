@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use cassmail_e2e::{run, settings};
+use cassmail_testbed::{run, settings};
 
 use super::released::{COMMAND_TIMEOUT, folder, unpack};
 

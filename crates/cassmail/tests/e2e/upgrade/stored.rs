@@ -1,6 +1,6 @@
 //! Opens a copy of a released embedded store with today's binary, and compares the content.
 
-use cassmail_e2e::Server;
+use cassmail_testbed::Server;
 use serde_json::Value;
 
 use super::released::{

@@ -1,6 +1,6 @@
 //! The pages of two nodes on one Cassandra.
 
-use cassmail_e2e::{Configuration, Server};
+use cassmail_testbed::{Configuration, Server};
 
 use super::checks::{accessibility_everywhere, assert_none};
 use super::content::{ANN, BEN};
@@ -45,7 +45,9 @@ fn the_main_pages_show_both_nodes_and_one_unblocks_who_is_blocked_on_the_other()
         site.open("/");
         browser.ask(RECEIVED) == "3"
     });
-    let cassandra = cassmail_e2e::settings::cassandra().contact_points.remove(0);
+    let cassandra = cassmail_testbed::settings::cassandra()
+        .contact_points
+        .remove(0);
     let cassandra = cassandra.split(':').next().expect("an address");
     for path in ["/", "/nodes"] {
         site.open_until(path, OTHER_HOSTNAME);

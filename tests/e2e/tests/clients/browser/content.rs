@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use cassmail_e2e::PASSWORD;
+use cassmail_testbed::PASSWORD;
 use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
 
 use super::next_server::BUSY;

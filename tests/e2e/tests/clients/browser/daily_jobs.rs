@@ -1,6 +1,6 @@
 //! Jobs whose effect only a real store or a real session shows.
 
-use cassmail_e2e::PASSWORD;
+use cassmail_testbed::PASSWORD;
 
 use super::content::{ANN, OF_ANN};
 use super::site::{Site, deliver, maildrop};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 
-use cassmail_e2e::free_address;
+use cassmail_testbed::free_address;
 
 /// The domain whose mail is deferred.
 pub(super) const BUSY: &str = "busy.example";

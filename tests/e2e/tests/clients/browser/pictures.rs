@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_e2e::settings;
+use cassmail_testbed::settings;
 
 use super::content::{OF_ANN, ZOE};
 use super::driver::{Browser, Scheme};

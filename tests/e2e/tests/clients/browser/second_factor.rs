@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use cassmail_e2e::{Port, Wire, ask_with};
+use cassmail_testbed::{Port, Wire, ask_with};
 use serde_json::json;
 
 use super::checks::{accessibility_everywhere, assert_none};

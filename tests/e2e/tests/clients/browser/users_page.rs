@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_e2e::{Conversation, PASSWORD, Port, free_offset};
+use cassmail_testbed::{Conversation, PASSWORD, Port, free_offset};
 
 use super::checks::{accessibility_everywhere, assert_none, at, layout, out_of_reach};
 use super::content::{ANN, BEN, CLINIC};

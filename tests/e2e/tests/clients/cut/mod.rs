@@ -5,7 +5,7 @@ mod node;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{Deadline, run, settings};
+use cassmail_testbed::{Deadline, run, settings};
 
 use self::node::{NEW_PASSWORD, Node, OLD_PASSWORD};
 use crate::skip::may_pause_a_center;

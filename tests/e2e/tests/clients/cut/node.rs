@@ -2,7 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Conversation, Maildrop, Port, ProgramResult, Server, Wire, ask_with,
     free_offset, serve_names,
 };

@@ -1,6 +1,6 @@
 //! fetchmail, with a script of the tests as its delivery agent.
 
-use cassmail_e2e::PASSWORD;
+use cassmail_testbed::PASSWORD;
 
 use super::Fetcher;
 use crate::endpoint::{ClientRun, TlsMode, files, run_successfully, with_crlf};

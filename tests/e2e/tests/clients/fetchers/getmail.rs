@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use cassmail_e2e::{GETMAIL, PASSWORD};
+use cassmail_testbed::{GETMAIL, PASSWORD};
 
 use super::Fetcher;
 use crate::endpoint::{ClientRun, TlsMode, files, run_successfully, with_crlf};

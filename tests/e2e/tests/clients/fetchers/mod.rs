@@ -7,7 +7,7 @@ mod libraries;
 mod mpop;
 mod mutt;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Conversation, Maildrop, Message, Options, Port, Server, delivery, generated, installed,
     stuffed, written,
 };

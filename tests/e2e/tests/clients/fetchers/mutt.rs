@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use cassmail_e2e::{Maildrop, PASSWORD, Port};
+use cassmail_testbed::{Maildrop, PASSWORD, Port};
 
 use super::Fetcher;
 use crate::endpoint::{ClientRun, TlsMode, with_crlf};

@@ -5,7 +5,7 @@ mod token;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Conversation, Deadline, Maildrop, Port, ProgramResult, Server, Wire, run,
 };
 

@@ -1,6 +1,6 @@
 //! curl: one process for all messages, which reuses its connections.
 
-use cassmail_e2e::Message;
+use cassmail_testbed::Message;
 
 use super::Sender;
 use crate::endpoint::{ClientRun, TlsMode, login, run_successfully};

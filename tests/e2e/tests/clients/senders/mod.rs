@@ -6,7 +6,7 @@ mod mutt;
 mod smtplib;
 mod swaks;
 
-use cassmail_e2e::{Maildrop, Message, Port, Server, delivery, generated, written};
+use cassmail_testbed::{Maildrop, Message, Port, Server, delivery, generated, written};
 
 use crate::endpoint::{ClientRun, DELIVERY, Endpoint, TlsMode, at_every_endpoint};
 use crate::skip::present;

@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use cassmail_e2e::{Message, PASSWORD};
+use cassmail_testbed::{Message, PASSWORD};
 
 use super::Sender;
 use crate::endpoint::{ClientRun, TlsMode, run_successfully, with_lf};

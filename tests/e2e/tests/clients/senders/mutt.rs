@@ -1,7 +1,7 @@
 //! mutt, which resends messages ("bounce"), since it changes everything that it composes. One
 //! process sends all of them, controlled by keys in its own terminal.
 
-use cassmail_e2e::{Message, PASSWORD, delivery};
+use cassmail_testbed::{Message, PASSWORD, delivery};
 
 use super::Sender;
 use crate::endpoint::{ClientRun, TlsMode, with_lf};

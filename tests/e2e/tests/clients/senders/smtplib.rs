@@ -1,6 +1,6 @@
 //! Python's smtplib: one process and one connection for all messages.
 
-use cassmail_e2e::{Message, PASSWORD};
+use cassmail_testbed::{Message, PASSWORD};
 
 use super::Sender;
 use crate::endpoint::{ClientRun, run_successfully};

@@ -1,6 +1,6 @@
 //! swaks: one process for each message.
 
-use cassmail_e2e::{Message, PASSWORD, stuffed};
+use cassmail_testbed::{Message, PASSWORD, stuffed};
 
 use super::Sender;
 use crate::endpoint::{ClientRun, TlsMode, run_successfully};

@@ -1,6 +1,6 @@
 //! A newcomer meets a cluster.
 
-use cassmail_e2e::{ManualStep, manual_section};
+use cassmail_testbed::{ManualStep, manual_section};
 
 use super::site::{HOST, SETUP_PAGE, Site, for_this_site};
 use crate::setup::SETUP;

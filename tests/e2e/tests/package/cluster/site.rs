@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use cassmail_e2e::{Deadline, ManualStep, is_alike, manual_section, settings};
+use cassmail_testbed::{Deadline, ManualStep, is_alike, manual_section, settings};
 
 use crate::machine::{DebianMachine, until_listening};
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use cassmail_e2e::ProgramResult;
+use cassmail_testbed::ProgramResult;
 use serde_json::Value;
 
 use crate::machine::{DebianMachine, package};

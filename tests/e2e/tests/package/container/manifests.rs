@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{run, write_certificate};
 use cassmail_skip::skip;
+use cassmail_testbed::{run, write_certificate};
 use serde_json::Value;
 
 use super::HOSTNAME;

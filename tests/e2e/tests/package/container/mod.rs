@@ -9,8 +9,8 @@ mod manifests;
 use std::fs;
 use std::time::Duration;
 
-use cassmail_e2e::{installed, run, settings, write_certificate};
 use cassmail_skip::skip;
+use cassmail_testbed::{installed, run, settings, write_certificate};
 
 use crate::machine::DebianMachine;
 use image::{Container, Image, Mount};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::AddAssign;
 
-use cassmail_e2e::{delivery, settings};
+use cassmail_testbed::{delivery, settings};
 
 use super::reply::Reply;
 use crate::skip::say;

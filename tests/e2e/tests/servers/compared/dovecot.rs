@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use cassmail_e2e::{EnclosedProgram, Enclosure, Port, free_port, write_certificate};
+use cassmail_testbed::{EnclosedProgram, Enclosure, Port, free_port, write_certificate};
 
 use super::PEOPLE;
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{self, ScopedJoinHandle};
 use std::time::Duration;
 
-use cassmail_e2e::{Port, Wire};
+use cassmail_testbed::{Port, Wire};
 
 /// The bytes of a client, in pieces; it waits for a reply after each.
 #[derive(Debug, Clone)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Deadline, Maildrop, Message, Port, Server, Wire, delivery, refused, stuffed, written,
 };
 

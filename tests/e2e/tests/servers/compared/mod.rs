@@ -17,7 +17,7 @@ mod sending;
 mod sessions;
 mod variants;
 
-use cassmail_e2e::{Configuration, Port, Server};
+use cassmail_testbed::{Configuration, Port, Server};
 
 use crate::skip::installed;
 use dovecot::Dovecot;

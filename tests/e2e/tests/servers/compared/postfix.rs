@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cassmail_e2e::{EnclosedProgram, Enclosure, Port, free_port, write_certificate};
+use cassmail_testbed::{EnclosedProgram, Enclosure, Port, free_port, write_certificate};
 
 use super::PEOPLE;
 use super::dovecot::Dovecot;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cassmail_e2e::{Conversation, Maildrop, Port, Server, Wire, stuffed};
+use cassmail_testbed::{Conversation, Maildrop, Port, Server, Wire, stuffed};
 use cassmail_transcript::{Transcript, transcripts_in};
 
 use super::OtherServers;

@@ -1,6 +1,6 @@
 //! Sessions in which one line is written as some programs and devices write it.
 
-use cassmail_e2e::Port;
+use cassmail_testbed::Port;
 
 use super::exchange::{Input, label};
 

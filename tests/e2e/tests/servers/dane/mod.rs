@@ -12,7 +12,7 @@ use std::net::Ipv4Addr;
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Conversation, Deadline, PASSWORD, Port, Server, free_address, letter, stuffed,
 };
 

@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cassmail_e2e::{EnclosedProgram, Enclosure, free_address, free_port};
+use cassmail_testbed::{EnclosedProgram, Enclosure, free_address, free_port};
 
 use super::{Domain, Signature};
 

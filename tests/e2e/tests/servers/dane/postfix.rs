@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
-use cassmail_e2e::{EnclosedProgram, Enclosure, free_port};
+use cassmail_testbed::{EnclosedProgram, Enclosure, free_port};
 
 use super::Decision;
 use super::certificates::Certificates;

@@ -6,7 +6,7 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::thread;
 
-use cassmail_e2e::{Conversation, EnclosedProgram, Maildrop, Port, letter, settings, stuffed};
+use cassmail_testbed::{Conversation, EnclosedProgram, Maildrop, Port, letter, settings, stuffed};
 
 use super::postfix::Postfix;
 use super::rspamd::start_for_senders;

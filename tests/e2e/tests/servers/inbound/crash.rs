@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use cassmail_e2e::{Conversation, Maildrop, Port, letter, stuffed};
+use cassmail_testbed::{Conversation, Maildrop, Port, letter, stuffed};
 
 use super::scene::{ANN, BANK, BOB, assert_has, in_scene, wait_for};
 

@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{Conversation, Port, stuffed};
+use cassmail_testbed::{Conversation, Port, stuffed};
 
 use super::names::signal_all;
 use super::rspamd::{VIRUS, from_manual, start_with_scanner};

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{ManualStep, PASSWORD, Port, Server, is_alike, manual_steps, settings};
+use cassmail_testbed::{ManualStep, PASSWORD, Port, Server, is_alike, manual_steps, settings};
 
 use super::scene::{ANN, BANK, BOB, NAMELESS, assert_has, in_scene, message, output};
 use crate::skip::installed;

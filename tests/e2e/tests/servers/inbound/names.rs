@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use cassmail_e2e::{EnclosedProgram, Enclosure};
+use cassmail_testbed::{EnclosedProgram, Enclosure};
 
 use super::scene::COMMAND_TIMEOUT;
 use crate::knot::{Knot, ROOT_SERVER};

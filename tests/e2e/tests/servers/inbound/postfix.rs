@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use cassmail_e2e::{Conversation, EnclosedProgram, Enclosure, free_port, stuffed};
+use cassmail_testbed::{Conversation, EnclosedProgram, Enclosure, free_port, stuffed};
 
 use super::scene::{COMMAND_TIMEOUT, Scene, assert_has, first_file, wait_for};
 

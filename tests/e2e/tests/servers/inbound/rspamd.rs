@@ -1,6 +1,6 @@
 //! rspamd with Debian's settings, and ClamAV with one signature.
 
-use cassmail_e2e::{EnclosedProgram, ManualStep, manual_steps};
+use cassmail_testbed::{EnclosedProgram, ManualStep, manual_steps};
 
 use super::scene::Scene;
 

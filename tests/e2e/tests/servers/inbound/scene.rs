@@ -7,7 +7,7 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Conversation, Deadline, Enclosure, Maildrop, PASSWORD, Port, Server, run,
     stuffed,
 };

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use cassmail_e2e::{Conversation, EnclosedProgram, Enclosure, free_port, stuffed, written};
+use cassmail_testbed::{Conversation, EnclosedProgram, Enclosure, free_port, stuffed, written};
 
 use crate::compared::dovecot::MASTER;
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cassmail_e2e::{Enclosure, Machine, ManualStep, is_alike, manual_steps, settings};
+use cassmail_testbed::{Enclosure, Machine, ManualStep, is_alike, manual_steps, settings};
 
 use crate::skip::installed;
 

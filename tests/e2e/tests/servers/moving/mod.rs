@@ -8,7 +8,7 @@ mod programs;
 
 use std::path::Path;
 
-use cassmail_e2e::{Configuration, Maildrop, PASSWORD, Port, Server, Wire, written};
+use cassmail_testbed::{Configuration, Maildrop, PASSWORD, Port, Server, Wire, written};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use sha2::{Digest as _, Sha256};

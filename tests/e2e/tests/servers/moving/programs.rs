@@ -6,8 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cassmail_e2e::{Configuration, Conversation, Enclosure, GETMAIL, Port, Server, installed};
 use cassmail_skip::skip;
+use cassmail_testbed::{Configuration, Conversation, Enclosure, GETMAIL, Port, Server, installed};
 
 use super::{FINALLY_BY_POP3, messages_in_files};
 use crate::compared::dovecot::Dovecot;

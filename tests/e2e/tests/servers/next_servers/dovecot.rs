@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cassmail_e2e::{EnclosedProgram, Enclosure, free_port};
+use cassmail_testbed::{EnclosedProgram, Enclosure, free_port};
 
 use super::{PASSWORD, USER};
 use crate::skip::installed;

@@ -1,7 +1,7 @@
 //! Exim with its own configuration, since Debian's cannot refuse the recipients that the tests
 //! need.
 
-use cassmail_e2e::{EnclosedProgram, Enclosure};
+use cassmail_testbed::{EnclosedProgram, Enclosure};
 
 use super::{
     CHAIN, COMMAND_TIMEOUT, KEY, MAIL, MAILBOXES, NAME, NextServer, PASSWORD, Place, USER,

@@ -16,7 +16,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cassmail_e2e::{EnclosedProgram, Enclosure, free_address, free_port, write_certificate};
+use cassmail_testbed::{EnclosedProgram, Enclosure, free_address, free_port, write_certificate};
 
 use crate::skip::{installed, say};
 use scene::{Route, Scene};

@@ -4,7 +4,7 @@
 //! other servers arrives in clear in its second attempt, and as a smarthost it has neither TLS nor
 //! logins.
 
-use cassmail_e2e::{EnclosedProgram, Enclosure};
+use cassmail_testbed::{EnclosedProgram, Enclosure};
 
 use super::{CHAIN, COMMAND_TIMEOUT, KEY, MAIL, MAILBOXES, NAME, NextServer, Place};
 

@@ -1,6 +1,6 @@
 //! Postfix, with Dovecot for logins.
 
-use cassmail_e2e::{EnclosedProgram, Enclosure};
+use cassmail_testbed::{EnclosedProgram, Enclosure};
 
 use super::{CHAIN, COMMAND_TIMEOUT, KEY, MAIL, MAILBOXES, NAME, NextServer, Place, dovecot};
 

@@ -6,11 +6,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_skip::skip;
+use cassmail_testbed::{
     Configuration, Conversation, Deadline, EnclosedProgram, Enclosure, Maildrop, Port, Record,
     Server, faketime, letter, serve_names, settings, stuffed,
 };
-use cassmail_skip::skip;
 use tempfile::TempDir;
 
 use super::{CHAIN, MAIL, NAME, NextServer, PASSWORD, Place, USER};
@@ -65,7 +65,7 @@ impl Scene {
         let more = tables::<S>(route, &place, &enclosure.file(CHAIN));
         let server = Server::configured_with(&configuration, &more);
         server.administer(&["domain", "add", "here.example"], "");
-        let account = format!("{SENDER},{}\n", cassmail_e2e::PASSWORD);
+        let account = format!("{SENDER},{}\n", cassmail_testbed::PASSWORD);
         server.administer(&["account", "import", "-"], &account);
         Some(Self {
             server,

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use cassmail_e2e::PASSWORD;
+use cassmail_testbed::PASSWORD;
 
 use super::scene::{BOB, NAME_SERVER, in_scene};
 use crate::inbound::scene::assert_has;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_e2e::{Configuration, Conversation, PASSWORD, Port, Server, letter, stuffed};
+use cassmail_testbed::{Configuration, Conversation, PASSWORD, Port, Server, letter, stuffed};
 
 use super::scene::{BOB, Scene, dns_table, in_scene};
 use crate::inbound::scene::assert_has;

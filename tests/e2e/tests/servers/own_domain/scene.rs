@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
-use cassmail_e2e::{Configuration, Maildrop, PASSWORD, Port, Server};
+use cassmail_testbed::{Configuration, Maildrop, PASSWORD, Port, Server};
 use tempfile::TempDir;
 
 use crate::dane::certificates::Certificates;

@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{EnclosedProgram, Enclosure};
+use cassmail_testbed::{EnclosedProgram, Enclosure};
 
 use super::{COMMAND_TIMEOUT, Protocol, Relay, Route};
 

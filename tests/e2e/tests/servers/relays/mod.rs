@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{Deadline, EnclosedProgram, Enclosure, listens, settings};
+use cassmail_testbed::{Deadline, EnclosedProgram, Enclosure, listens, settings};
 
 use crate::skip::{installed, say};
 

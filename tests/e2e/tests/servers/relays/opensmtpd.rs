@@ -1,6 +1,6 @@
 //! OpenSMTPD: its delivery process is paused until the queue is full.
 
-use cassmail_e2e::{EnclosedProgram, Enclosure};
+use cassmail_testbed::{EnclosedProgram, Enclosure};
 
 use super::{COMMAND_TIMEOUT, Protocol, Relay, Route};
 

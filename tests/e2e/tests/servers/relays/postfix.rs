@@ -1,6 +1,6 @@
 //! Postfix: `defer_transports` keeps mail in the queue until that setting is removed.
 
-use cassmail_e2e::{EnclosedProgram, Enclosure};
+use cassmail_testbed::{EnclosedProgram, Enclosure};
 
 use super::{COMMAND_TIMEOUT, Protocol, Relay, Route};
 

@@ -12,7 +12,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Configuration, Conversation, Deadline, Maildrop, Message, PASSWORD, Port, Server, delivery,
     free_port, large, stuffed,
 };
@@ -157,7 +157,7 @@ fn pushing<R: Relay, T>(running: &Running<R>, work: impl FnOnce() -> T) -> T {
     })
 }
 
-fn push<R: Relay>(home: &cassmail_e2e::EnclosedProgram, end: &Receiver<()>) {
+fn push<R: Relay>(home: &cassmail_testbed::EnclosedProgram, end: &Receiver<()>) {
     loop {
         R::flush(home);
         if end.recv_timeout(Duration::from_millis(500)) == Err(RecvTimeoutError::Disconnected) {

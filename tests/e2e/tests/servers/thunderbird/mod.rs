@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cassmail_e2e::{
+use cassmail_testbed::{
     Conversation, Enclosure, Maildrop, Message, PASSWORD, Port, Server, Wire, written,
 };
 

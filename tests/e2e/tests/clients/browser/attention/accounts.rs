@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_e2e::PASSWORD;
+use cassmail_testbed::PASSWORD;
 
 use super::clinic;
 use crate::browser::content::ANN;

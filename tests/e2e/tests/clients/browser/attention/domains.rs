@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use cassmail_e2e::Record;
+use cassmail_testbed::Record;
 
 use super::clinic;
 use crate::browser::content::{ANN, CLINIC, OF_CLINIC};

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_e2e::{run, settings};
+use cassmail_testbed::{run, settings};
 
 use super::clinic;
 use crate::browser::checks::{accessibility_everywhere, assert_none};

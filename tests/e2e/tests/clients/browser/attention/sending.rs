@@ -3,8 +3,8 @@
 use std::net::{Ipv4Addr, TcpListener};
 use std::time::Duration;
 
-use cassmail_e2e::{Record, faketime};
 use cassmail_skip::skip;
+use cassmail_testbed::{Record, faketime};
 
 use super::clinic;
 use crate::browser::content::ANN;

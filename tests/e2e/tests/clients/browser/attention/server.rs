@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use cassmail_e2e::{Port, free_offset, listens};
+use cassmail_testbed::{Port, free_offset, listens};
 
 use super::clinic;
 use crate::browser::content::ANN;

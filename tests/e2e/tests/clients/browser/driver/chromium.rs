@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use cassmail_e2e::{Deadline, Port, Process, free_offset};
+use cassmail_testbed::{Deadline, Port, Process, free_offset};
 use serde_json::{Value, json};
 
 use super::{REQUEST_TIMEOUT, Verb};

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use cassmail_e2e::{EnclosedProgram, Enclosure, Port, free_offset};
+use cassmail_testbed::{EnclosedProgram, Enclosure, Port, free_offset};
 use serde_json::{Value, json};
 
 use super::{REQUEST_TIMEOUT, Verb};

@@ -6,7 +6,7 @@ mod firefox;
 
 use std::time::Duration;
 
-use cassmail_e2e::{Deadline, layers};
+use cassmail_testbed::{Deadline, layers};
 use serde_json::{Value, json};
 
 pub(super) use emulation::Scheme;

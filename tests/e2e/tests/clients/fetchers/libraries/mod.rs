@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cassmail_e2e::PASSWORD;
+use cassmail_testbed::PASSWORD;
 
 use super::Fetcher;
 use crate::endpoint::{ClientRun, files, run_successfully};

@@ -3,11 +3,11 @@
 use std::io::Write as _;
 use std::time::UNIX_EPOCH;
 
-use cassmail_e2e::{Configuration, Conversation, Maildrop, PASSWORD, Port, Record, Server};
 use cassmail_sending_cases::{
     Case, DOMAIN, Observer, Origin, POSTMASTER, SMARTHOST_PASSWORD, SMARTHOST_USER, SenderState,
     Servers, cases,
 };
+use cassmail_testbed::{Configuration, Conversation, Maildrop, PASSWORD, Port, Record, Server};
 use serde_json::Value;
 use tempfile::NamedTempFile;
 

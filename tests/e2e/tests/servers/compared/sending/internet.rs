@@ -5,11 +5,11 @@ use std::net::{IpAddr, Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::thread;
 
-use cassmail_e2e::{NameServer, Record as DnsRecord};
 use cassmail_sending_cases::{
     Case, Host, Next, Reach, Record, Servers, Session, all_hosts, cases, zone,
 };
-use rustls::crypto::ring;
+use cassmail_testbed::{NameServer, Record as DnsRecord};
+use rustls::crypto::aws_lc_rs;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 /// The port of the name server on the loopback. Postfix can use no other one.
@@ -58,7 +58,7 @@ fn certificate() -> (String, Arc<ServerConfig>) {
     };
     let names: Vec<_> = cases().iter().flat_map(names).collect();
     let made = rcgen::generate_simple_self_signed(names).expect("certificates can be made");
-    let tls = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let tls = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .expect("the library has versions of TLS")
         .with_no_client_auth()

@@ -12,8 +12,8 @@ mod signatures;
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{Conversation, Deadline, settings, stuffed};
 use cassmail_sending_cases::{Case, Comparison, Observer, Verdicts, cases};
+use cassmail_testbed::{Conversation, Deadline, settings, stuffed};
 
 use crate::namespace::in_own_network;
 use crate::skip::{installed, say};

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
-use cassmail_e2e::{Conversation, Deadline, EnclosedProgram, Enclosure};
 use cassmail_sending_cases::{
     Case, DOMAIN, Observer, SMARTHOST_PASSWORD, SMARTHOST_USER, Status, cases, recipient_key,
 };
+use cassmail_testbed::{Conversation, Deadline, EnclosedProgram, Enclosure};
 use tempfile::TempDir;
 
 use super::internet::Internet;

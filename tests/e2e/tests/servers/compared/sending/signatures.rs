@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 
-use cassmail_e2e::{run, stuffed};
 use cassmail_sending_cases::{DOMAIN, OTHER_DOMAIN, ReceivedMessage, cases};
+use cassmail_testbed::{run, stuffed};
 
 use super::cassmail::PublicKey;
 use super::internet::Internet;
