@@ -2,8 +2,8 @@
 
 use std::fmt;
 
+use aws_lc_rs::digest::{Context, Digest, SHA256};
 use memchr::{memchr, memchr3};
-use ring::digest::{Context, Digest, SHA256};
 
 /// Which changes a signature tolerates (RFC 6376 3.4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -138,7 +138,7 @@ fn split_text(input: &[u8]) -> (&[u8], &[u8]) {
 
 #[cfg(test)]
 mod tests {
-    use ring::digest::digest;
+    use aws_lc_rs::digest::digest;
 
     use super::*;
 

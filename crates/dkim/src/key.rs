@@ -2,24 +2,21 @@
 
 use std::fmt;
 
-use ring::digest::{SHA256, digest};
-use ring::rand::SystemRandom;
-use ring::signature::{Ed25519KeyPair, KeyPair as _, RSA_PKCS1_SHA256, RsaKeyPair};
-use rsa::PrivateKey;
-use rsa::pkcs8::EncodePrivateKey as _;
-use rsa::rand_core::TryCryptoRng;
+use aws_lc_rs::digest::{SHA256, digest};
+use aws_lc_rs::encoding::AsDer as _;
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::rsa::KeySize;
+use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _, RSA_PKCS1_SHA256, RsaKeyPair};
 use zeroize::Zeroizing;
 
 use crate::record;
 
 /// The size of new RSA keys, the minimum of RFC 8301 3.2. With more, each signature takes much
 /// longer, and the record does not fit into every DNS reply.
-const RSA_BITS: usize = 2048;
+const RSA_SIZE: KeySize = KeySize::Rsa2048;
 
-/// PKCS #8 around the 32 bytes of an Ed25519 key (RFC 8410 7).
-const ED25519_PREFIX: [u8; 16] = [
-    0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
-];
+/// Other servers need not verify with larger keys (RFC 8301 3.2).
+const MAX_RSA_BYTES: usize = 4096 / 8;
 
 /// A private key that signs mail. Its memory is cleared when it is dropped, and its `Debug` output
 /// does not show it.
@@ -29,7 +26,7 @@ pub struct SigningKey {
 }
 
 enum Pair {
-    Rsa(Box<RsaKeyPair>),
+    Rsa(RsaKeyPair),
     Ed25519(Ed25519KeyPair),
 }
 
@@ -39,9 +36,9 @@ pub enum KeyError {
     /// The bytes are something else, or a key that others would not accept.
     #[error("not a DKIM key; expected RSA with 2048 to 4096 bits or Ed25519, in PKCS #8")]
     Unusable,
-    /// The source of random numbers has failed.
-    #[error("no DKIM key was created, since there are no random numbers")]
-    NoRandomness,
+    /// The library for cryptography has failed, and does not say why.
+    #[error("failed to create a DKIM key")]
+    NotCreated,
 }
 
 /// The signature is wrong: the key or the memory of this machine is damaged.
@@ -50,27 +47,26 @@ pub(crate) struct WrongSignature;
 
 impl SigningKey {
     /// Creates an RSA key. This takes tenths of a second of processor time, sometimes seconds.
-    pub fn create_rsa<R: TryCryptoRng + ?Sized>(random: &mut R) -> Result<Self, KeyError> {
-        let key = PrivateKey::new(random, RSA_BITS).map_err(|_| KeyError::NoRandomness)?;
-        let pkcs8 = key.to_pkcs8_der().map_err(|_| KeyError::Unusable)?;
-        Self::from_pkcs8(pkcs8.as_bytes())
+    pub fn create_rsa() -> Result<Self, KeyError> {
+        let pkcs8 = RsaKeyPair::generate(RSA_SIZE).and_then(|pair| pair.as_der());
+        Self::from_pkcs8(pkcs8.map_err(|_| KeyError::NotCreated)?.as_ref())
     }
 
     /// Creates an Ed25519 key. Many servers cannot verify its signatures, and ignore them; so mail
     /// needs one with RSA, too.
-    pub fn create_ed25519<R: TryCryptoRng + ?Sized>(random: &mut R) -> Result<Self, KeyError> {
-        let mut seed = Zeroizing::new([0; 32]);
-        let drawn = random.try_fill_bytes(&mut *seed);
-        drawn.map_err(|_| KeyError::NoRandomness)?;
-        let pkcs8 = Zeroizing::new([&ED25519_PREFIX[..], &seed[..]].concat());
-        Self::from_pkcs8(&pkcs8)
+    pub fn create_ed25519() -> Result<Self, KeyError> {
+        let pkcs8 = Ed25519KeyPair::generate().and_then(|pair| pair.to_pkcs8v1());
+        Self::from_pkcs8(pkcs8.map_err(|_| KeyError::NotCreated)?.as_ref())
     }
 
     /// Parses a key as [`SigningKey::as_pkcs8`] writes it.
     pub fn from_pkcs8(bytes: &[u8]) -> Result<Self, KeyError> {
         let ed25519 = Ed25519KeyPair::from_pkcs8_maybe_unchecked(bytes).map(Pair::Ed25519);
-        let rsa = |_| RsaKeyPair::from_pkcs8(bytes).map(|pair| Pair::Rsa(Box::new(pair)));
-        let pair = ed25519.or_else(rsa).map_err(|_| KeyError::Unusable)?;
+        let rsa = || {
+            let pair = RsaKeyPair::from_pkcs8(bytes).ok()?;
+            (pair.public_modulus_len() <= MAX_RSA_BYTES).then_some(Pair::Rsa(pair))
+        };
+        let pair = ed25519.ok().or_else(rsa).ok_or(KeyError::Unusable)?;
         let pkcs8 = Zeroizing::new(bytes.to_vec());
         Ok(Self { pair, pkcs8 })
     }
@@ -102,7 +98,7 @@ impl SigningKey {
     pub(crate) fn sign(&self, header: &[u8]) -> Result<Vec<u8>, WrongSignature> {
         match &self.pair {
             Pair::Rsa(pair) => {
-                let mut signature = vec![0; pair.public().modulus_len()];
+                let mut signature = vec![0; pair.public_modulus_len()];
                 // This padding uses no random numbers: the same input gives the same signature.
                 let random = SystemRandom::new();
                 pair.sign(&RSA_PKCS1_SHA256, &random, header, &mut signature)
@@ -127,7 +123,7 @@ impl SigningKey {
     /// The public key as it stands in a DNS record.
     fn public_key(&self) -> Vec<u8> {
         match &self.pair {
-            Pair::Rsa(pair) => record::rsa_public_key(pair.public().as_ref()),
+            Pair::Rsa(pair) => record::rsa_public_key(pair.public_key().as_ref()),
             Pair::Ed25519(pair) => pair.public_key().as_ref().to_vec(),
         }
     }

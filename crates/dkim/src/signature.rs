@@ -1,9 +1,9 @@
 //! Writes the `DKIM-Signature` field (RFC 6376 3.5).
 
+use aws_lc_rs::digest::Digest;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_mail::UnixTime;
-use ring::digest::Digest;
 
 use crate::header::Header;
 use crate::{KeyName, SigningKey};
@@ -103,7 +103,7 @@ fn signed_text(header: &Header, names: &[&str], unsigned: &str) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use ring::signature::{RSA_PKCS1_1024_8192_SHA256_FOR_LEGACY_USE_ONLY, UnparsedPublicKey};
+    use aws_lc_rs::signature::{RSA_PKCS1_1024_8192_SHA256_FOR_LEGACY_USE_ONLY, UnparsedPublicKey};
 
     use super::*;
     use crate::Signer;

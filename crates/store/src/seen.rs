@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
+use aws_lc_rs::digest::{Context, SHA256};
 use cassmail_mail::UnixTime;
-use ring::digest::{Context, SHA256};
 
 use crate::StoreFuture;
 

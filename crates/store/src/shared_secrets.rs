@@ -1,7 +1,7 @@
 //! Fingerprints of the secret files that all nodes of a cluster need, so that a new node can
 //! compare its own. The node that has started last decides.
 
-use ring::hmac;
+use aws_lc_rs::hmac;
 
 use crate::{RecordKind, Store, StoreResult};
 

@@ -240,7 +240,7 @@ impl Wire {
 }
 
 fn trusting_config(resume: bool) -> ClientConfig {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier = Arc::new(AcceptAnyCertificate(Arc::clone(&provider)));
     #[expect(
         clippy::expect_used,

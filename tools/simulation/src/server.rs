@@ -200,7 +200,7 @@ fn service_options(launch: &Launch) -> ServiceOptions {
     if launch.mode != OutboundMode::Off {
         options.smtp.remote_recipients = Some(RecipientCheck::new(resolver.clone(), |_| true));
         let signing = SigningOptions::new(resolver.clone(), None)
-            .with_keys_from(|| SigningKey::create_ed25519(&mut getrandom::SysRng))
+            .with_keys_from(SigningKey::create_ed25519)
             .with_cpu_work(CpuWork::InPlace);
         options.signing = Some(signing);
     }

@@ -1,6 +1,6 @@
 //! Hashes a body once for each canonical form, however many signatures it has.
 
-use ring::digest::Digest;
+use aws_lc_rs::digest::Digest;
 
 use super::Signature;
 use crate::body::{BodyHash, Canonicalization};

@@ -2,8 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use ring::digest::{SHA256, digest};
-use ring::signature::{
+use aws_lc_rs::digest::{SHA256, digest};
+use aws_lc_rs::signature::{
     ED25519, ED25519_PUBLIC_KEY_LEN, RSA_PKCS1_1024_8192_SHA256_FOR_LEGACY_USE_ONLY,
     RsaPublicKeyComponents, UnparsedPublicKey,
 };
@@ -14,7 +14,7 @@ use crate::tags::Tags;
 
 const INTEGER: u8 = 0x02;
 
-/// The sizes of RSA keys that are accepted (RFC 8301 3.2). `ring` rounds them up to bytes.
+/// The sizes of RSA keys that are accepted (RFC 8301 3.2).
 const RSA_BITS: RangeInclusive<usize> = 1024..=8192;
 
 /// The type of a key. The hash is always SHA-256.

@@ -9,12 +9,9 @@ use base64::engine::general_purpose::STANDARD;
 use cassmail_dkim::VerifyError;
 use cassmail_mail::Random;
 use cassmail_skip::skip;
-use rsa::pkcs1::EncodeRsaPublicKey as _;
-use rsa::pkcs8::{DecodePrivateKey as _, EncodePrivateKey as _, EncodePublicKey as _};
-use rsa::{PrivateKey, PublicKey};
 
 use crate::changes::{CHANGES, Draft, NAMES};
-use crate::keys::{Key, both, pem, short_rsa};
+use crate::keys::{Key, SHORT_RSA, both, pem};
 use crate::programs::python_with_dkimpy;
 use crate::verifier::{NOW, Verdict, verify};
 
@@ -110,7 +107,6 @@ struct SharedKey {
 impl SharedKey {
     fn all() -> [Self; 3] {
         let [rsa, ed25519] = both();
-        let long = PrivateKey::from_pkcs8_der(rsa.key.as_pkcs8()).unwrap();
         // The seed follows sixteen bytes of PKCS #8.
         let ed25519 = Self {
             algorithm: "ed25519-sha256",
@@ -119,23 +115,26 @@ impl SharedKey {
             own: Some(ed25519),
         };
         [
-            Self::rsa(&short_rsa(), None),
-            Self::rsa(&long, Some(rsa)),
+            Self::rsa(SHORT_RSA, None),
+            Self::rsa(rsa.key.as_pkcs8(), Some(rsa)),
             ed25519,
         ]
     }
 
-    fn rsa(key: &PrivateKey, own: Option<&'static Key>) -> Self {
-        let public = PublicKey::from(key);
-        let formats = [
-            public.to_public_key_der().unwrap(),
-            public.to_pkcs1_der().unwrap(),
-        ];
-        let record = |key: &[u8]| format!("v=DKIM1; p={}", STANDARD.encode(key));
+    fn rsa(key: &[u8], own: Option<&'static Key>) -> Self {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, pem(key)).unwrap();
+        let record = |format| {
+            let mut openssl = std::process::Command::new("openssl");
+            openssl.args(["rsa", format, "-outform", "DER", "-in"]);
+            let public = openssl.arg(file.path()).output().unwrap();
+            assert!(public.status.success(), "{public:?}");
+            format!("v=DKIM1; p={}", STANDARD.encode(public.stdout))
+        };
         Self {
             algorithm: "rsa-sha256",
-            secret: pem(key.to_pkcs8_der().unwrap().as_bytes()),
-            records: formats.iter().map(|key| record(key.as_bytes())).collect(),
+            secret: pem(key),
+            records: ["-pubout", "-RSAPublicKey_out"].map(record).into(),
             own,
         }
     }

@@ -1,16 +1,10 @@
 //! The keys of these tests, and properties that every key has.
 
-use std::convert::Infallible;
-use std::fmt::Error;
 use std::sync::OnceLock;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_dkim::{KeyError, KeyName, Signer, SigningKey};
-use cassmail_mail::Random;
-use rsa::PrivateKey;
-use rsa::pkcs8::EncodePrivateKey as _;
-use rsa::rand_core::{TryCryptoRng, TryRng};
 
 use crate::verifier::NOW;
 
@@ -20,29 +14,21 @@ pub(crate) struct Key {
     pub(crate) name: KeyName,
 }
 
-/// One RSA and one Ed25519 key, always the same.
+/// One RSA and one Ed25519 key.
 pub(crate) fn both() -> [&'static Key; 2] {
     static RSA: OnceLock<Key> = OnceLock::new();
-    // With this number, two primes are found quickly.
-    let rsa = || {
-        key(
-            "rsa",
-            SigningKey::create_rsa(&mut SeededRng(Random::new(1))).unwrap(),
-        )
-    };
+    let rsa = || key("rsa", SigningKey::create_rsa().unwrap());
     [RSA.get_or_init(rsa), ed25519()]
 }
 
 pub(crate) fn ed25519() -> &'static Key {
     static ED25519: OnceLock<Key> = OnceLock::new();
-    let ed25519 = || SigningKey::create_ed25519(&mut SeededRng(Random::new(1))).unwrap();
+    let ed25519 = || SigningKey::create_ed25519().unwrap();
     ED25519.get_or_init(|| key("ed25519", ed25519()))
 }
 
-/// An RSA key with 1024 bits, with which only other programs sign.
-pub(crate) fn short_rsa() -> PrivateKey {
-    PrivateKey::new(&mut SeededRng(Random::new(1)), 1024).unwrap()
-}
+/// An RSA key with 1024 bits, with which only other programs sign. `openssl genpkey` made it.
+pub(crate) const SHORT_RSA: &[u8] = include_bytes!("short-rsa.der");
 
 /// A key in PKCS #8 as other programs read it.
 pub(crate) fn pem(key: &[u8]) -> String {
@@ -68,49 +54,6 @@ impl Key {
     }
 }
 
-/// Creates the same keys each time.
-struct SeededRng(Random);
-
-impl TryRng for SeededRng {
-    type Error = Infallible;
-
-    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
-        Ok(u32::try_from(self.0.next_u64() >> 32).unwrap())
-    }
-
-    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
-        Ok(self.0.next_u64())
-    }
-
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
-        bytes.fill_with(|| self.0.next_u64().to_be_bytes()[0]);
-        Ok(())
-    }
-}
-
-impl TryCryptoRng for SeededRng {}
-
-/// A source of random numbers that has failed.
-struct Broken;
-
-impl TryRng for Broken {
-    type Error = Error;
-
-    fn try_next_u32(&mut self) -> Result<u32, Error> {
-        Err(Error)
-    }
-
-    fn try_next_u64(&mut self) -> Result<u64, Error> {
-        Err(Error)
-    }
-
-    fn try_fill_bytes(&mut self, _: &mut [u8]) -> Result<(), Error> {
-        Err(Error)
-    }
-}
-
-impl TryCryptoRng for Broken {}
-
 #[test]
 fn a_stored_key_is_the_same_key() {
     for created in both() {
@@ -133,23 +76,11 @@ fn a_record_publishes_the_key_that_wrote_it() {
     assert!(!rsa.is_published_by(ed25519.record().as_bytes()));
 }
 
-#[test]
-fn without_random_numbers_there_is_no_key() {
-    let keys = [
-        SigningKey::create_rsa(&mut Broken),
-        SigningKey::create_ed25519(&mut Broken),
-    ];
-    for key in keys {
-        assert_eq!(key.unwrap_err(), KeyError::NoRandomness);
-    }
-}
-
 /// RFC 8301 3.2.
 #[test]
 fn short_keys_and_other_bytes_are_refused() {
-    let short = short_rsa().to_pkcs8_der().unwrap();
     let half = &ed25519().key.as_pkcs8()[..30];
-    for bytes in [short.as_bytes(), half, b"x", b""] {
+    for bytes in [SHORT_RSA, half, b"x", b""] {
         let refused = SigningKey::from_pkcs8(bytes).unwrap_err();
         assert_eq!(refused, KeyError::Unusable);
     }

@@ -1,5 +1,7 @@
 //! The rules for signatures and keys of incoming mail (RFC 6376 6.1).
 
+use aws_lc_rs::digest::{SHA256, digest};
+use aws_lc_rs::signature::Ed25519KeyPair;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_dkim::VerifyError::{
@@ -7,8 +9,6 @@ use cassmail_dkim::VerifyError::{
     UnsignedAuthor, UnusableKey,
 };
 use cassmail_mail::Random;
-use ring::digest::{SHA256, digest};
-use ring::signature::Ed25519KeyPair;
 
 use crate::keys::{both, ed25519};
 use crate::messages::{random, written};

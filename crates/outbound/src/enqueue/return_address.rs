@@ -10,9 +10,9 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use aws_lc_rs::hmac;
 use cassmail_mail::{Address, Domain, LocalPart, ReversePath, UnixTime};
 use cassmail_store::{ForwardingKey, QueueEntry};
-use ring::hmac;
 use subtle::ConstantTimeEq as _;
 
 /// For how many days bounces to an SRS address are accepted. Most servers give up after five days.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cassmail_mail::Secret;
@@ -9,8 +11,6 @@ use cassmail_service::{LoggedIn, LoginFailure, OAuthOptions, OAuthTokens};
 use cassmail_store::LoginService;
 use cassmail_wire::Source;
 use cassmail_wire::sasl::{LoginAttempt, Proof};
-use ring::rand::SystemRandom;
-use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
 use crate::node::{TestNode, address};
 

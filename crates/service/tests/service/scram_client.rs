@@ -2,8 +2,8 @@
 
 use ::base64::Engine as _;
 use ::base64::engine::general_purpose::STANDARD;
+use aws_lc_rs::{digest, hmac, pbkdf2};
 use cassmail_wire::sasl::scram::ScramStart;
-use ring::{digest, hmac, pbkdf2};
 
 /// `client-final-message` without channel binding.
 pub(crate) fn client_final(

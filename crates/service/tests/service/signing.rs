@@ -44,7 +44,7 @@ pub(crate) fn signing(
     let resolver: Arc<dyn Resolver> = dns.clone();
     options.smtp.remote_recipients = Some(RecipientCheck::new(resolver.clone(), |_| false));
     let signing = SigningOptions::new(resolver, secret);
-    let new_key = || SigningKey::create_ed25519(&mut getrandom::SysRng);
+    let new_key = SigningKey::create_ed25519;
     options.signing = Some(signing.with_keys_from(new_key));
 }
 

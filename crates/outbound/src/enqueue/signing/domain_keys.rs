@@ -259,7 +259,7 @@ mod tests {
     }
 
     fn new_key() -> SigningKey {
-        SigningKey::create_ed25519(&mut getrandom::SysRng).unwrap()
+        SigningKey::create_ed25519().unwrap()
     }
 
     fn with_new(keys: DomainKeys, now: UnixTime, secret: Option<&StoreSecret>) -> Vec<StoredKey> {

@@ -68,7 +68,7 @@ impl SigningOptions {
         Self {
             resolver,
             secret,
-            new_key: || SigningKey::create_rsa(&mut getrandom::SysRng),
+            new_key: SigningKey::create_rsa,
             cpu_work: CpuWork::OffThread,
         }
     }

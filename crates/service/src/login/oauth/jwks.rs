@@ -1,8 +1,8 @@
 //! The public keys that verify tokens (RFC 7517, RFC 7518 6, RFC 8037).
 
+use aws_lc_rs::signature::{RsaPublicKeyComponents, UnparsedPublicKey};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ring::signature::{RsaPublicKeyComponents, UnparsedPublicKey};
 use serde::Deserialize;
 
 use super::jws::Algorithm;

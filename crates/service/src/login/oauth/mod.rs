@@ -99,10 +99,12 @@ impl fmt::Debug for OAuthTokens {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use aws_lc_rs::rand::SystemRandom;
+    use aws_lc_rs::signature::{
+        ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair,
+    };
     use base64::Engine as _;
     use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-    use ring::rand::SystemRandom;
-    use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
     use serde_json::{Value, json};
 
     use super::*;
@@ -126,7 +128,7 @@ pub(crate) mod tests {
             let p256 = EcdsaKeyPair::generate_pkcs8(algorithm, &random).unwrap();
             let ed25519 = Ed25519KeyPair::generate_pkcs8(&random).unwrap();
             Self {
-                p256: EcdsaKeyPair::from_pkcs8(algorithm, p256.as_ref(), &random).unwrap(),
+                p256: EcdsaKeyPair::from_pkcs8(algorithm, p256.as_ref()).unwrap(),
                 ed25519: Ed25519KeyPair::from_pkcs8(ed25519.as_ref()).unwrap(),
             }
         }
