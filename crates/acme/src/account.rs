@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use cassmail_mail::Moment;
-use cassmail_store::certificates::{self, StoredAccount};
+use cassmail_store::sets::certificates::{self, StoredAccount};
 use cassmail_store::{seal, unseal};
 use instant_acme::Key;
 use zeroize::Zeroizing;

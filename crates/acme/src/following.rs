@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cassmail_mail::{Domain, Moment};
-use cassmail_store::certificates::{self, OrderRecord, StoredCertificate};
-use cassmail_store::{DomainEntry, Records as _, StoreResult, unseal};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::sets::certificates::{self, OrderRecord, StoredCertificate};
+use cassmail_store::{Records as _, StoreResult, unseal};
 use cassmail_telemetry::{chain, event};
 use zeroize::Zeroizing;
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use cassmail_mail::{Domain, UnixTime};
-use cassmail_store::certificates::OrderRecord;
+use cassmail_store::sets::certificates::OrderRecord;
 
 use crate::CertificateFacts;
 use crate::name_state::{NameState, NameStatus};

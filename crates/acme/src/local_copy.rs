@@ -8,7 +8,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use cassmail_mail::Domain;
-use cassmail_store::certificates::StoredCertificate;
+use cassmail_store::sets::certificates::StoredCertificate;
 use tempfile::NamedTempFile;
 
 /// None if it is missing or damaged: the store has it, too.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cassmail_mail::{Domain, UnixTime};
-use cassmail_store::certificates::OrderRecord;
+use cassmail_store::sets::certificates::OrderRecord;
 
 use crate::CertificateFacts;
 use crate::names::{Kind, Obstacle};

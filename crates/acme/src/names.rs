@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use cassmail_dns::{PRIVATE_VIEW, is_private};
 use cassmail_mail::Domain;
-use cassmail_store::DomainEntry;
+use cassmail_store::directory::DomainEntry;
 
 use crate::Options;
 

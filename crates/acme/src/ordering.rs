@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use cassmail_mail::Domain;
-use cassmail_store::certificates::{self, OrderRecord, StoredCertificate};
+use cassmail_store::sets::certificates::{self, OrderRecord, StoredCertificate};
 use cassmail_store::{StoreResult, seal};
 use cassmail_telemetry::{Outcome, event};
 

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
-use cassmail_store::certificates::OrderRecord;
+use cassmail_store::sets::certificates::OrderRecord;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::authority::Window;

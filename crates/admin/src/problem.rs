@@ -3,7 +3,8 @@
 use axum::Json;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use cassmail_service::{AdminAccountsError, AdministrationError};
+use cassmail_service::AdministrationError;
+use cassmail_service::administration::administrators::AdminAccountsError;
 use cassmail_store::{ErrorKind, StoreError};
 use serde::{Deserialize, Serialize};
 

@@ -11,9 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart};
-use cassmail_store::{
-    AddressEntry, AliasSenders, DomainEntry, Records as _, SendingLimits, Store, StoreError,
-};
+use cassmail_store::directory::{AddressEntry, AliasSenders, DomainEntry, SendingLimits};
+use cassmail_store::{Records as _, Store, StoreError};
 use futures_util::future::try_join;
 use tokio::sync::Mutex;
 

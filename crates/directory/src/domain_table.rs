@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Domain, Moment};
-use cassmail_store::DomainEntry;
+use cassmail_store::directory::DomainEntry;
 
 /// The time between two checks: a change by another node takes effect within it.
 pub const DOMAIN_CHECK_INTERVAL: Duration = Duration::from_secs(5);

@@ -1,7 +1,8 @@
 //! An account as the receiver of a message.
 
 use cassmail_mail::{AccountId, Moment};
-use cassmail_store::{MailboxCount, Quota};
+use cassmail_store::MailboxCount;
+use cassmail_store::directory::Quota;
 
 /// An account that gets a message, with its quota.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use cassmail_dns::ProofError;
 use cassmail_mail::{Address, Domain, MessageId, RecipientResult, RemoteReply, recipient_list};
 use cassmail_smtp::client::Note;
-use cassmail_store::{
-    Attempt, EventKind, HeldSender, QueueEntry, RemoteAttempt, SenderNotice, StoreError,
-};
+use cassmail_store::StoreError;
+use cassmail_store::queue::{Attempt, QueueEntry};
+use cassmail_store::sets::HeldSender;
+use cassmail_store::traces::{EventKind, RemoteAttempt, SenderNotice};
 use cassmail_telemetry::{DeliveryResult, Metrics, chain, event as name};
 
 use crate::context::TraceSink;

@@ -9,7 +9,9 @@ use std::time::Duration;
 use cassmail_mail::{Clock, Domain, EntryId, Moment, Random, UnixTime};
 use cassmail_smtp::client::Session;
 use cassmail_smtp::server;
-use cassmail_store::{ErrorKind, Queue, Reason, SendingStops, Store, StoreError, StoreResult};
+use cassmail_store::queue::Queue;
+use cassmail_store::sets::SendingStops;
+use cassmail_store::{ErrorKind, Reason, Store, StoreError, StoreResult};
 use cassmail_wire::{
     ConnectionEnd, ConnectionRequest, ConnectionRequests, Handler, HttpsClient, Peer,
 };

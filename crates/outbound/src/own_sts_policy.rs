@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use cassmail_mail::{Domain, UnixTime};
-use cassmail_store::{OwnStsMode, StsSetting};
+use cassmail_store::directory::{OwnStsMode, StsSetting};
 use sha2::{Digest as _, Sha256};
 
 /// How long other servers cache a policy that is enforced.

@@ -5,7 +5,7 @@ use cassmail_mail::{
     SenderOptions, UnixTime,
 };
 use cassmail_smtp::client::Stage;
-use cassmail_store::{EntryState, QueueEntry, QueuedRecipient, RecipientState};
+use cassmail_store::queue::{EntryState, QueueEntry, QueuedRecipient, RecipientState};
 
 /// The time at which all messages of these tests are accepted.
 pub(crate) const ACCEPTED_AT: UnixTime = UnixTime::from_micros(1_700_000_000_000_000);

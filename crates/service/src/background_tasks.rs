@@ -12,7 +12,7 @@ use std::time::Duration;
 use cassmail_directory::DOMAIN_CHECK_INTERVAL;
 use cassmail_mail::Clock;
 use cassmail_outbound::Outbound;
-use cassmail_store::Queue;
+use cassmail_store::queue::Queue;
 use cassmail_telemetry::event;
 use futures_util::future::OptionFuture;
 use tokio::task::JoinHandle;

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use cassmail_headers::date;
 use cassmail_mail::{TlsNeed, UnixTime};
-use cassmail_store::{ItemSet, QueueExpiry, Store, StoreResult};
+use cassmail_store::queue::QueueExpiry;
+use cassmail_store::sets::ItemSet;
+use cassmail_store::{Store, StoreResult};
 use cassmail_telemetry::event;
 use serde::{Deserialize, Serialize};
 

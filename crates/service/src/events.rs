@@ -14,10 +14,11 @@ use cassmail_mail::{
     recipient_list,
 };
 use cassmail_smtp::{Class, Verb};
-use cassmail_store::{
-    AcceptedMessage, ErrorKind, EventKind, MailboxMessage, MessageDetails, Reason, RefusedCommand,
-    RemoteAttempt, RemovedBy, ResolvedRecipient, SenderNotice, StoreError,
+use cassmail_store::traces::{
+    AcceptedMessage, EventKind, MailboxMessage, MessageDetails, RefusedCommand, RemoteAttempt,
+    RemovedBy, ResolvedRecipient, SenderNotice,
 };
+use cassmail_store::{ErrorKind, Reason, StoreError};
 use cassmail_telemetry::{
     Label as _, Limit, Metrics, Outcome, Protocol, ReplyClass, SmtpVerb, chain, event as name,
 };

@@ -18,9 +18,9 @@
 //! | what removes old mail? | `policy/retention/` |
 //! | where is an event counted, logged and traced? | `events.rs`, `trace_recorder.rs` |
 //! | what changes domains, accounts and aliases? | `administration/` |
-//! | what happens in a rename? | `administration/renaming.rs` |
+//! | what happens in a rename? | `administration/domains/renaming.rs` |
 //! | how does `alias import --check` know the result? | `administration/rehearsal.rs` |
-//! | who is an administrator? | `administration/admin_login.rs` |
+//! | who is an administrator? | `administration/administrators/admin_login.rs` |
 //! | who may open the users' page, and forward? | `user_page/` |
 //! | what is imported or restored? | `import/` |
 //! | what if only an old server knows a password? | `old_server/` |
@@ -32,7 +32,7 @@
 //! Read first: [`SmtpHandler`] for what is done before a 250, [`Pop3Handler`] for QUIT.
 
 mod activity;
-mod administration;
+pub mod administration;
 mod background_tasks;
 mod downtime;
 mod events;
@@ -52,35 +52,7 @@ mod surrogate;
 mod trace_recorder;
 mod user_page;
 
-pub use administration::{ADVISED_PASSWORD_LENGTH, ActingUser, is_short_password};
-pub use administration::{
-    AccountAliases, AccountChange, AccountFilter, AccountOrder, AccountStatus, AddressSelection,
-    DomainFigures, ExactName, FoundNames, ListPage, ListPosition, ListPositionError,
-    MAX_ACCOUNT_READS, NameMatches, NamePattern, SortPosition,
-};
-pub use administration::{
-    AccountRequest, AccountSummary, AddressPattern, AddressPatternError, AdminAccounts,
-    AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins,
-    AdminState, Administration, AdministrationError, AliasSummary, AppPasswordSummary, AuditFilter,
-    AuditLog, AuditedChange, LiveStatus, LoginKind, MailQueue, MailboxExport, MailboxReport,
-    MergeEffects, MessageHeader, MessageHistories, MessageLocation, MessageSummary, MessageTrace,
-    NewPassword, NewToken, PasswordVersion, Principal, QueueChange, QueueEntrySummary, QueueFilter,
-    QueuePage, QueueRange, QuotaChange, QuotaReport, RetentionChange, SendersChange,
-    SessionSummary, SourceRange, SourceRangeError, StoredPassword, ThrottleSummary, ThrottleTarget,
-    TraceCriteria, TracePage, TraceSearch, draw_secret,
-};
-pub use administration::{AccountSurvey, StuckEntry};
-pub use administration::{
-    AddressCounts, AliasChange, DeadEnd, ForwardingChange, Reference, ReferenceKind, RelaySummary,
-    RenamedDomain, SendingLimitsChange, SendingLimitsReport, TargetsChange,
-};
-pub use administration::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
-pub use administration::{
-    CapsChange, CapsReport, SecondFactorKey, SecondFactorOptions, SecondFactors, UnreadableSecret,
-};
-pub use administration::{
-    InboundEntry, InboundStatus, MarkSetting, Marked, RuleAuthor, RulesScope, VacationPeriod,
-};
+pub use administration::{Administration, AdministrationError};
 pub use background_tasks::BackgroundTasks;
 pub use downtime::Downtime;
 pub use import::{

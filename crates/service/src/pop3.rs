@@ -17,9 +17,8 @@ use cassmail_pop3::{
     Answer, BodyRefusal, Contents, LoginRefusal, MaildropRefusal, MessageForm, Note, Question,
     RemoveRefusal, Session,
 };
-use cassmail_store::{
-    BodyReader, ErrorKind, LoginService, MailboxView, Store, StoreError, StoreResult, Timeout,
-};
+use cassmail_store::directory::LoginService;
+use cassmail_store::{BodyReader, ErrorKind, MailboxView, Store, StoreError, StoreResult, Timeout};
 use cassmail_telemetry::Outcome;
 use cassmail_wire::sasl::scram::ScramStart;
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof};

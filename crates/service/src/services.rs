@@ -12,10 +12,12 @@ use cassmail_outbound::{
 use cassmail_store::Store;
 use cassmail_telemetry::{Metrics, Protocol};
 
-use crate::administration::{
-    AdminAccounts, AdminLogins, Administration, AuditLog, LiveStatus, SecondFactorOptions,
-    TraceSearch,
+use crate::administration::Administration;
+use crate::administration::administrators::{
+    AdminAccounts, AdminLogins, AuditLog, SecondFactorOptions,
 };
+use crate::administration::mail::LiveStatus;
+use crate::administration::search::TraceSearch;
 use crate::events::Events;
 use crate::import::Importer;
 use crate::inbound::{Inbound, InboundOptions};

@@ -9,9 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Clock, IdMinter, MessageId, Moment, UnixTime};
-use cassmail_store::{
-    ErrorKind, EventId, EventKind, Reason, RemovedBy, Store, StoreError, TraceEvent,
-};
+use cassmail_store::traces::{EventId, EventKind, RemovedBy, TraceEvent};
+use cassmail_store::{ErrorKind, Reason, Store, StoreError};
 use cassmail_telemetry::{Metrics, TraceFate, chain, event};
 use cassmail_wire::Peer;
 use parking_lot::Mutex;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Address, Clock, IdMinter, MessageId, NodeId, UnixTime};
-use cassmail_store::{Feature, Health, Queue, Store, StoreError, StoreFuture, StoreResult};
+use cassmail_store::queue::Queue;
+use cassmail_store::{Feature, Health, Store, StoreError, StoreFuture, StoreResult};
 use parking_lot::Mutex;
 
 use crate::Options;

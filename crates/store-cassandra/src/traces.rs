@@ -18,10 +18,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{MessageId, UnixTime};
-use cassmail_store::{
-    ErrorKind, EventId, Page, Reason, Search, StoreError, StoreFuture, StoreResult, TraceEvent,
-    TraceKey, TraceQuery, Traces, pack, unpack,
+use cassmail_store::traces::{
+    EventId, Page, Search, TraceEvent, TraceKey, TraceQuery, Traces, pack, unpack,
 };
+use cassmail_store::{ErrorKind, Reason, StoreError, StoreFuture, StoreResult};
 use scylla::value::CqlTimeuuid;
 
 use crate::Cassandra;
@@ -352,7 +352,7 @@ fn decode(octets: &[u8]) -> Vec<KeyPage> {
 #[cfg(test)]
 mod tests {
     use cassmail_mail::{AccountId, Address, IdMinter, NodeId};
-    use cassmail_store::{EventKind, RemovedBy};
+    use cassmail_store::traces::{EventKind, RemovedBy};
 
     use super::*;
 

@@ -4,7 +4,7 @@
 //! clock into account. A user's comes right after what it is based on, and so loses against any
 //! that an administrator makes without its knowledge. That of the server comes even sooner.
 
-use cassmail_store::Author;
+use cassmail_store::directory::Author;
 
 use crate::rows::Micros;
 

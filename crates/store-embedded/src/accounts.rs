@@ -3,10 +3,10 @@
 use std::ops::ControlFlow;
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
-use cassmail_store::{
-    Accounts, AddressEntry, AddressFilter, Adoption, Change, Credentials, NewAccount, NewAlias,
-    Profile, RecordError, Renaming, StoreFuture, StoreResult,
+use cassmail_store::directory::{
+    AddressEntry, AddressFilter, Adoption, Change, Credentials, Profile, RecordError, Renaming,
 };
+use cassmail_store::{Accounts, NewAccount, NewAlias, StoreFuture, StoreResult};
 
 use crate::Embedded;
 use crate::index::{RowKey, Space};

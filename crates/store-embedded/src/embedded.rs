@@ -8,7 +8,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 
 use cassmail_mail::{MessageId, UnixTime};
-use cassmail_store::{Health, Queue, Store, StoreError, StoreFuture};
+use cassmail_store::queue::Queue;
+use cassmail_store::{Health, Store, StoreError, StoreFuture};
 use parking_lot::Mutex;
 
 use crate::disk::{Ballast, Disk, FolderDisk};

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
+use cassmail_store::sets::ItemSet;
 use cassmail_store::{
-    ItemSet, ItemSets, Items, ReadScope, RecordRows as _, StoreFuture, StoreResult,
-    apply_item_changes,
+    ItemSets, Items, ReadScope, RecordRows as _, StoreFuture, StoreResult, apply_item_changes,
 };
 
 use crate::Embedded;

@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, MessageId};
-use cassmail_store::{
-    BodyReader, DeliveredBody, ErrorKind, QueuedBody, StoreError, StoreFuture, StoreResult,
-};
+use cassmail_store::queue::QueuedBody;
+use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreFuture, StoreResult};
 
 use crate::disk::SegmentFile;
 use crate::index::{RowKey, Snapshot, Space};

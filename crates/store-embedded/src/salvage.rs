@@ -17,10 +17,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, LocalPart, MessageId, Owner, UnixTime};
-use cassmail_store::{
-    AddressEntry, Credentials, DomainEntry, ListedKind, Profile, QueueEntry, Record as _,
-    delivered_size, delivered_surrogate_size,
-};
+use cassmail_store::directory::{AddressEntry, Credentials, DomainEntry, Profile};
+use cassmail_store::queue::QueueEntry;
+use cassmail_store::{ListedKind, Record as _, delivered_size, delivered_surrogate_size};
 
 use crate::OpenError;
 use crate::decode::octets;

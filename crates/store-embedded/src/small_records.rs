@@ -1,6 +1,7 @@
 //! Stores small records. `rows.rs` says where each kind of them is.
 
-use cassmail_store::{ListedKind, RecordKind, RecordRows, RowChange, StoreFuture};
+use cassmail_store::directory::RowChange;
+use cassmail_store::{ListedKind, RecordKind, RecordRows, StoreFuture};
 
 use crate::Embedded;
 use crate::index::RowKey;

@@ -10,7 +10,8 @@ use cassmail_mail::{
     AccountId, Delivery, IdMinter, MessageId, Needs, NodeId, Owner, QueueHint, QueuePart,
     RemoteDelivery, ReversePath, SenderOptions, UnixTime,
 };
-use cassmail_store::{Accounts as _, Credentials, Maildrops as _, NewAccount, Timeout};
+use cassmail_store::directory::Credentials;
+use cassmail_store::{Accounts as _, Maildrops as _, NewAccount, Timeout};
 use parking_lot::Mutex;
 
 use crate::disk::{Disk, SegmentFile, SegmentNumber};

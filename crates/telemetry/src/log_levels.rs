@@ -54,6 +54,22 @@ pub const OLD_TARGETS: [Moves; 3] = [
     &[
         ("cassmail::server", "cassmail_server::server"),
         ("cassmail::wiring", "cassmail_server::wiring"),
+        (
+            "cassmail_service::administration::domain_figures",
+            "cassmail_service::administration::domains::domain_figures",
+        ),
+        (
+            "cassmail_service::administration::last_logins",
+            "cassmail_service::administration::administrators::last_logins",
+        ),
+        (
+            "cassmail_service::administration::mailboxes",
+            "cassmail_service::administration::mail::mailboxes",
+        ),
+        (
+            "cassmail_service::administration::password_length",
+            "cassmail_service::administration::accounts::password_length",
+        ),
     ],
 ];
 
@@ -150,6 +166,10 @@ mod tests {
             ("cassmail::serve", "cassmail_server::server::serve"),
             ("cassmail::serve", "cassmail_server::server::domain_advice"),
             ("cassmail::reload", "cassmail_server::server::reload"),
+            (
+                "cassmail_service::administration::mailboxes",
+                "cassmail_service::administration::mail::mailboxes",
+            ),
             (
                 "cassmail::store_maintenance",
                 "cassmail_server::wiring::store_maintenance",

@@ -18,12 +18,17 @@ use cassmail_mail::{
     AccountId, Address, Delivery, Domain, LocalPart, MaildropEntry, MessageId, Removed, Stored,
     UnixTime,
 };
+use cassmail_store::directory::{
+    AddressEntry, AddressFilter, Adoption, Author, Change, Credentials, Profile, RowChange,
+};
+use cassmail_store::queue::Queue;
+use cassmail_store::sets::ItemSet;
+use cassmail_store::traces::{TraceEvent, TraceQuery, Traces};
 use cassmail_store::{
-    Accounts, AddressEntry, AddressFilter, Adoption, Audit, AuditRecord, AuditSpan, Author,
-    BodyReader, Change, Credentials, ErrorKind, Feature, Health, ItemSet, ItemSets, Items,
-    ListedKind, MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, Profile, Queue,
-    ReadScope, Reason, RecordKind, RecordRows, RowChange, Seen, SeenKey, Store, StoreError,
-    StoreFuture, Timeout, TraceEvent, TraceQuery, Traces, Usage, Usages,
+    Accounts, Audit, AuditRecord, AuditSpan, BodyReader, ErrorKind, Feature, Health, ItemSets,
+    Items, ListedKind, MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, ReadScope,
+    Reason, RecordKind, RecordRows, Seen, SeenKey, Store, StoreError, StoreFuture, Timeout, Usage,
+    Usages,
 };
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Semaphore, watch};
@@ -766,7 +771,8 @@ impl Store for FaultyStore {
 
 #[cfg(test)]
 mod tests {
-    use cassmail_store::{DomainEntry, MemoryStore, Records as _};
+    use cassmail_store::directory::DomainEntry;
+    use cassmail_store::{MemoryStore, Records as _};
 
     use super::*;
 

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use cassmail_mail::{EntryId, MessageId, UnixTime};
-use cassmail_store::{
-    Attempt, BodyReader, DueEntry, DuePosition, EntryState, ErrorKind, NodeStatuses, OtherStatuses,
-    Queue, QueueEntry, QueueExpiry, Reason, StoreError, StoreFuture,
+use cassmail_store::queue::{
+    Attempt, DueEntry, DuePosition, EntryState, NodeStatuses, OtherStatuses, Queue, QueueEntry,
+    QueueExpiry,
 };
+use cassmail_store::{BodyReader, ErrorKind, Reason, StoreError, StoreFuture};
 
 use super::{FaultyReader, FaultyStore, Verb};
 

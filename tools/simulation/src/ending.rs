@@ -10,7 +10,8 @@ use std::time::Duration;
 use cassmail_mail::UnixTime;
 use cassmail_outbound::{OutboundMode, QueueAction};
 use cassmail_service::Downtime;
-use cassmail_store::{Health, Queue, QueueEntry, Store as _};
+use cassmail_store::queue::{Queue, QueueEntry};
+use cassmail_store::{Health, Store as _};
 use cassmail_store_cassandra::scrub::Heal;
 
 use crate::checker::{Phase, QueueListing, Verdict, require};

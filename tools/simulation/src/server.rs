@@ -10,7 +10,8 @@ use cassmail_mail::{IdMinter, NodeId};
 use cassmail_outbound::{
     CpuWork, Outbound, OutboundMode, OutboundOptions, OutboundSetup, RecipientCheck, SigningOptions,
 };
-use cassmail_service::{Days, MailQueue, RetentionMode, ServiceOptions, Services};
+use cassmail_service::administration::mail::MailQueue;
+use cassmail_service::{Days, RetentionMode, ServiceOptions, Services};
 use cassmail_store::{Health, Store as _};
 use cassmail_store_cassandra::{Cassandra, QueueDuty, QueueRole};
 use cassmail_telemetry::Metrics;

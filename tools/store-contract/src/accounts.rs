@@ -3,9 +3,8 @@
 use std::num::NonZeroU64;
 
 use cassmail_mail::AccountId;
-use cassmail_store::{
-    AccountState, AddressEntry, Bound, Credentials, ErrorKind, NewAccount, Profile, Quota,
-};
+use cassmail_store::directory::{AccountState, AddressEntry, Bound, Credentials, Profile, Quota};
+use cassmail_store::{ErrorKind, NewAccount};
 
 use crate::Fixture;
 use crate::addresses::{put_alias, resolve};

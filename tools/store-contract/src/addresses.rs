@@ -1,9 +1,8 @@
 //! Tests of addresses and aliases.
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
-use cassmail_store::{
-    AddressEntry, AddressFilter, AliasSenders, DomainEntry, ErrorKind, NewAlias, Records as _,
-};
+use cassmail_store::directory::{AddressEntry, AddressFilter, AliasSenders, DomainEntry};
+use cassmail_store::{ErrorKind, NewAlias, Records as _};
 
 use crate::Fixture;
 use crate::fixture::{kind, new_account, together};

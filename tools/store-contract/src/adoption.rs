@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::{
-    AccountState, AddressEntry, AddressFilter, Adoption, AliasSenders, DomainEntry, ErrorKind,
-    Profile, Records as _,
+use cassmail_store::directory::{
+    AccountState, AddressEntry, AddressFilter, Adoption, AliasSenders, DomainEntry, Profile,
 };
+use cassmail_store::{ErrorKind, Records as _};
 
 use crate::Fixture;
 use crate::addresses::{domain, put_alias, resolve};

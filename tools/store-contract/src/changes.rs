@@ -1,11 +1,12 @@
 //! Tests of changes of settings.
 
 use cassmail_mail::{AccountId, UnixTime};
-use cassmail_store::{
+use cassmail_store::directory::{
     AccountState, AddressEntry, AppPassword, Author, Bound, Change, Credentials, Deputy,
-    DomainEntry, ErrorKind, FurtherSenders, LoginService, MailboxSettings as _, Profile,
-    Records as _, change_further_senders, further_senders,
+    DomainEntry, LoginService, MailboxSettings as _, Profile,
 };
+use cassmail_store::sets::{FurtherSenders, change_further_senders, further_senders};
+use cassmail_store::{ErrorKind, Records as _};
 
 use crate::Fixture;
 use crate::addresses::{domain, put_alias, resolve};

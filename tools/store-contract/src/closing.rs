@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, MessageId, Owner};
-use cassmail_store::{
-    AddressFilter, DomainEntry, ErrorKind, Health, ListedKind, RecordKind, Records as _,
-    StoreResult, TraceQuery,
-};
+use cassmail_store::directory::{AddressFilter, DomainEntry};
+use cassmail_store::traces::TraceQuery;
+use cassmail_store::{ErrorKind, Health, ListedKind, RecordKind, Records as _, StoreResult};
 
 use crate::Fixture;
 use crate::addresses::domain;
@@ -98,8 +97,8 @@ pub async fn a_closed_store_refuses_the_verbs_of_small_records(fixture: Fixture)
         refused(store.put_row(kind, name(), b"{}".to_vec()).await);
     }
     refused(store.list_rows(ListedKind::Domain).await);
-    refused(cassmail_store::forwarding_keys(&*store).await);
-    refused(cassmail_store::put_forwarding_keys(&*store, vec![[1; 32]]).await);
+    refused(cassmail_store::sets::forwarding_keys(&*store).await);
+    refused(cassmail_store::sets::put_forwarding_keys(&*store, vec![[1; 32]]).await);
 }
 
 /// Store::close, Promise, for the operations of Maildrops.

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use cassmail_mail::AccountId;
-use cassmail_store::AddressEntry;
+use cassmail_store::directory::AddressEntry;
 
 use crate::Fixture;
 use crate::addresses::{put_alias, resolve};

@@ -7,10 +7,8 @@ use std::task::Poll;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, Delivery, IdMinter, MaildropEntry, MessageId, Owner, UnixTime};
-use cassmail_store::{
-    AccountState, BodyReader, Change, Credentials, ErrorKind, NewAccount, Profile, Reason, Store,
-    StoreError, StoreResult,
-};
+use cassmail_store::directory::{AccountState, Change, Credentials, Profile};
+use cassmail_store::{BodyReader, ErrorKind, NewAccount, Reason, Store, StoreError, StoreResult};
 
 use crate::back_end::{AnySubject, BackEnd, Step};
 use crate::samples::{STORE_TIMEOUT, address, delivery, owner};

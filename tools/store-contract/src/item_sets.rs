@@ -1,14 +1,15 @@
 //! Tests of sets of items, through the typed functions of each set.
 
 use cassmail_mail::{AccountId, Domain, UnixTime};
-use cassmail_store::{
-    DomainEntry, ImportDigest, ImportedMessages, ItemSet, SendingStops, SetOwner, StoredCode,
-    StoredKey, StoredSession, StoredStsPolicy, TlsDay, TlsSessions, add_tls_sessions,
-    change_sending_stops, change_sts_policies, forwarding_keys, imported_messages,
-    put_forwarding_keys, put_imported_messages, put_relay, put_removed_imports, put_signing_keys,
-    put_sts_policies, put_user_page_items, relays, remove_signing_keys, removed_imports,
-    removed_imports_among, sending_stops, signing_keys, signing_keys_everywhere, sts_policies,
-    tls_sessions, user_page_items,
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::sets::{
+    ImportDigest, ImportedMessages, ItemSet, SendingStops, SetOwner, StoredCode, StoredKey,
+    StoredSession, StoredStsPolicy, TlsDay, TlsSessions, add_tls_sessions, change_sending_stops,
+    change_sts_policies, forwarding_keys, imported_messages, put_forwarding_keys,
+    put_imported_messages, put_relay, put_removed_imports, put_signing_keys, put_sts_policies,
+    put_user_page_items, relays, remove_signing_keys, removed_imports, removed_imports_among,
+    sending_stops, signing_keys, signing_keys_everywhere, sts_policies, tls_sessions,
+    user_page_items,
 };
 
 use crate::Fixture;

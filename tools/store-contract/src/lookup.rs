@@ -1,7 +1,7 @@
 //! Tests of the look-up of an account for a delivery or a login.
 
 use cassmail_mail::AccountId;
-use cassmail_store::{AccountState, Credentials, Profile};
+use cassmail_store::directory::{AccountState, Credentials, Profile};
 
 use crate::Fixture;
 use crate::fixture::{credentials, disabling, rehashed};

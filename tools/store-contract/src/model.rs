@@ -12,11 +12,11 @@ use bytes::Bytes;
 use cassmail_mail::{
     AccountId, Address, Delivery, Domain, EntryId, MaildropEntry, MessageId, Owner, UnixTime,
 };
-use cassmail_store::{
-    AccountState, Accounts, AddressEntry, AddressFilter, Attempt, Change, Credentials, DomainEntry,
-    EntryState, ErrorKind, Maildrops, MemoryStore, NewAccount, Profile, Queue, QueueEntry, Records,
-    Store,
+use cassmail_store::directory::{
+    AccountState, AddressEntry, AddressFilter, Change, Credentials, DomainEntry, Profile,
 };
+use cassmail_store::queue::{Attempt, EntryState, Queue, QueueEntry};
+use cassmail_store::{Accounts, ErrorKind, Maildrops, MemoryStore, NewAccount, Records, Store};
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};

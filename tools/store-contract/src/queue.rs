@@ -9,10 +9,10 @@ use cassmail_mail::{
     RcptOptions, RecipientResult, RemoteDelivery, RemoteReply, SenderOptions, Sent, TlsNeed,
     UnixTime,
 };
-use cassmail_store::{
-    Attempt, DueEntry, DuePosition, EntryState, ErrorKind, Notify, QueueEntry, RecipientState,
-    StoreResult,
+use cassmail_store::queue::{
+    Attempt, DueEntry, DuePosition, EntryState, Notify, QueueEntry, RecipientState,
 };
+use cassmail_store::{ErrorKind, StoreResult};
 
 use crate::Fixture;
 use crate::fixture::{cancelled_after, drain, kind, submit_as, together};

@@ -1,10 +1,10 @@
 //! Tests of accounts that get another address.
 
 use cassmail_mail::AccountId;
-use cassmail_store::{
-    AccountState, AddressEntry, AddressFilter, Bound, ErrorKind, MailboxSettings as _, Profile,
-    StoreResult,
+use cassmail_store::directory::{
+    AccountState, AddressEntry, AddressFilter, Bound, MailboxSettings as _, Profile,
 };
+use cassmail_store::{ErrorKind, StoreResult};
 
 use crate::Fixture;
 use crate::accounts::remove_account;

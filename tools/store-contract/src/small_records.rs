@@ -1,6 +1,7 @@
 //! Tests of small records, of all kinds.
 
-use cassmail_store::{DomainEntry, ListedKind, RecordKind, Records as _};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::{ListedKind, RecordKind, Records as _};
 
 use crate::Fixture;
 use crate::fixture::together;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, MessageId, ReversePath, UnixTime};
-use cassmail_store::{
+use cassmail_store::traces::{
     AcceptedMessage, EventId, EventKind, MailboxMessage, RefusedCommand, RejectReason, RemovedBy,
     ResolvedRecipient, SmtpDetails, TraceEvent, TraceKey, TraceQuery,
 };

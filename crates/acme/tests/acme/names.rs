@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use cassmail_store::{DomainEntry, OwnStsMode, Records as _, StsSetting, certificates};
+use cassmail_store::Records as _;
+use cassmail_store::directory::{DomainEntry, OwnStsMode, StsSetting};
+use cassmail_store::sets::certificates;
 use futures_util::FutureExt as _;
 
 use crate::world::{DAY, HERE, HOSTNAME, HOUR, MINUTE, START, World, name};

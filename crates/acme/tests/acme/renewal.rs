@@ -1,6 +1,6 @@
 //! When certificates are ordered and renewed.
 
-use cassmail_store::certificates;
+use cassmail_store::sets::certificates;
 use futures_util::FutureExt as _;
 
 use crate::authority::Behavior;

@@ -15,10 +15,11 @@ use axum::response::{IntoResponse as _, Response};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use cassmail_mail::Secret;
-use cassmail_service::{
-    AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins, Principal, Source,
+use cassmail_service::Source;
+use cassmail_service::administration::administrators::{
+    AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins, Principal,
 };
-use cassmail_store::{DomainAccess, Rights};
+use cassmail_store::directory::{DomainAccess, Rights};
 use cassmail_telemetry::{Label as _, Metrics, chain, event};
 
 use super::caller::{Origin, login_required};

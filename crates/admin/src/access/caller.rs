@@ -5,7 +5,7 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn};
 use axum::response::Response;
-use cassmail_service::Principal;
+use cassmail_service::administration::administrators::Principal;
 use tokio::net::UnixStream;
 
 use crate::problem::Problem;

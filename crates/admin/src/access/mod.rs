@@ -1,6 +1,6 @@
 //! Access control: one gate for all requests.
 //!
-//! Each request has a [`Principal`](cassmail_service::Principal). It is set by [`as_owner`] for the
+//! Each request has a [`Principal`](cassmail_service::administration::administrators::Principal). It is set by [`as_owner`] for the
 //! socket, and by [`with_login`] for TCP, which asks an [`Authenticator`]. The gate finds the
 //! [`Endpoint`](crate::api::Endpoint), checks its scope and the domains that the request is about,
 //! compares `If-Match` with the present state, and writes changes to the audit log before and

@@ -1,8 +1,8 @@
 //! Decides which calls an administrator may make.
 
 use cassmail_mail::Domain;
-use cassmail_service::Principal;
-use cassmail_store::{DomainAccess, Scope};
+use cassmail_service::administration::administrators::Principal;
+use cassmail_store::directory::{DomainAccess, Scope};
 
 use crate::api::{About, Definition};
 use crate::problem::Problem;

@@ -3,7 +3,7 @@
 //! since their judgement of forwarded spam concerns all customers. What was set before may stay.
 
 use cassmail_mail::Address;
-use cassmail_store::{Rights, Scope};
+use cassmail_store::directory::{Rights, Scope};
 use serde_json::Value;
 
 use crate::api::TargetFields;
@@ -58,7 +58,7 @@ fn addresses(field: &Value) -> impl Iterator<Item = Address> {
 #[cfg(test)]
 mod tests {
     use cassmail_mail::Domain;
-    use cassmail_store::DomainAccess;
+    use cassmail_store::directory::DomainAccess;
     use serde_json::json;
 
     use super::*;

@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::Query;
-use cassmail_store::{AdminName, Scope};
+use cassmail_store::directory::{AdminName, Scope};
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 

@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::Address;
-use cassmail_store::{AliasSenders, Scope};
+use cassmail_store::directory::{AliasSenders, Scope};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

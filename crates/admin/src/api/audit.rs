@@ -1,7 +1,7 @@
 //! `/v1/audit`: the audit log.
 
 use axum::extract::Query;
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};

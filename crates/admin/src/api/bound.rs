@@ -1,6 +1,6 @@
 //! Bounds of rules, as they are asked for: of retention and of quotas.
 
-use cassmail_store::Bound;
+use cassmail_store::directory::Bound;
 use serde::{Deserialize, Deserializer, Serialize, de};
 use serde_json::Value;
 

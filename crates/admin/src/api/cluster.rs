@@ -1,7 +1,7 @@
 //! `/v1/cluster`: the data centers with their cassmail nodes and Cassandra nodes.
 
 use axum::Json;
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::Domain;
-use cassmail_store::{Scope, SelfService};
+use cassmail_store::directory::{Scope, SelfService};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -2,7 +2,7 @@
 
 use axum::Json;
 use cassmail_mail::{Address, Domain};
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 
 use axum::http::{Method, StatusCode};
 use cassmail_mail::Domain;
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 
 use super::PathVariables;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use axum::Json;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

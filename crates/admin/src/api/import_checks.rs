@@ -1,6 +1,6 @@
 //! `/v1/accounts/check`, `/v1/aliases/check`: what an import would do.
 
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

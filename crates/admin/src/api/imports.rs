@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use cassmail_mail::{Address, Uidl};
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

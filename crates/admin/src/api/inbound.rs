@@ -4,7 +4,8 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
-use cassmail_store::{Scope, SenderPattern};
+use cassmail_store::directory::Scope;
+use cassmail_store::sets::SenderPattern;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -1,6 +1,6 @@
 //! `/v1/jobs`: the work that the server does in the background.
 
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

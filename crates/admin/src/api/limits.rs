@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use axum::extract::Query;
 use cassmail_mail::Address;
-use cassmail_store::{AdminName, LoginService, Scope};
+use cassmail_store::directory::{AdminName, LoginService, Scope};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

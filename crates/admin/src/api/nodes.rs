@@ -1,7 +1,7 @@
 //! `/v1/nodes`, `/v1/traffic`, `/v1/certificates`, `/v1/version`: the running servers.
 
 use axum::Json;
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use axum::extract::RawPathParams;
 use cassmail_mail::{Address, Domain, EntryId, MessageId, Uidl};
-use cassmail_store::{AdminName, TokenId};
+use cassmail_store::directory::{AdminName, TokenId};
 
 use super::field;
 use crate::problem::Problem;

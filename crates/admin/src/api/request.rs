@@ -81,7 +81,7 @@ mod tests {
         let request = accounts::LIST.request([], &Query(page));
         assert_eq!(request.uri, "/v1/accounts?domain=x%26y&limit=7");
         let state = accounts::NewState {
-            state: cassmail_store::AccountState::Disabled,
+            state: cassmail_store::directory::AccountState::Disabled,
         };
         let request = accounts::SET_STATE.request(["a@x.example"], &Json(state));
         assert_eq!(request.body, br#"{"state":"disabled"}"#);

@@ -1,9 +1,10 @@
 //! What the description says of values whose types say less: words from a short list.
 
 use cassmail_service::Fullness;
-use cassmail_store::{
-    AccountState, AliasSenders, LoginService, OwnStsMode, RejectReason, Scope, SelfService,
+use cassmail_store::directory::{
+    AccountState, AliasSenders, LoginService, OwnStsMode, Scope, SelfService,
 };
+use cassmail_store::traces::RejectReason;
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::openapi::schema::{Array, ArrayBuilder, Object, ObjectBuilder, SchemaType, Type};

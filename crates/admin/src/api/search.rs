@@ -5,7 +5,7 @@
 
 use axum::Json;
 use axum::extract::Query;
-use cassmail_store::{AccountState, Scope};
+use cassmail_store::directory::{AccountState, Scope};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -1,7 +1,7 @@
 //! `.../second-factor`: codes of an authenticator app (RFC 6238) for logins of administrators.
 
 use axum::Json;
-use cassmail_store::{AdminName, Scope};
+use cassmail_store::directory::{AdminName, Scope};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

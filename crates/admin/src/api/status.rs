@@ -1,7 +1,7 @@
 //! `/v1/status`, `/v1/attention`: whether mail flows, and what needs an administrator.
 
 use axum::Json;
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::Query;
-use cassmail_store::{Scope, TokenId};
+use cassmail_store::directory::{Scope, TokenId};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -1,7 +1,7 @@
 //! Turns a row of another server's user table into the account to create.
 
 use cassmail_service::usual_spelling;
-use cassmail_store::AccountState;
+use cassmail_store::directory::AccountState;
 use cassmail_tables::{
     AccountRow, AccountTable, ExtraColumns, LoginBlock, NoEntry, PasswdFields, with_domain,
 };

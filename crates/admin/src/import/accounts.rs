@@ -4,8 +4,8 @@ use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashSet};
 
 use cassmail_mail::Address;
-use cassmail_service::is_short_password;
-use cassmail_store::DomainAccess;
+use cassmail_service::administration::accounts::is_short_password;
+use cassmail_store::directory::DomainAccess;
 use cassmail_tables::{AccountTable, Line, NoEntry, Text};
 use serde_json::json;
 

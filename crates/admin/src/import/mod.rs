@@ -10,7 +10,7 @@ mod report;
 pub mod secret;
 
 use cassmail_mail::UnixTime;
-use cassmail_store::DomainAccess;
+use cassmail_store::directory::DomainAccess;
 use cassmail_tables::{AliasTable, Text};
 
 pub use account::{COMMA_NOTE, ImportOptions};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use axum::extract::{Path, Query};
 use axum::routing::get;
 use axum::{Json, Router};
-use cassmail_store::{AliasSenders, Extra};
+use cassmail_store::directory::{AliasSenders, Extra};
 use maud::{Markup, html};
 
 use super::PageState;

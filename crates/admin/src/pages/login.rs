@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use axum::routing::{get, post};
 use cassmail_mail::Secret;
-use cassmail_service::AdminLoginAttempt;
+use cassmail_service::administration::administrators::AdminLoginAttempt;
 use maud::html;
 use serde::Deserialize;
 

@@ -17,10 +17,10 @@ use std::time::Duration;
 
 use axum::http::HeaderMap;
 use cassmail_mail::{Clock, Moment};
-use cassmail_service::{
+use cassmail_service::administration::administrators::{
     AdminIdentity, AdminLogins, AdminState, PasswordVersion, Principal, draw_secret,
 };
-use cassmail_store::AdminName;
+use cassmail_store::directory::AdminName;
 use cassmail_telemetry::{chain, event};
 use parking_lot::{Mutex, MutexGuard};
 use sha2::{Digest as _, Sha256};

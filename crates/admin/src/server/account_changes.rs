@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use axum::Json;
 use cassmail_mail::Address;
-use cassmail_service::AccountChange;
-use cassmail_store::{AccountState, DomainAccess};
+use cassmail_service::administration::accounts::AccountChange;
+use cassmail_store::directory::{AccountState, DomainAccess};
 
 use super::{Api, ApiResult, Call, Routes, quota};
 use crate::api::account_changes::{

@@ -5,10 +5,11 @@ use std::collections::HashSet;
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain, Secret};
-use cassmail_service::{
-    AccountRequest, AccountSummary, ForwardingChange, NewPassword, StoredPassword,
+use cassmail_service::administration::accounts::{
+    AccountRequest, AccountSummary, NewPassword, StoredPassword,
 };
-use cassmail_store::{AccountState, DomainAccess, Quota};
+use cassmail_service::administration::aliases::ForwardingChange;
+use cassmail_store::directory::{AccountState, DomainAccess, Quota};
 use futures_util::StreamExt as _;
 
 use super::aliases::read_targets;

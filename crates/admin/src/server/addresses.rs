@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use cassmail_mail::{Address, Domain};
-use cassmail_service::{DeadEnd, Reference, ReferenceKind};
+use cassmail_service::administration::aliases::{DeadEnd, Reference, ReferenceKind};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;

@@ -6,10 +6,11 @@ use axum::Json;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use cassmail_mail::Secret;
-use cassmail_service::{
-    AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, Principal, Source,
+use cassmail_service::Source;
+use cassmail_service::administration::administrators::{
+    AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, Principal,
 };
-use cassmail_store::{AdminName, Administrator, DomainAccess, LoginNote, Rights, Scope};
+use cassmail_store::directory::{AdminName, Administrator, DomainAccess, LoginNote, Rights, Scope};
 use futures_util::{StreamExt as _, stream};
 
 use super::roles::{all_extras, all_roles, extras_of, role_of};

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::Address;
-use cassmail_service::{AliasChange, AliasSummary, DeadEnd, TargetsChange};
-use cassmail_store::AliasSenders;
+use cassmail_service::administration::aliases::{
+    AliasChange, AliasSummary, DeadEnd, TargetsChange,
+};
+use cassmail_store::directory::AliasSenders;
 
 use super::addresses::dead_ends;
 use super::{Api, ApiResult, Call, Routes};

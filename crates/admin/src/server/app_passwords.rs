@@ -2,7 +2,7 @@
 
 use axum::Json;
 use cassmail_mail::Address;
-use cassmail_service::AppPasswordSummary;
+use cassmail_service::administration::accounts::AppPasswordSummary;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;

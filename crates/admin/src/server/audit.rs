@@ -2,7 +2,7 @@
 
 use axum::extract::Query;
 use cassmail_mail::UnixTime;
-use cassmail_service::AuditFilter;
+use cassmail_service::administration::administrators::AuditFilter;
 use cassmail_store::AuditRecord;
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use axum::Json;
 use cassmail_mail::Domain;
-use cassmail_service::CapsChange;
-use cassmail_store::{Bound, Caps};
+use cassmail_service::administration::domains::CapsChange;
+use cassmail_store::directory::{Bound, Caps};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::bound;

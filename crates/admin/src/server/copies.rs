@@ -2,7 +2,7 @@
 
 use axum::Json;
 use cassmail_mail::Address;
-use cassmail_store::Deputy;
+use cassmail_store::directory::Deputy;
 
 use super::days::{last_day, read_until};
 use super::{Api, ApiResult, Call, Routes};

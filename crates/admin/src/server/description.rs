@@ -1,7 +1,7 @@
 //! `/v1/openapi.json`: the API description, generated from the endpoints and their types.
 
 use axum::http::StatusCode;
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde_json::{Value, json};
 
 use super::open_lists::open_lists;

@@ -3,8 +3,8 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
-use cassmail_service::DeadEnd;
-use cassmail_store::{DomainEntry, Scope, SelfService};
+use cassmail_service::administration::aliases::DeadEnd;
+use cassmail_store::directory::{DomainEntry, Scope, SelfService};
 
 use super::addresses::dead_ends;
 use super::{Api, ApiResult, Call, Routes};

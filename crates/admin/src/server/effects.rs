@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use axum::Json;
 use cassmail_mail::{Address, Domain};
-use cassmail_service::{DueMessages, ProposedRule, RetentionChange};
-use cassmail_store::Scope;
+use cassmail_service::administration::accounts::RetentionChange;
+use cassmail_service::{DueMessages, ProposedRule};
+use cassmail_store::directory::Scope;
 
 use super::{Api, ApiResult, Call, Routes, retention};
 use crate::api::domains::Renaming;

@@ -5,7 +5,7 @@ use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use cassmail_mail::{Domain, UnixTime};
-use cassmail_store::DomainAccess;
+use cassmail_store::directory::DomainAccess;
 use cassmail_tables::{AliasTable, Table, Text};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;

@@ -1,8 +1,8 @@
 //! `/v1/accounts/check`, `/v1/aliases/check`.
 
 use cassmail_mail::Address;
-use cassmail_service::{AliasAction, AliasPlan, ForeignAlias};
-use cassmail_store::{DomainAccess, Rights};
+use cassmail_service::administration::aliases::{AliasAction, AliasPlan, ForeignAlias};
+use cassmail_store::directory::{DomainAccess, Rights};
 
 use super::accounts::{self, ImportMode};
 use super::aliases::read_targets;

@@ -5,7 +5,7 @@ use cassmail_mail::{Address, Uidl, UnixTime};
 use cassmail_service::{
     ImportPlan, ImportReport, ImportState, OldMailbox, OldMessage, Opening, ReusedIds, Vanished,
 };
-use cassmail_store::ImportDigest;
+use cassmail_store::sets::ImportDigest;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::imports::{

@@ -3,11 +3,10 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
-use cassmail_service::{
-    AdminIdentity, COUNTED_DAYS, InboundEntry, InboundMode, Marked, Principal, RuleAuthor,
-    RulesScope,
-};
-use cassmail_store::{Access, SenderPattern};
+use cassmail_service::administration::administrators::{AdminIdentity, Principal};
+use cassmail_service::administration::mail::{InboundEntry, Marked, RuleAuthor, RulesScope};
+use cassmail_service::{COUNTED_DAYS, InboundMode};
+use cassmail_store::sets::{Access, SenderPattern};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;

@@ -5,8 +5,10 @@ use std::net::IpAddr;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use cassmail_mail::{Address, UnixTime};
-use cassmail_service::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
-use cassmail_store::AdminName;
+use cassmail_service::administration::mail::{
+    LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget,
+};
+use cassmail_store::directory::AdminName;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::limits::{

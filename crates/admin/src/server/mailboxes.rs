@@ -6,7 +6,7 @@ use axum::Json;
 use axum::body::Body;
 use axum::extract::Query;
 use cassmail_mail::{Address, MessageId, UnixTime};
-use cassmail_service::{MailboxReport, MessageSummary};
+use cassmail_service::administration::mail::{MailboxReport, MessageSummary};
 use cassmail_store::BodyReader;
 use cassmail_telemetry::chain;
 

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_mail::{AccountId, Address, MessageId};
-use cassmail_service::TraceSearch;
-use cassmail_store::{EventKind, RefusedCommand, RemoteAttempt, ResolvedRecipient, TraceEvent};
+use cassmail_service::administration::search::TraceSearch;
+use cassmail_store::traces::{
+    EventKind, RefusedCommand, RemoteAttempt, ResolvedRecipient, TraceEvent,
+};
 
 use super::messages::bare;
 use crate::api::messages::{MessageOutcome, MessageRow, RecipientsOutcome};

@@ -6,10 +6,12 @@ use axum::Json;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use cassmail_mail::{AccountId, Address, Domain, MessageId, RejectReason, UnixTime};
-use cassmail_service::{MessageLocation, Principal, TraceCriteria, TraceSearch};
-use cassmail_store::{
-    AcceptedMessage, DomainAccess, EventKind, RefusedCommand, RemoteAttempt, RemovedBy,
-    ResolvedRecipient, TraceEvent,
+use cassmail_service::administration::administrators::Principal;
+use cassmail_service::administration::search::{MessageLocation, TraceCriteria, TraceSearch};
+use cassmail_store::directory::DomainAccess;
+use cassmail_store::traces::{
+    AcceptedMessage, EventKind, RefusedCommand, RemoteAttempt, RemovedBy, ResolvedRecipient,
+    TraceEvent,
 };
 
 use super::{Api, ApiResult, Call, Routes, message_rows};

@@ -53,10 +53,10 @@ use axum::Router;
 use axum::http::{StatusCode, Uri};
 use cassmail_mail::Clock;
 use cassmail_outbound::DnsCheck;
-use cassmail_service::{
-    AdminAccounts, AdminLogins, Administration, AuditLog, Importer, LiveStatus, MailQueue,
-    RetentionWorker, Services, TraceSearch, UserPageService,
-};
+use cassmail_service::administration::administrators::{AdminAccounts, AdminLogins, AuditLog};
+use cassmail_service::administration::mail::{LiveStatus, MailQueue};
+use cassmail_service::administration::search::TraceSearch;
+use cassmail_service::{Administration, Importer, RetentionWorker, Services, UserPageService};
 
 pub use description::description;
 

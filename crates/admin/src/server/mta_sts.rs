@@ -3,7 +3,7 @@
 use axum::Json;
 use cassmail_mail::{Domain, UnixTime};
 use cassmail_outbound::{DnsRecord, OwnStsPolicy, PolicyHosting};
-use cassmail_store::{DomainEntry, StsSetting};
+use cassmail_store::directory::{DomainEntry, StsSetting};
 
 use super::dns::dns_check;
 use super::{Api, ApiResult, Call, Routes};

@@ -3,8 +3,10 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
-use cassmail_service::{AccountStatus, DomainFigures, MAX_ACCOUNT_READS};
-use cassmail_store::LoginDay;
+use cassmail_service::administration::accounts::AccountStatus;
+use cassmail_service::administration::domains::DomainFigures;
+use cassmail_service::administration::search::MAX_ACCOUNT_READS;
+use cassmail_store::sets::LoginDay;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::Maybe;

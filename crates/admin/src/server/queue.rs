@@ -7,8 +7,10 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use cassmail_mail::{Address, EntryId, RemoteReply, ReversePath, UnixTime};
 use cassmail_outbound::{DestinationState, DestinationSummary, QueueAction, WaitingByAge};
-use cassmail_service::{MailQueue, QueueEntrySummary, QueueFilter, QueueRange};
-use cassmail_store::{
+use cassmail_service::administration::mail::{
+    MailQueue, QueueEntrySummary, QueueFilter, QueueRange,
+};
+use cassmail_store::queue::{
     AttemptRecord, DuePosition, EntryState, Notify, QueuedRecipient, RecipientState,
 };
 

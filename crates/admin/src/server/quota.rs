@@ -2,8 +2,10 @@
 
 use axum::Json;
 use cassmail_mail::{Address, Domain};
-use cassmail_service::{QuotaChange, QuotaLimits, QuotaUsage};
-use cassmail_store::{DomainAccess, Quota, Usage};
+use cassmail_service::administration::accounts::QuotaChange;
+use cassmail_service::{QuotaLimits, QuotaUsage};
+use cassmail_store::Usage;
+use cassmail_store::directory::{DomainAccess, Quota};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::bound;

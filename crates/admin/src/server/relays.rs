@@ -1,7 +1,8 @@
 //! `/v1/relays`.
 
 use axum::Json;
-use cassmail_service::{LocalUser, RelayClient, RelayNetwork, RelaySummary};
+use cassmail_service::administration::accounts::RelaySummary;
+use cassmail_service::{LocalUser, RelayClient, RelayNetwork};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::relays::{

@@ -1,9 +1,8 @@
 //! `/v1/store/restore`: restores messages of a backup into a mailbox.
 
 use axum::Json;
-use cassmail_service::{
-    AdminIdentity, AdministrationError, BackupMessage, RestoreOutcome, RestoreRequest,
-};
+use cassmail_service::administration::administrators::AdminIdentity;
+use cassmail_service::{AdministrationError, BackupMessage, RestoreOutcome, RestoreRequest};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::restores::{BackupMessageInfo, RESTORE, RestoreOutcomeInfo, RestoreRequestInfo};

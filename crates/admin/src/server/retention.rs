@@ -3,8 +3,9 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
-use cassmail_service::{ClockCheck, DueMessages, RetentionChange, RetentionMode};
-use cassmail_store::{Bound, Retention};
+use cassmail_service::administration::accounts::RetentionChange;
+use cassmail_service::{ClockCheck, DueMessages, RetentionMode};
+use cassmail_store::directory::{Bound, Retention};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::retention::{

@@ -1,6 +1,6 @@
 //! Reads the permissions that are requested for a login, and shows roles and extras.
 
-use cassmail_store::{DomainAccess, Extra, Rights, Role};
+use cassmail_store::directory::{DomainAccess, Extra, Rights, Role};
 
 use super::ApiResult;
 use super::administrators::{domains_of, scopes_of};

@@ -9,7 +9,7 @@ use axum::http::request::Parts;
 use axum::response::Response;
 use bytes::Bytes;
 use cassmail_mail::Domain;
-use cassmail_service::Principal;
+use cassmail_service::administration::administrators::Principal;
 use serde_json::Value;
 
 use super::Api;

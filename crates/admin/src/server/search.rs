@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::Domain;
-use cassmail_service::{
-    AccountFilter, AccountOrder, AddressSelection, ExactName, NameMatches, NamePattern, Principal,
+use cassmail_service::administration::administrators::Principal;
+use cassmail_service::administration::search::{
+    AccountFilter, AccountOrder, AddressSelection, ExactName, NameMatches, NamePattern,
 };
-use cassmail_store::DomainEntry;
+use cassmail_store::directory::DomainEntry;
 
 use super::{Api, ApiResult, Call, Routes, domains};
 use crate::api::aliases::AliasInfo;

@@ -3,8 +3,10 @@
 use axum::Json;
 use axum::http::StatusCode;
 use cassmail_mail::Domain;
-use cassmail_service::{AdminAccountsError, AdminIdentity, Principal, SecondFactorKey};
-use cassmail_store::AdminName;
+use cassmail_service::administration::administrators::{
+    AdminAccountsError, AdminIdentity, Principal, SecondFactorKey,
+};
+use cassmail_store::directory::AdminName;
 use qrcode::QrCode;
 use qrcode::render::svg;
 

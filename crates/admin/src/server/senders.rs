@@ -2,7 +2,7 @@
 
 use axum::Json;
 use cassmail_mail::Address;
-use cassmail_store::Extra;
+use cassmail_store::directory::Extra;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::field;
@@ -33,7 +33,7 @@ async fn change(
     let addresses = |name: &str, texts: &[String]| -> ApiResult<Vec<Address>> {
         texts.iter().map(|text| field(name, text)).collect()
     };
-    let change = cassmail_service::SendersChange {
+    let change = cassmail_service::administration::accounts::SendersChange {
         add: addresses("add", &call.input.add)?,
         remove: addresses("remove", &call.input.remove)?,
     };

@@ -2,8 +2,8 @@
 
 use axum::Json;
 use cassmail_mail::{Address, Domain};
-use cassmail_service::{SendingLimitsChange, SendingLimitsReport};
-use cassmail_store::SendingLimits;
+use cassmail_service::administration::accounts::{SendingLimitsChange, SendingLimitsReport};
+use cassmail_store::directory::SendingLimits;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::bound;

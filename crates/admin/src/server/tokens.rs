@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::UnixTime;
-use cassmail_store::{LoginNote, Token, TokenId};
+use cassmail_store::directory::{LoginNote, Token, TokenId};
 use futures_util::{StreamExt as _, stream};
 
 use super::administrators::{MAX_CONCURRENT_READS, domains_of, scopes_of};

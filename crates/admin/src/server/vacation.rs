@@ -2,7 +2,7 @@
 
 use axum::Json;
 use cassmail_mail::Address;
-use cassmail_service::VacationPeriod;
+use cassmail_service::administration::mail::VacationPeriod;
 
 use super::days::{first_day, last_day, read_from, read_until};
 use super::{Api, ApiResult, Call, Routes};

@@ -6,8 +6,10 @@ use std::fmt::Display;
 
 use cassmail_mail::UnixTime;
 use cassmail_outbound::QueueView;
-use cassmail_service::{Downtime, Principal};
-use cassmail_store::{DomainAccess, Health, Scope};
+use cassmail_service::Downtime;
+use cassmail_service::administration::administrators::Principal;
+use cassmail_store::Health;
+use cassmail_store::directory::{DomainAccess, Scope};
 
 use super::claims::{self, Claim};
 use super::dns_findings::{self, Finding};

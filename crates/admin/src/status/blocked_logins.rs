@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use cassmail_mail::{Address, UnixTime};
-use cassmail_service::LiveStatus;
-use cassmail_store::{AdminName, DomainAccess, ItemSet};
+use cassmail_service::administration::mail::LiveStatus;
+use cassmail_store::directory::{AdminName, DomainAccess};
+use cassmail_store::sets::ItemSet;
 
 use super::node_reports::{self, NodeReport};
 use crate::api::limits::ThrottledInfo;

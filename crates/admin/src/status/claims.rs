@@ -3,8 +3,9 @@
 use std::fmt;
 
 use cassmail_mail::{Address, Domain};
-use cassmail_service::StuckEntry;
-use cassmail_store::{DomainEntry, Records as _};
+use cassmail_service::administration::mail::StuckEntry;
+use cassmail_store::Records as _;
+use cassmail_store::directory::DomainEntry;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::server::{Api, ApiResult};

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use cassmail_mail::Domain;
 use cassmail_outbound::{DnsRecord, RecordState};
-use cassmail_store::{DomainAccess, ItemSet};
+use cassmail_store::directory::DomainAccess;
+use cassmail_store::sets::ItemSet;
 use serde::{Deserialize, Serialize};
 
 use super::{counted, jobs};

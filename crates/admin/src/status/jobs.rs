@@ -1,7 +1,7 @@
 //! Collects the last and the next run of each background job.
 
 use cassmail_service::PassProgress;
-use cassmail_store::ItemSet;
+use cassmail_store::sets::ItemSet;
 
 use super::{counted, dns_findings, log_failure};
 use crate::api::jobs::{JobInfo, JobOutcome, JobRun};

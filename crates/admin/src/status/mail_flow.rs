@@ -92,7 +92,7 @@ pub(super) fn items(api: &Api, flow: &MailFlow) -> Vec<AttentionItem> {
     if api
         .queue
         .as_ref()
-        .is_some_and(cassmail_service::MailQueue::holds_all_mail)
+        .is_some_and(cassmail_service::administration::mail::MailQueue::holds_all_mail)
     {
         let text = "No mail is sent to other servers: outbound.mode is hold.";
         items.push(item(Kind::OutboundHeld, text.to_owned()));

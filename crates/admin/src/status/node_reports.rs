@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use cassmail_store::{DomainAccess, Health, ItemSet};
+use cassmail_store::Health;
+use cassmail_store::directory::DomainAccess;
+use cassmail_store::sets::ItemSet;
 use serde::{Deserialize, Serialize};
 
 use super::blocked_logins::{self, Orders};
@@ -73,7 +75,7 @@ impl NodeReport {
             queued: api
                 .queue
                 .as_ref()
-                .map(cassmail_service::MailQueue::entries_of_node),
+                .map(cassmail_service::administration::mail::MailQueue::entries_of_node),
             link_wait_ms: topology.as_ref().and_then(|it| it.link_wait_ms),
             taken_over: topology
                 .map(|topology| topology.taken_over)

@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cassmail_mail::{Address, Domain, Moment};
-use cassmail_service::AccountSurvey;
-use cassmail_store::{DomainAccess, DomainEntry, Usage};
+use cassmail_service::administration::domains::AccountSurvey;
+use cassmail_store::Usage;
+use cassmail_store::directory::{DomainAccess, DomainEntry};
 
 use super::claims::Claim;
 use super::{counted, node_reports};

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_service::LiveStatus;
-use cassmail_store::ItemSet;
+use cassmail_service::administration::mail::LiveStatus;
+use cassmail_store::sets::ItemSet;
 use cassmail_telemetry::{
     DeliveryResult, InboundAction, InboundRule, Label as _, Outcome, Protocol,
 };

@@ -1,6 +1,6 @@
 //! `/v1/accounts`.
 
-use cassmail_store::AddressEntry;
+use cassmail_store::directory::AddressEntry;
 use serde_json::{Value, json};
 
 use crate::test_api::{FakeStoreControl, TestApi};

@@ -1,6 +1,7 @@
 //! `.../inbound`: the status, entries, and the style of marks.
 
-use cassmail_store::{Access, Author, RuleChange, SetOwner, change_inbound_rules};
+use cassmail_store::directory::Author;
+use cassmail_store::sets::{Access, RuleChange, SetOwner, change_inbound_rules};
 use serde_json::{Value, json};
 
 use crate::test_api::{ApiAnswer, TestApi};

@@ -13,7 +13,7 @@ const BOB: &str = "/v1/mailboxes/bob%40here.example";
 pub(crate) async fn deliver(api: &TestApi, second: u64, body: &str) -> MessageId {
     let bob = "bob@here.example".parse().unwrap();
     let entry = api.store.resolve(bob).await.unwrap().unwrap();
-    let cassmail_store::AddressEntry::Account { id: account, .. } = entry else {
+    let cassmail_store::directory::AddressEntry::Account { id: account, .. } = entry else {
         panic!("an account");
     };
     let at = UnixTime::from_micros((1_700_000_000 + second) * 1_000_000);

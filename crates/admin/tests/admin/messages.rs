@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, IdMinter, MessageId, NodeId, ReversePath, UnixTime};
-use cassmail_store::{
-    AcceptedMessage, AddressEntry, EventId, EventKind, MailboxMessage, RefusedCommand,
-    RejectReason, RemovedBy, ResolvedRecipient, SmtpDetails, TraceEvent, put_domain_handover,
+use cassmail_store::directory::{AddressEntry, put_domain_handover};
+use cassmail_store::traces::{
+    AcceptedMessage, EventId, EventKind, MailboxMessage, RefusedCommand, RejectReason, RemovedBy,
+    ResolvedRecipient, SmtpDetails, TraceEvent,
 };
 use serde_json::{Value, json};
 
@@ -295,7 +296,7 @@ async fn administrators_of_a_domain_see_nothing_of_other_customers() {
         });
     }
     story.record(1, shared).await;
-    let forward = cassmail_store::RemoteAttempt {
+    let forward = cassmail_store::traces::RemoteAttempt {
         message: story.message,
         reverse_path: ReversePath::Mailbox(address("tom@there.example")),
         recipients: vec![address("private@far.example")],
@@ -369,7 +370,7 @@ async fn a_renamed_domain_keeps_its_history_and_gets_none_of_its_new_name() {
 async fn a_vacation_reply_is_told_from_a_report() {
     let story = TracedMessage::told().await;
     for (hours_ago, is_vacation) in [(1, true), (2, false)] {
-        let notice = cassmail_store::SenderNotice {
+        let notice = cassmail_store::traces::SenderNotice {
             message: story.message,
             report: story.message,
             reverse_path: ReversePath::Mailbox(address("ann@far.example")),
@@ -393,7 +394,7 @@ async fn each_message_has_one_row_with_its_outcomes_whatever_the_size_of_a_page(
     let bob = story.account("bob@here.example").await;
     story.message = story.minter.mint(UnixTime::from_micros(NOW - HOUR));
     story.record(1, story.accepted_message(bob)).await;
-    let attempt = Box::new(cassmail_store::RemoteAttempt {
+    let attempt = Box::new(cassmail_store::traces::RemoteAttempt {
         message: story.message,
         reverse_path: ReversePath::Null,
         recipients: vec![address("bob@far.example")],

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use cassmail_admin::Transport;
 use cassmail_faulty_store::{At, InjectedFault};
-use cassmail_store::{DomainEntry, ErrorKind, Reason, Records as _};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::{ErrorKind, Reason, Records as _};
 use serde_json::{Value, json};
 
 use crate::audit::last_sentence;

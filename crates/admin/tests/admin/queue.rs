@@ -4,7 +4,8 @@ use cassmail_mail::{
     AccountId, Address, Delivery, IdMinter, MessageId, Needs, NodeId, QueueHint, QueuePart,
     RemoteDelivery, ReversePath, SenderOptions, UnixTime,
 };
-use cassmail_store::{HeldSender, SendingStops, SuppressedRecipient, Timeout, put_sending_stops};
+use cassmail_store::Timeout;
+use cassmail_store::sets::{HeldSender, SendingStops, SuppressedRecipient, put_sending_stops};
 use serde_json::{Value, json};
 
 use crate::test_api::TestApi;

@@ -13,7 +13,7 @@ const DAY: u64 = 24 * 60 * 60 * 1_000_000;
 async fn deliver(api: &TestApi, minter: &IdMinter, days: u64) {
     let bob = "bob@here.example".parse().unwrap();
     let entry = api.store.resolve(bob).await.unwrap().unwrap();
-    let cassmail_store::AddressEntry::Account { id: account, .. } = entry else {
+    let cassmail_store::directory::AddressEntry::Account { id: account, .. } = entry else {
         panic!("an account");
     };
     let at = UnixTime::from_micros(1_700_000_000_000_000 - days * DAY);

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Clock as _};
-use cassmail_store::{
-    AccountState, Credentials, LoginDay, NewAccount, last_login, put_last_logins,
-};
+use cassmail_store::NewAccount;
+use cassmail_store::directory::{AccountState, Credentials};
+use cassmail_store::sets::{LoginDay, last_login, put_last_logins};
 use serde_json::{Value, json};
 
 use crate::mailboxes::deliver;

@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::Clock as _;
-use cassmail_service::SecondFactorOptions;
+use cassmail_service::administration::administrators::SecondFactorOptions;
 use cassmail_store::copy::{CopyOptions, Progress, copy};
-use cassmail_store::{Administrator, Records as _, Store, StoreSecret, Timeout};
+use cassmail_store::directory::Administrator;
+use cassmail_store::{Records as _, Store, StoreSecret, Timeout};
 use serde_json::{Value, json};
 
 use crate::audit::last_sentence;

@@ -1,6 +1,7 @@
 //! `/v1/store`, `/v1/nodes`, `/v1/certificates`, `/v1/limits`, `/v1/sessions`.
 
-use cassmail_store::{Health, LoginService};
+use cassmail_store::Health;
+use cassmail_store::directory::LoginService;
 use cassmail_wire::Source;
 use cassmail_wire::sasl::LoginAttempt;
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::Query;
 use cassmail_admin::api::{ListRange, accounts, domains, monitoring, nodes};
 use cassmail_admin::{Client, ClientError, ServeError, bind_socket, serve_socket};
-use cassmail_store::AccountState;
+use cassmail_store::directory::AccountState;
 use serde_json::Value;
 use tokio::sync::watch;
 

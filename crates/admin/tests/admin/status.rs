@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_service::SecondFactorOptions;
-use cassmail_store::{Health, ItemSet};
+use cassmail_service::administration::administrators::SecondFactorOptions;
+use cassmail_store::Health;
+use cassmail_store::sets::ItemSet;
 use serde_json::{Value, json};
 
 use crate::mailboxes::deliver;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use cassmail_admin::Topology;
 use cassmail_admin::api::cluster::{CassandraNode, DataCenterInfo, DiskInfo};
-use cassmail_store::{Health, ItemSet, MemoryStore};
+use cassmail_store::sets::ItemSet;
+use cassmail_store::{Health, MemoryStore};
 use cassmail_telemetry::{Outcome, Protocol};
 use serde_json::{Value, json};
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use cassmail_mail::{Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
-use cassmail_store::{Credentials, NewAccount, Timeout};
+use cassmail_store::directory::Credentials;
+use cassmail_store::{NewAccount, Timeout};
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 

@@ -87,7 +87,7 @@ pub(crate) struct FakeStoreControl {
     /// With one, its DNS records are proposed.
     pub(crate) public_port: Option<cassmail_admin::PublicPort>,
     /// Optional and not encrypted by default.
-    pub(crate) second_factor: cassmail_service::SecondFactorOptions,
+    pub(crate) second_factor: cassmail_service::administration::administrators::SecondFactorOptions,
 }
 
 impl StoreControl for FakeStoreControl {

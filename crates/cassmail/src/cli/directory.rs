@@ -134,7 +134,7 @@ pub(crate) enum SelfService {
     WithForwarding,
 }
 
-impl From<SelfService> for cassmail_store::SelfService {
+impl From<SelfService> for cassmail_store::directory::SelfService {
     fn from(level: SelfService) -> Self {
         match level {
             SelfService::Off => Self::Off,
@@ -155,7 +155,7 @@ pub(crate) enum MtaStsMode {
     Enforce,
 }
 
-impl From<MtaStsMode> for cassmail_store::OwnStsMode {
+impl From<MtaStsMode> for cassmail_store::directory::OwnStsMode {
     fn from(mode: MtaStsMode) -> Self {
         match mode {
             MtaStsMode::Off => Self::Off,
@@ -583,7 +583,7 @@ pub(crate) enum AliasSenders {
     LoggedIn,
 }
 
-impl From<AliasSenders> for cassmail_store::AliasSenders {
+impl From<AliasSenders> for cassmail_store::directory::AliasSenders {
     fn from(senders: AliasSenders) -> Self {
         match senders {
             AliasSenders::Anyone => Self::Anyone,

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use clap::{Arg, Command, CommandFactory as _};
 
 use super::Cli;

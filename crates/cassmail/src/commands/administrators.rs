@@ -11,7 +11,7 @@ use cassmail_admin::api::second_factor;
 use cassmail_admin::api::tokens::{self, NewToken};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use cassmail_store::{Extra, Role, Scope};
+use cassmail_store::directory::{Extra, Role, Scope};
 use serde_json::Value;
 
 use super::api::{self, call, text};

@@ -8,7 +8,7 @@ use cassmail_admin::api::administrators::SHOW_SELF;
 use cassmail_mail::Secret;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
-use cassmail_service::{ADVISED_PASSWORD_LENGTH, is_short_password};
+use cassmail_service::administration::accounts::{ADVISED_PASSWORD_LENGTH, is_short_password};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
 /// Where a password comes from.

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
-use cassmail_store::{Accounts as _, AddressEntry, Maildrops as _, Store as _, Timeout};
+use cassmail_store::directory::AddressEntry;
+use cassmail_store::{Accounts as _, Maildrops as _, Store as _, Timeout};
 use cassmail_store_embedded::{Embedded, Options};
 
 use crate::directory::add;

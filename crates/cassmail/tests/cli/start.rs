@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
+use cassmail_store::directory::{Credentials, DomainEntry};
 use cassmail_store::{
-    Accounts as _, Credentials, DomainEntry, ListedKind, Maildrops as _, NewAccount,
-    RecordRows as _, Records as _, Store as _, Timeout,
+    Accounts as _, ListedKind, Maildrops as _, NewAccount, RecordRows as _, Records as _,
+    Store as _, Timeout,
 };
 use cassmail_store_embedded::{Embedded, Options};
 use rustix::process::Signal;

@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use cassmail_mail::{Address, Clock, IdMinter, Moment, NodeId};
 use cassmail_net::ProcessClock;
-use cassmail_service::{
-    Administration, NewPassword, Quotas, ServiceOptions, Services, SmtpService,
-};
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::{Administration, Quotas, ServiceOptions, Services, SmtpService};
 use cassmail_smtp::server::{Options, Session};
-use cassmail_store::{Accounts as _, AddressEntry, Maildrops as _, Store, Usage};
+use cassmail_store::directory::AddressEntry;
+use cassmail_store::{Accounts as _, Maildrops as _, Store, Usage};
 use cassmail_store_cassandra::Cassandra;
 use cassmail_wire::{Handler as _, Peer, ProtocolSession as _, SessionId, Source, Step};
 

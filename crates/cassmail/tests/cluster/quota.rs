@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use cassmail_service::QuotaChange;
-use cassmail_store::Bound;
+use cassmail_service::administration::accounts::QuotaChange;
+use cassmail_store::directory::Bound;
 
 use crate::keyspace::Keyspace;
 use crate::node::{BOB, Node, bob};

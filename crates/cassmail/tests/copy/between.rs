@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use cassmail_mail::{IdMinter, NodeId, UnixTime};
 use cassmail_store::copy::{CopyFault, MessageFault};
-use cassmail_store::{
-    AddressEntry, Administrator, DomainEntry, MemoryStore, Records as _, Rights, SetOwner, Store,
-    Token, TokenId,
-};
+use cassmail_store::directory::{AddressEntry, Administrator, DomainEntry, Rights, Token, TokenId};
+use cassmail_store::sets::SetOwner;
+use cassmail_store::{MemoryStore, Records as _, Store};
 use cassmail_store_embedded::{Embedded, Options};
 
 use crate::contents::{StoreContents, ids};

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use cassmail_mail::{AccountId, Address, MessageId, UnixTime};
-use cassmail_store::{
-    AddressEntry, Credentials, DomainEntry, ListedKind, LoginDay, Profile, Records as _, Store,
-    StoredKey, further_senders, last_login, sending_stops, signing_keys,
+use cassmail_store::directory::{AddressEntry, Credentials, DomainEntry, Profile};
+use cassmail_store::sets::{
+    LoginDay, StoredKey, further_senders, last_login, sending_stops, signing_keys,
 };
+use cassmail_store::{ListedKind, Records as _, Store};
 
 /// What has to be equal in both stores.
 #[derive(Debug, PartialEq, Eq)]

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use cassmail_mail::Random;
 use cassmail_mail::{IdMinter, NodeId, UnixTime};
 use cassmail_store::copy::{CopyError, CopyOptions, CopyPass, CopyReport, Progress, copy_pass};
-use cassmail_store::{
-    AccountState, AddressEntry, Change, Credentials, DomainEntry, LoginDay, MemoryStore,
-    NewAccount, Profile, Records as _, Store, StoreResult, put_further_senders, put_last_logins,
-    put_pause,
+use cassmail_store::directory::{
+    AccountState, AddressEntry, Change, Credentials, DomainEntry, Profile,
 };
+use cassmail_store::sets::{LoginDay, put_further_senders, put_last_logins, put_pause};
+use cassmail_store::{MemoryStore, NewAccount, Records as _, Store, StoreResult};
 
 use crate::contents::StoreContents;
 use crate::sample_store::{STORE_TIMEOUT, address, deliver, named, text};

@@ -10,7 +10,8 @@ use cassmail_mail::{
 use cassmail_store::copy::{
     CopyError, CopyOptions, CopyPass, CopyReport, PassRefusal, Progress, clear_mark, copy_pass,
 };
-use cassmail_store::{Attempt, EntryState, ErrorKind, MemoryStore, Store};
+use cassmail_store::queue::{Attempt, EntryState};
+use cassmail_store::{ErrorKind, MemoryStore, Store};
 use cassmail_store_embedded::{Embedded, Options};
 
 use crate::contents::StoreContents;

@@ -8,10 +8,11 @@ use cassmail_mail::{
     AccountId, Address, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
 };
 use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy};
-use cassmail_store::{
-    AccountState, Bound, Credentials, DomainEntry, MailboxSettings as _, NewAccount, Profile,
-    Quota, Records as _, Store, StoredKey, Timeout, put_further_senders, put_signing_keys,
+use cassmail_store::directory::{
+    AccountState, Bound, Credentials, DomainEntry, MailboxSettings as _, Profile, Quota,
 };
+use cassmail_store::sets::{StoredKey, put_further_senders, put_signing_keys};
+use cassmail_store::{NewAccount, Records as _, Store, Timeout};
 
 pub(crate) const STORE_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_net::ProcessClock;
-use cassmail_store::{Store as _, sending_stops};
+use cassmail_store::Store as _;
+use cassmail_store::sets::sending_stops;
 use cassmail_store_cassandra::{Cassandra, Login, Options};
 use cassmail_testbed::{
     Configuration, Conversation, Deadline, MailReceiver, Maildrop, PASSWORD, Port, ProgramResult,

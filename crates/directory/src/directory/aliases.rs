@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::{AddressEntry, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::directory::AddressEntry;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::{Directory, MAX_ALIAS_DEPTH};

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use cassmail_mail::Domain;
-use cassmail_store::{DomainEntry, Records as _, StoreResult};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::{Records as _, StoreResult};
 
 use super::Directory;
 

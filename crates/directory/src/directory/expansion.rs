@@ -4,10 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::{
-    AccountLookup, AccountState, AddressEntry, Deputy, DomainEntry, NewAlias, Profile, SetOwner,
-    StoreFuture, StoreResult,
-};
+use cassmail_store::directory::{AccountState, AddressEntry, Deputy, DomainEntry, Profile};
+use cassmail_store::sets::SetOwner;
+use cassmail_store::{AccountLookup, NewAlias, StoreFuture, StoreResult};
 
 use super::aliases::{Reached, read_concurrently};
 use super::inbound_rules::{RuleOwners, owner_of};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Domain, LruMap, Moment};
-use cassmail_store::{
-    DomainEntry, InboundRules, MarkStyle, Profile, SetOwner, StoreResult, inbound_rules,
-};
+use cassmail_store::StoreResult;
+use cassmail_store::directory::{DomainEntry, Profile};
+use cassmail_store::sets::{InboundRules, MarkStyle, SetOwner, inbound_rules};
 
 use super::{Destinations, Directory, Resolution};
 use crate::Receiver;

@@ -1,7 +1,8 @@
 //! Looks up whether an account is in service, and how much it may send.
 
 use cassmail_mail::{AccountId, Domain};
-use cassmail_store::{AccountState, Profile, SendingLimits, StoreError};
+use cassmail_store::StoreError;
+use cassmail_store::directory::{AccountState, Profile, SendingLimits};
 
 use super::Directory;
 

@@ -10,9 +10,10 @@ use cassmail_directory::is_local_user;
 use cassmail_mail::{
     AccountId, Address, EntryId, MessageId, QueueHint, RecipientResult, ReversePath, TlsNeed,
 };
-use cassmail_store::{
-    DuePosition, EntryState, HeldSender, QueueEntry, SendingStops, StoreResult,
-    change_sending_stops, put_pause, sending_stops,
+use cassmail_store::StoreResult;
+use cassmail_store::queue::{DuePosition, EntryState, QueueEntry};
+use cassmail_store::sets::{
+    HeldSender, SendingStops, change_sending_stops, put_pause, sending_stops,
 };
 
 use super::sender_watch::{Judgement, Suspicion};

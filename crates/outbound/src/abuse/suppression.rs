@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use cassmail_mail::{Address, RemoteReply, UnixTime};
-use cassmail_store::{SendingStops, StoreResult, SuppressedRecipient, sending_stops};
+use cassmail_store::StoreResult;
+use cassmail_store::sets::{SendingStops, SuppressedRecipient, sending_stops};
 
 use crate::Outbound;
 use crate::deliver::outcome::Results;

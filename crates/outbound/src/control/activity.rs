@@ -1,7 +1,7 @@
 //! Tells administrators what an entry waits for, where its recorded attempts do not say it.
 
 use cassmail_mail::EntryId;
-use cassmail_store::{EntryState, QueueEntry};
+use cassmail_store::queue::{EntryState, QueueEntry};
 
 use crate::Outbound;
 use crate::queue::batch::Batch;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
-use cassmail_store::{DueEntry, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::queue::DueEntry;
 
 use super::counts::QueueCounts;
 use crate::Outbound;

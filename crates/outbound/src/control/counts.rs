@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
-use cassmail_store::{DueEntry, DuePosition};
+use cassmail_store::queue::{DueEntry, DuePosition};
 
 use crate::queue::hint::HELD_HINT;
 

@@ -1,7 +1,8 @@
 //! What filters for entries of the queue need to know besides the entries.
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::{QueueEntry, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::queue::QueueEntry;
 
 use crate::Outbound;
 use crate::queue::hint::hint_of;

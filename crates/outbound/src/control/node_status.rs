@@ -4,7 +4,7 @@
 //! ones have a default.
 
 use cassmail_mail::{RemoteReply, UnixTime};
-use cassmail_store::OtherStatuses;
+use cassmail_store::queue::OtherStatuses;
 use serde::{Deserialize, Serialize};
 
 use super::counts::WaitingByAge;

@@ -8,7 +8,8 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use cassmail_mail::Moment;
-use cassmail_store::{NodeStatuses, Queue, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::queue::{NodeStatuses, Queue};
 
 use super::node_status::{NodeStatus, OtherNodes, ProviderPause};
 use super::queue_view::QueueView;

@@ -1,9 +1,8 @@
 //! Holds, releases, retries and cancels queue entries for administrators, and lists them.
 
 use cassmail_mail::{Domain, EntryId, QueueHint, UnixTime};
-use cassmail_store::{
-    DueEntry, DuePosition, EntryState, ErrorKind, Notify, QueueEntry, StoreResult,
-};
+use cassmail_store::queue::{DueEntry, DuePosition, EntryState, Notify, QueueEntry};
+use cassmail_store::{ErrorKind, StoreResult};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::Outbound;

@@ -5,7 +5,8 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use cassmail_mail::{Address, EnhancedStatus, RemoteReply};
-use cassmail_store::{DuePosition, QueueEntry, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::queue::{DuePosition, QueueEntry};
 
 use super::counts::{QueueCounts, WaitingByAge};
 use super::queue_view::{

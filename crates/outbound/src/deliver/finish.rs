@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Address, RecipientResult, UnixTime};
-use cassmail_store::{Attempt, DuePosition, ErrorKind, QueueEntry, Reason, StoreResult};
+use cassmail_store::queue::{Attempt, DuePosition, QueueEntry};
+use cassmail_store::{ErrorKind, Reason, StoreResult};
 
 use super::outcome::{AttemptFacts, AttemptOutcome, QueueRules, Results};
 use crate::Outbound;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cassmail_mail::{Address, RecipientResult, RemoteReply};
-use cassmail_store::{EntryState, QueueEntry};
+use cassmail_store::queue::{EntryState, QueueEntry};
 use cassmail_telemetry::FlowFailure;
 
 use super::outcome::{AttemptFacts, Results};

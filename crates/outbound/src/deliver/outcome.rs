@@ -9,7 +9,7 @@ use cassmail_mail::{
     Address, DeliverBy, EnhancedStatus, LateMail, NotifyOn, RecipientResult, RemoteReply, UnixTime,
 };
 use cassmail_smtp::client::{Capabilities, Extension};
-use cassmail_store::{Attempt, DueEntry, DuePosition, EntryState, Notify, QueueEntry};
+use cassmail_store::queue::{Attempt, DueEntry, DuePosition, EntryState, Notify, QueueEntry};
 
 use super::verdict::Blame;
 use crate::queue::retry::{FIRST_RETRY_DELAY, MAX_RETRY_DELAY, RetryRule, released_at};
@@ -229,7 +229,7 @@ fn is_delay_dsn_due(entry: &QueueEntry, rules: &QueueRules, now: UnixTime) -> bo
 #[cfg(test)]
 mod tests {
     use cassmail_mail::{RcptOptions, Sent};
-    use cassmail_store::AttemptRecord;
+    use cassmail_store::queue::AttemptRecord;
 
     use super::*;
     use crate::testing::{ACCEPTED_AT, entry};

@@ -3,7 +3,7 @@
 
 use cassmail_dns::{LookupError, MailHost, RecordData, RecordKind};
 use cassmail_mail::Domain;
-use cassmail_store::{OwnStsMode, StsSetting};
+use cassmail_store::directory::{OwnStsMode, StsSetting};
 
 use super::{DnsCheck, DnsRecord, RecordState};
 use crate::OwnStsPolicy;

@@ -7,7 +7,9 @@ use bytes::Bytes;
 use cassmail_directory::{Destinations, Receiver, Resolution};
 use cassmail_headers::{HeaderEditor, SPAM_FLAG, SurrogateSizer, UNVERIFIED_TAG};
 use cassmail_mail::{Address, Delivery, MessageId, Owner, RemoteReply, ReversePath};
-use cassmail_store::{ErrorKind, MarkStyle, QueueEntry, StoreResult, delivered_size};
+use cassmail_store::queue::QueueEntry;
+use cassmail_store::sets::MarkStyle;
+use cassmail_store::{ErrorKind, StoreResult, delivered_size};
 
 use super::message::DsnKind;
 use super::sending::{STORE_TIMEOUT, has_unverified_sender};

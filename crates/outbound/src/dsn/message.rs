@@ -12,7 +12,7 @@ use cassmail_headers::{HeaderScan, date};
 use cassmail_mail::{
     Address, Domain, EnhancedStatus, MessageId, RemoteReply, SenderOptions, UnixTime,
 };
-use cassmail_store::QueueEntry;
+use cassmail_store::queue::QueueEntry;
 
 use advice::{Transport, advice};
 pub use header_copy::HeaderCopy;

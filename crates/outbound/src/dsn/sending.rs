@@ -9,10 +9,9 @@ use cassmail_mail::{
     AccountId, Address, Delivery, Domain, MessageId, Needs, Owner, RemoteDelivery, RemoteReply,
     ReturnedPart, ReversePath, SenderOptions, TlsNeed, UnixTime,
 };
-use cassmail_store::{
-    AliasSenders, BodyReader, DueEntry, DuePosition, ErrorKind, QueueEntry, Store, StoreResult,
-    Timeout,
-};
+use cassmail_store::directory::AliasSenders;
+use cassmail_store::queue::{DueEntry, DuePosition, QueueEntry};
+use cassmail_store::{BodyReader, ErrorKind, Store, StoreResult, Timeout};
 
 use super::message::{Dsn, DsnKind, HeaderCopy, ReturnedContent, dsn_id, is_automatic};
 use crate::Outbound;

@@ -7,10 +7,8 @@ use std::time::Duration;
 use cassmail_directory::Directory;
 use cassmail_mail::{Address, Clock, Domain, Moment, ReversePath};
 use cassmail_smtp::server::AuthorRefusal;
-use cassmail_store::{
-    ErrorKind, ForwardingKey, Reason, Store, StoreError, StoreResult, forwarding_keys,
-    put_forwarding_keys,
-};
+use cassmail_store::sets::{ForwardingKey, forwarding_keys, put_forwarding_keys};
+use cassmail_store::{ErrorKind, Reason, Store, StoreError, StoreResult};
 use parking_lot::Mutex;
 
 use super::return_address::{restore, rewrite};

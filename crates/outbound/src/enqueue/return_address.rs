@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use aws_lc_rs::hmac;
 use cassmail_mail::{Address, Domain, LocalPart, ReversePath, UnixTime};
-use cassmail_store::{ForwardingKey, QueueEntry};
+use cassmail_store::queue::QueueEntry;
+use cassmail_store::sets::ForwardingKey;
 use subtle::ConstantTimeEq as _;
 
 /// For how many days bounces to an SRS address are accepted. Most servers give up after five days.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cassmail_mail::{Address, EntryId, RecipientResult, ReversePath, TlsNeed, UnixTime};
 use cassmail_smtp::client::{BAD_CONNECTION, Transaction};
-use cassmail_store::QueueEntry;
+use cassmail_store::queue::QueueEntry;
 
 use super::retry::{FIRST_RETRY_DELAY, begun_at, released_at};
 use crate::deliver::outcome::Results;

@@ -6,7 +6,8 @@ use cassmail_mail::{
     Address, Domain, EnhancedStatus, EntryId, QueuePart, RecipientResult, RemoteReply, TlsNeed,
     UnixTime,
 };
-use cassmail_store::{DueEntry, DuePosition, EntryState, Queue, QueueEntry, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::queue::{DueEntry, DuePosition, EntryState, Queue, QueueEntry};
 
 use super::batch::{Batch, tls_need};
 use super::hint::{HELD_HINT, hint_of};

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use cassmail_mail::{Moment, RemoteReply};
-use cassmail_store::DuePosition;
+use cassmail_store::queue::DuePosition;
 
 use crate::backoff::Backoff;
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{EntryId, Moment, RecipientResult, RemoteReply};
-use cassmail_store::DueEntry;
+use cassmail_store::queue::DueEntry;
 use futures_util::{StreamExt as _, stream};
 
 use super::batch::Batch;

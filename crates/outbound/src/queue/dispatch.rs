@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{Address, Delivery, EntryId, MessageId, RemoteDelivery, UnixTime};
-use cassmail_store::{DueEntry, DuePosition};
+use cassmail_store::queue::{DueEntry, DuePosition};
 use tokio::sync::oneshot;
 
 use super::connections::ConnectionId;

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use cassmail_mail::{EntryId, Priority};
-use cassmail_store::DuePosition;
+use cassmail_store::queue::DuePosition;
 
 /// The order of a sender's entries: first those that never failed, then by priority (RFC 6710),
 /// then by time.

@@ -1,7 +1,7 @@
 //! The hints with which entries are listed, so that they can be scheduled without reading them.
 
 use cassmail_mail::QueueHint;
-use cassmail_store::QueueEntry;
+use cassmail_store::queue::QueueEntry;
 
 /// The hint of entries that are held or cancelled. With it, they can be counted without reading
 /// them, and do not wait for the servers of their recipients.

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{Delivery, EntryId, MessageId, Moment};
-use cassmail_store::{BodyReader, QueueEntry, StoreFuture};
+use cassmail_store::queue::QueueEntry;
+use cassmail_store::{BodyReader, StoreFuture};
 
 /// Maximum bytes of all cached messages.
 const MAX_TOTAL_SIZE: usize = 32 * 1024 * 1024;

@@ -5,7 +5,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cassmail_mail::{EntryId, MessageId, Moment, UnixTime};
-use cassmail_store::{DueEntry, DuePosition, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::queue::{DueEntry, DuePosition};
 
 use super::PAGE_SIZE;
 use super::concurrency::{NotLoaded, NotLoadedReason};

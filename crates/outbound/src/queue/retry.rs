@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cassmail_mail::{LateMail, ReversePath, UnixTime};
-use cassmail_store::QueueEntry;
+use cassmail_store::queue::QueueEntry;
 
 /// The minutes between two attempts; the last number is repeated.
 ///
@@ -133,7 +133,7 @@ fn wait(age: Duration, attempts: u32) -> Duration {
 #[cfg(test)]
 mod tests {
     use cassmail_mail::RemoteReply;
-    use cassmail_store::AttemptRecord;
+    use cassmail_store::queue::AttemptRecord;
 
     use super::*;
     use crate::testing::{ACCEPTED_AT, entry};

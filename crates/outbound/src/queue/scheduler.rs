@@ -12,7 +12,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
 use cassmail_mail::{EnhancedStatus, EntryId, LruMap, Moment, QueueHint, QueuePart, RemoteReply};
-use cassmail_store::{DueEntry, DuePosition};
+use cassmail_store::queue::{DueEntry, DuePosition};
 
 use super::concurrency::{NotLoaded, NotLoadedReason, PauseElsewhere, ProviderWindow};
 use super::connections::{ConnectionId, ConnectionState, Connections};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
-use cassmail_store::TlsDay;
+use cassmail_store::sets::TlsDay;
 use sha2::{Digest as _, Sha256};
 
 /// The seconds of a day in UTC.

@@ -23,9 +23,8 @@ use std::sync::Arc;
 
 use cassmail_dns::{LookupError, Resolver};
 use cassmail_mail::{Clock, Domain, LruMap};
-use cassmail_store::{
-    ErrorKind, Reason, Store, StoreError, StoreResult, TlsDay, add_tls_sessions, tls_sessions,
-};
+use cassmail_store::sets::{TlsDay, add_tls_sessions, tls_sessions};
+use cassmail_store::{ErrorKind, Reason, Store, StoreError, StoreResult};
 use futures_util::{StreamExt as _, stream};
 use parking_lot::Mutex;
 

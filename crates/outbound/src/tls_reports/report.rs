@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_headers::date;
 use cassmail_mail::{Address, Domain, MessageId, UnixTime};
-use cassmail_store::{TlsDay, TlsFailures, TlsSessions};
+use cassmail_store::sets::{TlsDay, TlsFailures, TlsSessions};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use jiff::Timestamp;

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{Address, Delivery, Domain, ReversePath, TlsNeed};
-use cassmail_store::{DomainEntry, ErrorKind, Records as _, StoreResult, Timeout, TlsDay};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::sets::TlsDay;
+use cassmail_store::{ErrorKind, Records as _, StoreResult, Timeout};
 use cassmail_wire::{HttpsError, HttpsFile, HttpsRequest};
 
 use super::error::ReportError;

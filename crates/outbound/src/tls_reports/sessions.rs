@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 
 use cassmail_mail::Domain;
-use cassmail_store::{TlsDay, TlsFailures, TlsSessions};
+use cassmail_store::sets::{TlsDay, TlsFailures, TlsSessions};
 use cassmail_wire::TlsFailure;
 
 use crate::route::tls_rule::PolicyFault;

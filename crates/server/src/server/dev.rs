@@ -7,9 +7,11 @@ use cassmail_admin::{FirstSteps, StoreControl};
 use cassmail_config::{Listener, OutboundMode, Role, Settings, StoreKind};
 use cassmail_mail::{Address, Network, Secret};
 use cassmail_net::Certificates;
-use cassmail_service::{
-    AdminAccounts, AdminAccountsError, Administration, AdministrationError, NewPassword, Principal,
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::administration::administrators::{
+    AdminAccounts, AdminAccountsError, Principal,
 };
+use cassmail_service::{Administration, AdministrationError};
 
 use super::args::ServeArgs;
 use crate::exit::{Failure, Outcome};

@@ -119,12 +119,12 @@ pub fn services(
         passwords: password_options(settings)?,
         logins: login_options(settings, tokens),
         admin_throttle: throttle_options(settings),
-        second_factor: cassmail_service::SecondFactorOptions {
+        second_factor: cassmail_service::administration::administrators::SecondFactorOptions {
             is_required: settings.admin.second_factor
                 == cassmail_config::SecondFactorMode::Required,
             // With sending off, a secret that cannot be read fails only the codes that need it.
             secret: outbound::store_secret(settings)
-                .map_err(|_| cassmail_service::UnreadableSecret),
+                .map_err(|_| cassmail_service::administration::administrators::UnreadableSecret),
         },
         quotas: quota_options(settings)?,
         smtp: SmtpOptions {

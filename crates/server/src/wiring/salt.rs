@@ -7,7 +7,8 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use cassmail_config::{Secret, Settings, read_secret};
-use cassmail_service::{SaltSecret, draw_secret};
+use cassmail_service::SaltSecret;
+use cassmail_service::administration::administrators::draw_secret;
 
 use crate::exit::{Failure, Outcome};
 

@@ -3,101 +3,72 @@
 //!
 //! Read first: `accounts`, then `domains`.
 
-mod access;
-mod account_changes;
-mod account_search;
-mod account_status;
-mod accounts;
-mod acting_user;
-mod admin_login;
-mod administrators;
-mod alias_import;
-mod alias_search;
-mod aliases;
-mod audit_log;
-mod cap_ledger;
-mod caps;
-mod deputies;
-mod domain_figures;
-mod domains;
+pub mod accounts;
+pub mod administrators;
+pub mod aliases;
+pub mod domains;
 mod error;
-mod handovers;
-mod inbound;
-mod last_logins;
-mod live_status;
-mod mailboxes;
-mod merge_effects;
-mod message_search;
-mod mta_sts;
-mod name_scan;
-mod name_search;
+pub mod mail;
 mod older_nodes;
-mod password_length;
-mod queue;
-mod quota;
-mod references;
 mod rehearsal;
-mod relays;
-mod renaming;
-mod second_factor;
-mod senders;
-mod sending_limits;
-mod stored_passwords;
-mod stuck_mail;
-mod survey;
-mod trace_search;
-mod trace_view;
+pub mod search;
 mod writes;
-mod wrong_codes;
 
-pub use account_changes::AccountChange;
-pub use account_search::{AccountFilter, AccountOrder, MAX_ACCOUNT_READS, SortPosition};
-pub use account_status::AccountStatus;
-pub(crate) use accounts::AdminResult;
-pub use accounts::{
-    AccountRequest, AccountSummary, Administration, AppPasswordSummary, NewPassword,
-    RetentionChange,
-};
-pub use acting_user::ActingUser;
-pub use admin_login::{
-    AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins, AdminState, PasswordVersion,
-    Principal,
-};
-pub use administrators::{AdminAccounts, AdminAccountsError, NewToken, draw_secret};
-pub use alias_import::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
-pub use alias_search::AccountAliases;
-pub use aliases::{AliasChange, AliasSummary, ForwardingChange, TargetsChange};
-pub use audit_log::{AuditFilter, AuditLog, AuditedChange};
-pub use caps::{CapsChange, CapsReport};
-pub use domain_figures::DomainFigures;
-pub use domains::AddressCounts;
 pub use error::AdministrationError;
-pub use inbound::{
-    InboundEntry, InboundStatus, MarkSetting, Marked, RuleAuthor, RulesScope, VacationPeriod,
-};
-pub use live_status::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
-pub(crate) use mailboxes::Removal;
-pub use mailboxes::{MailboxExport, MailboxReport, MessageHeader, MessageSummary};
-pub use merge_effects::MergeEffects;
-pub use message_search::MessageHistories;
-pub use name_scan::{AddressSelection, ListPage, ListPosition, ListPositionError, NamePattern};
-pub use name_search::{ExactName, FoundNames, NameMatches};
-pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};
-pub use queue::{
-    AddressPattern, AddressPatternError, MailQueue, QueueChange, QueueEntrySummary, QueueFilter,
-    QueuePage, QueueRange,
-};
-pub use quota::{QuotaChange, QuotaReport};
-pub use references::{DeadEnd, Reference, ReferenceKind};
-pub use relays::RelaySummary;
-pub use renaming::RenamedDomain;
-pub use second_factor::{SecondFactorKey, SecondFactorOptions, SecondFactors, UnreadableSecret};
-pub use senders::SendersChange;
-pub use sending_limits::{SendingLimitsChange, SendingLimitsReport};
-pub use stored_passwords::StoredPassword;
-pub use stuck_mail::StuckEntry;
-pub use survey::AccountSurvey;
-pub use trace_search::{
-    MessageLocation, MessageTrace, SourceRange, SourceRangeError, TraceCriteria, TracePage,
-    TraceSearch,
-};
+
+use std::sync::Arc;
+
+use cassmail_directory::{Directory, LookupCache};
+use cassmail_mail::Clock;
+use cassmail_store::Store;
+
+use self::accounts::ActingUser;
+use self::domains::cap_ledger::CapLedger;
+use self::domains::domain_figures::FiguresCache;
+use crate::activity::Activity;
+use crate::import::ImportTarget;
+use crate::inbound::Inbound;
+use crate::login::last_logins::LastLogins;
+use crate::login::open_logins::OpenLogins;
+use crate::login::password::Passwords;
+use crate::old_server::OldServerTable;
+use crate::policy::quota::Quotas;
+use crate::policy::rate_limits::RateOptions;
+use crate::relays::Relays;
+use crate::trace_recorder::TraceRecorder;
+
+/// At most this many accounts of a page are read at once: in a cluster each read is a request.
+const MAX_CONCURRENT_READS: usize = 16;
+
+/// Manages domains, accounts and aliases.
+#[derive(Clone)]
+pub struct Administration {
+    pub(crate) store: Arc<dyn Store>,
+    /// The store that knows the versions of the other nodes. It is not `store` in a rehearsal.
+    pub(crate) shared_store: Arc<dyn Store>,
+    pub(crate) directory: Directory,
+    pub(crate) passwords: Arc<Passwords>,
+    pub(crate) quotas: Arc<Quotas>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) recorder: Option<Arc<TraceRecorder>>,
+    pub(crate) relays: Arc<Relays>,
+    /// None if incoming mail is not checked.
+    pub(crate) inbound: Option<Arc<Inbound>>,
+    pub(crate) old_servers: Arc<OldServerTable>,
+    pub(crate) open_logins: Arc<OpenLogins>,
+    pub(crate) last_logins: Arc<LastLogins>,
+    pub(crate) figures: Arc<FiguresCache>,
+    /// The configured sending limits.
+    pub(crate) rates: RateOptions,
+    /// Mailboxes that get messages of other servers now.
+    pub(crate) import_targets: Arc<LookupCache<ImportTarget>>,
+    /// When clients were last served.
+    pub(crate) activity: Arc<Activity>,
+    /// What is in use in domains with caps.
+    pub(crate) cap_ledger: Arc<CapLedger>,
+    /// None if an administrator makes the calls.
+    pub(crate) acting_user: Option<Box<ActingUser>>,
+}
+
+/// The result of a change or a question.
+pub(crate) type AdminResult<T> = Result<T, AdministrationError>;

@@ -5,8 +5,7 @@
 
 use cassmail_store::Feature;
 
-use super::accounts::{AdminResult, Administration};
-use super::error::AdministrationError;
+use super::{AdminResult, Administration, AdministrationError};
 
 /// A setting that a released version does not know.
 #[derive(Debug, Clone, Copy)]

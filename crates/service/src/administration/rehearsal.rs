@@ -5,9 +5,10 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use cassmail_mail::Address;
-use cassmail_store::{AddressEntry, Adoption, Credentials, DomainEntry, MemoryStore, Records as _};
+use cassmail_store::directory::{AddressEntry, Adoption, Credentials, DomainEntry};
+use cassmail_store::{MemoryStore, Records as _};
 
-use super::accounts::{AdminResult, Administration};
+use super::{AdminResult, Administration};
 
 impl Administration {
     /// An administration whose changes affect nothing. It has these addresses with their domains,

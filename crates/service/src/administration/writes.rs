@@ -1,13 +1,11 @@
 //! Hands changes of settings to the store, in the name of their author.
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::{
-    AddressEntry, Change, Credentials, DomainEntry, ErrorKind, Feature, Profile, Records as _,
-    StoreResult,
-};
+use cassmail_store::directory::{AddressEntry, Change, Credentials, DomainEntry, Profile};
+use cassmail_store::{ErrorKind, Feature, Records as _, StoreResult};
 
-use super::accounts::{AdminResult, Administration, missing_is};
-use super::error::AdministrationError;
+use super::accounts::missing_is;
+use super::{AdminResult, Administration, AdministrationError};
 
 impl Administration {
     /// Changes the account that was read.

@@ -8,10 +8,10 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, MaildropEntry};
-use cassmail_store::{
-    ImportDigest, ImportOrigin, ImportedMessages, Store, StoreResult, Timeout, import_origins,
-    remove_import_origins,
+use cassmail_store::sets::{
+    ImportDigest, ImportOrigin, ImportedMessages, import_origins, remove_import_origins,
 };
+use cassmail_store::{Store, StoreResult, Timeout};
 
 use super::inventory::stored_header;
 use super::removals::digest;

@@ -4,7 +4,8 @@ use std::collections::{HashMap, HashSet};
 
 use cassmail_formats::Digester;
 use cassmail_mail::{AccountId, MaildropEntry};
-use cassmail_store::{ErrorKind, ImportDigest, ImportOrigin, ImportedMessages, Store, StoreResult};
+use cassmail_store::sets::{ImportDigest, ImportOrigin, ImportedMessages};
+use cassmail_store::{ErrorKind, Store, StoreResult};
 
 use super::ImportState;
 

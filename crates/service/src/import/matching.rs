@@ -12,7 +12,8 @@ use std::collections::{HashMap, HashSet};
 
 use cassmail_formats::{MessageDigest, UniqueIds};
 use cassmail_mail::{MaildropEntry, MessageId, Uidl};
-use cassmail_store::{ImportDigest, ImportOrigin, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::sets::{ImportDigest, ImportOrigin};
 
 use super::inventory::Inventory;
 use super::{ImportPlan, ImportState, OldMailbox, OldMessage, ReusedIds, Vanished, may_be_counter};

@@ -23,13 +23,17 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
-use cassmail_store::{
-    Author, Bound, EventKind, ImportDigest, ImportedMessages, Profile, Retention, Usage,
-    count_import_withdrawal, forget_imported_messages, import_origins, imported_messages,
-    put_import_origins, put_imported_messages, remove_import_origins, removed_imports,
+use cassmail_store::Usage;
+use cassmail_store::directory::{Author, Bound, Profile, Retention};
+use cassmail_store::sets::{
+    ImportDigest, ImportedMessages, count_import_withdrawal, forget_imported_messages,
+    import_origins, imported_messages, put_import_origins, put_imported_messages,
+    remove_import_origins, removed_imports,
 };
+use cassmail_store::traces::EventKind;
 
-use crate::administration::{AdminResult, Administration, AdministrationError, Removal};
+use crate::administration::mail::Removal;
+use crate::administration::{AdminResult, Administration, AdministrationError};
 use crate::policy::quota::QuotaUsage;
 use crate::policy::retention::RetentionWorker;
 
@@ -322,7 +326,7 @@ impl Importer {
             return Ok(());
         }
         let [days, messages, octets] = [Some(Some(Bound::None)); 3];
-        let change = crate::RetentionChange {
+        let change = crate::administration::accounts::RetentionChange {
             days,
             messages,
             octets,

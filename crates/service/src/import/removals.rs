@@ -8,10 +8,10 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, MaildropEntry, MessageId};
-use cassmail_store::{
-    ErrorKind, ImportDigest, ImportedMessages, MailboxView, Reason, Store, StoreResult, Timeout,
-    put_removed_imports, removed_imports_among,
+use cassmail_store::sets::{
+    ImportDigest, ImportedMessages, put_removed_imports, removed_imports_among,
 };
+use cassmail_store::{ErrorKind, MailboxView, Reason, Store, StoreResult, Timeout};
 
 /// How long a listing waits for the removal of messages that have come back.
 const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_secs(5));

@@ -6,11 +6,14 @@
 use std::collections::HashSet;
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl, UnixTime};
-use cassmail_store::{AddressEntry, ErrorKind, ImportDigest, ImportedMessages, MailboxView, Store};
+use cassmail_store::directory::AddressEntry;
+use cassmail_store::sets::{ImportDigest, ImportedMessages};
+use cassmail_store::{ErrorKind, MailboxView, Store};
 use futures_util::future::try_join_all;
 
 use super::{Importer, list_mailbox};
-use crate::administration::{AdminResult, AdministrationError, MessageSummary};
+use crate::administration::mail::MessageSummary;
+use crate::administration::{AdminResult, AdministrationError};
 
 /// Messages that are made durable at once.
 const MAX_CONCURRENT_COMMITS: usize = 16;

@@ -3,7 +3,7 @@
 use cassmail_formats::MessageDigest;
 use cassmail_mail::Uidl;
 use cassmail_pop3::client::ServerUrl;
-use cassmail_store::ImportDigest;
+use cassmail_store::sets::ImportDigest;
 
 /// The list of a mailbox on another server, or in a file.
 #[derive(Debug, Clone, Default)]

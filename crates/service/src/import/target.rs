@@ -2,7 +2,7 @@
 //! cluster, each look-up is a request.
 
 use cassmail_mail::{AccountId, Address, MessageId, Uidl, UnixTime};
-use cassmail_store::import_withdrawals;
+use cassmail_store::sets::import_withdrawals;
 
 use super::Importer;
 use crate::administration::AdminResult;

@@ -5,9 +5,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use cassmail_mail::{Clock, UnixTime};
-use cassmail_store::{
-    InboundCounts, Store, StoreResult, expire_inbound_counts, inbound_counts, put_inbound_counts,
+use cassmail_store::sets::{
+    InboundCounts, expire_inbound_counts, inbound_counts, put_inbound_counts,
 };
+use cassmail_store::{Store, StoreResult};
 use cassmail_telemetry::{InboundAction, Metrics};
 use parking_lot::Mutex;
 

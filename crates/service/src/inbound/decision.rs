@@ -6,7 +6,7 @@
 use cassmail_dns::DnsFailure;
 use cassmail_mail::Domain;
 use cassmail_sender_auth::{AuthResults, AuthorResult, Policy, SpfResult};
-use cassmail_store::Access;
+use cassmail_store::sets::Access;
 use cassmail_telemetry::InboundRule as Rule;
 
 use super::InboundMode;

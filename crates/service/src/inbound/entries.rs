@@ -10,7 +10,8 @@ use std::net::IpAddr;
 use cassmail_directory::{Destinations, Directory};
 use cassmail_dns::is_within;
 use cassmail_mail::{AccountId, Address, ReversePath};
-use cassmail_store::{Access, SenderPattern, SetOwner, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::sets::{Access, SenderPattern, SetOwner};
 
 use super::decision::{Content, MessageFacts};
 use super::{Inbound, InboundMode};

@@ -13,7 +13,8 @@ use cassmail_sender_auth::{
     AuthResults, BlockList, Client, MailHostCheck, RESULTS_FIELD, authserv_id,
 };
 use cassmail_smtp::server::InboundRefusal;
-use cassmail_store::{Access, SeenKey, SenderPattern, SetOwner, StoreResult};
+use cassmail_store::sets::{Access, SenderPattern, SetOwner};
+use cassmail_store::{SeenKey, StoreResult};
 use cassmail_telemetry::InboundRule as Rule;
 use futures_util::future::{OptionFuture, join};
 

@@ -28,7 +28,9 @@ use std::time::Duration;
 use cassmail_directory::Directory;
 use cassmail_dns::{RecordCache, RecordSource, is_private};
 use cassmail_mail::{Clock, Domain, Moment};
-use cassmail_store::{Author, RuleChange, SetOwner, Store, StoreResult, change_inbound_rules};
+use cassmail_store::directory::Author;
+use cassmail_store::sets::{RuleChange, SetOwner, change_inbound_rules};
+use cassmail_store::{Store, StoreResult};
 use cassmail_telemetry::{InboundPart, Metrics};
 use cassmail_wire::{BufferFiles, Peer};
 

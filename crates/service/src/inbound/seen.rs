@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Clock};
-use cassmail_store::{SeenKey, SenderPattern, Store, StoreResult};
+use cassmail_store::sets::SenderPattern;
+use cassmail_store::{SeenKey, Store, StoreResult};
 use cassmail_wire::{Rate, TokenBucket};
 use futures_util::{StreamExt as _, stream};
 use parking_lot::Mutex;

@@ -4,7 +4,7 @@ use cassmail_headers::{SPAM_TAG, UNVERIFIED_TAG};
 use cassmail_mail::{AccountId, Address, ReversePath};
 use cassmail_sender_auth::AuthResults;
 use cassmail_smtp::server::InboundRefusal;
-use cassmail_store::SenderPattern;
+use cassmail_store::sets::SenderPattern;
 use cassmail_telemetry::{InboundAction, InboundRule, Label as _};
 
 use super::decision::Action;

@@ -5,7 +5,7 @@
 //! nothing. For passwords that people choose see [`crate::Passwords`].
 
 use cassmail_mail::{Secret, hex};
-use cassmail_store::{Credentials, LoginService};
+use cassmail_store::directory::{Credentials, LoginService};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq as _;
 
@@ -64,7 +64,7 @@ pub(crate) fn matching(
 
 #[cfg(test)]
 mod tests {
-    use cassmail_store::AppPassword;
+    use cassmail_store::directory::AppPassword;
 
     use super::*;
 

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Clock};
-use cassmail_store::{
-    LoginDay, Store, StoreResult, last_login, logins_recorded_since, put_last_logins,
-    put_logins_recorded_since,
+use cassmail_store::sets::{
+    LoginDay, last_login, logins_recorded_since, put_last_logins, put_logins_recorded_since,
 };
+use cassmail_store::{Store, StoreResult};
 use cassmail_telemetry::{chain, event};
 use parking_lot::Mutex;
 

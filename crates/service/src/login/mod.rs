@@ -25,10 +25,10 @@ use cassmail_directory::Directory;
 use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, Moment, Secret};
 use cassmail_outbound::scram_nonce;
 use cassmail_pop3::client::ServerUrl;
-use cassmail_store::{
-    AccountState, Credentials, LoginService, MailboxCount, MailboxView, Profile, Quota, Retention,
-    Store, StoreError,
+use cassmail_store::directory::{
+    AccountState, Credentials, LoginService, Profile, Quota, Retention,
 };
+use cassmail_store::{MailboxCount, MailboxView, Store, StoreError};
 use cassmail_telemetry::Limit;
 use cassmail_wire::Source;
 use cassmail_wire::sasl::scram::{ScramKeys, ScramProof, ScramStart};

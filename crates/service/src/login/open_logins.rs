@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use cassmail_directory::Directory;
 use cassmail_mail::AccountId;
-use cassmail_store::{Credentials, Store, StoreResult};
+use cassmail_store::directory::Credentials;
+use cassmail_store::{Store, StoreResult};
 use futures_util::task::AtomicWaker;
 use futures_util::{StreamExt as _, stream};
 use parking_lot::{Mutex, MutexGuard};

@@ -7,7 +7,7 @@
 
 use std::fmt;
 
-use cassmail_store::Credentials;
+use cassmail_store::directory::Credentials;
 use cassmail_wire::sasl::scram::ScramKeys;
 use sha2::{Digest, Sha256};
 

@@ -6,7 +6,8 @@ use std::error::Error;
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, Secret};
-use cassmail_store::{Change, Credentials, ErrorKind, Store};
+use cassmail_store::directory::{Change, Credentials};
+use cassmail_store::{ErrorKind, Store};
 use cassmail_telemetry::{chain, event};
 use tokio::sync::Semaphore;
 

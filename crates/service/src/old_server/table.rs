@@ -4,7 +4,8 @@ use std::collections::HashMap;
 
 use cassmail_mail::Domain;
 use cassmail_pop3::client::ServerUrl;
-use cassmail_store::{DomainEntry, Records as _, Store, StoreError};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::{Records as _, Store, StoreError};
 use parking_lot::Mutex;
 
 /// Kept in memory, so that logins to other domains read nothing for it. None until the list of

@@ -4,7 +4,8 @@
 use std::num::NonZeroU32;
 
 use cassmail_directory::Directory;
-use cassmail_store::{Quota, StoreError};
+use cassmail_store::StoreError;
+use cassmail_store::directory::Quota;
 
 use crate::login::LoggedIn;
 use crate::policy::retention::RetentionOptions;

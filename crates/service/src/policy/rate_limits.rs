@@ -2,7 +2,7 @@
 //! passes the time; the tables are bounded.
 
 use cassmail_mail::{AccountId, Address, LruMap, Moment};
-use cassmail_store::{Bound, SendingLimits};
+use cassmail_store::directory::{Bound, SendingLimits};
 use cassmail_telemetry::Limit;
 use cassmail_wire::{Rate, Source, TokenBucket};
 use parking_lot::Mutex;

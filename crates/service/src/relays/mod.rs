@@ -11,7 +11,8 @@ use std::sync::Arc;
 
 use cassmail_directory::{CacheTtl, Directory, LookupCache, local_user_id};
 use cassmail_mail::{AccountId, Address, Clock, LocalPart};
-use cassmail_store::{Store, StoreResult, put_relay, relays};
+use cassmail_store::sets::{put_relay, relays};
+use cassmail_store::{Store, StoreResult};
 use parking_lot::Mutex;
 
 pub use client::{LocalUser, RelayClient, RelayClientError, RelayNetwork};

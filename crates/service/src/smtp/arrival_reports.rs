@@ -11,7 +11,8 @@ use cassmail_mail::{
     Address, EnhancedStatus, NotifyOn, RcptOptions, RemoteReply, ReversePath, SenderOptions,
 };
 use cassmail_outbound::{Dsn, DsnKind, ReturnedContent, dsn_for_accounts, store_generated_message};
-use cassmail_store::{SenderNotice, StoreResult, Timeout};
+use cassmail_store::traces::SenderNotice;
+use cassmail_store::{StoreResult, Timeout};
 
 use super::SmtpService;
 use super::connection::SmtpHandler;

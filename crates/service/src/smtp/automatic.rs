@@ -8,7 +8,8 @@ use cassmail_directory::{Destinations, Resolution};
 use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{AccountId, Address, Delivery, Domain, MessageId, Owner, ReversePath, TlsNeed};
 use cassmail_outbound::store_generated_message;
-use cassmail_store::{AliasSenders, StoreResult, Timeout};
+use cassmail_store::directory::AliasSenders;
+use cassmail_store::{StoreResult, Timeout};
 
 use super::SmtpService;
 

@@ -5,7 +5,8 @@ use cassmail_directory::{Destinations, Receiver, is_role};
 use cassmail_headers::{Field, HeaderEditor, SPAM_FLAG};
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_smtp::server::{AuthorRefusal, CommitRefusal, Hop, RecipientRefusal};
-use cassmail_store::{ErrorKind, MarkStyle, Reason, StoreError, StoreResult};
+use cassmail_store::sets::MarkStyle;
+use cassmail_store::{ErrorKind, Reason, StoreError, StoreResult};
 use cassmail_wire::{BufferError, BufferedText};
 
 use super::SmtpService;

@@ -13,10 +13,8 @@ use cassmail_smtp::server::{
     Answer, BeginRefusal, CommitRefusal, Committed, Hop, LateRefusal, Login, LoginRefusal, Note,
     Question, Recipient, RecipientRefusal, Sender, SenderRefusal, Session,
 };
-use cassmail_store::{
-    AliasSenders, ErrorKind, Health, LoginService, Reason, SendingLimits, StoreError, Timeout,
-    delivered_size,
-};
+use cassmail_store::directory::{AliasSenders, LoginService, SendingLimits};
+use cassmail_store::{ErrorKind, Health, Reason, StoreError, Timeout, delivered_size};
 use cassmail_telemetry::Limit;
 use cassmail_wire::sasl::scram::ScramStart;
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess};

@@ -73,7 +73,7 @@ mod tests {
 
     fn receiver(number: u8) -> Receiver {
         let account = AccountId::from_key([number; 16]);
-        Receiver::new(account, cassmail_store::Quota::default())
+        Receiver::new(account, cassmail_store::directory::Quota::default())
     }
 
     #[test]

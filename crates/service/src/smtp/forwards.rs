@@ -11,7 +11,9 @@ use cassmail_outbound::{
     ForwardedMessage, OutgoingText, forwarded_by_value, is_return_address, queue_parts,
 };
 use cassmail_smtp::server::{CommitRefusal, Recipient, RecipientRefusal, RemoteRefusal};
-use cassmail_store::{AliasSenders, Queue, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::directory::AliasSenders;
+use cassmail_store::queue::Queue;
 
 use super::SmtpService;
 use super::connection::SmtpHandler;

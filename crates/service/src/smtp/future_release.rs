@@ -7,7 +7,8 @@ use cassmail_mail::{Address, LateMail, UnixTime};
 use cassmail_smtp::server::{
     FutureRelease, Hold, Recipient, RecipientRefusal, Sender, SenderRefusal,
 };
-use cassmail_store::{AliasSenders, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::directory::AliasSenders;
 use jiff::Timestamp;
 
 use super::SmtpService;

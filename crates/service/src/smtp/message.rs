@@ -4,9 +4,8 @@ use bytes::Bytes;
 use cassmail_headers::{HeaderScan, SurrogateSizer};
 use cassmail_mail::{AccountId, Address, Delivery, MessageId, Stored, UnixTime};
 use cassmail_outbound::{HeaderCopy, OutgoingText, TextScan};
-use cassmail_store::{
-    ErrorKind, MessageWriter, Reason, SmtpDetails, Store, StoreError, StoreResult, Timeout,
-};
+use cassmail_store::traces::SmtpDetails;
+use cassmail_store::{ErrorKind, MessageWriter, Reason, Store, StoreError, StoreResult, Timeout};
 use futures_util::future::{ready, try_join_all};
 use futures_util::{StreamExt, stream};
 

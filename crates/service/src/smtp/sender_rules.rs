@@ -8,7 +8,8 @@ use cassmail_directory::{Directory, Resolution, is_local_user};
 use cassmail_headers::{AGENT_FIELDS, Field, HeaderEditor, addresses};
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_smtp::server::{AuthorRefusal, ForeignAuthor};
-use cassmail_store::{RecordRows, Store, StoreResult, further_senders};
+use cassmail_store::sets::further_senders;
+use cassmail_store::{RecordRows, Store, StoreResult};
 
 use crate::submission::header_in;
 

@@ -2,7 +2,7 @@
 
 use cassmail_directory::{Destinations, Directory, Receiver};
 use cassmail_mail::{AccountId, Address, MessageId};
-use cassmail_store::{AcceptedMessage, AffectedAccount, MessageDetails, ResolvedRecipient};
+use cassmail_store::traces::{AcceptedMessage, AffectedAccount, MessageDetails, ResolvedRecipient};
 
 use super::copies::RecipientCopy;
 use super::message::IncomingMessage;

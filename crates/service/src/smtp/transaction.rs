@@ -11,7 +11,8 @@ use cassmail_mail::{
 };
 use cassmail_outbound::HeaderCopy;
 use cassmail_smtp::server::{Helo, Hop, Recipient, Sender};
-use cassmail_store::{RemoteAttempt, SmtpDetails, StoreResult, delivered_size};
+use cassmail_store::traces::{RemoteAttempt, SmtpDetails};
+use cassmail_store::{StoreResult, delivered_size};
 use cassmail_wire::Peer;
 
 use super::SmtpService;

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use cassmail_headers::Fields;
 use cassmail_mail::{AccountId, Address, MessageId, Needs, ReversePath};
-use cassmail_store::{SeenKey, SenderNotice, SenderPattern, SetOwner, StoreResult, Vacation};
+use cassmail_store::sets::{SenderPattern, SetOwner, Vacation};
+use cassmail_store::traces::SenderNotice;
+use cassmail_store::{SeenKey, StoreResult};
 
 use super::connection::SmtpHandler;
 use super::transaction::{AcceptedRecipient, Transaction};

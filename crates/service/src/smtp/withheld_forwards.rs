@@ -10,7 +10,8 @@ use cassmail_directory::{Receiver, Resolution, postmaster_of};
 use cassmail_headers::{Field, HeaderEditor};
 use cassmail_outbound::TextScan;
 use cassmail_smtp::server::Hop;
-use cassmail_store::{RemoteAttempt, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::traces::RemoteAttempt;
 use cassmail_wire::Peer;
 
 use super::SmtpService;

@@ -1,13 +1,11 @@
 //! Finds the marked and the refused mail of one account in the message trace.
 
 use cassmail_mail::{Address, RejectReason, ReversePath, UnixTime};
-use cassmail_store::{
-    EventKind, RefusedCommand, ResolvedRecipient, SenderPattern, StoredRenaming, TraceEvent,
-    user_page_items,
-};
+use cassmail_store::sets::{SenderPattern, StoredRenaming, user_page_items};
+use cassmail_store::traces::{EventKind, RefusedCommand, ResolvedRecipient, TraceEvent};
 
 use super::{UserPageResult, UserPageService, UserSession};
-use crate::administration::TraceCriteria;
+use crate::administration::search::TraceCriteria;
 
 /// Maximum number of messages that are shown.
 const MAX_MESSAGES: usize = 50;

@@ -7,7 +7,8 @@ use std::time::Duration;
 use cassmail_directory::{Destinations, Receiver};
 use cassmail_headers::date;
 use cassmail_mail::{Address, TlsNeed};
-use cassmail_store::{Quota, StoredCode, put_user_page_items, user_page_items};
+use cassmail_store::directory::Quota;
+use cassmail_store::sets::{StoredCode, put_user_page_items, user_page_items};
 
 use super::{UserPageError, UserPageResult, UserPageService, UserSession, digest};
 use crate::administration::AdministrationError;

@@ -21,7 +21,8 @@ pub use filtered_mail::FilteredMail;
 pub use forwarding::{MAX_CODES_PER_DAY, PendingForward};
 pub use sessions::{UserSession, WebClient};
 
-use crate::administration::{Administration, AdministrationError, TraceSearch};
+use crate::administration::search::TraceSearch;
+use crate::administration::{Administration, AdministrationError};
 use crate::inbound::InboundMode;
 use crate::policy::retention::RetentionWorker;
 use crate::smtp::SmtpService;

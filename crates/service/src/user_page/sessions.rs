@@ -7,14 +7,14 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, UnixTime, hex};
-use cassmail_store::{
-    Forwarding, SelfService, StoredSession, put_user_page_items, user_page_items,
-};
+use cassmail_store::directory::{Forwarding, SelfService};
+use cassmail_store::sets::{StoredSession, put_user_page_items, user_page_items};
 use cassmail_telemetry::{Label as _, Outcome, chain, event};
 use cassmail_wire::Source;
 
 use super::{UserPageError, UserPageResult, UserPageService, digest};
-use crate::administration::{ActingUser, AdminIdentity, draw_secret};
+use crate::administration::accounts::ActingUser;
+use crate::administration::administrators::{AdminIdentity, draw_secret};
 use crate::login::password::PasswordError;
 use crate::login::{LoggedIn, LoginFailure};
 use crate::policy::retention::{RetentionLimits, RetentionMode};

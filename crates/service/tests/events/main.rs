@@ -14,9 +14,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
-use cassmail_service::{MaildropLock, TraceCriteria};
+use cassmail_service::MaildropLock;
+use cassmail_service::administration::search::TraceCriteria;
 use cassmail_smtp::server::Options;
-use cassmail_store::{AccountState, ErrorKind, Health, MemoryStore, Reason};
+use cassmail_store::directory::AccountState;
+use cassmail_store::{ErrorKind, Health, MemoryStore, Reason};
 use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::fmt;
 use tracing_subscriber::layer::SubscriberExt as _;

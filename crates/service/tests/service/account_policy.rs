@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
-use cassmail_service::{
-    Days, PassReport, QuotaChange, RetentionChange, RetentionMode, RetentionWorker,
-};
-use cassmail_store::{AccountState, Bound, ErrorKind, ListedKind, Reason, RecordKind};
+use cassmail_service::administration::accounts::{QuotaChange, RetentionChange};
+use cassmail_service::{Days, PassReport, RetentionMode, RetentionWorker};
+use cassmail_store::directory::{AccountState, Bound};
+use cassmail_store::{ErrorKind, ListedKind, Reason, RecordKind};
 
 use crate::node::{PASSWORD, TestNode, address};
 

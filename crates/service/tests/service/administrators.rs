@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Clock, IdMinter, NodeId, Secret};
-use cassmail_service::{
+use cassmail_service::administration::administrators::{
     AdminAccounts, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, AdminLogins, AuditFilter,
-    AuditLog, AuditedChange, PasswordOptions, Passwords, Principal, ThrottleOptions,
+    AuditLog, AuditedChange, Principal,
 };
-use cassmail_store::{AuditOutcome, DomainAccess, MemoryStore, Rights, Scope, Store};
+use cassmail_service::{PasswordOptions, Passwords, ThrottleOptions};
+use cassmail_store::directory::{DomainAccess, Rights, Scope};
+use cassmail_store::{AuditOutcome, MemoryStore, Store};
 use cassmail_wire::{Rate, Source};
 
 use crate::node::StillClock;
@@ -49,7 +51,7 @@ impl AdminTest {
             Arc::clone(&passwords),
             Arc::clone(&as_clock),
             guesses,
-            cassmail_service::SecondFactorOptions::default(),
+            cassmail_service::administration::administrators::SecondFactorOptions::default(),
         );
         Self {
             accounts: AdminAccounts::new(Arc::clone(&store), passwords, Arc::clone(&as_clock)),
@@ -178,7 +180,7 @@ async fn no_login_can_grant_more_permissions_than_it_has() {
     let test = AdminTest::open();
     let here: DomainAccess = DomainAccess::Domains(["here.example".parse().unwrap()].into());
     let some = Rights {
-        role: cassmail_store::Role::Custom,
+        role: cassmail_store::directory::Role::Custom,
         allows_foreign_senders: false,
         scopes: [Scope::AdminsWrite, Scope::AccountsRead].into(),
         domain_access: here,

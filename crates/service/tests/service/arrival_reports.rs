@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
-use cassmail_store::{ErrorKind, EventKind, MemoryStore, Reason};
+use cassmail_store::traces::EventKind;
+use cassmail_store::{ErrorKind, MemoryStore, Reason};
 
 use crate::message_trace::id_in;
 use crate::node::{TestNode, address};

@@ -3,8 +3,11 @@
 use std::time::Duration;
 
 use cassmail_mail::{Clock as _, UnixTime};
-use cassmail_service::{AdministrationError, QuotaChange, TraceCriteria};
-use cassmail_store::{AccountState, Bound, Deputy, EventKind};
+use cassmail_service::AdministrationError;
+use cassmail_service::administration::accounts::QuotaChange;
+use cassmail_service::administration::search::TraceCriteria;
+use cassmail_store::directory::{AccountState, Bound, Deputy};
+use cassmail_store::traces::EventKind;
 
 use crate::node::{TestNode, address};
 

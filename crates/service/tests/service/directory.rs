@@ -6,7 +6,8 @@ use std::time::Duration;
 use cassmail_directory::Resolution;
 use cassmail_faulty_store::{At, FaultyStore, Script, Side, Verb};
 use cassmail_service::AdministrationError;
-use cassmail_store::{AccountState, ListedKind, MemoryStore};
+use cassmail_store::directory::AccountState;
+use cassmail_store::{ListedKind, MemoryStore};
 
 use crate::node::{TestNode, address, let_others_work};
 

@@ -8,7 +8,7 @@ use cassmail_outbound::{
     DnsCheck, DnsRecord, OutboundOptions, OutboundSetup, RecipientRoute, RecordState, Smarthost,
     SmarthostTls,
 };
-use cassmail_store::{StoredKey, put_signing_keys};
+use cassmail_store::sets::{StoredKey, put_signing_keys};
 
 use crate::node::{TestNode, address, hostname};
 use crate::signing::signing;

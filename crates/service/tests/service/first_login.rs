@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use cassmail_mail::{AccountId, Moment, Uidl, UnixTime};
 use cassmail_pop3::client::{Failure, Login, Options, Session, TlsUse};
+use cassmail_service::administration::accounts::{AccountRequest, NewPassword};
 use cassmail_service::{
-    AccountRequest, FetchHandler, Importer, NewPassword, OldMailbox, OldServerSession, OldServers,
-    ServerUrl,
+    FetchHandler, Importer, OldMailbox, OldServerSession, OldServers, ServerUrl,
 };
-use cassmail_store::{AccountState, Quota};
+use cassmail_store::directory::{AccountState, Quota};
 use cassmail_wire::{CloseReason, Handler as _, ProtocolSession as _, Rate, Step};
 use parking_lot::Mutex;
 use tokio::sync::Notify;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cassmail_service::ForwardingChange;
+use cassmail_service::administration::aliases::ForwardingChange;
 
 use crate::node::{TestNode, address};
 use crate::remote::{BOB as BOB_LOGS_IN, is_stored, outbound_node, queued, submit};

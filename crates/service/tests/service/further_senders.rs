@@ -1,6 +1,7 @@
 //! The addresses in other domains that an account may write in `From`.
 
-use cassmail_service::{AdministrationError, SendersChange};
+use cassmail_service::AdministrationError;
+use cassmail_service::administration::accounts::SendersChange;
 
 use crate::node::{TestNode, address};
 
@@ -84,7 +85,7 @@ async fn further_senders_survive_changes_of_the_account_and_go_with_it() {
     let left = node.administration.further_senders(&bob).await.unwrap();
     assert_eq!(left.len(), 1);
     node.administration.remove_account(&bob).await.unwrap();
-    let left = cassmail_store::further_senders(&*node.store, id).await;
+    let left = cassmail_store::sets::further_senders(&*node.store, id).await;
     assert_eq!(left.unwrap(), []);
     node.add_account("bob@here.example").await;
     let left = node.administration.further_senders(&bob).await.unwrap();

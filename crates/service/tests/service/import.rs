@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
 use cassmail_mail::{Uidl, UnixTime};
+use cassmail_service::administration::accounts::NewPassword;
 use cassmail_service::{
-    ImportOrder, ImportPlan, ImportState, Importer, MaildropLock, NewPassword, OldMailbox, Opening,
+    ImportOrder, ImportPlan, ImportState, Importer, MaildropLock, OldMailbox, Opening,
     RetentionMode, ReusedIds,
 };
 use cassmail_store::copy::{CopyOptions, Progress, copy};
-use cassmail_store::{
-    Bound, ErrorKind, EventKind, ImportDigest, MemoryStore, Reason, Retention, Store, Timeout,
-    removed_imports,
-};
+use cassmail_store::directory::{Bound, Retention};
+use cassmail_store::sets::{ImportDigest, removed_imports};
+use cassmail_store::traces::EventKind;
+use cassmail_store::{ErrorKind, MemoryStore, Reason, Store, Timeout};
 
 use crate::account_policy::{pass, retaining};
 use crate::node::{PASSWORD, TestNode, address};
@@ -25,11 +26,11 @@ const NOW: u64 = 1_700_000_000;
 
 /// A node with ann, whose mailbox awaits its import.
 async fn with_ann(node: TestNode) -> (TestNode, Importer) {
-    let request = cassmail_service::AccountRequest {
+    let request = cassmail_service::administration::accounts::AccountRequest {
         address: address(ANN),
         password: NewPassword::Clear(cassmail_mail::Secret::new(PASSWORD.to_owned())),
-        state: cassmail_store::AccountState::Enabled,
-        quota: cassmail_store::Quota::default(),
+        state: cassmail_store::directory::AccountState::Enabled,
+        quota: cassmail_store::directory::Quota::default(),
         awaits_import: true,
         logins_disabled: false,
     };
@@ -357,10 +358,10 @@ async fn the_trace_has_one_event_for_each_run() {
     importer.end(&address(ANN), Opening::Later).await.unwrap();
     importer.end(&address(ANN), Opening::Later).await.unwrap();
     assert!(node.recorder.flush().await);
-    let criteria = cassmail_service::TraceCriteria {
+    let criteria = cassmail_service::administration::search::TraceCriteria {
         address: Some(address(ANN)),
         limit: 10,
-        ..cassmail_service::TraceCriteria::default()
+        ..cassmail_service::administration::search::TraceCriteria::default()
     };
     let found = node.trace_search.find(&criteria).await.unwrap();
     let [event] = &found.events[..] else {
@@ -393,15 +394,15 @@ async fn of_two_imports_at_once_one_fails_and_a_repetition_adds_what_is_missing(
         for (source, _) in &sources {
             importer.begin(&ann, source).await.unwrap();
             origins.extend(
-                cassmail_store::import_origins(store, account)
+                cassmail_store::sets::import_origins(store, account)
                     .await
                     .unwrap(),
             );
-            cassmail_store::remove_import_origins(store, account, &origins)
+            cassmail_store::sets::remove_import_origins(store, account, &origins)
                 .await
                 .unwrap();
         }
-        cassmail_store::put_import_origins(store, account, &origins)
+        cassmail_store::sets::put_import_origins(store, account, &origins)
             .await
             .unwrap();
         let mut has_failed = false;

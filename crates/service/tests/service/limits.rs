@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cassmail_service::{MaildropLock, QuotaChange};
-use cassmail_store::{Bound, MemoryStore};
+use cassmail_service::MaildropLock;
+use cassmail_service::administration::accounts::QuotaChange;
+use cassmail_store::MemoryStore;
+use cassmail_store::directory::Bound;
 use cassmail_telemetry::{Duty, Protocol};
 
 use crate::node::{TestNode, address};

@@ -66,7 +66,7 @@ async fn lmtp_refuses_only_the_recipient_that_was_disabled_meanwhile() {
     dialogue.say(b"").await;
     dialogue.say(for_recipients(&recipients).as_bytes()).await;
     let erin = address("erin@here.example");
-    let disabled = cassmail_store::AccountState::Disabled;
+    let disabled = cassmail_store::directory::AccountState::Disabled;
     node.administration
         .set_state(&erin, disabled)
         .await
@@ -92,7 +92,7 @@ async fn lmtp_stores_nothing_if_all_recipients_were_disabled() {
         .say(for_recipients(&["erin@here.example"]).as_bytes())
         .await;
     let erin = address("erin@here.example");
-    let disabled = cassmail_store::AccountState::Disabled;
+    let disabled = cassmail_store::directory::AccountState::Disabled;
     node.administration
         .set_state(&erin, disabled)
         .await

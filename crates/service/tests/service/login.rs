@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use cassmail_mail::Secret;
-use cassmail_service::{LoginFailure, NewPassword};
-use cassmail_store::LoginService;
+use cassmail_service::LoginFailure;
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_store::directory::LoginService;
 use cassmail_telemetry::Label as _;
 use cassmail_wire::Source;
 use cassmail_wire::sasl::LoginAttempt;

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Side, Verb};
 use cassmail_mail::{MessageId, ReversePath};
-use cassmail_service::{MaildropLock, QuotaChange, TraceCriteria};
-use cassmail_store::{
-    Bound, ErrorKind, EventKind, MemoryStore, Reason, RejectReason, RemovedBy, TraceEvent,
-};
+use cassmail_service::MaildropLock;
+use cassmail_service::administration::accounts::QuotaChange;
+use cassmail_service::administration::search::TraceCriteria;
+use cassmail_store::directory::Bound;
+use cassmail_store::traces::{EventKind, RejectReason, RemovedBy, TraceEvent};
+use cassmail_store::{ErrorKind, MemoryStore, Reason};
 
 use crate::node::{PASSWORD, TestNode, address};
 
@@ -252,7 +254,7 @@ async fn a_recipient_refused_after_the_message_is_recorded_with_it() {
     let input = "LHLO x\r\nMAIL FROM:<a@far.example>\r\nRCPT TO:<bob@here.example>\r\n\
                  RCPT TO:<erin@here.example>\r\nDATA\r\n";
     dialogue.say(input.as_bytes()).await;
-    let disabled = cassmail_store::AccountState::Disabled;
+    let disabled = cassmail_store::directory::AccountState::Disabled;
     let erin = address("erin@here.example");
     let set = node.administration.set_state(&erin, disabled);
     set.await.unwrap();

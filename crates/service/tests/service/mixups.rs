@@ -2,7 +2,7 @@
 
 use cassmail_directory::Resolution;
 use cassmail_mail::Secret;
-use cassmail_service::NewPassword;
+use cassmail_service::administration::accounts::NewPassword;
 
 use crate::node::{PASSWORD, TestNode, address};
 

@@ -12,10 +12,11 @@ use cassmail_mail::{
     UnixTime,
 };
 use cassmail_outbound::{DnsCheck, MailSigner, RecipientCheck, SigningOptions};
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::administration::search::TraceSearch;
 use cassmail_service::{
-    Administration, Logins, MaildropLock, NewPassword, OAuthTokens, OldMailboxes, Pop3Handler,
-    Pop3Service, Quotas, RetentionWorker, ServiceOptions, Services, SmtpHandler, SmtpService,
-    TraceRecorder, TraceSearch,
+    Administration, Logins, MaildropLock, OAuthTokens, OldMailboxes, Pop3Handler, Pop3Service,
+    Quotas, RetentionWorker, ServiceOptions, Services, SmtpHandler, SmtpService, TraceRecorder,
 };
 use cassmail_smtp::server::{Options, Role, Session as SmtpSession};
 use cassmail_store::{MemoryStore, Store};
@@ -190,7 +191,7 @@ impl TestNode {
             self.add_account(person).await;
         }
         let dave = address("dave@here.example");
-        let disabled = cassmail_store::AccountState::Disabled;
+        let disabled = cassmail_store::directory::AccountState::Disabled;
         self.administration
             .set_state(&dave, disabled)
             .await

@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cassmail_mail::Secret;
 use cassmail_service::{LoggedIn, LoginFailure, OAuthOptions, OAuthTokens};
-use cassmail_store::LoginService;
+use cassmail_store::directory::LoginService;
 use cassmail_wire::Source;
 use cassmail_wire::sasl::{LoginAttempt, Proof};
 

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Side, Verb};
 use cassmail_mail::{Secret, UnixTime};
-use cassmail_service::{LoginFailure, MaildropLock, NewPassword, imported_scheme};
-use cassmail_store::{Change, Credentials, ErrorKind, LoginService, MemoryStore, Reason};
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::{LoginFailure, MaildropLock, imported_scheme};
+use cassmail_store::directory::{Change, Credentials, LoginService};
+use cassmail_store::{ErrorKind, MemoryStore, Reason};
 use cassmail_wire::Source;
 use cassmail_wire::sasl::LoginAttempt;
 

@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use cassmail_faulty_store::{FaultyStore, Script};
 use cassmail_mail::Domain;
-use cassmail_service::{
-    AccountRequest, AdministrationError, AliasChange, ForeignAlias, ForwardingChange, NewPassword,
-    SendingLimitsChange,
+use cassmail_service::AdministrationError;
+use cassmail_service::administration::accounts::{
+    AccountRequest, NewPassword, SendingLimitsChange,
 };
-use cassmail_store::{AccountState, AliasSenders, Bound, Deputy, MemoryStore, Quota, SelfService};
+use cassmail_service::administration::aliases::{AliasChange, ForeignAlias, ForwardingChange};
+use cassmail_store::MemoryStore;
+use cassmail_store::directory::{AccountState, AliasSenders, Bound, Deputy, Quota, SelfService};
 
 use crate::node::{TestNode, address};
 use crate::signing::signing;
@@ -59,7 +61,7 @@ async fn newer_settings(node: &TestNode) -> Vec<Result<(), AdministrationError>>
         messages: Some(Some(Bound::None)),
         ..SendingLimitsChange::default()
     };
-    let caps = cassmail_service::CapsChange {
+    let caps = cassmail_service::administration::domains::CapsChange {
         accounts: Some(Some(100)),
         ..Default::default()
     };

@@ -21,8 +21,10 @@ use std::time::Duration;
 use cassmail_faulty_store::{At, InjectedFault, Side, Verb};
 use cassmail_mail::{Clock as _, EntryId};
 use cassmail_outbound::{DestinationState, DomainRoute, Smarthost, SmarthostTls};
-use cassmail_service::TraceCriteria;
-use cassmail_store::{EntryState, ErrorKind, EventKind, Notify, Reason};
+use cassmail_service::administration::search::TraceCriteria;
+use cassmail_store::queue::{EntryState, Notify};
+use cassmail_store::traces::EventKind;
+use cassmail_store::{ErrorKind, Reason};
 
 use self::remote_servers::Behaviour;
 use self::world::World;

@@ -9,7 +9,7 @@ use cassmail_mail::Clock as _;
 use cassmail_sendmail::{DropFolder, Invocation, Mode, submit, user_name};
 use cassmail_service::{Pickup, PickupOptions, RelayClient, ServiceOptions};
 use cassmail_smtp::server::Limits;
-use cassmail_store::AccountState;
+use cassmail_store::directory::AccountState;
 use cassmail_wire::Rate;
 use tempfile::TempDir;
 use tokio::sync::watch;

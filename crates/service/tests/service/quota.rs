@@ -6,8 +6,10 @@ use std::time::Duration;
 use cassmail_directory::{Receiver, Resolution};
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
 use cassmail_mail::{Address, Random};
-use cassmail_service::{Fullness, MaildropLock, QuotaChange};
-use cassmail_store::{Bound, ErrorKind, MemoryStore, Reason, Store, Usage};
+use cassmail_service::administration::accounts::QuotaChange;
+use cassmail_service::{Fullness, MaildropLock};
+use cassmail_store::directory::Bound;
+use cassmail_store::{ErrorKind, MemoryStore, Reason, Store, Usage};
 
 use crate::node::{PASSWORD, TestNode, address};
 

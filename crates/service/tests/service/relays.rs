@@ -4,9 +4,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
-use cassmail_service::{Proxies, RelayClient, SendingLimitsChange, ServiceOptions};
+use cassmail_service::administration::accounts::SendingLimitsChange;
+use cassmail_service::{Proxies, RelayClient, ServiceOptions};
 use cassmail_smtp::server::{Options, Session};
-use cassmail_store::{AccountState, Bound, ErrorKind, MemoryStore, Reason};
+use cassmail_store::directory::{AccountState, Bound};
+use cassmail_store::{ErrorKind, MemoryStore, Reason};
 use cassmail_wire::{Peer, Rate, Source};
 
 use crate::node::{TestDialogue, TestNode, address, hostname, peer};
@@ -171,7 +173,7 @@ async fn a_later_account_at_the_same_address_gets_no_relay() {
     node.add_account(CAROL).await;
     assert!(!relays_as(&node, SCANNER, CAROL).await);
     assert!(
-        cassmail_store::relays(&*node.store)
+        cassmail_store::sets::relays(&*node.store)
             .await
             .unwrap()
             .is_empty()

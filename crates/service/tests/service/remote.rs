@@ -12,9 +12,12 @@ use cassmail_dns::{
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script};
 use cassmail_mail::{Domain, Needs, QueueHint, TlsNeed, UnixTime};
 use cassmail_outbound::RecipientCheck;
-use cassmail_service::{SendersChange, ServiceOptions};
+use cassmail_service::ServiceOptions;
+use cassmail_service::administration::accounts::SendersChange;
 use cassmail_store::ErrorKind::{Indeterminate, Unavailable};
-use cassmail_store::{EventKind, MemoryStore, QueueEntry, Reason, TraceKey, TraceQuery};
+use cassmail_store::queue::QueueEntry;
+use cassmail_store::traces::{EventKind, TraceKey, TraceQuery};
+use cassmail_store::{MemoryStore, Reason};
 use cassmail_wire::Rate;
 use futures_util::future::BoxFuture;
 

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use cassmail_directory::Resolution;
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script};
-use cassmail_service::{
-    AdministrationError, ForwardingChange, MaildropLock, NewPassword, QuotaChange, RetentionChange,
-    TraceCriteria,
-};
-use cassmail_store::{Bound, Deputy, ErrorKind, MemoryStore, Reason};
+use cassmail_service::administration::accounts::{NewPassword, QuotaChange, RetentionChange};
+use cassmail_service::administration::aliases::ForwardingChange;
+use cassmail_service::administration::search::TraceCriteria;
+use cassmail_service::{AdministrationError, MaildropLock};
+use cassmail_store::directory::{Bound, Deputy};
+use cassmail_store::{ErrorKind, MemoryStore, Reason};
 
 use crate::node::{TestNode, address};
 use crate::scram_client::base64;

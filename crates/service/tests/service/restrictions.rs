@@ -1,7 +1,9 @@
 //! Logins that are off, disabled domains, aliases for logged-in users, and sending limits.
 
-use cassmail_service::{AdministrationError, AliasChange, SendingLimitsChange};
-use cassmail_store::{AccountState, AliasSenders, Bound};
+use cassmail_service::AdministrationError;
+use cassmail_service::administration::accounts::SendingLimitsChange;
+use cassmail_service::administration::aliases::AliasChange;
+use cassmail_store::directory::{AccountState, AliasSenders, Bound};
 
 use crate::node::{TestNode, address};
 use crate::remote::{is_stored, outbound_node, submit};

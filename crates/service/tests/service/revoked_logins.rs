@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use cassmail_faulty_store::{At, FaultyStore, Script, Side, Verb};
 use cassmail_mail::Secret;
-use cassmail_service::NewPassword;
-use cassmail_store::{AccountState, LoginService, MemoryStore};
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_store::MemoryStore;
+use cassmail_store::directory::{AccountState, LoginService};
 
 use crate::node::{PASSWORD, TestNode, address};
 use crate::scram_client::base64;

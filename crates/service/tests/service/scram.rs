@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
 use cassmail_mail::Secret;
-use cassmail_service::{LoginFailure, MaildropLock, NewPassword, Pop3Handler, SmtpHandler};
-use cassmail_store::{ErrorKind, LoginService, MemoryStore, Reason};
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::{LoginFailure, MaildropLock, Pop3Handler, SmtpHandler};
+use cassmail_store::directory::LoginService;
+use cassmail_store::{ErrorKind, MemoryStore, Reason};
 use cassmail_wire::Source;
 use cassmail_wire::sasl::{
     Channel, Exchange, LoginAttempt, LoginSuccess, Mechanism, Offer, SaslStep,

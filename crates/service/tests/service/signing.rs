@@ -19,7 +19,8 @@ use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
 use cassmail_outbound::{LineFolder, RecipientCheck, SigningOptions};
 use cassmail_service::ServiceOptions;
 use cassmail_skip::skip;
-use cassmail_store::{ErrorKind, MemoryStore, Reason, StoreSecret, StoredKey, signing_keys};
+use cassmail_store::sets::{StoredKey, signing_keys};
+use cassmail_store::{ErrorKind, MemoryStore, Reason, StoreSecret};
 use tempfile::TempDir;
 
 use crate::node::TestNode;

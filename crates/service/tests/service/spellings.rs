@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use cassmail_mail::Secret;
-use cassmail_service::{AdministrationError, MaildropLock, NewPassword};
-use cassmail_store::{DomainEntry, LoginService, MemoryStore, NewAccount, Records as _, Store};
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::{AdministrationError, MaildropLock};
+use cassmail_store::directory::{DomainEntry, LoginService};
+use cassmail_store::{MemoryStore, NewAccount, Records as _, Store};
 use cassmail_wire::Source;
 use cassmail_wire::sasl::LoginAttempt;
 

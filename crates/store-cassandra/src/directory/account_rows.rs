@@ -9,7 +9,8 @@
 //! The edits of an account are only in the directory.
 
 use cassmail_mail::AccountId;
-use cassmail_store::{Credentials, Feature, MailboxCount, Profile, StoreResult};
+use cassmail_store::directory::{Credentials, Profile};
+use cassmail_store::{Feature, MailboxCount, StoreResult};
 use scylla::value::CqlTimeuuid;
 
 use crate::cassandra::Core;

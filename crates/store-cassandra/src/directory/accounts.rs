@@ -18,10 +18,12 @@
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
+use cassmail_store::directory::{
+    AddressEntry, AddressFilter, Adoption, Change, Credentials, Profile, Renaming,
+};
 use cassmail_store::{
-    AccountLookup, Accounts, AddressEntry, AddressFilter, AddressName, AddressNames, Adoption,
-    Change, Credentials, ErrorKind, NewAccount, NewAlias, Profile, Renaming, StoreError,
-    StoreFuture, StoreResult,
+    AccountLookup, Accounts, AddressName, AddressNames, ErrorKind, NewAccount, NewAlias,
+    StoreError, StoreFuture, StoreResult,
 };
 use futures_util::future::try_join;
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use cassmail_mail::Address;
-use cassmail_store::{Adoption, StoreError, StoreResult};
+use cassmail_store::directory::Adoption;
+use cassmail_store::{StoreError, StoreResult};
 
 use crate::cassandra::Core;
 use crate::error::Verb;

@@ -14,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
-use cassmail_store::{Author, Edit, ErrorKind, RowChange};
+use cassmail_store::ErrorKind;
+use cassmail_store::directory::{Author, Edit, RowChange};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

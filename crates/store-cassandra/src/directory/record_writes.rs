@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::{Feature, ListedKind, RecordKind, RowChange, StoreError, StoreResult};
+use cassmail_store::directory::RowChange;
+use cassmail_store::{Feature, ListedKind, RecordKind, StoreError, StoreResult};
 
 use crate::cassandra::Core;
 use crate::cluster::profiles::Profile;

@@ -4,8 +4,9 @@
 //! be lost.
 
 use cassmail_mail::Domain;
+use cassmail_store::directory::RowChange;
 use cassmail_store::{
-    ErrorKind, ListedKind, RecordKind, RecordRows, RowChange, StoreError, StoreFuture, StoreResult,
+    ErrorKind, ListedKind, RecordKind, RecordRows, StoreError, StoreFuture, StoreResult,
 };
 use scylla::value::Row;
 

@@ -3,7 +3,9 @@
 //! Their write time follows that of the stored item (`write_times.rs`). Without one, it has to be
 //! before the longest cut, but after a removal that has expired and is a tombstone now.
 
-use cassmail_store::{Author, ErrorKind, ItemSet, Items, StoreError, StoreResult};
+use cassmail_store::directory::Author;
+use cassmail_store::sets::ItemSet;
+use cassmail_store::{ErrorKind, Items, StoreError, StoreResult};
 
 use super::{DAY, item_rows};
 use crate::cassandra::Core;

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use cassmail_store::{Feature, ItemSet, Items, StoreResult};
+use cassmail_store::sets::ItemSet;
+use cassmail_store::{Feature, Items, StoreResult};
 
 use super::stored_set::StoredSet;
 use super::{TimedItemCells, item_rows};

@@ -14,9 +14,9 @@ mod stored_set;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cassmail_store::{
-    Author, Feature, ItemSet, ItemSets, Items, ReadScope, StoreFuture, StoreResult,
-};
+use cassmail_store::directory::Author;
+use cassmail_store::sets::ItemSet;
+use cassmail_store::{Feature, ItemSets, Items, ReadScope, StoreFuture, StoreResult};
 
 use self::stored_set::{ItemRow, PackedCell, StoredSet};
 use crate::Cassandra;

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_store::{ItemSet, Items, apply_item_changes, item_changes};
+use cassmail_store::sets::ItemSet;
+use cassmail_store::{Items, apply_item_changes, item_changes};
 
 /// A row of the table `item`.
 pub(super) struct ItemRow {

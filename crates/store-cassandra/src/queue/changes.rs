@@ -7,9 +7,8 @@
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, EntryId, UnixTime};
-use cassmail_store::{
-    Attempt, DueEntry, EntryState, ErrorKind, StoreError, StoreResult, StoredAttempt,
-};
+use cassmail_store::queue::{Attempt, DueEntry, EntryState, StoredAttempt};
+use cassmail_store::{ErrorKind, StoreError, StoreResult};
 
 use crate::cassandra::Core;
 use crate::cluster::profiles::Profile;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use cassmail_mail::{Delivery, MessageId, UnixTime};
-use cassmail_store::StoredAttempt;
 use cassmail_store::encoding::queue::{
     put_address, put_hint, put_path, put_recipient_state, put_remote, put_state, take_address,
     take_hint, take_path, take_recipient_state, take_remote, take_state,
 };
 use cassmail_store::encoding::{Decoder, put_text, put_varint};
+use cassmail_store::queue::StoredAttempt;
 
 use crate::mail::listing::Body;
 use crate::queue::log::{AcceptedMessage, LogStep};
@@ -171,7 +171,7 @@ fn take_time(decoder: &mut Decoder<'_>) -> Option<UnixTime> {
 #[cfg(test)]
 mod tests {
     use cassmail_mail::QueueHint;
-    use cassmail_store::EntryState;
+    use cassmail_store::queue::EntryState;
 
     use super::*;
     use crate::queue::log::tests::{attempt, message};

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use cassmail_mail::{Delivery, MessageId, QueueHint, UnixTime};
-use cassmail_store::{EntryState, QueueEntry, StoredAttempt};
+use cassmail_store::queue::{EntryState, QueueEntry, StoredAttempt};
 use uuid::Uuid;
 
 use crate::mail::listing::Body;
@@ -160,7 +160,7 @@ pub(crate) mod tests {
         AccountId, Address, Needs, QueuePart, RemoteDelivery, RemoteReply, ReversePath,
         SenderOptions,
     };
-    use cassmail_store::RecipientState;
+    use cassmail_store::queue::RecipientState;
 
     use super::*;
 

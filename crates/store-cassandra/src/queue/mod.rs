@@ -50,10 +50,10 @@ pub(crate) mod waiting;
 use std::sync::Arc;
 
 use cassmail_mail::{EntryId, MessageId, UnixTime};
-use cassmail_store::{
-    Attempt, BodyReader, DueEntry, DuePosition, EntryState, NodeStatuses, Queue, QueueEntry,
-    QueueExpiry, StoreFuture,
+use cassmail_store::queue::{
+    Attempt, DueEntry, DuePosition, EntryState, NodeStatuses, Queue, QueueEntry, QueueExpiry,
 };
+use cassmail_store::{BodyReader, StoreFuture};
 
 use crate::Cassandra;
 use crate::concurrency::try_each;

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{EntryId, MessageId};
-use cassmail_store::{BodyReader, ErrorKind, QueueEntry, QueuedBody, StoreError, StoreResult};
+use cassmail_store::queue::{QueueEntry, QueuedBody};
+use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreResult};
 use scylla::deserialize::row::DeserializeRow;
 use uuid::Uuid;
 

@@ -10,7 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{MessageId, UnixTime};
-use cassmail_store::{ErrorKind, QueueExpiry, StoreResult};
+use cassmail_store::queue::QueueExpiry;
+use cassmail_store::{ErrorKind, StoreResult};
 
 use crate::cassandra::Core;
 use crate::cluster::membership::slot_of;

@@ -5,7 +5,8 @@
 //! that has ended is out of date, and its successor counts some of that mail, too. So such a node
 //! counts as missing until its queue is closed.
 
-use cassmail_store::{NodeStatuses, OtherStatuses, StoreFuture};
+use cassmail_store::StoreFuture;
+use cassmail_store::queue::{NodeStatuses, OtherStatuses};
 use uuid::Uuid;
 
 use crate::Cassandra;

@@ -8,7 +8,7 @@ use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 
 use cassmail_mail::{EntryId, MessageId, QueueHint, UnixTime};
-use cassmail_store::{DueEntry, DuePosition, QueueEntry};
+use cassmail_store::queue::{DueEntry, DuePosition, QueueEntry};
 use parking_lot::Mutex;
 use uuid::Uuid;
 

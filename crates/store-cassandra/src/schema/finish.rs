@@ -20,7 +20,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use cassmail_store::{ItemSet, StoreError, StoreResult};
+use cassmail_store::sets::ItemSet;
+use cassmail_store::{StoreError, StoreResult};
 use uuid::Uuid;
 
 use crate::Cassandra;

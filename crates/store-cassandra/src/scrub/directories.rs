@@ -1,7 +1,8 @@
 //! Checks directories of buckets: lists buckets everywhere, retires old ones, finishes removals.
 
 use cassmail_mail::{AccountId, Address, MessageId};
-use cassmail_store::{AddressEntry, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::directory::AddressEntry;
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
@@ -306,7 +307,7 @@ impl Checker<'_> {
         if profile.is_empty() {
             return Ok(true);
         }
-        let Ok(profile) = cassmail_store::Profile::decode(&profile) else {
+        let Ok(profile) = cassmail_store::directory::Profile::decode(&profile) else {
             return Ok(false);
         };
         let (domain, local) = (profile.address.domain(), profile.address.local());
@@ -372,7 +373,7 @@ mod tests {
         assert!(has_left(&removed(2), renamed));
         let alias = AddressEntry::Alias {
             targets: vec!["bob@example.org".parse().unwrap()],
-            senders: cassmail_store::AliasSenders::Anyone,
+            senders: cassmail_store::directory::AliasSenders::Anyone,
             generation: 2,
         };
         assert!(!has_left(&alias, renamed), "it may have been renamed again");

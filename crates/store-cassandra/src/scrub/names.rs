@@ -1,6 +1,7 @@
 //! Checks the lists of names of domains against the address rows.
 
-use cassmail_store::{AddressEntry, StoreResult};
+use cassmail_store::StoreResult;
+use cassmail_store::directory::AddressEntry;
 
 use super::suspects::{Checker, Suspicion, SuspicionState};
 use super::{Count, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};

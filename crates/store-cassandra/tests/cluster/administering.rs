@@ -1,8 +1,9 @@
 //! What lists and the status of the server read: names, last logins, status items, the topology.
 
 use cassmail_mail::AccountId;
-use cassmail_store::{
-    Accounts as _, ItemSet, LoginDay, last_login, logins_recorded_since, put_last_logins,
+use cassmail_store::Accounts as _;
+use cassmail_store::sets::{
+    ItemSet, LoginDay, last_login, logins_recorded_since, put_last_logins,
     put_logins_recorded_since,
 };
 

@@ -12,7 +12,8 @@ use bytes::Bytes;
 use cassmail_mail::{
     AccountId, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime,
 };
-use cassmail_store::{Accounts, Credentials, Maildrops, NewAccount, Timeout};
+use cassmail_store::directory::Credentials;
+use cassmail_store::{Accounts, Maildrops, NewAccount, Timeout};
 use cassmail_store_cassandra::{Cassandra, Options};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};

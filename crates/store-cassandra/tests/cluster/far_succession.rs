@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use cassmail_mail::MessageId;
-use cassmail_store::{Health, Queue, QueueEntry};
+use cassmail_store::Health;
+use cassmail_store::queue::{Queue, QueueEntry};
 
 use crate::disturbed::{DisturbedCluster, Side};
 use crate::succession::{attempt, due, entry_of, submit};

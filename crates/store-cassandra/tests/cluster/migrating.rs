@@ -3,7 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use cassmail_store::{DomainEntry, Records as _};
+use cassmail_store::Records as _;
+use cassmail_store::directory::DomainEntry;
 use cassmail_store_cassandra::{Cassandra, OpenError, Options, Replication, init, migrate, plan};
 
 use crate::support::{OffsetClock, contact_points, options_for, session_builder};

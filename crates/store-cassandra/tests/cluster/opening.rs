@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use crate::support::{OffsetClock, contact_points, options_for, replication};
-use cassmail_store::{DomainEntry, Records as _};
+use cassmail_store::Records as _;
+use cassmail_store::directory::DomainEntry;
 use cassmail_store_cassandra::{Cassandra, OpenError, Options, init};
 
 fn options(keyspace: &str) -> Options {

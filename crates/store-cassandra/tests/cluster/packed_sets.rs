@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Domain};
-use cassmail_store::{
-    ImportDigest, ItemSet, RecordRows as _, SendingStops, StoredKey, change_sending_stops,
-    imported_messages, put_imported_messages, put_signing_keys, sending_stops, signing_keys,
+use cassmail_store::RecordRows as _;
+use cassmail_store::sets::{
+    ImportDigest, ItemSet, SendingStops, StoredKey, change_sending_stops, imported_messages,
+    put_imported_messages, put_signing_keys, sending_stops, signing_keys,
 };
 use cassmail_store_cassandra::Cassandra;
 

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Clock, MessageId};
-use cassmail_store::{Accounts, AddressFilter, Maildrops, Store};
+use cassmail_store::directory::AddressFilter;
+use cassmail_store::{Accounts, Maildrops, Store};
 use cassmail_store_cassandra::Cassandra;
 use cassmail_store_cassandra::scrub::{
     Begin, Bodies, Count, Effect, Heal, Options, Scrub, ScrubEnd, ScrubError, ScrubReport,

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use cassmail_store::{NodeStatuses, OtherStatuses, Store as _};
+use cassmail_store::Store as _;
+use cassmail_store::queue::{NodeStatuses, OtherStatuses};
 use cassmail_store_cassandra::Cassandra;
 
 use crate::succession::{next_to, pass, queue};

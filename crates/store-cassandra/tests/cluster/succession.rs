@@ -9,9 +9,8 @@ use cassmail_mail::{
     Clock as _, Delivery, EntryId, MessageId, Needs, Owner, QueueHint, QueuePart, RecipientResult,
     RemoteDelivery, RemoteReply, ReversePath, SenderOptions, UnixTime,
 };
-use cassmail_store::{
-    Attempt, DueEntry, EntryState, ErrorKind, Maildrops, Queue, Reason, Store, StoreResult,
-};
+use cassmail_store::queue::{Attempt, DueEntry, EntryState, Queue};
+use cassmail_store::{ErrorKind, Maildrops, Reason, Store, StoreResult};
 use cassmail_store_cassandra::{Cassandra, QueueDuty, QueueRole};
 use uuid::Uuid;
 

@@ -11,7 +11,8 @@ use cassmail_mail::{
     AccountId, Clock as _, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath,
     UnixTime,
 };
-use cassmail_store::{Accounts, Credentials, Maildrops, NewAccount, Timeout};
+use cassmail_store::directory::Credentials;
+use cassmail_store::{Accounts, Maildrops, NewAccount, Timeout};
 use cassmail_store_cassandra::{Cassandra, Options, QueueDuty, QueueRole, Replication, init};
 use parking_lot::Mutex;
 use scylla::client::execution_profile::ExecutionProfile;

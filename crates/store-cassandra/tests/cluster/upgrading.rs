@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Clock as _, IdMinter, NodeId};
+use cassmail_store::directory::{AccountState, DomainEntry, Profile};
+use cassmail_store::sets::ItemSet;
 use cassmail_store::{
-    AccountState, Accounts as _, DomainEntry, Feature, ItemSet, ListedKind, Profile,
-    RecordRows as _, Records as _, Store as _,
+    Accounts as _, Feature, ListedKind, RecordRows as _, Records as _, Store as _,
 };
 use cassmail_store_cassandra::{Cassandra, FIRST_HEARTBEAT_TIMEOUT, FinishError, OlderNode, init};
 use uuid::Uuid;

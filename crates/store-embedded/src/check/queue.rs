@@ -7,7 +7,7 @@
 use std::ops::ControlFlow;
 
 use cassmail_mail::EntryId;
-use cassmail_store::DueEntry;
+use cassmail_store::queue::DueEntry;
 
 use super::{CHECKING, CheckFault, CheckReport, latest};
 use crate::OpenError;

@@ -6,9 +6,8 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, EntryId, MessageId, Random};
-use cassmail_store::{
-    Accounts, AddressEntry, Maildrops, MessageWriter, StoreResult, Usage, Usages,
-};
+use cassmail_store::directory::AddressEntry;
+use cassmail_store::{Accounts, Maildrops, MessageWriter, StoreResult, Usage, Usages};
 
 use super::ledger::{Certainty, Ledger, Place};
 use super::machine::{

@@ -10,9 +10,9 @@ use cassmail_mail::{
     AccountId, Address, Delivery, EntryId, IdMinter, MaildropEntry, MessageId, NodeId, Owner,
     QueueHint, RecipientResult, RemoteReply, ReversePath, UnixTime,
 };
-use cassmail_store::{
-    Accounts, Attempt, Credentials, Maildrops, NewAccount, Queue, Store, StoreResult, Timeout,
-};
+use cassmail_store::directory::Credentials;
+use cassmail_store::queue::{Attempt, Queue};
+use cassmail_store::{Accounts, Maildrops, NewAccount, Store, StoreResult, Timeout};
 
 use super::ledger::Place;
 use crate::check::{self, CheckReport};

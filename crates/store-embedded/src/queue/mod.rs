@@ -10,10 +10,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use cassmail_mail::{Delivery, EntryId, MessageId, UnixTime};
-use cassmail_store::{
-    Attempt, BodyReader, DueEntry, DuePosition, EntryState, Queue, QueueEntry, StoreFuture,
-    StoreResult,
-};
+use cassmail_store::queue::{Attempt, DueEntry, DuePosition, EntryState, Queue, QueueEntry};
+use cassmail_store::{BodyReader, StoreFuture, StoreResult};
 use tokio::runtime::Handle;
 
 pub(crate) use rows::{

@@ -14,7 +14,7 @@ use cassmail_store::encoding::queue::{
     put_address, put_hint, put_path, put_recipient_state, put_reply, put_sender, put_state,
     take_address, take_hint, take_path, take_recipient_state, take_reply, take_sender, take_state,
 };
-use cassmail_store::{AttemptRecord, DuePosition, QueueEntry, QueuedRecipient};
+use cassmail_store::queue::{AttemptRecord, DuePosition, QueueEntry, QueuedRecipient};
 
 use crate::decode::{Decoder, octets, put_bytes, put_text, put_varint};
 use crate::index::{RowKey, Space};
@@ -174,7 +174,7 @@ pub(crate) fn decode_hint(value: &[u8]) -> Option<QueueHint> {
 #[cfg(test)]
 mod tests {
     use cassmail_mail::{AccountId, Needs, RemoteReply, TlsNeed};
-    use cassmail_store::{EntryState, RecipientState};
+    use cassmail_store::queue::{EntryState, RecipientState};
 
     use super::*;
 

@@ -16,7 +16,7 @@ use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
 use cassmail_mail::MessageId;
-use cassmail_store::{EventId, Page, TraceEvent, TraceKey, unpack};
+use cassmail_store::traces::{EventId, Page, TraceEvent, TraceKey, unpack};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::decode::{Decoder, octets};

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
-use cassmail_store::{EventId, Search, TraceEvent, pack};
+use cassmail_store::traces::{EventId, Search, TraceEvent, pack};
 use parking_lot::Mutex;
 
 use super::file::{self, Block, HeadFile, SealedFile, TraceFile};
@@ -282,7 +282,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use cassmail_mail::{AccountId, Address, IdMinter, MessageId, NodeId};
-    use cassmail_store::{EventKind, MailboxMessage, TraceKey, TraceQuery};
+    use cassmail_store::traces::{EventKind, MailboxMessage, TraceKey, TraceQuery};
 
     use super::*;
 

@@ -13,9 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::UnixTime;
-use cassmail_store::{
-    ErrorKind, Reason, Search, StoreError, StoreFuture, StoreResult, TraceEvent, TraceQuery, Traces,
-};
+use cassmail_store::traces::{Search, TraceEvent, TraceQuery, Traces};
+use cassmail_store::{ErrorKind, Reason, StoreError, StoreFuture, StoreResult};
 
 pub(crate) use self::log::TraceLog;
 

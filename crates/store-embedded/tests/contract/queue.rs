@@ -11,9 +11,8 @@ use cassmail_mail::{
     AccountId, Delivery, EntryId, MessageId, Needs, Owner, QueueHint, QueuePart, RecipientResult,
     RemoteDelivery, RemoteReply, ReversePath, SenderOptions, UnixTime,
 };
-use cassmail_store::{
-    Attempt, EntryState, Maildrops as _, Notify, Queue as _, QueueEntry, RecipientState, Store as _,
-};
+use cassmail_store::queue::{Attempt, EntryState, Notify, Queue as _, QueueEntry, RecipientState};
+use cassmail_store::{Maildrops as _, Store as _};
 use cassmail_store_embedded::{Diagnosis, diagnose, restore_format, salvage};
 
 use crate::test_store::{STORE_TIMEOUT, TestStore, drain, noise, owner};

@@ -5,7 +5,8 @@ use std::path::Path;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, MessageId, Owner, UnixTime};
-use cassmail_store::{Accounts as _, Change, Credentials, Maildrops as _, Store as _};
+use cassmail_store::directory::{Change, Credentials};
+use cassmail_store::{Accounts as _, Maildrops as _, Store as _};
 use cassmail_store_embedded::salvage;
 
 use crate::test_store::{

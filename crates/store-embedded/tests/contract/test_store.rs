@@ -11,8 +11,9 @@ use bytes::Bytes;
 use cassmail_mail::{
     AccountId, Address, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
 };
+use cassmail_store::directory::Credentials;
 use cassmail_store::{
-    Accounts as _, BodyReader, Credentials, Maildrops, NewAccount, Store as _, StoreResult, Timeout,
+    Accounts as _, BodyReader, Maildrops, NewAccount, Store as _, StoreResult, Timeout,
 };
 use cassmail_store_embedded::{CheckReport, Embedded, OpenError, Options};
 

@@ -4,7 +4,9 @@ use cassmail_mail::{AccountId, Address};
 use parking_lot::Mutex;
 
 use super::{Copier, CopyError, CopyFault, PAGE_SIZE};
-use crate::{AddressEntry, Adoption, ErrorKind, SetOwner, Store, StoreError, StoreResult};
+use crate::directory::{AddressEntry, Adoption};
+use crate::sets::SetOwner;
+use crate::{ErrorKind, Store, StoreError, StoreResult};
 
 impl Copier<'_> {
     /// Returns the accounts whose mail has to be copied.

@@ -38,7 +38,8 @@ pub use self::passes::{CopyPass, clear_mark, is_marked};
 pub use self::progress::{Progress, ProgressSnapshot};
 pub use self::report::{CopyError, CopyFault, CopyReport, MessageFault, PassRefusal};
 pub use self::transfer::return_path;
-use crate::{SetOwner, Store, Timeout};
+use crate::sets::SetOwner;
+use crate::{Store, Timeout};
 
 /// Address records and queue entries that are read at once.
 const PAGE_SIZE: usize = 500;

@@ -12,7 +12,9 @@ use parking_lot::Mutex;
 
 use super::transfer::{checksum_of, write_body};
 use super::{Copier, CopyError, CopyFault, PAGE_SIZE};
-use crate::{DueEntry, EntryState, ErrorKind, ItemSet, Notify, Queue, QueueEntry, StoreResult};
+use crate::queue::{DueEntry, EntryState, Notify, Queue, QueueEntry};
+use crate::sets::ItemSet;
+use crate::{ErrorKind, StoreResult};
 
 impl Copier<'_> {
     pub(super) async fn copy_queue(&self) -> Result<(), CopyError> {

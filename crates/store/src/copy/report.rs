@@ -4,7 +4,8 @@ use std::fmt;
 
 use cassmail_mail::{Address, Domain, EntryId, Uidl};
 
-use crate::{AdminName, StoreError, TokenId};
+use crate::StoreError;
+use crate::directory::{AdminName, TokenId};
 
 /// The result of a copy.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

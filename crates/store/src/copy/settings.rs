@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 use cassmail_mail::AccountId;
 
 use super::{Copier, CopyError, CopyFault};
-use crate::{
-    Administrator, DomainEntry, ItemSet, LoginNote, ReadScope, Record, Records as _, SetOwner,
-    Token, further_senders, item_changes, put_further_senders,
-};
+use crate::directory::{Administrator, DomainEntry, LoginNote, Token};
+use crate::sets::{ItemSet, SetOwner, further_senders, put_further_senders};
+use crate::{ReadScope, Record, Records as _, item_changes};
 
 impl Copier<'_> {
     pub(super) async fn copy_administration(&self) -> Result<(), CopyError> {

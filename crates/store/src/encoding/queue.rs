@@ -9,7 +9,7 @@ use cassmail_mail::{
 
 use super::options::{put_options, take_options};
 use super::{Decoder, octets, put_bytes, put_text, put_varint};
-use crate::{EntryState, Notify, RecipientState};
+use crate::queue::{EntryState, Notify, RecipientState};
 
 /// The format of a [`RemoteDelivery`]. A decoder refuses all others.
 const FORMAT: u8 = 1;

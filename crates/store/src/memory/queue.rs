@@ -5,10 +5,10 @@ use std::sync::Arc;
 use cassmail_mail::{EntryId, MessageId, UnixTime};
 
 use super::{MemoryStore, StoredData};
-use crate::{
-    Attempt, BodyReader, DueEntry, DuePosition, EntryState, ErrorKind, NodeStatuses, Queue,
-    QueueEntry, QueuedBody, StoreFuture,
+use crate::queue::{
+    Attempt, DueEntry, DuePosition, EntryState, NodeStatuses, Queue, QueueEntry, QueuedBody,
 };
+use crate::{BodyReader, ErrorKind, StoreFuture};
 
 impl Queue for MemoryStore {
     fn due(

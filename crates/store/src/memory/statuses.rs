@@ -5,7 +5,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::MemoryStore;
-use crate::{NodeStatuses, OtherStatuses, StoreFuture};
+use crate::StoreFuture;
+use crate::queue::{NodeStatuses, OtherStatuses};
 
 /// The place of one node among the statuses of all.
 #[derive(Debug, Clone)]
@@ -67,7 +68,7 @@ impl NodeStatuses for MemoryStore {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Queue as _;
+    use crate::queue::Queue as _;
 
     #[tokio::test]
     async fn a_node_reads_the_last_statuses_of_the_others() {

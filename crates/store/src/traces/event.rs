@@ -9,7 +9,7 @@ use cassmail_mail::{
 };
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::SenderPattern;
+use crate::sets::SenderPattern;
 
 /// The id of an event: of the same kind as message ids, and sorted by time like them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use cassmail_headers::{Field, Fields, HeaderEditor, SPAM_TAG};
 use cassmail_mail::{Address, MessageId, UnixTime};
 use cassmail_service::{FilterAnswer, VacationReply};
-use cassmail_store::{InboundRules, SenderPattern};
+use cassmail_store::sets::{InboundRules, SenderPattern};
 
 use super::Target;
 

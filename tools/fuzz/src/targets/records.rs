@@ -2,10 +2,11 @@
 //! again as the same.
 
 use cassmail_mail::{MessageId, ReversePath};
-use cassmail_store::{
-    AddressEntry, Credentials, DomainEntry, Edit, EventId, EventKind, MailboxCount, Profile,
-    Record as _, RefusedCommand, RejectReason, TraceEvent, UsageRecords, pack, unpack,
+use cassmail_store::directory::{AddressEntry, Credentials, DomainEntry, Edit, Profile};
+use cassmail_store::traces::{
+    EventId, EventKind, RefusedCommand, RejectReason, TraceEvent, pack, unpack,
 };
+use cassmail_store::{MailboxCount, Record as _, UsageRecords};
 
 use super::Target;
 

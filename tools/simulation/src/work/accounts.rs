@@ -1,8 +1,9 @@
 //! Creates, renames and removes accounts, and changes their passwords.
 
 use cassmail_mail::{AccountId, Address, Secret};
-use cassmail_service::{AccountRequest, AdministrationError, NewPassword};
-use cassmail_store::{AccountState, Quota};
+use cassmail_service::AdministrationError;
+use cassmail_service::administration::accounts::{AccountRequest, NewPassword};
+use cassmail_store::directory::{AccountState, Quota};
 
 use super::settings::{Setting, Subject, password_text};
 use super::{DOMAIN, MOVING_MAILBOX, PASSWORD, poll};

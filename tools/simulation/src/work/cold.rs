@@ -1,7 +1,7 @@
 //! Numbered mailboxes and the sessions whose cost is measured. The checker knows nothing of them.
 
-use cassmail_service::AccountRequest;
-use cassmail_store::{AccountState, Bound, Quota};
+use cassmail_service::administration::accounts::AccountRequest;
+use cassmail_store::directory::{AccountState, Bound, Quota};
 
 use super::accounts::{address, password};
 use super::{DOMAIN, PASSWORD, mail, poll};

@@ -1,8 +1,10 @@
 //! What administrators do with the queue: list, hold, release, retry, cancel.
 
 use cassmail_outbound::QueueAction;
-use cassmail_service::{QueueFilter, QueueRange};
-use cassmail_store::{DomainAccess, Notify, QueueEntry, StoreResult};
+use cassmail_service::administration::mail::{QueueFilter, QueueRange};
+use cassmail_store::StoreResult;
+use cassmail_store::directory::DomainAccess;
+use cassmail_store::queue::{Notify, QueueEntry};
 
 use crate::random::Random;
 use crate::server::Server;

@@ -1,6 +1,7 @@
 //! Changes and reads the small records that all nodes share: paused providers and signing keys.
 
-use cassmail_store::{StoreResult, sending_stops, signing_keys};
+use cassmail_store::StoreResult;
+use cassmail_store::sets::{sending_stops, signing_keys};
 
 use super::{DOMAIN, outcome};
 use crate::server::Server;

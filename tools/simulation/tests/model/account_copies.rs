@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use cassmail_mail::{AccountId, Clock as _, UnixTime};
 use cassmail_simulation::cassandra::{Cql, CqlValue, Failure, Fault};
-use cassmail_store::{Accounts as _, Change, Credentials, MailboxCount, Usage, Usages as _};
+use cassmail_store::directory::{Change, Credentials};
+use cassmail_store::{Accounts as _, MailboxCount, Usage, Usages as _};
 use cassmail_store_cassandra::scrub::{Count, Options, Scrub, ScrubReport};
 use uuid::Uuid;
 

@@ -7,7 +7,8 @@ use cassmail_directory::{DOMAIN_CHECK_INTERVAL, Directory};
 use cassmail_mail::Domain;
 use cassmail_service::ServiceOptions;
 use cassmail_simulation::cassandra::Cql;
-use cassmail_store::{DomainEntry, Records as _};
+use cassmail_store::Records as _;
+use cassmail_store::directory::DomainEntry;
 
 use crate::support::{TWO_BY_FOUR, TestCluster, TestServer};
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 use cassmail_mail::Clock as _;
 use cassmail_service::Downtime;
 use cassmail_simulation::cassandra::Layout;
-use cassmail_store::{DomainEntry, Records as _, Store as _};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::{Records as _, Store as _};
 
 use crate::support::TestCluster;
 

@@ -10,10 +10,9 @@ use cassmail_mail::{
     RemoteDelivery, RemoteReply, SenderOptions, UnixTime,
 };
 use cassmail_simulation::cassandra::{Failure, Fault, Layout};
-use cassmail_store::{
-    Accounts, Attempt, Change, Credentials, DomainEntry, ErrorKind, Maildrops, Queue, Records as _,
-    StoreResult,
-};
+use cassmail_store::directory::{Change, Credentials, DomainEntry};
+use cassmail_store::queue::{Attempt, Queue};
+use cassmail_store::{Accounts, ErrorKind, Maildrops, Records as _, StoreResult};
 
 use crate::support::{STORE_TIMEOUT, TestCluster, TestServer, delivery, new_account};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cassmail_mail::{AccountId, Domain};
 use cassmail_simulation::cassandra::{Cql, Layout};
-use cassmail_store::{
+use cassmail_store::sets::{
     ImportDigest, ImportedMessages, SendingStops, StoredKey, TlsDay, add_tls_sessions,
     change_sending_stops, put_removed_imports, put_signing_keys, removed_imports_among,
     sending_stops, signing_keys, signing_keys_everywhere, tls_sessions,

@@ -3,12 +3,17 @@
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Clock as _, Domain, Secret, UnixTime};
-use cassmail_service::{AdminIdentity, AdministrationError, NewPassword, Principal};
+use cassmail_service::AdministrationError;
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::administration::administrators::{AdminIdentity, Principal};
 use cassmail_simulation::cassandra::{Cql, Layout};
+use cassmail_store::directory::{
+    AccountState, AddressEntry, Administrator, Author, Change, Credentials, DomainAccess,
+    DomainEntry, Profile, Rights, Role, SecondFactor,
+};
+use cassmail_store::sets::ItemSet;
 use cassmail_store::{
-    AccountState, Accounts as _, AddressEntry, Administrator, Author, Change, Credentials,
-    DomainAccess, DomainEntry, ItemSet, ItemSets as _, Items, Profile, ReadScope, Record as _,
-    Records as _, Rights, Role, SecondFactor, Store as _,
+    Accounts as _, ItemSets as _, Items, ReadScope, Record as _, Records as _, Store as _,
 };
 use scylla::value::CqlValue;
 

@@ -10,7 +10,8 @@ use cassmail_mail::{
 use cassmail_outbound::CpuWork;
 use cassmail_service::{ServiceOptions, Services};
 use cassmail_simulation::cassandra::{Client, Cluster, Layout};
-use cassmail_store::{Accounts, Credentials, Maildrops, NewAccount, StoreResult, Timeout};
+use cassmail_store::directory::Credentials;
+use cassmail_store::{Accounts, Maildrops, NewAccount, StoreResult, Timeout};
 use cassmail_store_cassandra::{Cassandra, Options, QueueDuty, QueueRole};
 
 use crate::time::VirtualClock;

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Clock, MessageId, UnixTime};
 use cassmail_simulation::cassandra::{Cql, Layout};
-use cassmail_store::{EventId, EventKind, RemovedBy, TraceEvent, TraceKey, TraceQuery, Traces};
+use cassmail_store::traces::{
+    EventId, EventKind, RemovedBy, TraceEvent, TraceKey, TraceQuery, Traces,
+};
 
 use crate::support::{TestCluster, TestServer};
 

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use cassmail_mail::Clock;
 use cassmail_simulation::cassandra::{Failure, Fault};
-use cassmail_store::{
-    ItemSet, RecordRows as _, SendingStops, StoreResult, change_sending_stops, sending_stops,
-};
+use cassmail_store::sets::{ItemSet, SendingStops, change_sending_stops, sending_stops};
+use cassmail_store::{RecordRows as _, StoreResult};
 use cassmail_store_cassandra::FinishError;
 use scylla::value::CqlValue;
 use uuid::Uuid;

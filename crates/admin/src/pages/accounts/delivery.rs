@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::Path;
-use cassmail_store::Extra;
+use cassmail_store::directory::Extra;
 use maud::html;
 
 use super::{at, page_of, read};

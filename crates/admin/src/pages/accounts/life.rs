@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::Path;
-use cassmail_store::AccountState;
+use cassmail_store::directory::AccountState;
 use maud::html;
 
 use super::passwords::sent_password;

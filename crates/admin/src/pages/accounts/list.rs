@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Query;
-use cassmail_store::AccountState;
+use cassmail_store::directory::AccountState;
 use maud::{Markup, html};
 
 use super::changes;

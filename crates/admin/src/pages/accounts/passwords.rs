@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::Path;
-use cassmail_service::{ADVISED_PASSWORD_LENGTH, is_short_password};
+use cassmail_service::administration::accounts::{ADVISED_PASSWORD_LENGTH, is_short_password};
 use maud::html;
 
 use super::{at, page_of, read};

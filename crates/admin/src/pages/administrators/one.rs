@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::Path;
-use cassmail_store::AdminName;
+use cassmail_store::directory::AdminName;
 use maud::html;
 
 use super::LIST;

@@ -1,6 +1,6 @@
 //! The role, the domains and the extra permissions of an administrator or a token.
 
-use cassmail_store::Extra;
+use cassmail_store::directory::Extra;
 use maud::{Markup, html};
 
 use crate::api::administrators::{AdministratorInfo, CallerInfo, RequestedRights};

@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::Path;
-use cassmail_store::OwnStsMode;
+use cassmail_store::directory::OwnStsMode;
 use maud::html;
 
 use super::{at, page_of, read};

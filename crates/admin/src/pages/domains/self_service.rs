@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::Path;
-use cassmail_store::SelfService;
+use cassmail_store::directory::SelfService;
 
 use super::{at, page_of, read};
 use crate::api::domains::{DomainInfo, NewSelfService, SET_SELF_SERVICE};

@@ -5,7 +5,7 @@ use axum::body::Body;
 use axum::http::{Request, StatusCode, header};
 use axum::response::Response;
 use bytes::Bytes;
-use cassmail_service::Principal;
+use cassmail_service::administration::administrators::Principal;
 use futures_util::future::BoxFuture;
 use http_body_util::BodyExt as _;
 use tower_service::Service as _;

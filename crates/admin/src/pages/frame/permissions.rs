@@ -1,6 +1,6 @@
 //! What the user of a page may do, so that it offers nothing else. The API decides.
 
-use cassmail_store::{DomainAccess, Extra};
+use cassmail_store::directory::{DomainAccess, Extra};
 
 use super::PageUser;
 use crate::api::{Definition, Endpoint};

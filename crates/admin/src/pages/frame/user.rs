@@ -9,7 +9,7 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use cassmail_mail::Secret;
-use cassmail_service::AdminLoginAttempt;
+use cassmail_service::administration::administrators::AdminLoginAttempt;
 
 use super::api_client::{ApiCaller, Tagged, query};
 use super::{Typed, layout};

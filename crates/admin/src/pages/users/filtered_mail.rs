@@ -2,7 +2,7 @@
 
 use cassmail_mail::RejectReason;
 use cassmail_service::FilteredMail;
-use cassmail_store::SenderPattern;
+use cassmail_store::sets::SenderPattern;
 use maud::{Markup, html};
 
 use super::{User, page_below_home, senders};

@@ -3,7 +3,7 @@
 use axum::Json;
 use cassmail_mail::Address;
 use cassmail_service::{MAX_CODES_PER_DAY, PendingForward};
-use cassmail_store::Forwarding;
+use cassmail_store::directory::Forwarding;
 use maud::{Markup, html};
 
 use super::user::password_field;

@@ -1,7 +1,7 @@
 //! Changes the password.
 
 use axum::Json;
-use cassmail_service::ADVISED_PASSWORD_LENGTH;
+use cassmail_service::administration::accounts::ADVISED_PASSWORD_LENGTH;
 use maud::html;
 
 use super::user::password_field;

@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::Query;
-use cassmail_store::SenderPattern;
+use cassmail_store::sets::SenderPattern;
 use maud::{Markup, html};
 
 use super::{SentForm, User, page_below_home};

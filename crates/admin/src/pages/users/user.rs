@@ -7,8 +7,9 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::Response;
 use cassmail_mail::Address;
-use cassmail_service::{Principal, UserPageError, UserPageService, UserSession, WebClient};
-use cassmail_store::{DomainAccess, Rights, Scope};
+use cassmail_service::administration::administrators::Principal;
+use cassmail_service::{UserPageError, UserPageService, UserSession, WebClient};
+use cassmail_store::directory::{DomainAccess, Rights, Scope};
 use percent_encoding::percent_decode_str;
 use subtle::ConstantTimeEq as _;
 

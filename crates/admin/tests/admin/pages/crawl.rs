@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use cassmail_store::Scope;
+use cassmail_store::directory::Scope;
 use serde_json::{Value, json};
 
 use super::browser::{Browser, Page};

@@ -6,11 +6,13 @@ use cassmail_faulty_store::{At, InjectedFault, Verb};
 use cassmail_mail::{
     AccountId, Address, Clock as _, IdMinter, MessageId, NodeId, ReversePath, UnixTime,
 };
-use cassmail_store::{
-    AcceptedMessage, AddressEntry, ErrorKind, EventId, EventKind, HeldSender, Reason,
-    RefusedCommand, RejectReason, ResolvedRecipient, SendingStops, SmtpDetails,
-    SuppressedRecipient, TraceEvent, put_sending_stops,
+use cassmail_store::directory::AddressEntry;
+use cassmail_store::sets::{HeldSender, SendingStops, SuppressedRecipient, put_sending_stops};
+use cassmail_store::traces::{
+    AcceptedMessage, EventId, EventKind, RefusedCommand, RejectReason, ResolvedRecipient,
+    SmtpDetails, TraceEvent,
 };
+use cassmail_store::{ErrorKind, Reason};
 use serde_json::{Value, json};
 
 use crate::inbound::{BOB, HERE, SERVER};

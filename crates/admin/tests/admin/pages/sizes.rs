@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cassmail_mail::{Address, Clock as _, QueueHint, RecipientResult, RemoteReply};
-use cassmail_store::Attempt;
+use cassmail_store::queue::Attempt;
 use serde_json::json;
 
 use super::with_accounts;

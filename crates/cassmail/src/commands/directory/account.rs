@@ -13,7 +13,7 @@ use cassmail_admin::api::{app_passwords, mailboxes, sending_limits as limits_api
 use cassmail_mail::Secret;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
-use cassmail_store::AccountState;
+use cassmail_store::directory::AccountState;
 use serde_json::Value;
 
 use super::app_password::app_password;

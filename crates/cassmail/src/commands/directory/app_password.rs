@@ -5,7 +5,7 @@ use cassmail_admin::Client;
 use cassmail_admin::api::app_passwords::{self, NewAppPassword};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use cassmail_store::LoginService;
+use cassmail_store::directory::LoginService;
 use serde_json::Value;
 
 use crate::cli::{self, AppPasswordCommand};

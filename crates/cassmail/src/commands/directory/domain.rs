@@ -9,8 +9,8 @@ use cassmail_admin::api::sending_limits as limits_api;
 use cassmail_admin::{Client, ClientError};
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
-use cassmail_service::NamePattern;
-use cassmail_store::{AccountState, SelfService};
+use cassmail_service::administration::search::NamePattern;
+use cassmail_store::directory::{AccountState, SelfService};
 use serde_json::Value;
 
 use super::{mta_sts, sending_limits, target_with_remark, warnings};

@@ -6,7 +6,7 @@ use cassmail_admin::api::domains;
 use cassmail_admin::api::mta_sts::{NewMtaSts, SET};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use cassmail_store::OwnStsMode;
+use cassmail_store::directory::OwnStsMode;
 use serde_json::Value;
 
 use super::app_password::day;

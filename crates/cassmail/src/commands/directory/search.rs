@@ -7,7 +7,7 @@ use cassmail_admin::api::search::{
 };
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use cassmail_store::AccountState;
+use cassmail_store::directory::AccountState;
 use serde_json::Value;
 
 use super::account::account_notes;

@@ -14,7 +14,7 @@ use cassmail_admin::import::{Import, ImportError};
 use cassmail_mail::UnixTime;
 use cassmail_net::ProcessClock;
 use cassmail_server::exit::Outcome;
-use cassmail_store::DomainAccess;
+use cassmail_store::directory::DomainAccess;
 
 use self::table_file::{read, refused_file};
 use super::api::refused;

@@ -13,9 +13,10 @@ use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
 use cassmail_server::runtime::runtime;
 use cassmail_server::wiring::cluster::{open_failure, print_findings, refuse};
-use cassmail_service::draw_secret;
+use cassmail_service::administration::administrators::draw_secret;
 use cassmail_store::copy::is_marked;
-use cassmail_store::{Accounts as _, DomainEntry, Records as _, is_shared_secret};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::{Accounts as _, Records as _, is_shared_secret};
 use cassmail_store_cassandra::{
     Cassandra, CommitLog, Encryption, EncryptionFiles, Finding, Login, OpenError, Options,
     Readiness, Replication, State, check_readiness, init,

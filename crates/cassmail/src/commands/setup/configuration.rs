@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use cassmail_config::Listener;
-use cassmail_service::ADVISED_PASSWORD_LENGTH;
+use cassmail_service::administration::accounts::ADVISED_PASSWORD_LENGTH;
 
 use super::acme::{Authority, PORTS};
 use super::questions::NewServer;

@@ -6,7 +6,8 @@ use std::time::Duration;
 use cassmail_dkim::{KeyError, KeyName, KeyNameError, SigningKey};
 use cassmail_dns::LookupError;
 use cassmail_mail::{Domain, UnixTime};
-use cassmail_store::{SealingError, StoreSecret, StoredKey, seal, unseal};
+use cassmail_store::sets::StoredKey;
+use cassmail_store::{SealingError, StoreSecret, seal, unseal};
 use cassmail_telemetry::{chain, event};
 
 /// The next key is due when the record of the latest one has been in the DNS for this time.

@@ -19,10 +19,10 @@ use bytes::Bytes;
 use cassmail_dkim::{HashedMessage, KeyError, KeyName, SignError, Signer, SigningKey};
 use cassmail_dns::{LookupError, Resolver};
 use cassmail_mail::{Clock, Domain, LruMap, Moment};
-use cassmail_store::{
-    Store, StoreError, StoreResult, StoreSecret, StoredKey, put_signing_keys, remove_signing_keys,
-    signing_keys, signing_keys_everywhere,
+use cassmail_store::sets::{
+    StoredKey, put_signing_keys, remove_signing_keys, signing_keys, signing_keys_everywhere,
 };
+use cassmail_store::{Store, StoreError, StoreResult, StoreSecret};
 use cassmail_telemetry::{Metrics, chain, event};
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _};

@@ -16,7 +16,8 @@ use std::time::Duration;
 
 use cassmail_dns::{LookupError, Resolver};
 use cassmail_mail::{Domain, Moment, UnixTime};
-use cassmail_store::{Store, StoreResult, StoredStsPolicy, change_sts_policies, sts_policies};
+use cassmail_store::sets::{StoredStsPolicy, change_sts_policies, sts_policies};
+use cassmail_store::{Store, StoreResult};
 use cassmail_wire::{HttpsClient, HttpsRequest};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;

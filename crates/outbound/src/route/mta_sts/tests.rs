@@ -1,7 +1,8 @@
 use bytes::Bytes;
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_mail::ManualClock;
-use cassmail_store::{MemoryStore, put_sts_policies};
+use cassmail_store::MemoryStore;
+use cassmail_store::sets::put_sts_policies;
 use cassmail_wire::{HttpsError, HttpsExchange, HttpsFile};
 
 use super::*;

@@ -3,9 +3,9 @@ use std::collections::BTreeSet;
 use cassmail_directory::{CacheTtl, DirectoryOptions, LocalPartCase};
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_mail::ManualClock;
-use cassmail_store::{
-    DomainEntry, MemoryStore, Records as _, Store, StoredStsPolicy, put_sts_policies,
-};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::sets::{StoredStsPolicy, put_sts_policies};
+use cassmail_store::{MemoryStore, Records as _, Store};
 
 use super::*;
 use crate::testing::ACCEPTED_AT;

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use argon2::{Algorithm, Params};
 use cassmail_mail::{Domain, Secret};
 use cassmail_outbound::CpuWork;
-use cassmail_store::{AppPassword, Credentials};
+use cassmail_store::directory::{AppPassword, Credentials};
 use cassmail_wire::sasl::saslprep;
 use cassmail_wire::sasl::scram::ScramKeys;
 

@@ -5,10 +5,8 @@ use std::collections::HashMap;
 use std::ops::ControlFlow;
 
 use cassmail_mail::{Address, Domain, UnixTime};
-use cassmail_store::{
-    AccountState, AddressEntry, DomainEntry, MailboxCount, Quota, Records as _, Store, StoreError,
-    Usage,
-};
+use cassmail_store::directory::{AccountState, AddressEntry, DomainEntry, Quota};
+use cassmail_store::{MailboxCount, Records as _, Store, StoreError, Usage};
 
 use super::rule::{Fullness, QuotaLimits};
 

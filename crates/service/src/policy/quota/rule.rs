@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use cassmail_smtp::server::NoRoom;
-use cassmail_store::{Bound, Quota, Usage};
+use cassmail_store::Usage;
+use cassmail_store::directory::{Bound, Quota};
 
 /// A mailbox is counted this often, on average, while the room of its last count is used up. That
 /// none of these counts happens has a chance of e^-8, one in 3000.

@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use cassmail_mail::{MaildropEntry, MessageId, UnixTime};
-use cassmail_store::{Bound, Retention};
+use cassmail_store::directory::{Bound, Retention};
 
 use super::timeline::Today;
 

@@ -10,17 +10,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Clock, Domain, MaildropEntry, MessageId, UnixTime};
-use cassmail_store::{
-    AccountState, AddressEntry, DomainEntry, Profile, Quota, Records as _, RemovedBy, Retention,
-    Store, StoreError, Timeout,
+use cassmail_store::directory::{
+    AccountState, AddressEntry, DomainEntry, Profile, Quota, Retention,
 };
+use cassmail_store::traces::RemovedBy;
+use cassmail_store::{Records as _, Store, StoreError, Timeout};
 use cassmail_telemetry::{Metrics, Outcome, chain, event};
 
 use super::lease::{NextStep, RetentionLease};
 use super::rule::{RetentionLimits, RetentionMode, RetentionOptions, RetentionRule};
 use super::timeline::Today;
 use super::trusted_clock::{CLOCK_CHECK_INTERVAL, TrustedClock};
-use crate::administration::RetentionChange;
+use crate::administration::accounts::RetentionChange;
 use crate::import::ListedImports;
 use crate::policy::quota::{ListedSizes, QuotaLimits, Quotas};
 use crate::trace_recorder::TraceRecorder;

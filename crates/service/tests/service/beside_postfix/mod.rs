@@ -18,8 +18,11 @@ use cassmail_sending_cases::{
     Case, Comparison, DOMAIN, Observer, Origin, POSTMASTER, Record, SMARTHOST_PASSWORD,
     SMARTHOST_USER, SenderState, Servers, cases, zone,
 };
-use cassmail_service::{MailQueue, QueueEntrySummary, QueueFilter, QueueRange};
-use cassmail_store::{DomainAccess, MemoryStore};
+use cassmail_service::administration::mail::{
+    MailQueue, QueueEntrySummary, QueueFilter, QueueRange,
+};
+use cassmail_store::MemoryStore;
+use cassmail_store::directory::DomainAccess;
 use cassmail_wire::sasl::Credentials;
 
 use crate::node::{PASSWORD, StillClock, TestNode, address, let_others_work, read_bytes};

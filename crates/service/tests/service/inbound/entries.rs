@@ -1,8 +1,8 @@
 //! Allow and block entries.
 
 use cassmail_service::InboundMode::{Enforce, Mark, Observe};
-use cassmail_service::{InboundEntry, RuleAuthor, RulesScope};
-use cassmail_store::Access::{self, Allow, Block};
+use cassmail_service::administration::mail::{InboundEntry, RuleAuthor, RulesScope};
+use cassmail_store::sets::Access::{self, Allow, Block};
 
 use super::{
     BOB, CAROL, LIST, NAMELESS, PLAIN, SHOP, SPAM, UNVERIFIED, checking, last_mark, message,

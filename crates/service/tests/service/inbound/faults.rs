@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script};
 use cassmail_service::InboundMode::Enforce;
-use cassmail_service::{Marked, RulesScope};
+use cassmail_service::administration::mail::{Marked, RulesScope};
 use cassmail_store::{ErrorKind, MemoryStore, Reason};
 
 use super::{BOB, CAROL, LIST, NAMELESS, checking_beside, message, send};

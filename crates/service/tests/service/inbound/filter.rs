@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cassmail_service::InboundMode::Mark;
 use cassmail_service::RspamdOptions;
-use cassmail_store::Access;
+use cassmail_store::sets::Access;
 use cassmail_wire::{
     BufferedText, FilterClient, HttpsError, HttpsExchange, HttpsFile, HttpsRequest,
 };

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use cassmail_service::InboundMode::{Enforce, Mark};
-use cassmail_service::QuotaChange;
-use cassmail_store::{Bound, EventKind};
+use cassmail_service::administration::accounts::QuotaChange;
+use cassmail_store::directory::Bound;
+use cassmail_store::traces::EventKind;
 
 use super::filter::rspamd;
 use super::{

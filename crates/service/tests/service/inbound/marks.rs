@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use cassmail_service::InboundMode::Mark;
-use cassmail_service::{ForwardingChange, Marked, RulesScope};
+use cassmail_service::administration::aliases::ForwardingChange;
+use cassmail_service::administration::mail::{Marked, RulesScope};
 use cassmail_wire::BufferError;
 
 use super::{

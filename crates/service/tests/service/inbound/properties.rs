@@ -2,8 +2,8 @@
 
 use cassmail_mail::Random;
 use cassmail_service::InboundMode::{self, Enforce, Mark};
-use cassmail_service::RuleAuthor::{self, Administrator, User};
-use cassmail_store::Access::{self, Allow, Block};
+use cassmail_service::administration::mail::RuleAuthor::{self, Administrator, User};
+use cassmail_store::sets::Access::{self, Allow, Block};
 
 use super::entries::set_by;
 use super::filter::rspamd;

@@ -1,9 +1,10 @@
 //! Finds checked mail in the trace by all who were involved.
 
 use cassmail_service::InboundMode::Mark;
-use cassmail_service::TraceCriteria;
-use cassmail_store::Access::Block;
-use cassmail_store::{SenderPattern, TraceEvent};
+use cassmail_service::administration::search::TraceCriteria;
+use cassmail_store::sets::Access::Block;
+use cassmail_store::sets::SenderPattern;
+use cassmail_store::traces::TraceEvent;
 
 use super::entries::set;
 use super::{BOB, CAROL, LIST, SHOP, SPAM, checking, last_mark, message, send};

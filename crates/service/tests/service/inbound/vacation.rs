@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cassmail_mail::Clock as _;
 use cassmail_service::InboundMode::Mark;
-use cassmail_service::VacationPeriod;
+use cassmail_service::administration::mail::VacationPeriod;
 
 use super::{BOB, CAROL, LIST, NAMELESS, SHOP, checking, message, send};
 use crate::node::{TestNode, address};

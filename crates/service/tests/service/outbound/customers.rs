@@ -8,8 +8,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_mail::{Random, ReversePath};
 use cassmail_outbound::QueueAction;
-use cassmail_service::MailQueue;
-use cassmail_store::{DomainAccess, Notify, QueueEntry, signing_keys};
+use cassmail_service::administration::mail::MailQueue;
+use cassmail_store::directory::DomainAccess;
+use cassmail_store::queue::{Notify, QueueEntry};
+use cassmail_store::sets::signing_keys;
 
 use super::remote_servers::Behaviour::Replies;
 use super::world::World;

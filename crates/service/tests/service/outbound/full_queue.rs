@@ -6,8 +6,8 @@ use std::time::Duration;
 use cassmail_faulty_store::{At, Side, Verb};
 use cassmail_mail::{Clock as _, UnixTime};
 use cassmail_outbound::{OutboundMode, QueueAction};
-use cassmail_service::{MailQueue, QueueFilter, QueueRange};
-use cassmail_store::DomainAccess;
+use cassmail_service::administration::mail::{MailQueue, QueueFilter, QueueRange};
+use cassmail_store::directory::DomainAccess;
 
 use super::world::World;
 use super::{ANN, HOUR, MINUTE};

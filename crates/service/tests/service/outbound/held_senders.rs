@@ -1,8 +1,8 @@
 //! Accounts whose password was probably stolen, and disabled ones, send nothing.
 
 use cassmail_outbound::QueueAction;
-use cassmail_service::{MailQueue, QueueFilter, QueueRange};
-use cassmail_store::{AccountState, DomainAccess};
+use cassmail_service::administration::mail::{MailQueue, QueueFilter, QueueRange};
+use cassmail_store::directory::{AccountState, DomainAccess};
 
 use super::remote_servers::Behaviour;
 use super::world::World;

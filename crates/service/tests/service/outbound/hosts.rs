@@ -1,7 +1,7 @@
 //! Which host gets a message after a refusal, and which other mail a refusal delays.
 
 use cassmail_mail::EntryId;
-use cassmail_service::MailQueue;
+use cassmail_service::administration::mail::MailQueue;
 
 use super::remote_servers::Behaviour::{self, HangsUp, Replies};
 use super::remote_servers::ServerCertificate;

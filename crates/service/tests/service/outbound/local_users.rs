@@ -1,7 +1,7 @@
 //! Mail to other servers from users of the machine who have no account.
 
-use cassmail_service::MailQueue;
-use cassmail_store::DomainAccess;
+use cassmail_service::administration::mail::MailQueue;
+use cassmail_store::directory::DomainAccess;
 
 use super::remote_servers::Behaviour;
 use super::world::World;

@@ -2,8 +2,10 @@
 
 use cassmail_mail::{Clock as _, EntryId, MessageId};
 use cassmail_outbound::{DestinationState, OutboundMode, QueueAction};
-use cassmail_service::{AdministrationError, MailQueue, QueueFilter, QueueRange};
-use cassmail_store::{DomainAccess, EntryState, Notify};
+use cassmail_service::AdministrationError;
+use cassmail_service::administration::mail::{MailQueue, QueueFilter, QueueRange};
+use cassmail_store::directory::DomainAccess;
+use cassmail_store::queue::{EntryState, Notify};
 
 use super::remote_servers::Behaviour;
 use super::world::World;

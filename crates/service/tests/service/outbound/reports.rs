@@ -1,7 +1,7 @@
 //! Reports that senders ask for about mail to other servers.
 
-use cassmail_service::{AliasChange, ForwardingChange};
-use cassmail_store::AliasSenders;
+use cassmail_service::administration::aliases::{AliasChange, ForwardingChange};
+use cassmail_store::directory::AliasSenders;
 
 use super::remote_servers::Behaviour;
 use super::world::World;

@@ -5,7 +5,7 @@ use std::io::Read as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_mail::Clock as _;
-use cassmail_store::{StoredKey, put_signing_keys};
+use cassmail_store::sets::{StoredKey, put_signing_keys};
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 

@@ -19,10 +19,9 @@ use cassmail_outbound::{
     Outbound, OutboundHandler, OutboundOptions, OutboundSetup, RecipientCheck, SigningOptions,
 };
 use cassmail_smtp::client::Session;
-use cassmail_store::{
-    AddressEntry, Credentials, DomainEntry, MemoryStore, NewAccount, NodeStatuses as _,
-    Records as _, Store, StoreResult, Timeout,
-};
+use cassmail_store::directory::{AddressEntry, Credentials, DomainEntry};
+use cassmail_store::queue::NodeStatuses as _;
+use cassmail_store::{MemoryStore, NewAccount, Records as _, Store, StoreResult, Timeout};
 use cassmail_wire::{
     ConnectionRequest, ConnectionRequests, HttpsClient, HttpsError, HttpsExchange, HttpsFile,
     HttpsRequest,

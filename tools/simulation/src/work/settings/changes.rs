@@ -2,12 +2,18 @@
 
 use std::fmt::Display;
 
-use cassmail_service::{
-    Administration, AliasChange, CapsChange, ForwardingChange, InboundEntry, Marked, Principal,
-    QuotaChange, RelayClient, RetentionChange, RuleAuthor, SendersChange, SendingLimitsChange,
-    TargetsChange, VacationPeriod,
+use cassmail_service::administration::accounts::{
+    QuotaChange, RetentionChange, SendersChange, SendingLimitsChange,
 };
-use cassmail_store::{Access, AccountState, AliasSenders, Bound, Deputy, OwnStsMode, SelfService};
+use cassmail_service::administration::administrators::Principal;
+use cassmail_service::administration::aliases::{AliasChange, ForwardingChange, TargetsChange};
+use cassmail_service::administration::domains::CapsChange;
+use cassmail_service::administration::mail::{InboundEntry, Marked, RuleAuthor, VacationPeriod};
+use cassmail_service::{Administration, RelayClient};
+use cassmail_store::directory::{
+    AccountState, AliasSenders, Bound, Deputy, OwnStsMode, SelfService,
+};
+use cassmail_store::sets::Access;
 
 use super::command::Failure;
 use super::{ACCOUNT, ALIAS, Setting, Subject, parse, target};

@@ -4,7 +4,8 @@ use std::error::Error;
 use std::time::Duration;
 
 use cassmail_mail::{Clock as _, UnixTime};
-use cassmail_service::{AdminAccountsError, AdministrationError};
+use cassmail_service::AdministrationError;
+use cassmail_service::administration::administrators::AdminAccountsError;
 use cassmail_store::{ErrorKind, Reason, StoreError};
 
 use super::Subject;

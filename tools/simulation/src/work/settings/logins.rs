@@ -4,10 +4,12 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use cassmail_mail::{Clock as _, Secret, hex};
-use cassmail_service::{
-    AdminIdentity, AdminLoginAttempt, NewPassword, Principal, SecondFactorKey, Source, WebClient,
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::administration::administrators::{
+    AdminIdentity, AdminLoginAttempt, Principal, SecondFactorKey,
 };
-use cassmail_store::{AdminName, DomainAccess, LoginService, Rights, Role, Token};
+use cassmail_service::{Source, WebClient};
+use cassmail_store::directory::{AdminName, DomainAccess, LoginService, Rights, Role, Token};
 use sha2::{Digest as _, Sha256};
 
 use super::changes::{Draw, ON};

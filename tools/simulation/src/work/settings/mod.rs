@@ -9,7 +9,8 @@ mod logins;
 pub(crate) mod observe;
 
 use cassmail_mail::Address;
-use cassmail_service::{AdministrationError, RulesScope};
+use cassmail_service::AdministrationError;
+use cassmail_service::administration::mail::RulesScope;
 
 use super::accounts::{address, password};
 use super::{DOMAIN, PASSWORD};

@@ -8,14 +8,16 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 use cassmail_directory::{Directory, Resolution};
 use cassmail_mail::{AccountId, Address, Secret};
-use cassmail_service::{
-    AdminAccountsError, AdminLoginAttempt, Administration, AdministrationError, Marked, Principal,
-    RulesScope, ServiceOptions,
+use cassmail_service::administration::administrators::{
+    AdminAccountsError, AdminLoginAttempt, Principal,
 };
-use cassmail_store::{
+use cassmail_service::administration::mail::{Marked, RulesScope};
+use cassmail_service::{Administration, AdministrationError, ServiceOptions};
+use cassmail_store::directory::{
     AccountState, AliasSenders, OwnStsMode, Quota, Retention, Rights, SelfService, SendingLimits,
-    sending_stops, unseal,
 };
+use cassmail_store::sets::sending_stops;
+use cassmail_store::unseal;
 
 use super::changes::ON;
 use super::logins::{USED, is_accepted, password_text, passwords, redeem, tokens};

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use cassmail_mail::Clock;
 use cassmail_simulation::cassandra::{Cluster, Failure, Fault, Layout};
-use cassmail_store::{Health, Queue, Store};
+use cassmail_store::queue::Queue;
+use cassmail_store::{Health, Store};
 use cassmail_store_cassandra::QueueRole::Send;
 
 use super::{MAX_RECOVERY_TIME, Node, cluster, seconds};

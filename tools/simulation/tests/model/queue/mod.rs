@@ -14,7 +14,8 @@ use cassmail_mail::{
     RemoteDelivery, RemoteReply, SenderOptions, UnixTime,
 };
 use cassmail_simulation::cassandra::Layout;
-use cassmail_store::{Attempt, Queue, Store, StoreResult};
+use cassmail_store::queue::{Attempt, Queue};
+use cassmail_store::{Store, StoreResult};
 use cassmail_store_cassandra::scrub::{self, Scrub, ScrubReport};
 use cassmail_store_cassandra::{QueueDuty, QueueRole};
 

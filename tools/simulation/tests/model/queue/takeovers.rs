@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock, QueueHint, UnixTime};
 use cassmail_simulation::cassandra::{Cql, CqlValue, Failure, Fault};
-use cassmail_store::{DueEntry, DuePosition, ErrorKind, NodeStatuses, Queue};
+use cassmail_store::ErrorKind;
+use cassmail_store::queue::{DueEntry, DuePosition, NodeStatuses, Queue};
 use cassmail_store_cassandra::QueueRole::Send;
 
 use super::{MAX_RECOVERY_TIME, Node, cluster, entry_of, seconds, waiting_on};

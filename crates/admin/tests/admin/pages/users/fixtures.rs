@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_mail::ReversePath;
-use cassmail_store::{
-    AcceptedMessage, AddressEntry, AffectedAccount, EventKind, MessageDetails, RefusedCommand,
-    RejectReason, ResolvedRecipient, SmtpDetails,
+use cassmail_store::directory::AddressEntry;
+use cassmail_store::traces::{
+    AcceptedMessage, AffectedAccount, EventKind, MessageDetails, RefusedCommand, RejectReason,
+    ResolvedRecipient, SmtpDetails,
 };
 use serde_json::{Value, json};
 

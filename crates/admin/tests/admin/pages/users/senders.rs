@@ -1,6 +1,6 @@
 //! Allow and block entries, marks, and the mail that was marked or rejected.
 
-use cassmail_store::RejectReason;
+use cassmail_store::traces::RejectReason;
 use serde_json::json;
 
 use crate::inbound::{BOB, HERE};

@@ -1,7 +1,8 @@
 //! A thief has a session, and an administrator or the owner shuts them out.
 
 use cassmail_faulty_store::{At, Side};
-use cassmail_store::{AddressEntry, Credentials, Profile, RejectReason};
+use cassmail_store::directory::{AddressEntry, Credentials, Profile};
+use cassmail_store::traces::RejectReason;
 use serde_json::json;
 
 use super::fixtures::{OWN_PASSWORD, TO_NEW_PASSWORD, with_busy_bob, with_forwarding};

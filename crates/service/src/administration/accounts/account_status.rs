@@ -1,0 +1,130 @@
+//! Reads an account with what changes by itself: its usage, its last login, and whether it may
+//! send.
+
+use cassmail_directory::Receiver;
+use cassmail_mail::{AccountId, Address};
+use cassmail_store::directory::{AddressEntry, Quota};
+use cassmail_store::sets::{HeldSender, LoginDay, sending_stops};
+use futures_util::future::try_join_all;
+
+use super::AccountSummary;
+use crate::administration::{AdminResult, Administration, AdministrationError};
+use crate::policy::quota::QuotaUsage;
+
+/// An account with its state of the moment.
+#[derive(Debug, Clone)]
+pub struct AccountStatus {
+    /// The account, with its usage also if it has no quota.
+    pub summary: AccountSummary,
+    /// The day of its last recorded login.
+    pub last_login: Option<LoginDay>,
+    /// Why it may not send to other servers; none if it may.
+    pub hold: Option<HeldSender>,
+    pub(crate) id: AccountId,
+    pub(crate) created_on: LoginDay,
+    /// Its own quota, completed by that of its domain.
+    quota: Quota,
+}
+
+/// The parts of a status that cost additional reads.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct StatusParts {
+    pub(crate) usage: bool,
+    pub(crate) last_login: bool,
+}
+
+impl Administration {
+    /// One account with its state of the moment.
+    pub async fn account_status(&self, address: &Address) -> AdminResult<AccountStatus> {
+        let (_, profile, _) = self.account(address).await?;
+        let domain = self.directory.domain(profile.address.domain()).await?;
+        let of_domain = domain.map(|domain| domain.quota).unwrap_or_default();
+        let parts = StatusParts {
+            usage: false,
+            last_login: false,
+        };
+        let status = self.read_status(profile.address, of_domain, parts).await?;
+        let missing = || AdministrationError::NoSuchAccount(address.clone());
+        let held = self.held_senders().await?;
+        self.completed(status.ok_or_else(missing)?, &held).await
+    }
+
+    pub(crate) async fn held_senders(&self) -> AdminResult<Vec<HeldSender>> {
+        Ok(sending_stops(&*self.store).await?.held_senders)
+    }
+
+    /// Reads those of these addresses that are still accounts, all at once.
+    pub(crate) async fn read_statuses(
+        &self,
+        addresses: &[Address],
+        of_domain: Quota,
+        parts: StatusParts,
+    ) -> AdminResult<Vec<AccountStatus>> {
+        let reads = addresses.iter();
+        let reads = reads.map(|address| self.read_status(address.clone(), of_domain, parts));
+        Ok(try_join_all(reads).await?.into_iter().flatten().collect())
+    }
+
+    async fn read_status(
+        &self,
+        address: Address,
+        of_domain: Quota,
+        parts: StatusParts,
+    ) -> AdminResult<Option<AccountStatus>> {
+        let entry = self.store.resolve(address.clone()).await?;
+        let Some(AddressEntry::Account { id, .. }) = entry else {
+            return Ok(None);
+        };
+        let Some((profile, credentials)) = self.store.account(id).await? else {
+            return Ok(None);
+        };
+        let mut status = AccountStatus {
+            id,
+            created_on: LoginDay::of(profile.created_at),
+            quota: profile.quota.over(of_domain),
+            last_login: None,
+            hold: None,
+            summary: AccountSummary {
+                address,
+                ..AccountSummary::of(profile, &credentials)
+            },
+        };
+        self.read_parts(&mut status, parts).await?;
+        Ok(Some(status))
+    }
+
+    /// Adds the parts that a status does not have yet.
+    pub(crate) async fn completed(
+        &self,
+        mut status: AccountStatus,
+        held: &[HeldSender],
+    ) -> AdminResult<AccountStatus> {
+        let missing = StatusParts {
+            usage: status.summary.quota_usage.is_none(),
+            last_login: status.last_login.is_none(),
+        };
+        self.read_parts(&mut status, missing).await?;
+        status.hold = held.iter().find(|one| one.account == status.id).cloned();
+        Ok(status)
+    }
+
+    async fn read_parts(&self, status: &mut AccountStatus, parts: StatusParts) -> AdminResult<()> {
+        if parts.usage {
+            // One damaged mailbox must not make a list fail.
+            status.summary.quota_usage = self.usage_for_list(status).await.ok();
+        }
+        if parts.last_login {
+            status.last_login = self.last_logins.of(status.id).await?;
+        }
+        Ok(())
+    }
+
+    /// A cluster keeps no count of a mailbox without a quota, so there such a one is listed.
+    async fn usage_for_list(&self, status: &AccountStatus) -> AdminResult<QuotaUsage> {
+        let receiver = Receiver::new(status.id, status.quota);
+        match self.quotas.quota_usage(receiver).await? {
+            QuotaUsage { used: None, .. } => Ok(self.quotas.counted(receiver).await?),
+            known => Ok(known),
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Counts the accounts of a domain, and finds those that need an administrator.
+
+use cassmail_directory::{Receiver, Resolution};
+use cassmail_mail::{Address, Domain};
+use cassmail_store::directory::{AddressEntry, AddressFilter, DomainEntry};
+use cassmail_store::{Records as _, Usage};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+
+use crate::administration::{AdminResult, Administration, MAX_CONCURRENT_READS};
+
+/// The state of one account.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct AccountSurvey {
+    /// Whether its mailbox is full.
+    pub is_full: bool,
+    /// Whether it awaits its import.
+    pub awaits_import: bool,
+    /// The mail in its mailbox; none if the store does not know that without listing it.
+    pub usage: Option<Usage>,
+}
+
+impl Administration {
+    /// The states of at most `limit` accounts of a domain, in the order of their names.
+    pub async fn survey_accounts(
+        &self,
+        domain: &DomainEntry,
+        after: Option<&Address>,
+        limit: usize,
+    ) -> AdminResult<Vec<(Address, AccountSurvey)>> {
+        let (name, filter) = (domain.name.clone(), AddressFilter::Accounts);
+        let after = after.map(|address| address.local().clone());
+        let page = self.store.addresses(name, filter, after, limit).await?;
+        let reads = stream::iter(page).map(|(address, entry)| async move {
+            Ok((address, self.survey_entry(&entry, domain).await?))
+        });
+        reads.buffered(MAX_CONCURRENT_READS).try_collect().await
+    }
+
+    /// The state of an account by its stored address; nothing is true of a removed one.
+    pub async fn survey_account(&self, address: &Address) -> AdminResult<AccountSurvey> {
+        let domain = self.store.get_record::<DomainEntry>(address.domain());
+        match (domain.await?, self.store.resolve(address.clone()).await?) {
+            (Some(domain), Some(entry)) => self.survey_entry(&entry, &domain).await,
+            _ => Ok(AccountSurvey::default()),
+        }
+    }
+
+    /// Whether a domain exists, is enabled, and rejects mail for its postmaster.
+    pub async fn lacks_postmaster(&self, name: &Domain) -> AdminResult<bool> {
+        let domain = self.store.get_record::<DomainEntry>(name).await?;
+        let Some(domain) = domain.filter(|domain| !domain.is_disabled) else {
+            return Ok(false);
+        };
+        let resolution = self.directory.resolve_postmaster_of(&domain).await?;
+        Ok(!matches!(resolution, Resolution::Found(_)))
+    }
+
+    /// What keeps incoming mail from being checked on this node.
+    pub fn inbound_alerts(&self) -> Vec<String> {
+        let inbound = self.inbound.as_deref();
+        inbound.map(|on| on.alerts.texts()).unwrap_or_default()
+    }
+
+    async fn survey_entry(
+        &self,
+        entry: &AddressEntry,
+        domain: &DomainEntry,
+    ) -> AdminResult<AccountSurvey> {
+        let &AddressEntry::Account { id, .. } = entry else {
+            return Ok(AccountSurvey::default());
+        };
+        let Some((profile, _)) = self.store.account(id).await? else {
+            return Ok(AccountSurvey::default());
+        };
+        let receiver = Receiver::new(id, profile.quota.over(domain.quota));
+        let usage = match self.store.exact_usage(id) {
+            Some(usage) => Some(usage.await?),
+            None => None,
+        };
+        Ok(AccountSurvey {
+            usage,
+            is_full: self.quotas.is_full(receiver).await?,
+            awaits_import: profile.awaits_import,
+        })
+    }
+}

@@ -1,0 +1,356 @@
+//! Lists, shows and removes messages of a mailbox, for administrators.
+//!
+//! Each call lists the mailbox again and returns a page of it; a body is read piece by piece, as by
+//! its owner. Reading the messages of an account leaves a line in the log.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_directory::Receiver;
+use cassmail_headers::{Fields, decoded};
+use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::traces::RemovedBy;
+use cassmail_store::{
+    BodyReader, ErrorKind, MailboxView, Records as _, Store, StoreError, StoreFuture, Timeout,
+    Usage,
+};
+use cassmail_telemetry::{Outcome, event};
+
+use crate::administration::{AdminResult, Administration, AdministrationError};
+use crate::import::{ListedImports, list_mailbox};
+use crate::policy::quota::QuotaUsage;
+
+/// How long a removal may take.
+const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
+
+/// A longer header is cut to this many bytes.
+const MAX_HEADER_SIZE: usize = 256 * 1024;
+
+/// A longer header field in a list is cut to this many characters.
+const MAX_FIELD_CHARS: usize = 500;
+
+/// A mailbox as a whole.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MailboxReport {
+    /// The address of the account, in the directory's form.
+    pub address: Address,
+    /// Number and size of its messages.
+    pub usage: Usage,
+    /// When the oldest message came.
+    pub oldest: Option<UnixTime>,
+    /// When the newest one came.
+    pub newest: Option<UnixTime>,
+    /// Its limits and usage.
+    pub quota_usage: QuotaUsage,
+}
+
+/// A message in a list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MessageSummary {
+    /// Its ID.
+    pub id: MessageId,
+    /// Its unique ID in POP3.
+    pub uidl: Uidl,
+    /// The octets that its owner retrieves.
+    pub size: u64,
+    /// When it came.
+    pub came_at: UnixTime,
+}
+
+impl MessageSummary {
+    pub(crate) fn of(entry: &MaildropEntry) -> Self {
+        Self {
+            id: entry.id,
+            uidl: entry.uidl(),
+            size: entry.size,
+            came_at: entry.id.minted_at(),
+        }
+    }
+}
+
+/// A mailbox that is being exported.
+pub struct MailboxExport {
+    /// Its messages at the beginning.
+    pub entries: Vec<MaildropEntry>,
+    store: Arc<dyn Store>,
+    account: AccountId,
+}
+
+impl MailboxExport {
+    /// Opens a message; `Missing` if it was removed meanwhile. The future can be a task of its own.
+    pub fn open(&self, id: MessageId) -> StoreFuture<'static, Box<dyn BodyReader>> {
+        let (store, account) = (Arc::clone(&self.store), self.account);
+        Box::pin(async move { store.open(account, id).await })
+    }
+}
+
+/// Whether an import may store a removed message again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Removal {
+    /// The message never comes back.
+    Permanent,
+    /// An import takes it back, and may store it again.
+    Withdrawal,
+}
+
+/// A header, as it is kept.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MessageHeader {
+    /// Its octets, without the empty line.
+    pub octets: Vec<u8>,
+    /// The header was too long and is cut.
+    pub is_cut: bool,
+}
+
+impl Administration {
+    /// Number, size and age of the messages in a mailbox. Its stored usage is corrected.
+    pub async fn mailbox(&self, address: &Address) -> AdminResult<MailboxReport> {
+        let (address, receiver) = self.receiver(address).await?;
+        let entries = self.listing(receiver).await?;
+        let usage = Usage::of(&entries);
+        let came_at = entries.iter().map(|entry| entry.id.minted_at());
+        Ok(MailboxReport {
+            address,
+            usage,
+            oldest: came_at.clone().min(),
+            newest: came_at.max(),
+            quota_usage: self.listed_usage(receiver, usage).await?,
+        })
+    }
+
+    /// A page of a mailbox, in the order of its listing, beginning after `after`.
+    pub async fn messages(
+        &self,
+        address: &Address,
+        after: Option<MessageId>,
+        limit: usize,
+    ) -> AdminResult<Vec<MessageSummary>> {
+        let (_, receiver) = self.receiver(address).await?;
+        let entries = self.listing(receiver).await?;
+        let is_behind = |entry: &&MaildropEntry| after.is_none_or(|after| entry.id > after);
+        let page = entries.iter().filter(is_behind).take(limit);
+        Ok(page.map(MessageSummary::of).collect())
+    }
+
+    /// A page of a mailbox in the reverse order of its listing, beginning after `after`.
+    pub async fn newest_messages(
+        &self,
+        address: &Address,
+        after: Option<MessageId>,
+        limit: usize,
+    ) -> AdminResult<Vec<MessageSummary>> {
+        let (_, receiver) = self.receiver(address).await?;
+        let entries = self.listing(receiver).await?;
+        let is_older = |entry: &&MaildropEntry| after.is_none_or(|after| entry.id < after);
+        let page = entries.iter().rev().filter(is_older).take(limit);
+        Ok(page.map(MessageSummary::of).collect())
+    }
+
+    /// For each message, the decoded values of the first header fields with these names. A message
+    /// that was removed meanwhile has none. That leaves one line in the log for all messages.
+    pub async fn header_fields(
+        &self,
+        address: &Address,
+        ids: &[MessageId],
+        names: &[String],
+    ) -> AdminResult<Vec<BTreeMap<String, String>>> {
+        let (address, Receiver { account, .. }) = self.receiver(address).await?;
+        tracing::info!(event = event::MAILBOX_READ, user = %address, messages = ids.len());
+        let mut found = Vec::new();
+        for &id in ids {
+            let read = async { read_header(self.store.open(account, id).await?).await };
+            found.push(match read.await {
+                Ok(header) => decoded_fields(&header.octets, names),
+                Err(error) if error.kind() == ErrorKind::Missing => BTreeMap::new(),
+                Err(error) => return Err(error.into()),
+            });
+        }
+        Ok(found)
+    }
+
+    /// Lists a mailbox for an export. That leaves one line in the log, instead of one for each
+    /// message.
+    pub async fn export_mailbox(&self, address: &Address) -> AdminResult<MailboxExport> {
+        let (address, receiver) = self.receiver(address).await?;
+        let entries = self.listing(receiver).await?;
+        tracing::info!(event = event::MAILBOX_READ, user = %address, messages = entries.len());
+        Ok(MailboxExport {
+            entries,
+            store: Arc::clone(&self.store),
+            account: receiver.account,
+        })
+    }
+
+    /// A message's header, as its owner retrieves it.
+    pub async fn message_header(
+        &self,
+        address: &Address,
+        id: MessageId,
+    ) -> AdminResult<MessageHeader> {
+        Ok(read_header(self.message(address, id).await?).await?)
+    }
+
+    /// Opens a message, as its owner retrieves it.
+    pub async fn message(
+        &self,
+        address: &Address,
+        id: MessageId,
+    ) -> AdminResult<Box<dyn BodyReader>> {
+        let (address, receiver) = self.receiver(address).await?;
+        match self.store.open(receiver.account, id).await {
+            Ok(body) => {
+                tracing::info!(event = event::MAILBOX_READ, user = %address, message.id = %id);
+                Ok(body)
+            }
+            Err(error) => Err(no_such_message(error, &address, id)),
+        }
+    }
+
+    /// Removes messages permanently; if one of them does not exist, removes none.
+    pub async fn remove_messages(
+        &self,
+        address: &Address,
+        ids: Vec<MessageId>,
+    ) -> AdminResult<usize> {
+        self.remove_listed(address, ids, Removal::Permanent).await
+    }
+
+    /// Removes messages; if one of them does not exist, removes none.
+    pub(crate) async fn remove_listed(
+        &self,
+        address: &Address,
+        mut ids: Vec<MessageId>,
+        removal: Removal,
+    ) -> AdminResult<usize> {
+        ids.sort_unstable();
+        ids.dedup();
+        let (address, receiver) = self.receiver(address).await?;
+        let account = receiver.account;
+        let limits = self.quotas.limits(receiver.quota);
+        let basis = self.quotas.before_listing(account);
+        let entries = self.store.list(account).await?;
+        let there: HashSet<_> = entries.iter().map(|entry| entry.id).collect();
+        if let Some(missing) = ids.iter().find(|id| !there.contains(id)) {
+            return Err(AdministrationError::NoSuchMessage(address, *missing));
+        }
+        let listed_sizes = self.quotas.listed(account, limits, basis, &entries);
+        if removal == Removal::Permanent {
+            let imports = ListedImports::of(&entries);
+            imports.note_removal(&*self.store, account, &ids).await?;
+        }
+        let removed = self
+            .store
+            .remove(account, ids.clone(), REMOVAL_TIMEOUT)
+            .await;
+        let outcome = Outcome::of(&removed);
+        if let Some(mut listed_sizes) = listed_sizes {
+            self.quotas.removed(&mut listed_sizes, &ids, outcome);
+        }
+        let count = removed?.count();
+        self.record_removed(&ids, account, &address);
+        tracing::info!(event = event::MAILBOX_REMOVED, user = %address, messages = count);
+        Ok(count)
+    }
+
+    /// Tells the trace that these messages were removed.
+    pub(crate) fn record_removed(&self, ids: &[MessageId], account: AccountId, user: &Address) {
+        if let Some(recorder) = &self.recorder {
+            recorder.removed(None, ids, (account, user), RemovedBy::Administrator);
+        }
+    }
+
+    /// The messages of a mailbox, with its limits and usage. Its stored usage is corrected.
+    pub(crate) async fn contents(
+        &self,
+        address: &Address,
+    ) -> AdminResult<(QuotaUsage, Vec<MaildropEntry>)> {
+        let (_, receiver) = self.receiver(address).await?;
+        let entries = self.listing(receiver).await?;
+        let quota_usage = self.listed_usage(receiver, Usage::of(&entries)).await?;
+        Ok((quota_usage, entries))
+    }
+
+    async fn listed_usage(&self, receiver: Receiver, used: Usage) -> AdminResult<QuotaUsage> {
+        let (account, limits) = (receiver.account, self.quotas.limits(receiver.quota));
+        Ok(self.quotas.usage_under(account, limits, Some(used)).await?)
+    }
+
+    async fn listing(&self, receiver: Receiver) -> AdminResult<Vec<MaildropEntry>> {
+        let Receiver { account, quota, .. } = receiver;
+        let basis = self.quotas.before_listing(account);
+        let entries = list_mailbox(&*self.store, account, MailboxView::default()).await?;
+        let limits = self.quotas.limits(quota);
+        self.quotas.listed(account, limits, basis, &entries);
+        Ok(entries)
+    }
+
+    /// An account with its quota.
+    async fn receiver(&self, address: &Address) -> AdminResult<(Address, Receiver)> {
+        let (id, profile, _) = self.account(address).await?;
+        let domain = profile.address.domain();
+        let entry = self.store.get_record::<DomainEntry>(domain).await?;
+        let of_domain = entry.map(|entry| entry.quota).unwrap_or_default();
+        let account: AccountId = id;
+        let quota = profile.quota.over(of_domain);
+        Ok((profile.address, Receiver::new(account, quota)))
+    }
+}
+
+async fn read_header(mut body: Box<dyn BodyReader>) -> Result<MessageHeader, StoreError> {
+    let mut octets = Vec::new();
+    loop {
+        if let Some(end) = end_of_header(&octets) {
+            octets.truncate(end);
+            break;
+        }
+        if octets.len() > MAX_HEADER_SIZE {
+            break;
+        }
+        match body.next().await? {
+            Some(piece) => octets.extend_from_slice(&piece),
+            None => break,
+        }
+    }
+    let is_cut = octets.len() > MAX_HEADER_SIZE;
+    octets.truncate(MAX_HEADER_SIZE);
+    Ok(MessageHeader { octets, is_cut })
+}
+
+fn decoded_fields(header: &[u8], names: &[String]) -> BTreeMap<String, String> {
+    let fields = Fields::of(header);
+    let field = |name: &String| {
+        let text = decoded(fields.values(name).next()?);
+        Some((name.clone(), text.chars().take(MAX_FIELD_CHARS).collect()))
+    };
+    names.iter().filter_map(field).collect()
+}
+
+fn no_such_message(error: StoreError, address: &Address, id: MessageId) -> AdministrationError {
+    if error.kind() == ErrorKind::Missing {
+        return AdministrationError::NoSuchMessage(address.clone(), id);
+    }
+    error.into()
+}
+
+/// Where the empty line begins: behind the line end of the last field.
+fn end_of_header(octets: &[u8]) -> Option<usize> {
+    if octets.starts_with(b"\r\n") {
+        return Some(0);
+    }
+    let ends = octets.windows(4).position(|four| four == b"\r\n\r\n");
+    ends.map(|end| end + 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_header_ends_in_front_of_the_first_empty_line() {
+        assert_eq!(end_of_header(b"a: b\r\n\r\nc"), Some(6));
+        assert_eq!(end_of_header(b"\r\nc"), Some(0));
+        assert_eq!(end_of_header(b"a: b\r\nc"), None);
+    }
+}

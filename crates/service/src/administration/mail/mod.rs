@@ -1,0 +1,19 @@
+//! Mail as administrators see and change it: mailboxes, the queue, sessions, incoming mail.
+
+mod inbound;
+mod live_status;
+mod mailboxes;
+mod queue;
+mod stuck_mail;
+
+pub use inbound::{
+    InboundEntry, InboundStatus, MarkSetting, Marked, RuleAuthor, RulesScope, VacationPeriod,
+};
+pub use live_status::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
+pub(crate) use mailboxes::Removal;
+pub use mailboxes::{MailboxExport, MailboxReport, MessageHeader, MessageSummary};
+pub use queue::{
+    AddressPattern, AddressPatternError, MailQueue, QueueChange, QueueEntrySummary, QueueFilter,
+    QueuePage, QueueRange,
+};
+pub use stuck_mail::StuckEntry;
