@@ -21,7 +21,7 @@ enum Command {
     Cassandra(cassandra::Arguments),
     /// Compare the behaviour of cassmail with that of Postfix and Dovecot.
     ///
-    /// Prints each difference, and whether docs/engineering/behaviour.md has a reason for it.
+    /// Prints each difference, and whether docs/engineering/differences.md has a reason for it.
     Compare,
     Fuzz(fuzz::Arguments),
     Simulate(simulate::Arguments),

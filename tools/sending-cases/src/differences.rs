@@ -1,4 +1,4 @@
-//! Requires a reason in `docs/engineering/behaviour.md` for each verdict that differs from the one
+//! Requires a reason in `docs/engineering/differences.md` for each verdict that differs from the one
 //! of Postfix.
 
 use std::fmt;
@@ -6,7 +6,7 @@ use std::fs;
 
 use crate::verdicts::Verdicts;
 
-const DOCUMENT_PATH: &str = "../../docs/engineering/behaviour.md";
+const DOCUMENT_PATH: &str = "../../docs/engineering/differences.md";
 const SECTION: &str = "## Sending beside Postfix\n";
 
 /// The verdicts of cassmail, compared with the table of those of Postfix.
@@ -64,7 +64,7 @@ impl Comparison {
     pub fn assert_explained(&self) {
         assert!(
             self.unexplained.is_empty() && self.unused.is_empty(),
-            "{self} in docs/engineering/behaviour.md:\n{}\nreasons without a difference: {:?}",
+            "{self} in docs/engineering/differences.md:\n{}\nreasons without a difference: {:?}",
             self.unexplained.join("\n"),
             self.unused
         );

@@ -1,4 +1,4 @@
-//! Checks `docs/engineering/behaviour.md`: each sentence names existing tests.
+//! Checks `docs/engineering/differences.md`: each sentence names existing tests.
 //!
 //! A line is `* Sentence: ` and names in backticks, as [`super::pinned`] reads them.
 
@@ -9,7 +9,7 @@ use xtask::command::root;
 
 use super::pinned::{in_backticks, test_fault};
 
-const PATH: &str = "docs/engineering/behaviour.md";
+const PATH: &str = "docs/engineering/differences.md";
 
 /// The document has at least this many sentences. Fewer mean that a part was lost.
 const MIN_SENTENCES: usize = 100;

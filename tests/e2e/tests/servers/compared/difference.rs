@@ -1,4 +1,4 @@
-//! Compares results, and requires a row with a reason in `docs/engineering/behaviour.md` for each
+//! Compares results, and requires a row with a reason in `docs/engineering/differences.md` for each
 //! difference.
 
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use super::reply::Reply;
 use crate::skip::say;
 
 /// The section with the reasons.
-const DOCUMENT_PATH: &str = "../../docs/engineering/behaviour.md";
+const DOCUMENT_PATH: &str = "../../docs/engineering/differences.md";
 const SECTION: &str = "## Beside Postfix and Dovecot\n";
 
 /// An input that the servers treat differently.
@@ -152,7 +152,7 @@ pub(super) fn judge(outcome: &ComparisonResult) {
     }
     assert!(
         unexplained.is_empty(),
-        "{left} differences have no reason in docs/engineering/behaviour.md:\n{}",
+        "{left} differences have no reason in docs/engineering/differences.md:\n{}",
         unexplained.join("\n")
     );
     let rows = reasons.iter().enumerate();
@@ -160,7 +160,7 @@ pub(super) fn judge(outcome: &ComparisonResult) {
     let gone: Vec<_> = gone.map(|(_, reason)| reason).collect();
     assert!(
         gone.is_empty(),
-        "docs/engineering/behaviour.md explains what is the same: {gone:#?}"
+        "docs/engineering/differences.md explains what is the same: {gone:#?}"
     );
 }
 

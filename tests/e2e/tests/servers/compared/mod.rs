@@ -1,7 +1,7 @@
 //! Compares cassmail with Debian's Postfix (mail from servers and from users, delivered to Dovecot)
 //! and Dovecot (LMTP, POP3): the same bytes for each.
 //!
-//! The test compares what they accept, refuse, store and deliver. `docs/engineering/behaviour.md`
+//! The test compares what they accept, refuse, store and deliver. `docs/engineering/differences.md`
 //! has a reason for each difference; `cargo lab compare` prints them all. [`sending`] is the
 //! comparison for mail to other servers.
 //!
