@@ -58,6 +58,6 @@ fn removed_mail_of_one_mailbox_comes_back_into_the_running_cluster() {
     let partial =
         site.run("cd /var/backups/mail/tuesday; rm */*/blob/*; cassmail-cassandra restore .");
     assert!(partial.stderr.contains("are missing"), "{partial:?}");
-    site.follow(OPERATION_PAGE, "Restore one mailbox");
+    site.follow("manual/restore-mailbox.md", "On Cassandra");
     assert_eq!(site.typed(texts), before);
 }
