@@ -1,5 +1,5 @@
-//! Requires a reason in `docs/engineering/differences.md` for each verdict that differs from the one
-//! of Postfix.
+//! Requires a reason in `docs/engineering/differences.md` for each verdict that differs from the
+//! one of Postfix.
 
 use std::fmt;
 use std::fs;

@@ -10,8 +10,8 @@
 //! | the same | the binary | on sockets | each difference has a reason |
 //! | `crates/service/tests/service/beside_postfix` | the service | in memory | the same |
 //!
-//! The reasons are in `docs/engineering/differences.md`. This crate has no sockets and no clock, and
-//! uses no crate of cassmail.
+//! The reasons are in `docs/engineering/differences.md`. This crate has no sockets and no clock,
+//! and uses no crate of cassmail.
 //!
 //! Read first: `cases.rs`, then `postfix.txt`.
 

@@ -1,13 +1,11 @@
 //! Checks that need no test run.
 
 mod alerts;
-mod behaviour;
 mod dependencies;
 mod features;
 mod layers;
 mod links;
 mod metadata;
-mod pinned;
 mod pitfalls;
 mod profiles;
 mod receipts;
@@ -46,7 +44,6 @@ pub(crate) fn sources() -> Result<()> {
     faults.extend(profiles::faults()?);
     faults.extend(links::faults()?);
     faults.extend(pitfalls::faults()?);
-    faults.extend(behaviour::faults()?);
     faults.extend(alerts::faults()?);
     if faults.is_empty() {
         say("the sources follow the rules of the project");

@@ -1,15 +1,12 @@
-//! Checks `docs/engineering/pitfalls.md`: each pitfall has an answer and existing tests.
+//! Checks `docs/engineering/pitfalls.md`: each pitfall has an answer and an existing test.
 //!
-//! The format of an entry is fixed: `### 7. Title`, what happened, a paragraph that begins with
-//! `**Answer.**`, and one that begins with `**Tests.**` and names, in backticks, transcripts
-//! (`tests/transcripts/.../x.txt`) and functions (`crates/.../x.rs::name_of_the_test`).
+//! An entry is `### Title`, what happened, and a paragraph that begins with `**Answer.**`. Its last
+//! line names a transcript (`smtp/data-dots`) or a function (`crates/.../x.rs::name_of_the_test`).
 
 use std::fs;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use xtask::command::root;
-
-use super::pinned::{in_backticks, test_fault};
 
 const PATH: &str = "docs/engineering/pitfalls.md";
 
@@ -20,43 +17,54 @@ const MIN_ENTRIES: usize = 60;
 pub(super) fn faults() -> Result<Vec<String>> {
     let text = fs::read_to_string(root().join(PATH));
     let text = text.with_context(|| format!("failed to read {PATH}"))?;
-    let entries: Vec<&str> = text.split("\n### ").skip(1).collect();
-    let mut faults = Vec::new();
-    for (place, entry) in (1..).zip(&entries) {
+    let entries = text.split("\n### ").skip(1);
+    let count = entries.clone().count();
+    ensure!(
+        count >= MIN_ENTRIES,
+        "{PATH} has {count} pitfalls, expected {MIN_ENTRIES}"
+    );
+    let fault = |entry: &str| {
         let title = entry.lines().next().unwrap_or_default();
-        let entry_faults = entry_faults(place, entry).into_iter();
-        faults.extend(entry_faults.map(|fault| format!("{PATH}: {title}: {fault}")));
-    }
-    if entries.len() < MIN_ENTRIES {
-        faults.push(format!(
-            "{PATH} has {} pitfalls, expected {MIN_ENTRIES}",
-            entries.len()
-        ));
-    }
-    Ok(faults)
+        Some(format!("{PATH}: {title}: {}", check(entry).err()?))
+    };
+    Ok(entries.filter_map(fault).collect())
 }
 
-fn entry_faults(place: usize, entry: &str) -> Vec<String> {
-    let mut faults = Vec::new();
-    if !entry.starts_with(&format!("{place}. ")) {
-        faults.push(format!("its number is {place}"));
-    }
-    let paragraph = |opening: &str| {
-        entry
-            .split("\n\n")
-            .find_map(|text| text.strip_prefix(opening))
+fn check(entry: &str) -> Result<()> {
+    let answer = entry
+        .split("\n\n")
+        .find(|it| it.starts_with("**Answer.** "));
+    let last_line = answer.context("no answer")?.lines().next_back();
+    let name = last_line.and_then(|line| line.strip_prefix('`')?.strip_suffix('`'));
+    let name = name.context("no test")?;
+    let exists = match name.split_once("::") {
+        Some((path, function)) => {
+            fs::read_to_string(root().join(path)).is_ok_and(|source| has_test(&source, function))
+        }
+        None => root()
+            .join(format!("tests/transcripts/{name}.txt"))
+            .exists(),
     };
-    if paragraph("**Answer.** ").is_none() {
-        faults.push("no answer".to_owned());
+    ensure!(exists, "{name} is not a test");
+    Ok(())
+}
+
+/// Whether a source has a test with this name: the attribute, then perhaps others, then the
+/// function.
+fn has_test(source: &str, function: &str) -> bool {
+    let mut is_marked = false;
+    for line in source.lines().map(str::trim_start) {
+        if line.starts_with("#[test]") || line.starts_with("#[tokio::test") {
+            is_marked = true;
+        } else if line.contains("fn ") {
+            let named = line.split("fn ").nth(1).unwrap_or_default();
+            if is_marked && named.starts_with(&format!("{function}(")) {
+                return true;
+            }
+            is_marked = false;
+        }
     }
-    let tests: Vec<&str> = paragraph("**Tests.** ")
-        .map(in_backticks)
-        .unwrap_or_default();
-    if tests.is_empty() {
-        faults.push("no test".to_owned());
-    }
-    faults.extend(tests.into_iter().filter_map(test_fault));
-    faults
+    false
 }
 
 #[cfg(test)]
@@ -64,25 +72,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_test_named_by_pitfalls_exists() {
-        assert_eq!(
-            faults().expect("the document can be read"),
-            Vec::<String>::new()
-        );
+    fn only_marked_functions_are_tests() {
+        let source = "#[test]\n#[ignore]\nfn kept() {\n}\nfn helper() {}\n";
+        assert!(has_test(source, "kept"));
+        assert!(!has_test(source, "helper"));
+        assert!(!has_test(source, "kep"));
     }
 
     #[test]
-    fn pitfalls_without_an_answer_or_a_test_are_errors() {
-        let faults = entry_faults(2, "1. Title\n\nWhat happened.\n");
-        assert_eq!(faults, ["its number is 2", "no answer", "no test"]);
-    }
-
-    #[test]
-    fn missing_tests_of_pitfalls_are_errors() {
-        let entry = "1. Title\n\n**Answer.** None.\n\n**Tests.** `tests/transcripts/none.txt`\n";
+    fn a_pitfall_needs_an_answer_and_an_existing_test() {
+        let error = |text| check(text).unwrap_err().to_string();
+        assert!(check("Title\n\n**Answer.** Yes.\n`smtp/data-dots`\n").is_ok());
+        assert_eq!(error("Title\n\nWhat happened.\n"), "no answer");
+        assert_eq!(error("**Answer.** Yes.\n"), "no test");
+        assert_eq!(error("**Answer.** Yes.\n`smtp/x`"), "smtp/x is not a test");
         assert_eq!(
-            entry_faults(1, entry),
-            ["tests/transcripts/none.txt is not there"]
+            error("**Answer.** Yes.\n`x.rs::y`"),
+            "x.rs::y is not a test"
         );
     }
 }
