@@ -71,7 +71,7 @@ struct GuidedRun {
     /// Targets that run at the same time.
     #[arg(long = "at-once", default_value_t = 1)]
     concurrency: usize,
-    /// Write the table to its page in docs/engineering.
+    /// Write the result to its page in docs/engineering.
     #[arg(long)]
     write: bool,
 }
@@ -93,11 +93,13 @@ fn guided(mut wanted: GuidedRun) -> Result<()> {
         }
     }
     say(&rows);
-    if wanted.write {
-        write_section("fuzz", &rows)?;
-    }
     if !found.is_empty() {
         bail!("something was found with {}", found.join(", "));
+    }
+    if wanted.write {
+        let (seconds, names) = (wanted.seconds, wanted.targets.join(", "));
+        let text = format!("Guided runs of {seconds} seconds each found nothing in: {names}.");
+        write_section("fuzz", &text)?;
     }
     Ok(())
 }

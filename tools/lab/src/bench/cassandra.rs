@@ -16,7 +16,7 @@ use super::measure::expect;
 use super::options::Options;
 use super::place::Place;
 use super::process::cpu_of;
-use super::report::{Table, real, write_json, write_section};
+use super::report::{DETAILS, Table, real, write_json, write_section};
 use super::spread::Spread;
 use super::summary::MAX_MEMORY_MIB;
 
@@ -124,15 +124,14 @@ pub(super) fn run(options: &Options, jit: &str) -> Result<()> {
     let turns = measure(&mut subjects, rounds)?;
     let peak = builds[0].peak_mib()?;
 
-    let mut here = machine.table();
-    here.row(vec!["Cassandra".into(), format!("--jit {jit}")]);
-    here.row(vec![
-        "cassmail".into(),
-        format!("at most {peak:.0} MiB{}", options.doubt()),
-    ]);
-    here.row(vec!["rounds".into(), rounds.to_string()]);
     let names: Vec<&str> = builds.iter().map(|build| build.name).collect();
-    let text = format!("{}\n{}", table(&turns, &names).text(), here.text());
+    let table = table(&turns, &names);
+    let text = format!(
+        "{}\n{}{rounds} rounds, --jit {jit}; cassmail took at most {peak:.0} MiB.\n{DETAILS}{}",
+        table.without(&["build"]).text(),
+        machine.line(options),
+        table.text()
+    );
     say(&format!("\n{text}"));
     let json = json!({ "machine": machine.json(), "turns": turns, "peak_mib": peak });
     let default_file = place.target.join("bench-cassandra.json");

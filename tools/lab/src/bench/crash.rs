@@ -15,7 +15,7 @@ use serde_json::json;
 use xtask::command::{cargo, say};
 
 use super::cassmail::{Cassmail, RunningServer};
-use super::generator::{BROKEN, Generator, Load};
+use super::generator::{Generator, Load};
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::Place;
@@ -62,7 +62,7 @@ pub(super) fn run(options: &Options, histories: Option<u32>) -> Result<()> {
     }
     let simulated = simulate(&place, histories)?;
 
-    let text = tables(rounds, &setup, &machine, &simulated);
+    let text = tables(rounds, &setup, &machine.line(options), &simulated);
     say(&format!("\n{text}"));
     let json = json!({
         "store": options.store,
@@ -278,7 +278,7 @@ fn figures(said: &str) -> String {
     lines.join("\n")
 }
 
-fn tables(rounds: u32, setup: &CrashSetup, machine: &MachineInfo, simulated: &str) -> String {
+fn tables(rounds: u32, setup: &CrashSetup, machine: &str, simulated: &str) -> String {
     let mut kills = Table::new(&["kill -9", "copies"]);
     let of = |what: &str| setup.counts.get(what).copied().unwrap_or(0).to_string();
     for (shown, what) in [
@@ -289,17 +289,14 @@ fn tables(rounds: u32, setup: &CrashSetup, machine: &MachineInfo, simulated: &st
     ] {
         kills.row(vec![shown.to_owned(), of(what)]);
     }
-    for fault in BROKEN {
-        kills.row(vec![fault.replace('_', " but "), "0".to_owned()]);
-    }
+    kills.row(vec!["errors of any kind".into(), "0".into()]);
     let (median, longest) = setup.start_times();
     format!(
         "{rounds} rounds, {} kills. From the start of the process to the first 220: median \
          {median:.0} ms, longest {longest:.0} ms.\n\n{}\nSimulated losses of power:\n\n```text\n\
-         {simulated}\n```\n\n{}",
+         {simulated}\n```\n\n{machine}",
         of("kills"),
         kills.text(),
-        machine.table().text()
     )
 }
 

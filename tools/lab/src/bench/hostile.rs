@@ -18,40 +18,17 @@ use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::{Place, free_ports};
 use super::process::Process;
-use super::report::{Table, write_json, write_section};
+use super::report::{DETAILS, Table, write_json, write_section};
 use super::summary::{self, Figure, Quantity};
 
-const HOSTILE_SLOWEST: Quantity = Quantity::new(
-    "a delivery or poll of the neighbour, the slowest of all scenes",
-    "ms",
-    0,
-);
-const HOSTILE_FAILED: Quantity = Quantity::new(
-    "deliveries and polls of the neighbour that failed, most in a scene",
-    "",
-    0,
-)
-.at_most(0.0);
-const HOSTILE_IDLE_MEMORY: Quantity = Quantity::new(
-    "memory of the process with 5000 idle connections, 500 of them under TLS",
-    "MiB",
-    1,
-);
+const HOSTILE_SLOWEST: Quantity = Quantity::new("slowest normal session", "ms", 0);
+const HOSTILE_FAILED: Quantity = Quantity::new("failed normal sessions", "", 0).at_most(0.0);
+const HOSTILE_IDLE_MEMORY: Quantity =
+    Quantity::new("memory, 5000 idle connections, 500 with TLS", "MiB", 1);
 const HOSTILE_MEMORY: Quantity =
-    Quantity::new("memory of the process, most of all scenes", "MiB", 1)
-        .at_most(summary::MAX_MEMORY_MIB);
-const HOSTILE_RETURN: Quantity = Quantity::new(
-    "memory after all scenes, to that before the first",
-    "times",
-    2,
-)
-.at_most(1.2);
-const HOSTILE_LEFT: Quantity = Quantity::new(
-    "scenes after which sockets or sessions were left (0: none, 1: some)",
-    "",
-    0,
-)
-.at_most(0.0);
+    Quantity::new("peak memory", "MiB", 1).at_most(summary::MAX_MEMORY_MIB);
+const HOSTILE_RETURN: Quantity = Quantity::new("memory, after / before", "times", 2).at_most(1.2);
+const HOSTILE_LEFT: Quantity = Quantity::new("leaks of sockets or sessions", "", 0).at_most(0.0);
 
 const ATTACK_TIMEOUT: Duration = Duration::from_mins(20);
 
@@ -68,7 +45,7 @@ pub(super) fn run(options: &Options, seconds: Option<u32>, exempt: Exempt) -> Re
         if options.quick { 10 } else { 100 },
     )?;
     let main_figures = main_figures(&report);
-    let text = tables(&main_figures, &report, &machine);
+    let text = tables(&main_figures, &report, &machine.line(options));
     say(&format!("\n{text}"));
     let json = json!({
         "quick": options.quick,
@@ -165,7 +142,7 @@ fn main_figures(report: &Value) -> Vec<Figure> {
     ]
 }
 
-fn tables(main_figures: &[Figure], report: &Value, machine: &MachineInfo) -> String {
+fn tables(main_figures: &[Figure], report: &Value, machine: &str) -> String {
     let held = summary::table(main_figures);
     let mut table = Table::new(&[
         "scene",
@@ -199,13 +176,10 @@ fn tables(main_figures: &[Figure], report: &Value, machine: &MachineInfo) -> Str
     }
     let memory = |when: &str| report[when]["memory_mib"].as_f64().unwrap_or(f64::NAN);
     format!(
-        "{}\nMemory at the start, warm and at rest: {:.1} MiB; at the end, at rest again: \
-         {:.1} MiB.\n\n\
-         {}\n{}",
+        "{}\n{machine}{DETAILS}Memory at rest: {:.1} MiB before, {:.1} MiB after.\n\n{}",
         held.text(),
         memory("start"),
         memory("end"),
         table.text(),
-        machine.table().text()
     )
 }

@@ -1,7 +1,6 @@
 //! Repeats the experiment of Apache James: two data centers, a hundred mails per second for ten
 //! minutes to 80 users, then STAT of all mailboxes, DELE and QUIT, and STAT again.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
@@ -56,7 +55,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let ring = Ring::start(options.net, "2x3", &["--jit", "full"])?;
     let figures = JamesSetup::new(&place, &ring)?.experiment(&workload)?;
 
-    let text = tables(&figures, &machine);
+    let text = format!("{}\n{}", comparison(&figures), machine.line(options));
     say(&format!("\n{text}"));
     let json = json!({
         "quick": options.quick,
@@ -298,15 +297,6 @@ impl JamesResults {
     }
 }
 
-fn tables(figures: &JamesResults, machine: &MachineInfo) -> String {
-    format!(
-        "{}\nMinute by minute:\n\n{}\n{}",
-        comparison(figures),
-        time_line(&figures.sent.load),
-        machine.table().text()
-    )
-}
-
 /// A row of the comparison, with the known result of James.
 type JamesLine = (
     &'static str,
@@ -389,37 +379,14 @@ fn counts(loads: &[Load], of: &str) -> String {
     counts.collect::<Vec<_>>().join(", ")
 }
 
-fn time_line(load: &Load) -> String {
-    let mut table = Table::new(&["minute", "mails", "ms, p50 / p99"]);
-    let minutes = minutes(load);
-    for minute in 0..=minutes.keys().max().copied().unwrap_or(0) {
-        let of = minutes.get(&minute);
-        let at = |which: &str| of.and_then(|of| of[which].as_f64()).unwrap_or_default();
-        table.row(vec![
-            (minute + 1).to_string(),
-            format!("{:.0}", at("count")),
-            format!("{:.0} / {:.0}", at("p50"), at("p99")),
-        ]);
-    }
-    table.text()
-}
-
-fn minutes(load: &Load) -> BTreeMap<u32, &Value> {
-    let minutes = load.0["minutes_ms"].as_object().into_iter().flatten();
-    minutes
-        .filter_map(|(minute, of)| Some((minute.parse().ok()?, of)))
-        .collect()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
-    use super::{CpuShares, JamesResults, Load, RateResult, time_line};
+    use super::{CpuShares, JamesResults, Load, RateResult};
 
     fn results(listed: [u64; 2], again: [u64; 2]) -> JamesResults {
         let load = |count: u64| Load(json!({ "counts": { "listed": count } }));
-        let minute = |count: u64| json!({ "count": count, "p50": 4.0, "p99": 9.4 });
         let shares = CpuShares {
             cassandra: 0.5,
             cassmail: 0.1,
@@ -429,10 +396,7 @@ mod tests {
         JamesResults {
             sent: RateResult {
                 rate: 1,
-                load: Load(json!({
-                    "counts": { "mails": 10 },
-                    "minutes_ms": { "0": minute(7), "10": minute(3) },
-                })),
+                load: Load(json!({ "counts": { "mails": 10 } })),
                 shares,
             },
             listed: listed.map(load).to_vec(),
@@ -446,20 +410,5 @@ mod tests {
         assert_eq!(results([10, 10], [0, 0]).faults(), 0);
         assert_eq!(results([10, 8], [0, 0]).faults(), 2);
         assert_eq!(results([10, 10], [0, 1]).faults(), 1);
-    }
-
-    #[test]
-    fn the_time_line_has_a_row_for_each_minute_in_their_order() {
-        let text = time_line(&results([10, 10], [0, 0]).sent.load);
-        let rows: Vec<&str> = text.lines().skip(2).collect();
-        assert_eq!(rows.len(), 11);
-        assert!(
-            rows[0].starts_with("| 1 ") && rows[0].contains("| 7 "),
-            "{text}"
-        );
-        assert!(
-            rows[10].contains("| 3 ") && rows[10].contains("4 / 9"),
-            "{text}"
-        );
     }
 }

@@ -11,10 +11,13 @@ use serde_json::{Value, json};
 use xtask::command::say;
 
 use super::clock;
-use super::report::Table;
+use super::options::Options;
 
 /// The number of measured flushes.
 const FLUSH_COUNT: usize = 200;
+
+/// More work of other programs distorts the figures.
+const MAX_BUSY_PROCESSORS: f64 = 0.2;
 
 /// The relevant properties of a machine.
 #[derive(Debug, Clone)]
@@ -60,7 +63,7 @@ impl MachineInfo {
         if ["tmpfs", "ramfs"].contains(&self.file_system.as_str()) {
             doubts.push("the folder is in memory, so that flushes cost nothing: use --dir".into());
         }
-        if self.busy > 0.2 {
+        if self.busy > MAX_BUSY_PROCESSORS {
             doubts.push(format!(
                 "others kept {:.1} processors busy before the start: read the ratios, not the \
                  absolute figures",
@@ -70,32 +73,18 @@ impl MachineInfo {
         doubts
     }
 
-    /// The table at the end of each section of figures.
-    pub(super) fn table(&self) -> Table {
-        let mut table = Table::new(&["machine", ""]);
-        for (what, value) in self.lines() {
-            table.row(vec![what.to_owned(), value]);
-        }
-        table
-    }
-
-    fn lines(&self) -> Vec<(&'static str, String)> {
-        let milliseconds = |time: Duration| format!("{:.2} ms", time.as_secs_f64() * 1e3);
-        let (median, late) = self.flush;
-        vec![
-            ("processor", format!("{} x {}", self.cores, self.processor)),
-            ("memory", format!("{} MiB", self.memory_mib)),
-            ("kernel", self.kernel.clone()),
-            ("file system", self.file_system.clone()),
-            (
-                "flush of 4 KiB",
-                format!("p50 {}, p99 {}", milliseconds(median), milliseconds(late)),
-            ),
-            (
-                "others before the start",
-                format!("{:.2} processors", self.busy),
-            ),
-        ]
+    /// The line below each table of figures. The JSON file has the other properties.
+    pub(super) fn line(&self, options: &Options) -> String {
+        let busy = if self.busy > MAX_BUSY_PROCESSORS {
+            format!(" ({:.1} busy with other work)", self.busy)
+        } else {
+            String::new()
+        };
+        let (sync, build) = (self.flush.0.as_secs_f64() * 1e3, options.doubt());
+        format!(
+            "{} x {}{busy}, {}, sync {sync:.2} ms{build}.\n",
+            self.cores, self.processor, self.file_system
+        )
     }
 
     pub(super) fn json(&self) -> Value {

@@ -19,8 +19,8 @@ pub(super) struct Options {
     /// The file for the figures as JSON.
     #[arg(long, global = true, value_name = "FILE")]
     pub(super) json: Option<PathBuf>,
-    /// Write the tables to their page in docs/engineering.
-    #[arg(long, global = true, conflicts_with_all = ["quick", "store"])]
+    /// Write the main figures to their page in docs/engineering.
+    #[arg(long, global = true, conflicts_with_all = ["quick", "store", "beside"])]
     pub(super) write: bool,
     /// The store of cassmail; any other than embedded is for trying a benchmark.
     #[arg(long, global = true, default_value = "embedded")]

@@ -10,40 +10,25 @@ use xtask::command::say;
 
 use super::cassmail::{Cassmail, Installation, Ports, RunningServer};
 use super::certificate::Certificate;
-use super::generator::{DELIVERY, Generator, Load, MeasuredPort, RunningLoad, USERS};
+use super::generator::{Generator, Load, MeasuredPort, RunningLoad, USERS};
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::peers::RelayPeer;
 use super::place::{Place, free_ports};
 use super::receiver::{Arrivals, Manners, Receiver};
-use super::report::{Table, median, write_json, write_section};
+use super::report::{DETAILS, Table, median, write_json, write_section};
 use super::smarthost::{self, Smarthost};
+use super::spread::Spread;
 use super::summary::{self, Figure, Quantity};
 
-const RELAY_CPU: Quantity = Quantity::new(
-    "mail of 10 KiB to another server, from MAIL to the recorded result: CPU per mail",
-    "ms",
-    3,
-);
-const RELAY_TO_POSTFIX: Quantity = Quantity::new("the same, to that of Postfix", "times", 2);
-const RELAY_ONWARD: Quantity =
-    Quantity::new("from 250 here to MAIL there, empty queue: median", "ms", 1);
-const RELAY_WAITING: Quantity = Quantity::new(
-    "local delivery with a full queue: CPU per mail, to that with an empty one",
-    "times",
-    3,
-);
+const RELAY_WAITING: Quantity = Quantity::new("CPU per local mail, full / empty queue", "times", 3);
 const RELAY_ALL_DUE: Quantity = Quantity::new(
-    "after a start with an empty queue: mails per second, to those with a full one",
+    "local mails/s after a start, empty / full queue",
     "times",
     3,
 );
-const RELAY_MEMORY: Quantity = Quantity::new(
-    "memory with a full queue, in addition to that with an empty one",
-    "MiB",
-    1,
-)
-.at_most(summary::MAX_MEMORY_MIB);
+const RELAY_MEMORY: Quantity =
+    Quantity::new("extra memory of a full queue", "MiB", 1).at_most(summary::MAX_MEMORY_MIB);
 
 const RUN_TIMEOUT: Duration = Duration::from_mins(10);
 const FIVE_USERS: &str = "user{n}@example.org --users 5";
@@ -414,9 +399,6 @@ impl LocalResults {
 
 impl OutboundResults {
     fn lines(&self) -> Vec<Figure> {
-        let cpu = |round: &RelayRound| round.many.cpu_per("mails");
-        let pairs = self.cassmail.iter().zip(&self.postfix);
-        let to_postfix = pairs.map(|(ours, theirs)| cpu(ours) / cpu(theirs).max(1e-9));
         let rounds = self.local.rounds.iter();
         let waiting = rounds
             .map(|round| round.waiting.cpu_per("mails") / round.empty.cpu_per("mails").max(1e-9));
@@ -424,9 +406,6 @@ impl OutboundResults {
         let started =
             started.map(|round| round.empty.rate("mails") / round.waiting.rate("mails").max(1e-9));
         vec![
-            RELAY_CPU.of(median(self.cassmail.iter().map(cpu))),
-            RELAY_TO_POSTFIX.of(median(to_postfix)),
-            RELAY_ONWARD.of(median(self.cassmail.iter().map(|round| round.onward))),
             RELAY_WAITING.of(median(waiting)),
             RELAY_ALL_DUE.of(median(started)),
             RELAY_MEMORY.of(self.local.memory),
@@ -441,27 +420,26 @@ impl OutboundResults {
         peer: Option<&str>,
         options: &Options,
     ) -> String {
-        let mut relayed = Table::new(&[&["relayed"], &DELIVERY[..], &["250 to MAIL"]].concat());
-        for (who, rounds) in [("cassmail", &self.cassmail), ("Postfix", &self.postfix)] {
-            for round in rounds {
-                let mut cells = vec![who.to_owned()];
-                cells.extend(round.many.delivery_cells());
-                cells.push(format!("{:.1} ms", round.onward));
-                relayed.row(cells);
-            }
+        let mut relayed = Table::new(&["server", "mails/s", "CPU ms per mail", "ms in the queue"]);
+        let servers = [("cassmail", &self.cassmail)].into_iter();
+        for (server, rounds) in servers.chain(peer.map(|peer| (peer, &self.postfix))) {
+            let spread = |figure: fn(&RelayRound) -> f64| Spread::of(rounds.iter().map(figure));
+            relayed.row(vec![
+                server.to_owned(),
+                spread(|round| round.many.rate("mails")).cell(0),
+                spread(|round| round.many.cpu_per("mails")).cell(3),
+                spread(|round| round.onward).cell(1),
+            ]);
         }
-        let mut here = machine.table();
-        here.row(vec!["peer".into(), peer.unwrap_or("none").to_owned()]);
         format!(
-            "Store {}{}; {} messages relayed in each round, {} waiting.\n\n{}\n{}\n{}\n{}",
+            "{}\n{}\n{}Store {}, {} messages in each round, {} in a full queue.\n{DETAILS}{}",
+            relayed.text(),
+            summary::table(lines).text(),
+            machine.line(options),
             options.store,
-            options.doubt(),
             workload.many,
             workload.waiting,
-            summary::table(lines).text(),
-            relayed.text(),
             self.local.table().text(),
-            here.text(),
         )
     }
 

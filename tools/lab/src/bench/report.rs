@@ -8,6 +8,9 @@ use serde::Serialize;
 use serde_json::Value;
 use xtask::command::{command, output, root, say};
 
+/// Separates the main figures of a report from those that are printed, but go into no document.
+pub(super) const DETAILS: &str = "\nDetails:\n\n";
+
 /// The document with the results of a command: proofs are apart from measurements of speed.
 fn document_of(name: &str) -> &'static str {
     match name {
@@ -30,6 +33,17 @@ impl Table {
 
     pub(crate) fn row(&mut self, cells: Vec<String>) {
         self.rows.push(cells);
+    }
+
+    /// The table without the columns that have these headings.
+    pub(super) fn without(&self, headings: &[&str]) -> Self {
+        let narrow = |row: &Vec<String>| {
+            let cells = row.iter().zip(&self.rows[0]);
+            let kept = cells.filter(|(_, heading)| !headings.contains(&heading.as_str()));
+            kept.map(|(cell, _)| cell.clone()).collect()
+        };
+        let rows = self.rows.iter().map(narrow).collect();
+        Self { rows }
     }
 
     pub(crate) fn text(&self) -> String {
@@ -84,10 +98,11 @@ pub(crate) fn write_section(name: &str, text: &str) -> Result<()> {
     write_section_of(document_of(name), name, text)
 }
 
-/// Replaces a section of this document.
+/// Replaces a section of this document with the part of `text` before [`DETAILS`].
 pub(crate) fn write_section_of(document: &str, name: &str, text: &str) -> Result<()> {
     let path = root().join(document);
     let found = fs::read_to_string(&path).with_context(|| format!("cannot read {document}"))?;
+    let text = text.split_once(DETAILS).map_or(text, |(main, _)| main);
     let text = format!("{}\n\n{}", text.trim_end(), provenance()?);
     let written = replaced(&found, name, &text)
         .with_context(|| format!("{document} has no place for the figures of {name}"))?;
@@ -101,9 +116,7 @@ fn provenance() -> Result<String> {
     let date = output(command("date", &["--utc", "+%F"]))?;
     let commit = output(command("git", &["rev-parse", "--short=8", "HEAD"]))?;
     let (date, commit, version) = (date.trim(), commit.trim(), env!("CARGO_PKG_VERSION"));
-    Ok(format!(
-        "Recorded on {date} at commit {commit}, for version {version}."
-    ))
+    Ok(format!("Version {version}, commit {commit}, {date}."))
 }
 
 /// The document with `text` between the marks of `name`; none without the marks.
@@ -137,6 +150,7 @@ mod tests {
         table.row(vec!["mails".into(), "10".into()]);
         let expected = "| what  | n  |\n|-------|----|\n| mails | 10 |\n";
         assert_eq!(table.text(), expected);
+        assert_eq!(table.without(&["what"]).text(), "| n  |\n|----|\n| 10 |\n");
     }
 
     #[test]

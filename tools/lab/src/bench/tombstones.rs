@@ -14,16 +14,12 @@ use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::{Build, Place};
 use super::process::Process;
-use super::report::{Table, write_json, write_section};
+use super::report::{DETAILS, Table, write_json, write_section};
 use super::summary::{self, Figure, Quantity};
 
 const TOMBSTONES_READ: Quantity =
-    Quantity::new("tombstones read by a listing, at most in all days", "", 0).at_most(1000.0);
-const TOMBSTONES_TIME: Quantity = Quantity::new(
-    "a listing at the end, to that of a new mailbox with as many mails",
-    "times",
-    2,
-);
+    Quantity::new("most tombstones in a listing", "", 0).at_most(1000.0);
+const TOMBSTONES_TIME: Quantity = Quantity::new("time of a listing, old / new mailbox", "times", 2);
 
 const RUN_TIMEOUT: Duration = Duration::from_hours(1);
 
@@ -44,7 +40,7 @@ pub(super) fn run(options: &Options, days: Option<u32>, mails: Option<u32>) -> R
     let (end, of_days) = lines.split_last().context("nothing was measured")?;
 
     let main_figures = main_figures(end, of_days);
-    let text = tables(&main_figures, end, of_days, &machine);
+    let text = tables(&main_figures, end, of_days, &machine.line(options));
     say(&format!("\n{text}"));
     let json = json!({
         "quick": options.quick,
@@ -97,7 +93,7 @@ fn main_figures(end: &Value, days: &[Value]) -> Vec<Figure> {
     ]
 }
 
-fn tables(main_figures: &[Figure], end: &Value, days: &[Value], machine: &MachineInfo) -> String {
+fn tables(main_figures: &[Figure], end: &Value, days: &[Value], machine: &str) -> String {
     let held = summary::table(main_figures);
     let mut table = Table::new(&[
         "day",
@@ -129,14 +125,13 @@ fn tables(main_figures: &[Figure], end: &Value, days: &[Value], machine: &Machin
     }
     let figure = |what: &str| end[what].as_f64().unwrap_or_default();
     format!(
-        "{}\nWith {:.0} mails that wait a listing takes {:.1} ms at the end, and {:.1} ms in a new \
-         mailbox with as many.\n\n{}\n{}",
+        "{}\n{machine}{DETAILS}Listing {:.0} mails takes {:.1} ms at the end, and {:.1} ms in a \
+         new mailbox.\n\n{}",
         held.text(),
         figure("mails"),
         figure("used_ms"),
         figure("fresh_ms"),
         table.text(),
-        machine.table().text()
     )
 }
 

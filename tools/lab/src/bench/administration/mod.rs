@@ -17,33 +17,17 @@ use super::machine::MachineInfo;
 use super::options::Options;
 use super::people::{address, write_import};
 use super::place::{Place, free_ports};
-use super::report::{Table, write_json, write_section};
+use super::report::{DETAILS, Table, write_json, write_section};
 use super::summary::{self, Figure, Quantity};
 use http::{HttpApi, PageTimes};
 
-const IMPORT: Quantity = Quantity::new(
-    "10 000 accounts with hashes imported into an empty store",
-    "s",
-    2,
-);
-const LIST: Quantity = Quantity::new(
-    "a page of a list, the slowest of all lists: median",
-    "ms",
-    1,
-);
-const TRACE_LOOKUP: Quantity = Quantity::new("the trace of a message, by its id: median", "ms", 1);
-const WEB_PAGE: Quantity = Quantity::new("a web page, the slowest of all: median", "ms", 1);
-const WEB_SEARCH: Quantity = Quantity::new(
-    "a search on the web pages, the slowest of all: median",
-    "ms",
-    0,
-);
-const WEB_PAGE_SIZE: Quantity = Quantity::new("the largest web page", "kB", 0);
-const FULL_CPU: Quantity = Quantity::new(
-    "CPU per mail with all messages there, to that with none",
-    "times",
-    2,
-);
+const IMPORT: Quantity = Quantity::new("importing the first 10,000 accounts", "s", 2);
+const LIST: Quantity = Quantity::new("slowest list of the API", "ms", 1);
+const TRACE_LOOKUP: Quantity = Quantity::new("trace of a message", "ms", 1);
+const WEB_PAGE: Quantity = Quantity::new("slowest web page", "ms", 1);
+const WEB_SEARCH: Quantity = Quantity::new("slowest search", "ms", 0);
+const WEB_PAGE_SIZE: Quantity = Quantity::new("largest web page", "kB", 0);
+const FULL_CPU: Quantity = Quantity::new("CPU per mail, full / empty store", "times", 2);
 
 const RUN_TIMEOUT: Duration = Duration::from_mins(30);
 
@@ -299,15 +283,14 @@ fn text(
         deliveries.row(cells);
     }
     format!(
-        "Store {}{}; {} accounts, {} aliases, {} messages of 1 KiB.\n\n{}\n{}\n{}\n{}",
+        "{}\n{}Store {}, {} accounts, {} aliases, {} messages of 1 KiB.\n{DETAILS}{}\n{}",
+        summary::table(lines).text(),
+        machine.line(options),
         options.store,
-        options.doubt(),
         size.accounts,
         size.aliases,
         size.messages,
-        summary::table(lines).text(),
         pages.text(),
-        deliveries.text(),
-        machine.table().text(),
+        deliveries.text()
     )
 }

@@ -17,7 +17,7 @@ use super::contestant::Contestant;
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::Place;
-use super::report::{Table, write_json, write_section};
+use super::report::{DETAILS, Table, write_json, write_section};
 use crate::cassandra::Shape;
 use crate::plot::Plot;
 use centers::Centers;
@@ -51,6 +51,17 @@ enum Part {
     Overload,
 }
 
+/// The columns that the document leaves out.
+const DETAIL_COLUMNS: [&str; 7] = [
+    "build",
+    "ms without distance",
+    "MB later",
+    "longest wait, s",
+    "deferred",
+    "degraded",
+    "not whole in dc2",
+];
+
 /// The results of a part.
 #[derive(Default)]
 struct PartReport {
@@ -73,23 +84,18 @@ pub(super) fn run(options: &Options, selection: &Selection) -> Result<()> {
     let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     machine.say_doubts();
-    let mut here = machine.table();
-    here.row(vec![
-        "cluster".into(),
-        selection.layout.clone() + options.doubt(),
-    ]);
+    let here = format!("{}Layout {}.\n", machine.line(options), selection.layout);
     let mut json = json!({ "machine": machine.json() });
     let default_file = place.target.join("bench-distance.json");
     let mut failures = Vec::new();
     for part in &selection.parts {
         let (section, report) = measure(*part, options, selection, &place)?;
-        let tables: Vec<_> = report
-            .tables
-            .iter()
-            .chain([&here])
-            .map(Table::text)
-            .collect();
-        let mut text = tables.join("\n");
+        let without = |columns: &[&str]| {
+            let tables = report.tables.iter().map(|it| it.without(columns).text());
+            tables.collect::<Vec<_>>().join("\n")
+        };
+        let (main, all) = (without(&DETAIL_COLUMNS), without(&[]));
+        let mut text = format!("{main}\n{here}{DETAILS}{all}");
         say(&format!("\n{text}"));
         json[section] = json!(report.tables);
         write_json(options.json.as_deref().unwrap_or(&default_file), &json)?;

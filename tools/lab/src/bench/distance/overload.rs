@@ -25,7 +25,7 @@ const CUT_TIMEOUT: Duration = Duration::from_mins(5);
 /// Cuts the link for each build, and then overloads it with the main one.
 pub(super) fn measure(centers: &Centers, minutes: u32) -> Result<PartReport> {
     let mut report = PartReport::default();
-    let mut table = Table::new(&["a cut", "degraded after, s", "slowest 250, s", "deferred"]);
+    let mut table = Table::new(&["a cut", "degraded after, s", "slowest 250, s", "failed"]);
     for build in &centers.builds {
         table.row(cut(centers, build)?);
     }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::bench::generator::Load;
 use crate::bench::report::{Table, median};
-use crate::bench::summary::{Figure, Quantity};
+use crate::bench::spread::Spread;
 
 /// A server of a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,8 +24,6 @@ pub(super) struct Case {
     what: &'static str,
     /// The counter of the load generator by which the CPU time is divided.
     counter: &'static str,
-    /// The operation whose latency is shown.
-    operation: &'static str,
 }
 
 /// The reports of all rounds so far.
@@ -60,15 +58,14 @@ impl Case {
         Self {
             what,
             counter: "sessions",
-            operation: "session",
         }
     }
 
-    /// A load whose CPU time and rate are for one fetched message.
+    /// A load whose figures are for one fetched message.
     pub(super) const fn of_drains(what: &'static str) -> Self {
         Self {
+            what,
             counter: "messages",
-            ..Self::of_polls(what)
         }
     }
 
@@ -77,7 +74,6 @@ impl Case {
         Self {
             what,
             counter: "mails",
-            operation: "mail",
         }
     }
 }
@@ -95,39 +91,32 @@ impl Comparison {
         }
     }
 
-    /// The CPU time of one side, as a multiple of that of another.
-    pub(super) fn line(&self, quantity: Quantity, case: Case, of: Side, to: Side) -> Figure {
-        let measured = self.ratio(case, of, to);
-        quantity.of(measured)
+    fn find(&self, case: Case, side: Side) -> Option<&Series> {
+        self.series.iter().find(|it| it.is(case, side))
     }
 
-    /// The median of the ratios of each round; none if a side was not measured.
-    fn ratio(&self, case: Case, of: Side, to: Side) -> Option<f64> {
-        let cpu = |side| {
-            self.series
-                .iter()
-                .find(|it| it.is(case, side))
-                .map(Series::cpu)
-        };
-        median(cpu(of)?.zip(cpu(to)?).map(|(of, to)| of / to))
+    /// The CPU time of a side as a multiple of cassmail's: the median of the ratios of each round.
+    fn ratio(&self, case: Case, side: Side) -> Option<f64> {
+        let (other, own) = (self.find(case, side)?, self.find(case, Side::Cassmail)?);
+        median(other.cpu().zip(own.cpu()).map(|(other, own)| other / own))
     }
 
-    /// The medians, with the sides of each load next to each other.
+    /// A row for each load, with the CPU time of each side.
     pub(super) fn table(&self) -> Table {
-        let mut table = Table::new(&[
-            "load",
-            "server",
-            "CPU ms",
-            "least to most",
-            "to cassmail",
-            "per second",
-            "p50 ms",
-            "p99 ms",
-        ]);
-        let mut all: Vec<_> = self.series.iter().collect();
-        all.sort_by_key(|series| self.series.iter().position(|it| it.case == series.case));
-        for series in all {
-            table.row(series.cells(self.ratio(series.case, series.side, Side::Cassmail)));
+        let mut others = vec![Side::OtherBuild, Side::Peer, Side::Floor];
+        others.retain(|side| self.series.iter().any(|it| it.side == *side));
+        let mut head = vec!["CPU ms", "cassmail"];
+        head.extend(others.iter().flat_map(|side| [side.name(), "times"]));
+        let mut table = Table::new(&head);
+        let cell = |series: &Series| Spread::of(series.cpu()).cell(4);
+        for own in self.series.iter().filter(|it| it.side == Side::Cassmail) {
+            let mut row = vec![own.case.what.to_owned(), cell(own)];
+            for &side in &others {
+                let ratio = self.ratio(own.case, side).map(|it| format!("{it:.2}"));
+                let cells = [self.find(own.case, side).map(cell), ratio];
+                row.extend(cells.map(Option::unwrap_or_default));
+            }
+            table.row(row);
         }
         table
     }
@@ -152,32 +141,6 @@ impl Series {
             .iter()
             .map(|load| load.cpu_per(self.case.counter))
     }
-
-    fn cells(&self, to_cassmail: Option<f64>) -> Vec<String> {
-        let cell = |figure: Option<f64>, decimals: usize| {
-            figure.map_or_else(|| "-".to_owned(), |figure| format!("{figure:.decimals$}"))
-        };
-        let [least, most] = [f64::min, f64::max].map(|pick| cell(self.cpu().reduce(pick), 4));
-        let (
-            Case {
-                what,
-                counter,
-                operation,
-            },
-            loads,
-        ) = (self.case, || self.loads.iter());
-        let latency = |which| median(loads().map(|load| load.latency(operation, which)));
-        vec![
-            what.to_owned(),
-            self.side.name().to_owned(),
-            cell(median(self.cpu()), 4),
-            format!("{least} to {most}"),
-            cell(to_cassmail, 2),
-            cell(median(loads().map(|load| load.rate(counter))), 0),
-            cell(latency("p50"), 2),
-            cell(latency("p99"), 2),
-        ]
-    }
 }
 
 #[cfg(test)]
@@ -201,14 +164,14 @@ mod tests {
             comparison.add(POLL, Side::Cassmail, load(own));
             comparison.add(POLL, Side::Peer, load(peer));
         }
-        let ratio = |case, side| comparison.ratio(case, side, Side::Cassmail);
+        let ratio = |case, side| comparison.ratio(case, side);
         assert_eq!(ratio(POLL, Side::Peer), Some(4.0));
         assert_eq!(ratio(POLL, Side::Floor), None);
         assert_eq!(ratio(MAIL, Side::Peer), None);
     }
 
     #[test]
-    fn the_servers_of_a_load_are_in_adjacent_rows() {
+    fn the_servers_of_a_load_are_in_one_row() {
         let mut comparison = Comparison::default();
         for (side, seconds) in [(Side::Cassmail, 1.0), (Side::Peer, 3.0)] {
             comparison.add(POLL, side, load(seconds));
@@ -217,10 +180,8 @@ mod tests {
         let text = comparison.table().text().replace(' ', "");
         let rows: Vec<_> = text.lines().skip(2).collect();
         let expected = [
-            "|poll|cassmail|1.0000|1.0000to1.0000|1.00|0|0.00|0.00|",
-            "|poll|peer|3.0000|3.0000to3.0000|3.00|0|0.00|0.00|",
-            "|mail|cassmail|2.0000|2.0000to2.0000|1.00|0|0.00|0.00|",
-            "|mail|peer|6.0000|6.0000to6.0000|3.00|0|0.00|0.00|",
+            "|poll|1.0000(1.0000to1.0000)|3.0000(3.0000to3.0000)|3.00|",
+            "|mail|2.0000(2.0000to2.0000)|6.0000(6.0000to6.0000)|3.00|",
         ];
         assert_eq!(rows, expected);
     }

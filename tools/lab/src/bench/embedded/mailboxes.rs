@@ -10,23 +10,6 @@ use super::{Bench, PartReport};
 use crate::bench::generator::{Floor, Load, MeasuredPort};
 use crate::bench::measure::{RUN_TIMEOUT, expect};
 use crate::bench::place::Place;
-use crate::bench::summary::Quantity;
-
-const FLOOR_POLL_FEW: Quantity = Quantity::new(
-    "poll in clear, 80 mailboxes: CPU, to that of the floor",
-    "times",
-    2,
-);
-const FLOOR_POLL_MANY: Quantity = Quantity::new(
-    "poll in clear, 100 000 mailboxes: CPU, to that of the floor",
-    "times",
-    2,
-);
-const FLOOR_DRAIN: Quantity = Quantity::new(
-    "drain in clear, pipelined: CPU, to that of the floor",
-    "times",
-    2,
-);
 
 /// Default hashes would take an hour to create and to check. After the first login of an account,
 /// its hash makes no difference.
@@ -72,15 +55,9 @@ pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
     let mut comparison = Comparison::default();
     run.with_few(drained, &mut comparison)?;
     run.with_many(drained.next(many), &mut comparison)?;
-    let ratios = [
-        (FLOOR_POLL_FEW, POLL_FEW),
-        (FLOOR_POLL_MANY, POLL_MANY),
-        (FLOOR_DRAIN, DRAIN),
-    ];
-    let line = |(quantity, case)| comparison.line(quantity, case, Side::Cassmail, Side::Floor);
     Ok(PartReport {
-        lines: ratios.map(line).into(),
-        details: comparison.table(),
+        lines: Vec::new(),
+        table: Some(comparison.table()),
         loads: comparison.json(),
         peers: None,
     })

@@ -62,7 +62,8 @@ struct Bench<'o> {
 /// The results of a part.
 struct PartReport {
     lines: Vec<Figure>,
-    details: Table,
+    /// The table that stands before `lines`.
+    table: Option<Table>,
     /// The reports of the load generator.
     loads: Value,
     /// The names and versions of the servers that ran next to cassmail.
@@ -121,24 +122,23 @@ impl<'o> Bench<'o> {
 
 impl PartReport {
     fn text(&self, machine: &MachineInfo, bench: &Bench) -> String {
-        let main_figures = summary::table(&self.lines);
+        let lines = (!self.lines.is_empty()).then(|| summary::table(&self.lines));
+        let tables: Vec<_> = self.table.iter().chain(&lines).map(Table::text).collect();
         let options = bench.options;
-        let mut here = machine.table();
-        here.row(vec![
-            "store".into(),
-            options.store.clone() + options.doubt(),
-        ]);
-        let peers = self.peers.as_deref().unwrap_or("none");
-        here.row(vec!["peers".into(), peers.to_owned()]);
-        here.row(vec!["rounds".into(), bench.rounds.to_string()]);
+        let peers = self.peers.as_ref().map(|peers| format!(" Peers: {peers}."));
         // The rows name the amounts of a whole run.
         let note = if options.quick {
-            "A quick run: a small part of the work, which proves nothing.\n\n"
+            " A quick run, which proves nothing."
         } else {
             ""
         };
-        let [main_figures, details, here] = [&main_figures, &self.details, &here].map(Table::text);
-        format!("{main_figures}\n{note}{details}\n{here}")
+        format!(
+            "{}\n{}Store {}.{}{note}\n",
+            tables.join("\n"),
+            machine.line(options),
+            options.store,
+            peers.unwrap_or_default()
+        )
     }
 
     fn json(&self) -> Value {

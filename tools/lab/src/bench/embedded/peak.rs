@@ -16,45 +16,13 @@ use crate::bench::report::{Table, median};
 use crate::bench::spread::Spread;
 use crate::bench::summary::{self, Figure, Quantity};
 
-const ACCEPT_CPU: Quantity = Quantity::new(
-    "SMTP accept to synced 250, 10 KiB, 32 open connections, pipelined: CPU per mail",
-    "ms",
-    3,
-);
-const ACCEPT_CPU_OF_POSTFIX: Quantity =
-    Quantity::new("the same: CPU of Postfix, to that of cassmail", "times", 1);
-const ACCEPT_RATE: Quantity = Quantity::new(
-    "the same: mails per second, to Postfix writing Maildir",
-    "times",
-    1,
-);
-const POLL_CPU: Quantity = Quantity::new(
-    "POP3 poll (connect, login, STAT, UIDL, QUIT), 100 messages: CPU per session",
-    "ms",
-    3,
-);
-const POLL_RATE: Quantity = Quantity::new("the same: sessions per second, to Dovecot", "times", 1);
-const DRAIN_CPU: Quantity = Quantity::new(
-    "drain (RETR and DELE of all, QUIT): CPU per message, to Dovecot",
-    "times",
-    2,
-);
-const STAT: Quantity = Quantity::new(
-    "mailbox of 100 000 messages, warm: login to the answer to STAT",
-    "ms",
-    1,
-);
-const MEMORY_IDLE: Quantity = Quantity::new("memory of the process, idle", "MiB", 1);
-const MEMORY_CROWD: Quantity = Quantity::new("memory while 1000 connections deliver", "MiB", 1)
-    .at_most(summary::MAX_MEMORY_MIB);
+const STAT: Quantity = Quantity::new("login to STAT, 100,000 messages, warm", "ms", 1);
+const MEMORY_IDLE: Quantity = Quantity::new("memory, idle", "MiB", 1);
+const MEMORY_CROWD: Quantity =
+    Quantity::new("memory, 1000 senders", "MiB", 1).at_most(summary::MAX_MEMORY_MIB);
 const MEMORY_LARGE: Quantity =
-    Quantity::new("memory while receiving 32 mails of 25 MB at once", "MiB", 1)
-        .at_most(summary::MAX_MEMORY_MIB);
-const START: Quantity = Quantity::new(
-    "start of the process to the first 220, with 100 000 messages",
-    "ms",
-    1,
-);
+    Quantity::new("memory, 32 senders of 25 MB", "MiB", 1).at_most(summary::MAX_MEMORY_MIB);
+const START: Quantity = Quantity::new("start with 100,000 messages", "ms", 1);
 
 /// All measured figures.
 struct EmbeddedResults {
@@ -80,7 +48,7 @@ pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
     let figures = measure_all(&bench.generator, &cassmail, service, peers, &workload)?;
     Ok(PartReport {
         lines: figures.lines(),
-        details: figures.details(),
+        table: Some(figures.table()),
         loads: figures.json(),
         peers: versions,
     })
@@ -125,23 +93,7 @@ impl EmbeddedResults {
             .iter()
             .map(|start| start.as_secs_f64() * 1e3)
             .collect();
-        let ours = |figure: fn(&ServerRound) -> f64| median(self.ours.iter().map(figure));
-        // The comparison with Postfix counts mails in the mailbox. For cassmail, that is the time
-        // of the 250.
-        let to_postfix = self.ratio(|us| us.accept.rate("mails"), delivered);
-        let to_dovecot = self.ratio(|us| us.poll.rate("sessions"), |it| it.poll.rate("sessions"));
-        let drain = |it: &ServerRound| it.drain.cpu_per("messages");
-        let accept = |it: &ServerRound| it.accept.cpu_per("mails");
         let measured = [
-            (ACCEPT_CPU, ours(accept)),
-            (
-                ACCEPT_CPU_OF_POSTFIX,
-                self.ratio(accept, accept).map(f64::recip),
-            ),
-            (ACCEPT_RATE, to_postfix),
-            (POLL_CPU, ours(|us| us.poll.cpu_per("sessions"))),
-            (POLL_RATE, to_dovecot),
-            (DRAIN_CPU, self.ratio(drain, drain)),
             (
                 STAT,
                 Some(cassmail_only.large.latency("login to STAT", "p50")),
@@ -155,37 +107,14 @@ impl EmbeddedResults {
         measured.into_iter().map(line).collect()
     }
 
-    /// The median of the ratios of each round.
-    fn ratio(
-        &self,
-        us: impl Fn(&ServerRound) -> f64,
-        them: impl Fn(&ServerRound) -> f64,
-    ) -> Option<f64> {
-        let rounds = self.ours.iter().zip(&self.peers);
-        median(rounds.map(|(ours, theirs)| us(ours) / them(theirs)))
-    }
-
-    fn details(&self) -> Table {
+    fn table(&self) -> Table {
         let mut sides = Table::new(&["what", "cassmail", "peer"]);
-        for (what, decimals, figure) in DETAILS {
+        for (what, decimals, figure) in ROWS {
             let of = |rounds: &[ServerRound]| match rounds {
                 [] => "-".to_owned(),
                 _ => Spread::of(rounds.iter().map(figure)).cell(decimals),
             };
             sides.row(vec![what.to_owned(), of(&self.ours), of(&self.peers)]);
-        }
-        let cassmail_only = &self.cassmail_only;
-        for (what, figure) in [
-            (
-                "poll before anything was removed: CPU ms per session",
-                format!("{:.3}", cassmail_only.fresh.cpu_per("sessions")),
-            ),
-            (
-                "memory after all this, with nothing to do, MiB",
-                format!("{:.0}", cassmail_only.used),
-            ),
-        ] {
-            sides.row(vec![what.to_owned(), figure, "-".to_owned()]);
         }
         sides
     }
@@ -229,35 +158,20 @@ fn delivered(round: &ServerRound) -> f64 {
 }
 
 /// A figure of a round, with its decimals.
-type Detail = (&'static str, usize, fn(&ServerRound) -> f64);
+type Row = (&'static str, usize, fn(&ServerRound) -> f64);
 
-const DETAILS: [Detail; 14] = [
-    ("accept: mails/s acknowledged", 0, |it| {
-        it.accept.rate("mails")
-    }),
+const ROWS: [Row; 9] = [
     ("accept: mails/s until idle", 0, delivered),
     ("accept: CPU ms per mail", 3, |it| {
         it.accept.cpu_per("mails")
     }),
-    ("accept: ms per mail, p50", 2, |it| {
-        it.accept.latency("mail", "p50")
-    }),
     ("accept: ms per mail, p99", 2, |it| {
         it.accept.latency("mail", "p99")
-    }),
-    ("accept: ms per mail, max", 2, |it| {
-        it.accept.latency("mail", "max")
     }),
     ("accept: memory, MiB", 0, |it| memory(&it.accept)),
     ("poll: sessions/s", 0, |it| it.poll.rate("sessions")),
     ("poll: CPU ms per session", 3, |it| {
         it.poll.cpu_per("sessions")
-    }),
-    ("poll: ms per session, p50", 2, |it| {
-        it.poll.latency("session", "p50")
-    }),
-    ("poll: ms per session, p99", 2, |it| {
-        it.poll.latency("session", "p99")
     }),
     ("drain: messages/s", 0, |it| it.drain.rate("messages")),
     ("drain: CPU ms per message", 4, |it| {

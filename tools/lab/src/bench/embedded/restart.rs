@@ -11,16 +11,11 @@ use super::{Bench, PartReport};
 use crate::bench::certificate::Certificate;
 use crate::bench::generator::Load;
 use crate::bench::measure::RUN_TIMEOUT;
-use crate::bench::report::Table;
 use crate::bench::summary::{Figure, Quantity};
 
-const RESTART_REFUSED: Quantity = Quantity::new(
-    "the first poll of each account after a start, 167 a second: polls not served",
-    "",
-    0,
-)
-.at_most(0.0);
-const RESTART_LATENCY: Quantity = Quantity::new("the same: time of a served poll, p99", "ms", 0);
+const RESTART_REFUSED: Quantity = Quantity::new("polls not served", "", 0).at_most(0.0);
+const RESTART_CPU: Quantity = Quantity::new("CPU per poll", "ms", 2);
+const RESTART_LATENCY: Quantity = Quantity::new("time of a poll, p99", "ms", 0);
 
 /// Polls per second: those of 10,000 clients that poll once a minute.
 const RATE: u32 = 167;
@@ -49,9 +44,12 @@ pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
     // Long enough for a server that checks ten passwords a second.
     let timeout = Duration::from_millis(100) * accounts.count;
     let load = polls.report(RUN_TIMEOUT + timeout)?;
+    for (kind, error) in load.0["errors"].as_object().into_iter().flatten() {
+        say(&format!("{kind}: {error}"));
+    }
     Ok(PartReport {
         lines: lines(&load, accounts.count),
-        details: details(&load, accounts.count),
+        table: None,
         loads: load.0,
         peers: None,
     })
@@ -59,31 +57,11 @@ pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
 
 fn lines(load: &Load, accounts: u32) -> Vec<Figure> {
     let served = u32::try_from(load.number("succeeded")).unwrap_or(u32::MAX);
-    let measured = [
-        (RESTART_REFUSED, accounts.saturating_sub(served).into()),
-        (RESTART_LATENCY, load.latency("session", "p99")),
-    ];
-    let line = |(quantity, measured)| Quantity::of(quantity, measured);
-    measured.map(line).into()
-}
-
-fn details(load: &Load, accounts: u32) -> Table {
-    let mut table = Table::new(&["what", "measured"]);
-    table.row(vec!["accounts".into(), accounts.to_string()]);
-    let cpu = format!("{:.2}", load.cpu_per("sessions"));
-    table.row(vec!["CPU ms per served poll".into(), cpu]);
-    for which in ["p50", "p99", "max"] {
-        let latency = format!("{:.1}", load.latency("session", which));
-        table.row(vec![format!("ms per served poll, {which}"), latency]);
-    }
-    for (kind, error) in load.0["errors"].as_object().into_iter().flatten() {
-        let first = error["first"].as_str().unwrap_or_default();
-        table.row(vec![
-            format!("{kind} ({first})"),
-            error["count"].to_string(),
-        ]);
-    }
-    table
+    vec![
+        RESTART_REFUSED.of(f64::from(accounts.saturating_sub(served))),
+        RESTART_CPU.of(load.cpu_per("sessions")),
+        RESTART_LATENCY.of(load.latency("session", "p99")),
+    ]
 }
 
 #[cfg(test)]

@@ -12,28 +12,6 @@ use crate::bench::generator::{Load, Target};
 use crate::bench::measure::{RUN_TIMEOUT, expect};
 use crate::bench::peers::Peers;
 use crate::bench::place::Place;
-use crate::bench::summary::Quantity;
-
-const USERS_POLL_RSA: Quantity = Quantity::new(
-    "poll with RSA: CPU of Dovecot, to that of cassmail",
-    "times",
-    1,
-);
-const USERS_POLL_AT_RATE: Quantity = Quantity::new(
-    "poll with ECDSA, 100 a second: CPU of Dovecot, to that of cassmail",
-    "times",
-    1,
-);
-const USERS_POLL_LARGE: Quantity = Quantity::new(
-    "poll of 2000 messages with ECDSA: CPU of Dovecot, to that of cassmail",
-    "times",
-    1,
-);
-const USERS_MAIL_AT_RATE: Quantity = Quantity::new(
-    "mail with STARTTLS, real sizes, 100 a second: CPU of Postfix, to that of cassmail",
-    "times",
-    1,
-);
 
 /// Operations per second of the open loops.
 const RATE: u32 = 100;
@@ -89,16 +67,9 @@ pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
         &Certificate::create_rsa(folder.path())?,
         &mut comparison,
     )?;
-    let ratios = [
-        (USERS_POLL_RSA, POLL_RSA),
-        (USERS_POLL_AT_RATE, POLL_AT_RATE),
-        (USERS_POLL_LARGE, POLL_LARGE),
-        (USERS_MAIL_AT_RATE, MAIL_AT_RATE),
-    ];
-    let line = |(quantity, case)| comparison.line(quantity, case, Side::Peer, Side::Cassmail);
     Ok(PartReport {
-        lines: ratios.map(line).into(),
-        details: comparison.table(),
+        lines: Vec::new(),
+        table: Some(comparison.table()),
         loads: comparison.json(),
         peers,
     })

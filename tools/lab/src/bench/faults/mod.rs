@@ -19,7 +19,7 @@ use super::cluster::Ring;
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::Place;
-use super::report::{Table, write_json, write_section};
+use super::report::{DETAILS, Table, write_json, write_section};
 use fault::ClusterFault;
 use result::FaultResult;
 use setup::FaultSetup;
@@ -50,7 +50,7 @@ pub(super) fn run(options: &Options, names: &[String]) -> Result<()> {
         }
     }
     drop(setup);
-    let text = table(&outcomes, &machine);
+    let text = table(&outcomes, &machine.line(options));
     say(&format!("\n{text}"));
     let json = json!({
         "machine": machine.json(),
@@ -92,7 +92,7 @@ fn seconds(time: Duration) -> String {
     format!("{:.1} s", time.as_secs_f64())
 }
 
-fn table(outcomes: &[FaultResult], machine: &MachineInfo) -> String {
+fn table(outcomes: &[FaultResult], machine: &str) -> String {
     let mut faults = Table::new(&[
         "fault",
         "acknowledged",
@@ -108,5 +108,6 @@ fn table(outcomes: &[FaultResult], machine: &MachineInfo) -> String {
     for outcome in outcomes {
         faults.row(outcome.cells());
     }
-    format!("{}\n{}", faults.text(), machine.table().text())
+    let main = faults.without(&["removed", "to other servers", "reported"]);
+    format!("{}\n{machine}{DETAILS}{}", main.text(), faults.text())
 }

@@ -19,45 +19,22 @@ use super::options::Options;
 use super::peers::OldServerPeer;
 use super::people::write_passwords;
 use super::place::Place;
-use super::report::{Table, write_json, write_section};
+use super::report::{DETAILS, Table, write_json, write_section};
 use super::summary::{self, Figure, Quantity};
 use import_run::{COLUMNS, ExpectedMail, ImportRun};
 use old_mailboxes::OldMailboxes;
 
-const MOVE_FILES: Quantity = Quantity::new(
-    "messages of 10 KiB imported from Maildirs, per second",
-    "",
-    0,
-);
-const MOVE_FROM_SERVER: Quantity = Quantity::new(
-    "the same by POP3 from Dovecot, eight mailboxes at a time",
-    "",
-    0,
-);
-const MOVE_MEMORY: Quantity = Quantity::new("memory of the command, most of all imports", "MiB", 1)
-    .at_most(summary::MAX_MEMORY_MIB);
-const MOVE_REPEATED_IMPORT: Quantity = Quantity::new(
-    "an import that finds nothing new: mailboxes per minute, from the slower source",
-    "",
-    0,
-);
-const MOVE_DELIVERIES: Quantity = Quantity::new(
-    "deliveries during an import, p99, to that without one",
-    "times",
-    1,
-);
-const MOVE_EXPORT: Quantity = Quantity::new(
-    "messages of 1 KiB exported to a thousand Maildirs, per second",
-    "",
-    0,
-);
+const MOVE_FILES: Quantity = Quantity::new("messages/s from Maildirs", "", 0);
+const MOVE_FROM_SERVER: Quantity = Quantity::new("messages/s by POP3", "", 0);
+const MOVE_MEMORY: Quantity =
+    Quantity::new("peak memory of the command", "MiB", 1).at_most(summary::MAX_MEMORY_MIB);
+const MOVE_REPEATED_IMPORT: Quantity = Quantity::new("unchanged mailboxes per minute", "", 0);
+const MOVE_DELIVERIES: Quantity =
+    Quantity::new("p99 of deliveries, with / without an import", "times", 1);
+const MOVE_EXPORT: Quantity = Quantity::new("messages/s exported, 1 KiB each", "", 0);
 const MOVE_ACCOUNTS: Quantity =
-    Quantity::new("10 000 accounts with SHA-512 hashes imported", "s", 2);
-const MOVE_LOGIN: Quantity = Quantity::new(
-    "the first login with such a hash, longer than later ones by",
-    "ms",
-    1,
-);
+    Quantity::new("importing 10,000 accounts with SHA-512 hashes", "s", 2);
+const MOVE_LOGIN: Quantity = Quantity::new("extra time of their first login", "ms", 1);
 
 const RUN_TIMEOUT: Duration = Duration::from_mins(10);
 
@@ -437,25 +414,22 @@ impl MoveResults {
             cells.extend(load.delivery_cells());
             deliveries.row(cells);
         }
-        let mut here = machine.table();
-        let old_server = old_server.unwrap_or("none").to_owned();
-        here.row(vec!["old server".into(), old_server]);
         let LoginTimes {
             first,
             second,
             later,
         } = self.logins;
         format!(
-            "Store {}{}; {} accounts. Median time of a login: {first:.1} ms with the hash of the \
-             old server, {second:.1} ms with the one that replaces it, {later:.1} ms later.\n\n\
-             {}\n{}\n{}\n{}",
-            options.store,
-            options.doubt(),
-            size.accounts,
+            "{}\n{}Store {}, {} accounts. Peer: {}.\n{DETAILS}{}\n{}\n\
+             Median time of a login: {first:.1} ms with the hash of the old server, \
+             {second:.1} ms with the one that replaces it, {later:.1} ms later.",
             summary::table(lines).text(),
+            machine.line(options),
+            options.store,
+            size.accounts,
+            old_server.unwrap_or("none"),
             imports.text(),
             deliveries.text(),
-            here.text(),
         )
     }
 }

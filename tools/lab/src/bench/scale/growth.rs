@@ -14,7 +14,7 @@ use super::procedures::{STEPS, Step};
 use crate::bench::clock;
 use crate::bench::evaluation::Section;
 use crate::bench::place::Place;
-use crate::bench::report::Table;
+use crate::bench::report::{DETAILS, Table};
 use crate::cassandra::RING_DELAY;
 
 const MAILBOXES: u32 = 100;
@@ -126,15 +126,16 @@ impl Growth {
     pub(super) fn section(&self, conditions: &str) -> Section {
         let [old, new] = &self.checks;
         let text = format!(
-            "{}\nIn all, {} mails were acknowledged and {} removed; {} attempts were repeated. At \
-             the end, {} were lost,\nchanged, duplicated or back after their removal in dc1, and \
-             {} in dc2.\n\n{conditions}",
-            self.table().text(),
+            "{} mails were acknowledged and {} removed; {} attempts were repeated. The worst \
+             check found\n{} errors; the last ones {} in dc1 and {} in dc2.\n\n\
+             {conditions}{DETAILS}{}",
             old.acknowledged,
             old.removed,
             self.timeline.retries,
+            self.broken(),
             old.broken,
             new.broken,
+            self.table().text(),
         );
         Section {
             name: "growth",

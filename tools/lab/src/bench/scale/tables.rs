@@ -6,7 +6,7 @@ use super::throughput::{Round, Throughput};
 use super::usage::{MachineUsage, Usage};
 use super::{Shape, Topology};
 use crate::bench::evaluation::Section;
-use crate::bench::report::Table;
+use crate::bench::report::{DETAILS, Table};
 use crate::bench::spread::Spread;
 use crate::plot::{Axis, Plot, Point, Series, Style};
 
@@ -22,14 +22,17 @@ const SERIES: [(Topology, &str); 3] = [
 /// A row of the table of costs: its name, its decimals, and its figure in one round.
 type CostRow = (&'static str, usize, fn(&Round) -> f64);
 
+/// The document has this many rows of [`COSTS`].
+const MAIN_COSTS: usize = 3;
+
 const COSTS: [CostRow; 10] = [
     ("CPU ms, cassmail", 2, |it| cpu_ms(it, |it| it.cassmail)),
     ("CPU ms, Cassandra", 2, |it| cpu_ms(it, |it| it.cassandra)),
-    ("of that, JIT compilers", 2, |it| {
-        cpu_ms(it, |it| it.compilers)
-    }),
     ("requests of cassmail", 2, |it| {
         it.traffic.requested / it.succeeded
+    }),
+    ("CPU ms, JIT compilers", 2, |it| {
+        cpu_ms(it, |it| it.compilers)
     }),
     ("requests that Cassandra got", 2, |it| {
         it.traffic.received / it.succeeded
@@ -80,14 +83,13 @@ impl Clusters {
             text: format!("{}\n{conditions}", self.throughput().text()),
             is_complete,
         };
-        let (mails, polls) = (self.costs(Work::Mails), self.costs(Work::Polls));
+        let [mails, polls] = [Work::Mails, Work::Polls].map(|it| self.costs(it, &COSTS).text());
+        let main = self.costs(Work::Mails, &COSTS[..MAIN_COSTS]).text();
         let costs = Section {
             name: "nodes",
             plots: vec![("scale-cost", self.cost_plot())],
             text: format!(
-                "For each mail:\n\n{}\nFor each poll:\n\n{}\n{conditions}",
-                mails.text(),
-                polls.text()
+                "{main}\n{conditions}{DETAILS}For each mail:\n\n{mails}\nFor each poll:\n\n{polls}"
             ),
             is_complete,
         };
@@ -121,12 +123,12 @@ impl Clusters {
         table
     }
 
-    fn costs(&self, work: Work) -> Table {
+    fn costs(&self, work: Work, rows: &[CostRow]) -> Table {
         let names: Vec<String> = self.0.iter().map(|(shape, _)| shape.name()).collect();
         let head = ["machines/replicas"].into_iter();
         let head: Vec<&str> = head.chain(names.iter().map(String::as_str)).collect();
         let mut table = Table::new(&head);
-        for (name, decimals, figure) in COSTS {
+        for &(name, decimals, figure) in rows {
             let medians = self.0.iter().map(|it| spread(&it.1, work, figure).median);
             let cells = medians.map(|median| format!("{median:.decimals$}"));
             table.row([name.to_owned()].into_iter().chain(cells).collect());
@@ -239,7 +241,10 @@ mod tests {
 
     #[test]
     fn costs_are_those_of_all_machines_for_one_mail() {
-        let table = clusters().costs(Work::Mails).text().replace(' ', "");
+        let table = clusters()
+            .costs(Work::Mails, &COSTS)
+            .text()
+            .replace(' ', "");
         for row in [
             "|CPUms,Cassandra|2.00|2.40|6.00|6.67|",
             "|quotaused,%|100|100|100|100|",

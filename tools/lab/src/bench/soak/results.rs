@@ -9,33 +9,21 @@ use super::{SoakWorkload, USER_COUNT};
 use crate::bench::generator::{BROKEN, Load};
 use crate::bench::machine::MachineInfo;
 use crate::bench::options::Options;
-use crate::bench::report::Table;
+use crate::bench::report::{DETAILS, Table};
 use crate::bench::summary::{self, Figure, Quantity};
 
-const SOAK_MEMORY: Quantity = Quantity::new(
-    "memory of the process at any time, without the cache of the index",
-    "MiB",
-    0,
-)
-.at_most(summary::MAX_MEMORY_MIB);
-const SOAK_JOURNAL: Quantity =
-    Quantity::new("journal of the index at any time", "MB", 0).at_most(128.0);
-const SOAK_MAX_LATENCY: Quantity = Quantity::new("the longest that a delivery took", "s", 2);
+const SOAK_MEMORY: Quantity = Quantity::new("peak memory, without the index cache", "MiB", 0)
+    .at_most(summary::MAX_MEMORY_MIB);
+const SOAK_JOURNAL: Quantity = Quantity::new("largest journal", "MB", 0).at_most(128.0);
+const SOAK_MAX_LATENCY: Quantity = Quantity::new("slowest delivery", "s", 2);
 const SOAK_UPKEEP_MEMORY: Quantity =
-    Quantity::new("a check and a backup at half load: more memory", "MiB", 0);
-const SOAK_UPKEEP_RATE: Quantity = Quantity::new("the same: fewer mails per second", "%", 1);
-const SOAK_STOP: Quantity = Quantity::new("an orderly stop, at once after the load", "s", 2);
-const SOAK_START: Quantity = Quantity::new(
-    "start of the process to the first 220, after kill -9 under load",
-    "s",
-    2,
-);
-const SOAK_BROKEN: Quantity = Quantity::new(
-    "messages lost, duplicated, damaged, or back after they were removed",
-    "",
-    0,
-)
-.at_most(0.0);
+    Quantity::new("check and backup at half load: extra memory", "MiB", 0);
+const SOAK_UPKEEP_RATE: Quantity =
+    Quantity::new("check and backup at half load: lost throughput", "%", 1);
+const SOAK_STOP: Quantity = Quantity::new("orderly stop", "s", 2);
+const SOAK_START: Quantity = Quantity::new("start after kill -9", "s", 2);
+const SOAK_BROKEN: Quantity =
+    Quantity::new("messages lost, duplicated, damaged or resurrected", "", 0).at_most(0.0);
 
 /// Bytes of its tables that the index may keep in memory: `index_cache` of the embedded store.
 const INDEX_CACHE_SIZE: u64 = 8 * 1024 * 1024;
@@ -168,15 +156,14 @@ pub(super) fn text(
         parts.row(part.cells());
     }
     format!(
-        "Store {}{}; {} messages of 600 octets in {USER_COUNT} mailboxes, then load; \
-         {} acknowledged, {} removed.\n\n{}\n{}\n{}",
+        "{}\n{}Store {}, filled with {} messages in {USER_COUNT} mailboxes.\n\
+         {DETAILS}{}\n{} acknowledged, {} removed.",
+        summary::table(lines).text(),
+        machine.line(options),
         options.store,
-        options.doubt(),
         workload.messages,
+        parts.text(),
         figures.verified.number("acknowledged"),
         figures.verified.number("removed"),
-        summary::table(lines).text(),
-        parts.text(),
-        machine.table().text(),
     )
 }

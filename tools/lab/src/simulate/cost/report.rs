@@ -21,7 +21,7 @@ pub(super) fn summary(all: &[Measurement], rate: u16) -> String {
         let name = format!("requests per {}", work.unit());
         row(&name, &|it| requests(it, "total"));
         if matches!(work, Work::Mails | Work::MailsWithQuota) {
-            row("the same without the trace", &|it| {
+            row("of these, not for the trace", &|it| {
                 requests(it, "without_trace")
             });
         }
@@ -155,7 +155,7 @@ mod tests {
     fn the_summary_has_the_busiest_partition_of_the_loads_and_not_that_of_idle_nodes() {
         let table = summary(&[measurement(10, "PutRow")], 100);
         assert_eq!(row(&table, "requests per mail"), ["3.25"]);
-        assert_eq!(row(&table, "the same without the trace"), ["3.00"]);
+        assert_eq!(row(&table, "of these, not for the trace"), ["3.00"]);
         assert_eq!(row(&table, "idle node: KiB per minute"), ["2.0"]);
         assert_eq!(
             row(&table, "busiest partition under load"),
