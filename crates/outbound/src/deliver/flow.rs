@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use cassmail_mail::{Address, RecipientResult, RemoteReply};
+use cassmail_mail::{Address, RecipientResult, RemoteReply, ReversePath};
 use cassmail_store::queue::{EntryState, QueueEntry};
 use cassmail_telemetry::FlowFailure;
 
 use super::outcome::{AttemptFacts, Results};
 use super::verdict::{Blame, NOT_SECURE_CODE};
-use crate::Outbound;
 use crate::queue::retry::released_at;
+use crate::{Outbound, is_return_address};
 
 /// Older messages say nothing: a few that are stuck fail all night, while no others are sent.
 const MAX_AGE: Duration = Duration::from_hours(1);
@@ -53,12 +53,13 @@ impl Outbound {
             .options
             .server_for(to.domain())
             .zip(self.options.smarthost.as_ref());
-        let is_general =
-            is_of_session && servers.is_some_and(|(used, all)| std::ptr::eq(used, all));
+        let is_smarthost = servers.is_some_and(|(used, all)| std::ptr::eq(used, all));
+        let is_general = is_of_session && is_smarthost;
         // Strangers decide what is forwarded, and who gets reports.
-        let is_of_user = entry.account.is_some();
+        let is_ours = entry.account.is_some()
+            || (is_smarthost && facts.blame(to) == Blame::None && forbids_forwards(entry, reply));
         let may_be_greylisted = entry.attempts == 0 && matches!(reply.code(), Some(400..500));
-        let is_telling = is_of_user
+        let is_telling = is_ours
             && !may_be_greylisted
             && self.time().since(released_at(entry)) < MAX_AGE
             && facts.blame(to) != Blame::Recipient
@@ -69,6 +70,14 @@ impl Outbound {
         };
         (is_general || is_telling).then_some(FlowFailure { reason, is_general })
     }
+}
+
+/// Whether a policy refuses the envelope of a forward, in which a stranger has chosen nothing.
+fn forbids_forwards(entry: &QueueEntry, reply: &RemoteReply) -> bool {
+    matches!(&entry.reverse_path, ReversePath::Mailbox(sender) if is_return_address(sender))
+        && reply
+            .status()
+            .is_some_and(|status| (status.subject(), status.detail()) == (7, 1))
 }
 
 /// A wrong address or domain, or a full mailbox (RFC 3463 3.2, 3.3).

@@ -86,3 +86,28 @@ async fn mail_of_users_does_not_show_that_receiving_works() {
     node.deliver(&["bob@here.example"], MESSAGE).await;
     assert_eq!(verdict(), FlowVerdict::Working);
 }
+
+#[tokio::test]
+async fn a_smarthost_that_takes_no_forwards_fails() {
+    for (reply, is_failing) in [
+        ("553 5.7.1 Sender not owned", true),
+        ("552 5.3.4 Too big", false),
+    ] {
+        let mut world = World::adjusted(|options| options.smarthost = Some(smarthost())).await;
+        let (administration, alias) = (&world.node.administration, "out@here.example");
+        administration
+            .add_alias(&address(alias), vec![address(ANN)])
+            .await
+            .unwrap();
+        world
+            .servers
+            .set(&format!("RCPT TO:<{ANN}>"), Some(Replies(reply)));
+        for _ in 0..5 {
+            world
+                .node
+                .deliver(&[alias], "From: a@far.example\r\n\r\n")
+                .await;
+        }
+        assert_eq!(failure(&mut world).is_some(), is_failing, "{reply}");
+    }
+}
