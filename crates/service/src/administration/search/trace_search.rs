@@ -399,13 +399,17 @@ impl TraceSearch {
         }
     }
 
-    /// The keys of an address: its spellings, and the accounts that it is or was.
+    /// The keys of an address: its spellings, also in the aliases of its domain, which may be its
+    /// former names; and the accounts that it is or was.
     async fn keys_of(&self, address: Option<&Address>) -> StoreResult<Vec<TraceKey>> {
         let Some(address) = address else {
             return Ok(Vec::new());
         };
-        let spellings = address.spellings();
-        let mut keys: Vec<_> = spellings.iter().map(TraceKey::address).collect();
+        let domains = self.with_aliases([address.domain().clone()].into()).await?;
+        let names = domains
+            .into_iter()
+            .flat_map(|domain| address.with_domain(domain).spellings());
+        let mut keys: Vec<_> = names.map(|name| TraceKey::address(&name)).collect();
         if let Some((kept, entry)) = self.directory.entry(address).await? {
             let generations = entry.generation();
             let first = generations

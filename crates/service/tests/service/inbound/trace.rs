@@ -139,7 +139,9 @@ async fn the_mail_of_a_user_is_blocked_and_found_by_its_author_and_found_after_a
         .rename_account(&address(BOB), &address(renamed))
         .await
         .unwrap();
-    for text in [author, renamed] {
+    let [old, new] = ["here.example", "new.example"].map(|name| name.parse().unwrap());
+    node.administration.rename_domain(&old, new).await.unwrap();
+    for text in [author, "sales@new.example", "robert@new.example"] {
         let found = node.trace_search.find_messages(&criteria(text)).await;
         assert_eq!(found.unwrap().messages.len(), 1, "{text}");
     }
