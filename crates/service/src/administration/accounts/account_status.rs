@@ -65,7 +65,7 @@ impl Administration {
         Ok(try_join_all(reads).await?.into_iter().flatten().collect())
     }
 
-    async fn read_status(
+    pub(crate) async fn read_status(
         &self,
         address: Address,
         of_domain: Quota,

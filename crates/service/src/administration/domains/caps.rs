@@ -2,15 +2,12 @@
 //! They are checked when an administrator changes something, never when mail arrives.
 
 use cassmail_mail::{AccountId, Address, Domain};
-use cassmail_store::directory::{AddressEntry, AddressFilter, Caps, Change, DomainEntry, Quota};
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use cassmail_store::directory::{AddressEntry, Caps, Change, DomainEntry, Quota};
 
-use super::AddressCounts;
 use super::cap_ledger::{CapLedger, CapTurn, CapUse, Tally, UNLIMITED};
+use super::{AccountWalk, AddressCounts};
 use crate::administration::older_nodes::NewerSetting;
-use crate::administration::{
-    AdminResult, Administration, AdministrationError, MAX_CONCURRENT_READS,
-};
+use crate::administration::{AdminResult, Administration, AdministrationError};
 
 /// A change of caps. Outer `None`: no change. Inner `None`: no cap.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -217,19 +214,18 @@ impl Administration {
             store: self.shared_store.clone(),
             ..self.clone()
         };
-        let (mut used, mut reads) = (CapUse::default(), Vec::new());
-        for (_, entry) in real.addresses_of(domain, AddressFilter::InUse).await? {
-            match entry {
-                AddressEntry::Account { id, .. } if under.caps.octets.is_some() => {
-                    reads.push(real.own_quota(id));
-                }
-                AddressEntry::Account { .. } => used.accounts += 1,
-                AddressEntry::Alias { .. } => used.aliases += 1,
-                AddressEntry::Removed { .. } => {}
+        let real = &real;
+        let read = |(_, id)| async move {
+            match under.caps.octets {
+                Some(_) => real.own_quota(id).await,
+                None => Ok(Some(Quota::default())),
             }
-        }
-        let reads = stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS);
-        let quotas: Vec<_> = reads.try_collect().await?;
+        };
+        let (counts, quotas) = AccountWalk::new(domain).finish(&*real.store, read).await?;
+        let used = CapUse {
+            aliases: counts.aliases.into(),
+            ..CapUse::default()
+        };
         let accounts = quotas.into_iter().flatten();
         Ok(accounts.fold(used, |used, quota| {
             used.plus(self.use_of_account(under, quota))

@@ -7,17 +7,16 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
-use cassmail_mail::{Address, Domain, Moment, UnixTime};
+use cassmail_mail::{Domain, Moment, UnixTime};
 use cassmail_store::Usage;
 use cassmail_store::directory::{AccountState, DomainEntry, Quota};
 use cassmail_telemetry::{chain, event};
 use parking_lot::Mutex;
 
+use super::AccountWalk;
 use crate::administration::accounts::AccountStatus;
 use crate::administration::accounts::account_status::StatusParts;
-use crate::administration::search::NamePattern;
-use crate::administration::search::name_scan::{NAMES_PER_READ, NameScan};
-use crate::administration::{AdminResult, Administration, MAX_CONCURRENT_READS};
+use crate::administration::{AdminResult, Administration};
 use crate::policy::quota::Fullness;
 
 /// How long a request counts itself: half of what a page may take.
@@ -99,7 +98,7 @@ impl FiguresCache {
     pub(crate) fn retain(&self, exists: impl Fn(&Domain) -> bool) {
         let mut state = self.0.lock();
         state.known.retain(|domain, _| exists(domain));
-        state.waiting.retain(|count| exists(&count.domain));
+        state.waiting.retain(|count| exists(&count.walk.domain));
     }
 
     fn needs_count(&self, domain: &Domain, now: Moment) -> bool {
@@ -120,23 +119,21 @@ impl FiguresCache {
 
 impl CacheState {
     fn is_counting(&self, domain: &Domain) -> bool {
-        self.running.as_ref() == Some(domain) || self.waiting.iter().any(|it| it.domain == *domain)
+        self.running.as_ref() == Some(domain)
+            || self.waiting.iter().any(|it| it.walk.domain == *domain)
     }
 
     fn take_next(&mut self) -> Option<DomainCount> {
         let next = self.waiting.pop_front();
-        self.running = next.as_ref().map(|count| count.domain.clone());
+        self.running = next.as_ref().map(|count| count.walk.domain.clone());
         next
     }
 }
 
 /// A count in progress.
 struct DomainCount {
-    domain: Domain,
+    walk: AccountWalk,
     quota: Quota,
-    scan: NameScan,
-    /// Accounts that were listed, and not read yet.
-    unread: Vec<Address>,
     figures: DomainFigures,
     /// When its first step began.
     begun_at: Option<Moment>,
@@ -147,18 +144,12 @@ struct DomainCount {
 impl DomainCount {
     fn new(domain: &DomainEntry) -> Self {
         Self {
-            domain: domain.name.clone(),
+            walk: AccountWalk::new(&domain.name),
             quota: domain.quota,
-            scan: NameScan::new(vec![domain.clone()], NamePattern::default()),
-            unread: Vec::new(),
             figures: DomainFigures::default(),
             begun_at: None,
             took: Duration::ZERO,
         }
-    }
-
-    fn is_done(&self) -> bool {
-        self.unread.is_empty() && self.scan.position().is_none()
     }
 }
 
@@ -175,10 +166,10 @@ impl Administration {
                 continue;
             }
             let mut count = DomainCount::new(domain);
-            while !count.is_done() && !self.is_past(deadline) {
+            while !count.walk.is_done() && !self.is_past(deadline) {
                 self.count_some(&mut count).await?;
             }
-            if count.is_done() {
+            if count.walk.is_done() {
                 self.remember(&count);
             } else {
                 self.count_later(count);
@@ -197,44 +188,36 @@ impl Administration {
     }
 
     async fn finish_count(&self, mut count: DomainCount) -> AdminResult<DomainFigures> {
-        while !count.is_done() {
+        while !count.walk.is_done() {
             self.count_some(&mut count).await?;
             tokio::task::yield_now().await;
         }
         Ok(self.remember(&count))
     }
 
-    /// Makes one step of a count: a read of names, or of some accounts.
+    /// Makes one step of a count.
     async fn count_some(&self, count: &mut DomainCount) -> AdminResult<()> {
         let begun_at = self.clock.now();
         if count.begun_at.is_none() {
             count.begun_at = Some(begun_at);
             count.figures.counted_at = self.clock.wall();
         }
-        if !count.unread.is_empty() {
-            let rest = count.unread.len().saturating_sub(MAX_CONCURRENT_READS);
-            let addresses = count.unread.split_off(rest);
-            let parts = StatusParts {
-                usage: true,
-                last_login: false,
-            };
-            for status in self.read_statuses(&addresses, count.quota, parts).await? {
-                count.figures.add(&status);
-            }
-        } else if let Some(batch) = count.scan.read(self, NAMES_PER_READ).await? {
-            let accounts = batch.names.iter().filter(|name| name.is_account);
-            count.unread = accounts.map(|name| batch.address(name)).collect();
-            count.figures.aliases += (batch.names.len() - count.unread.len()) as u64;
+        let parts = StatusParts {
+            usage: true,
+            last_login: false,
+        };
+        let quota = count.quota;
+        let read = |(address, _)| self.read_status(address, quota, parts);
+        for status in count.walk.step(&*self.store, read).await?.iter().flatten() {
+            count.figures.add(status);
         }
+        count.figures.aliases = count.walk.counts.aliases;
         count.took += self.clock.now().since(begun_at);
         Ok(())
     }
 
     fn remember(&self, count: &DomainCount) -> DomainFigures {
-        let mut figures = count.figures;
-        if figures.counted_at == UnixTime::default() {
-            figures.counted_at = self.clock.wall();
-        }
+        let figures = count.figures;
         let ended_at = self.clock.now();
         let known = KnownFigures {
             figures,
@@ -243,14 +226,14 @@ impl Administration {
             took: count.took,
         };
         let mut state = self.figures.0.lock();
-        state.known.insert(count.domain.clone(), known);
+        state.known.insert(count.walk.domain.clone(), known);
         figures
     }
 
     /// Leaves a count to the background, which counts one domain at a time.
     fn count_later(&self, count: DomainCount) {
         let mut state = self.figures.0.lock();
-        if state.is_counting(&count.domain) {
+        if state.is_counting(&count.walk.domain) {
             return;
         }
         state.waiting.push_back(count);

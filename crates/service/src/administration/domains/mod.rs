@@ -1,5 +1,6 @@
 //! Manages domains: their settings, and those that are an alias of another one.
 
+mod account_walk;
 pub(super) mod cap_ledger;
 mod caps;
 pub(super) mod domain_figures;
@@ -9,6 +10,7 @@ mod mta_sts;
 mod renaming;
 mod survey;
 
+pub use account_walk::AccountWalk;
 pub use caps::{CapsChange, CapsReport};
 pub use domain_figures::DomainFigures;
 pub use merge_effects::MergeEffects;
@@ -276,26 +278,16 @@ impl Administration {
     /// mailbox is listed for that.
     pub async fn usage_of(&self, name: &Domain) -> AdminResult<(AddressCounts, Usage)> {
         let domain = self.served(name).await?;
-        let mut total = Usage::default();
         if domain.alias_of.is_some() {
-            return Ok((AddressCounts::default(), total));
+            return Ok(Default::default());
         }
-        let entries = self
-            .addresses_of(&domain.name, AddressFilter::InUse)
-            .await?;
-        let mut reads = Vec::new();
-        for (_, entry) in &entries {
-            if let AddressEntry::Account { id, .. } = entry {
-                reads.push(self.quotas.counted(Receiver::new(*id, Quota::default())));
-            }
-        }
-        let mut reads = stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS);
-        while let Some(counted) = reads.try_next().await? {
-            let used = counted.used.unwrap_or_default();
-            total.messages += used.messages;
-            total.octets += used.octets;
-        }
-        Ok((AddressCounts::of(&entries), total))
+        let read = |(_, id)| async move {
+            let counted = self.quotas.counted(Receiver::new(id, Quota::default()));
+            Ok(counted.await?.used.unwrap_or_default())
+        };
+        let walk = AccountWalk::new(&domain.name);
+        let (counts, used) = walk.finish(&*self.store, read).await?;
+        Ok((counts, used.into_iter().fold(Usage::default(), Usage::plus)))
     }
 
     /// Sets the catch-all of a domain: mail for unknown addresses goes to `target`; without one it

@@ -1,12 +1,12 @@
 //! Counts the accounts of a domain, and finds those that need an administrator.
 
 use cassmail_directory::{Receiver, Resolution};
-use cassmail_mail::{Address, Domain};
-use cassmail_store::directory::{AddressEntry, AddressFilter, DomainEntry};
+use cassmail_mail::{AccountId, Address, Domain};
+use cassmail_store::directory::{AddressEntry, DomainEntry};
 use cassmail_store::{Records as _, Usage};
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use crate::administration::{AdminResult, Administration, MAX_CONCURRENT_READS};
+use super::AccountWalk;
+use crate::administration::{AdminResult, Administration};
 
 /// The state of one account.
 #[derive(Debug, Clone, Copy, Default)]
@@ -20,27 +20,23 @@ pub struct AccountSurvey {
 }
 
 impl Administration {
-    /// The states of at most `limit` accounts of a domain, in the order of their names.
+    /// The states of the next accounts of a walk.
     pub async fn survey_accounts(
         &self,
         domain: &DomainEntry,
-        after: Option<&Address>,
-        limit: usize,
+        walk: &mut AccountWalk,
     ) -> AdminResult<Vec<(Address, AccountSurvey)>> {
-        let (name, filter) = (domain.name.clone(), AddressFilter::Accounts);
-        let after = after.map(|address| address.local().clone());
-        let page = self.store.addresses(name, filter, after, limit).await?;
-        let reads = stream::iter(page).map(|(address, entry)| async move {
-            Ok((address, self.survey_entry(&entry, domain).await?))
-        });
-        reads.buffered(MAX_CONCURRENT_READS).try_collect().await
+        let read = |(address, id)| async move { Ok((address, self.survey(id, domain).await?)) };
+        walk.step(&*self.store, read).await
     }
 
     /// The state of an account by its stored address; nothing is true of a removed one.
     pub async fn survey_account(&self, address: &Address) -> AdminResult<AccountSurvey> {
         let domain = self.store.get_record::<DomainEntry>(address.domain());
         match (domain.await?, self.store.resolve(address.clone()).await?) {
-            (Some(domain), Some(entry)) => self.survey_entry(&entry, &domain).await,
+            (Some(domain), Some(AddressEntry::Account { id, .. })) => {
+                self.survey(id, &domain).await
+            }
             _ => Ok(AccountSurvey::default()),
         }
     }
@@ -61,14 +57,7 @@ impl Administration {
         inbound.map(|on| on.alerts.texts()).unwrap_or_default()
     }
 
-    async fn survey_entry(
-        &self,
-        entry: &AddressEntry,
-        domain: &DomainEntry,
-    ) -> AdminResult<AccountSurvey> {
-        let &AddressEntry::Account { id, .. } = entry else {
-            return Ok(AccountSurvey::default());
-        };
+    async fn survey(&self, id: AccountId, domain: &DomainEntry) -> AdminResult<AccountSurvey> {
         let Some((profile, _)) = self.store.account(id).await? else {
             return Ok(AccountSurvey::default());
         };
