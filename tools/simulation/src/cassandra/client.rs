@@ -1,7 +1,7 @@
 //! The connection of one process to the model, in place of the driver.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -206,9 +206,7 @@ impl Connection for Client {
     }
 
     fn full_disks(&self) -> BoxFuture<'_, Result<Vec<IpAddr>, QueryError>> {
-        let are_full = self.cluster.state().are_disks_full;
-        let full = are_full.then_some(IpAddr::from(Ipv4Addr::LOCALHOST));
-        Box::pin(ready(Ok(full.into_iter().collect())))
+        Box::pin(ready(Ok(Vec::new())))
     }
 
     fn has_durable_writes(&self) -> bool {

@@ -200,7 +200,6 @@ impl Cluster {
         }
         state.network.link = Link::default();
         state.faults = Faults::default();
-        state.are_disks_full = false;
     }
 
     /// Lets all nodes learn now which others they reach; otherwise that takes up to 30 s.
@@ -214,11 +213,6 @@ impl Cluster {
     /// Sets whether coordinators keep hints from now on; they do by default.
     pub fn set_hints(&self, has_hints: bool) {
         self.state().has_hints = has_hints;
-    }
-
-    /// Sets whether the nodes report disks above the threshold at which new mail is deferred.
-    pub fn set_disks_full(&self, are_full: bool) {
-        self.state().are_disks_full = are_full;
     }
 
     /// Cuts pages short at this number of rows, so that small results have several pages, too.

@@ -95,7 +95,6 @@ pub(super) struct State {
     pub(super) meter: Option<Meter>,
     pub(super) clients: usize,
     pub(super) has_hints: bool,
-    pub(super) are_disks_full: bool,
     pub(super) max_page_size: usize,
     /// By coordinator.
     hints: Vec<Vec<Hint>>,
@@ -121,7 +120,6 @@ impl State {
             meter: None,
             clients: 0,
             has_hints: true,
-            are_disks_full: false,
             max_page_size: usize::MAX,
             hints: layout.all_nodes().map(|_| Vec::new()).collect(),
             events: BTreeMap::new(),
