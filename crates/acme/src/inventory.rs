@@ -32,7 +32,7 @@ pub(crate) struct Inventory {
     /// The last orders of all nodes, also for names that this one does not have.
     pub(crate) orders: BTreeMap<Domain, OrderRecord>,
     /// Why this node orders nothing at the moment.
-    pub(crate) hindrance: Option<String>,
+    pub(crate) last_error: Option<String>,
 }
 
 impl Inventory {
@@ -78,7 +78,7 @@ impl Inventory {
     pub(crate) fn statuses(&self, now: UnixTime) -> Vec<NameStatus> {
         let usage = Usage::of(&self.orders, now);
         let status = |(name, state): (&Domain, &NameState)| {
-            let mut status = state.status(name, self.hindrance.as_deref(), self.node, now);
+            let mut status = state.status(name, self.last_error.as_deref(), self.node, now);
             let limit = usage.reached_limit(name, state);
             if let Some(limit) = limit.filter(|_| status.next_order_at == Some(now)) {
                 status.next_order_at = None;

@@ -182,17 +182,17 @@ impl NameState {
         has_moved && held.is_some_and(|held| held.facts.not_after <= now)
     }
 
-    /// `hindrance` says why this node orders nothing at all.
+    /// `last_error` says why this node orders nothing at all.
     pub(crate) fn status(
         &self,
         name: &Domain,
-        hindrance: Option<&str>,
+        last_error: Option<&str>,
         node: u64,
         now: UnixTime,
     ) -> NameStatus {
         let is_due = self.renew_at() <= now;
         let next = Some(self.due_at(node, now).max(now));
-        let (next_order_at, problem, is_failing) = if self.is_requested && hindrance.is_none() {
+        let (next_order_at, problem, is_failing) = if self.is_requested && last_error.is_none() {
             (Some(now), None, false)
         } else if let Some(problem) = self.clock_problem(now) {
             (next, Some(problem.to_owned()), true)
@@ -202,8 +202,8 @@ impl NameState {
                 Some(obstacle.to_string()),
                 self.kind != Kind::OfDomain,
             )
-        } else if let Some(hindrance) = hindrance.filter(|_| is_due) {
-            (None, Some(hindrance.to_owned()), true)
+        } else if let Some(last_error) = last_error.filter(|_| is_due) {
+            (None, Some(last_error.to_owned()), true)
         } else if self.record.error.is_none() && self.is_untrusted() {
             let problem = "this machine does not trust the authority of the certificate";
             (next, Some(problem.to_owned()), true)

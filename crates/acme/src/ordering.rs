@@ -53,8 +53,8 @@ impl<'a> Orderer<'a> {
     pub(crate) async fn step(&mut self) -> bool {
         let has_checked = self.acme.check_names().await;
         let ordered = self.order_next().await;
-        let hindrance = ordered.as_ref().err().map(OrderError::line);
-        let before = std::mem::replace(&mut self.acme.inventory.lock().hindrance, hindrance);
+        let last_error = ordered.as_ref().err().map(OrderError::line);
+        let before = std::mem::replace(&mut self.acme.inventory.lock().last_error, last_error);
         match ordered {
             Ok(true) => true,
             Ok(false) => self.acme.ask_about_renewals().await || has_checked,

@@ -19,7 +19,7 @@
 //! | where is an event counted, logged and traced? | `events.rs`, `trace_recorder.rs` |
 //! | what changes domains, accounts and aliases? | `administration/` |
 //! | what happens in a rename? | `administration/domains/renaming.rs` |
-//! | how does `alias import --check` know the result? | `administration/rehearsal.rs` |
+//! | how does `alias import --check` know the result? | `administration/dry_run.rs` |
 //! | who is an administrator? | `administration/administrators/admin_login.rs` |
 //! | who may open the users' page, and forward? | `user_page/` |
 //! | what is imported or restored? | `import/` |

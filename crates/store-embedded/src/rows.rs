@@ -61,7 +61,7 @@ pub(crate) fn record_prefix(kind: RecordKind) -> (Space, &'static [u8]) {
         RecordKind::Listed(ListedKind::Domain) => (Space::Domain, b""),
         RecordKind::Listed(ListedKind::Administrator) => (Space::Admin, b"a"),
         RecordKind::Listed(ListedKind::Token) => (Space::Admin, b"t"),
-        RecordKind::WorkerState => (Space::Meta, b"note."),
+        RecordKind::Keyed => (Space::Meta, b"note."),
         RecordKind::FurtherSenders => (Space::Meta, b"note.senders/"),
     }
 }
@@ -423,9 +423,9 @@ mod tests {
             (ListedKind::Domain.into(), "x.example", "\x05x.example"),
             (ListedKind::Administrator.into(), "alice", "\x0aaalice"),
             (ListedKind::Token.into(), "abcd", "\x0atabcd"),
-            (RecordKind::WorkerState, "clock", "\0note.clock"),
+            (RecordKind::Keyed, "clock", "\0note.clock"),
             (
-                RecordKind::WorkerState,
+                RecordKind::Keyed,
                 "signing/x.example",
                 "\0note.signing/x.example",
             ),

@@ -20,9 +20,7 @@ pub async fn is_shared_secret(
     setting: &str,
     secret: &str,
 ) -> StoreResult<Option<bool>> {
-    let found = store
-        .get_row(RecordKind::WorkerState, name(setting))
-        .await?;
+    let found = store.get_row(RecordKind::Keyed, name(setting)).await?;
     Ok(found.map(|found| found == fingerprint(secret)))
 }
 
@@ -32,6 +30,6 @@ pub async fn note_shared_secret(store: &dyn Store, setting: &str, secret: &str) 
         return Ok(());
     }
     store
-        .put_row(RecordKind::WorkerState, name(setting), fingerprint(secret))
+        .put_row(RecordKind::Keyed, name(setting), fingerprint(secret))
         .await
 }

@@ -92,7 +92,7 @@ pub async fn a_closed_store_refuses_the_verbs_of_small_records(fixture: Fixture)
     let store = fixture.store();
     store.close().await.unwrap();
     let name = || "example.org".to_owned();
-    for kind in [ListedKind::Domain.into(), RecordKind::WorkerState] {
+    for kind in [ListedKind::Domain.into(), RecordKind::Keyed] {
         refused(store.get_row(kind, name()).await);
         refused(store.put_row(kind, name(), b"{}".to_vec()).await);
     }

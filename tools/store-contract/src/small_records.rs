@@ -16,7 +16,7 @@ const KINDS: [RecordKind; 5] = [
     RecordKind::Listed(LISTED[0]),
     RecordKind::Listed(LISTED[1]),
     RecordKind::Listed(LISTED[2]),
-    RecordKind::WorkerState,
+    RecordKind::Keyed,
     RecordKind::FurtherSenders,
 ];
 
@@ -105,7 +105,7 @@ pub async fn small_records_survive_a_crash(mut fixture: Fixture) {
 /// `RecordRows::put_row`, Promise: of two rows that are put at once one stays, unmixed.
 pub async fn of_rows_put_at_the_same_time_one_is_kept(fixture: Fixture) {
     let rows: Vec<_> = (0..20_u8).map(|n| vec![n; 300]).collect();
-    for kind in [KINDS[0], RecordKind::WorkerState] {
+    for kind in [KINDS[0], RecordKind::Keyed] {
         let puts = rows.iter().map(|row| {
             let (store, row) = (fixture.store(), row.clone());
             async move { store.put_row(kind, "a".to_owned(), row).await.unwrap() }

@@ -7,10 +7,10 @@ pub mod accounts;
 pub mod administrators;
 pub mod aliases;
 pub mod domains;
+mod dry_run;
 mod error;
 pub mod mail;
 mod older_nodes;
-mod rehearsal;
 pub mod search;
 mod writes;
 
@@ -44,7 +44,7 @@ const MAX_CONCURRENT_READS: usize = 16;
 #[derive(Clone)]
 pub struct Administration {
     pub(crate) store: Arc<dyn Store>,
-    /// The store that knows the versions of the other nodes. It is not `store` in a rehearsal.
+    /// The store that knows the versions of the other nodes. It is not `store` in a dry run.
     pub(crate) shared_store: Arc<dyn Store>,
     pub(crate) directory: Directory,
     pub(crate) passwords: Arc<Passwords>,

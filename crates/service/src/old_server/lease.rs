@@ -88,7 +88,7 @@ impl ImportLease {
     }
 
     async fn is_lost(&self, now: UnixTime) -> Result<bool, StoreError> {
-        let row = self.store.get_row(RecordKind::WorkerState, self.name());
+        let row = self.store.get_row(RecordKind::Keyed, self.name());
         let row = row.await?.unwrap_or_default();
         let there: Option<LeaseRecord> = serde_json::from_slice(&row).ok();
         Ok(there.is_some_and(|there| there.excludes(self.record.holder, now)))
@@ -100,7 +100,7 @@ impl ImportLease {
     }
 
     async fn put(&self, row: Vec<u8>) -> Result<(), StoreError> {
-        let kind = RecordKind::WorkerState;
+        let kind = RecordKind::Keyed;
         self.store.put_row(kind, self.name(), row).await
     }
 

@@ -204,7 +204,7 @@ async fn a_store_without_a_note_is_compared_with_its_newest_message() {
     ] {
         let node = in_use().await;
         // As a version that did not record the time has left it.
-        let (kind, name) = (RecordKind::WorkerState, "clock".to_owned());
+        let (kind, name) = (RecordKind::Keyed, "clock".to_owned());
         node.store.put_row(kind, name, Vec::new()).await.unwrap();
         let node = node.restarted(HOUR, wrong_by).await;
         assert_eq!(doubt(&node).await, expected);

@@ -88,7 +88,7 @@ impl RecordLocation {
             RecordKind::Listed(ListedKind::Domain) => (DOMAINS, row![name]),
             RecordKind::Listed(ListedKind::Administrator) => (ADMINS, row![ADMINISTRATORS, name]),
             RecordKind::Listed(ListedKind::Token) => (ADMINS, row![TOKENS, name]),
-            RecordKind::WorkerState => (WORKERS, row![name]),
+            RecordKind::Keyed => (WORKERS, row![name]),
             RecordKind::FurtherSenders => (WORKERS, row![format!("senders/{name}")]),
         };
         Self { table, key }

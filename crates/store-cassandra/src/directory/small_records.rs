@@ -173,7 +173,7 @@ mod tests {
                 &["administrator", "x"],
             ),
             (ListedKind::Token.into(), ADMIN, &["token", "x"]),
-            (RecordKind::WorkerState, WORKER, &["x"]),
+            (RecordKind::Keyed, WORKER, &["x"]),
             (RecordKind::FurtherSenders, WORKER, &["senders/x"]),
         ];
         for (kind, statements, key) in expected {

@@ -120,7 +120,7 @@ pub async fn clear_mark(store: &dyn Store) -> StoreResult<bool> {
     let is_marked = is_marked(store).await?;
     if is_marked {
         store
-            .put_row(RecordKind::WorkerState, MARK.to_owned(), Vec::new())
+            .put_row(RecordKind::Keyed, MARK.to_owned(), Vec::new())
             .await?;
     }
     Ok(is_marked)
@@ -140,14 +140,12 @@ async fn is_empty(store: &dyn Store) -> StoreResult<bool> {
 }
 
 async fn read(store: &dyn Store, name: &str) -> StoreResult<Option<u128>> {
-    let row = store
-        .get_row(RecordKind::WorkerState, name.to_owned())
-        .await?;
+    let row = store.get_row(RecordKind::Keyed, name.to_owned()).await?;
     Ok(row.and_then(|row| str::from_utf8(&row).ok()?.parse().ok()))
 }
 
 async fn write(store: &dyn Store, name: &str, number: u128) -> Result<(), CopyError> {
     let row = number.to_string().into_bytes();
-    let put = store.put_row(RecordKind::WorkerState, name.to_owned(), row);
+    let put = store.put_row(RecordKind::Keyed, name.to_owned(), row);
     put.await.map_err(CopyError::Target)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cassmail_mail::AccountId;
 
 use super::{Copier, CopyError, CopyFault};
-use crate::directory::{Administrator, DomainEntry, LoginNote, Token};
+use crate::directory::{Administrator, DomainEntry, LoginRecord, Token};
 use crate::sets::{ItemSet, SetOwner, further_senders, put_further_senders};
 use crate::{ReadScope, Record, Records as _, item_changes};
 
@@ -14,7 +14,7 @@ impl Copier<'_> {
         let (administrators, removed) = self.listed_records::<Administrator>().await?;
         for one in administrators.iter().chain(&removed) {
             self.copy_used_recovery_codes(one).await?;
-            self.copy_note(LoginNote::LastLogin(one.name.clone()))
+            self.copy_note(LoginRecord::LastLogin(one.name.clone()))
                 .await?;
         }
         self.remove_listed(removed).await?;
@@ -24,7 +24,7 @@ impl Copier<'_> {
         let (tokens, removed) = self.listed_records::<Token>().await?;
         self.remove_listed(removed).await?;
         for token in tokens {
-            self.copy_note(LoginNote::LastUse(token.name().clone()))
+            self.copy_note(LoginRecord::LastUse(token.name().clone()))
                 .await?;
             self.copy_listed(token, CopyFault::Token).await?;
         }
@@ -33,7 +33,7 @@ impl Copier<'_> {
 
     /// A used recovery code must not work again at the target.
     async fn copy_used_recovery_codes(&self, one: &Administrator) -> Result<(), CopyError> {
-        let note = LoginNote::UsedRecoveryCodes(one.name.clone());
+        let note = LoginRecord::UsedRecoveryCodes(one.name.clone());
         if self.mirror.is_some() {
             return self.copy_note(note).await;
         }
@@ -52,7 +52,7 @@ impl Copier<'_> {
         copy.await.map_err(CopyError::Target)
     }
 
-    async fn copy_note(&self, note: LoginNote) -> Result<(), CopyError> {
+    async fn copy_note(&self, note: LoginRecord) -> Result<(), CopyError> {
         let wanted = note.get(&**self.source).await.map_err(CopyError::Source)?;
         let there = note.get(&**self.target).await.map_err(CopyError::Target)?;
         if there == wanted || (there.is_some() && !self.may_replace().await?) {

@@ -152,7 +152,7 @@ pub struct Administrator {
     /// What a login needs besides the password.
     pub second_factor: Option<SecondFactor>,
     /// SHA-256 of recovery codes that were used. Older versions know only the
-    /// [`LoginNote`](crate::directory::LoginNote), of which a cut can lose a part.
+    /// [`LoginRecord`](crate::directory::LoginRecord), of which a cut can lose a part.
     pub used_recovery_codes: Vec<String>,
     /// The IDs of their tokens that the last change of the password has seen.
     pub kept_tokens: Vec<String>,

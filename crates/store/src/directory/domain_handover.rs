@@ -8,7 +8,7 @@ use cassmail_mail::{Domain, UnixTime};
 
 use crate::{ErrorKind, RecordKind, RecordRows, StoreError, StoreResult};
 
-const KIND: RecordKind = RecordKind::WorkerState;
+const KIND: RecordKind = RecordKind::Keyed;
 
 fn name(domain: &Domain) -> String {
     format!("domain-handover/{}", domain.canonical())

@@ -5,7 +5,7 @@ pub(crate) mod adoption;
 mod caps;
 pub(crate) mod changes;
 mod domain_handover;
-mod login_notes;
+mod login_records;
 pub(crate) mod quota;
 pub(crate) mod record;
 mod renaming;
@@ -27,7 +27,7 @@ pub use changes::{
 pub use domain_handover::{
     domain_handover, put_domain_handover, put_removed_in_cut, was_removed_in_cut,
 };
-pub use login_notes::LoginNote;
+pub use login_records::LoginRecord;
 pub use quota::Quota;
 pub use record::{
     AccountState, AddressEntry, AddressFilter, AliasSenders, AppPassword, Credentials, Deputy,

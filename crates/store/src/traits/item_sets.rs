@@ -83,7 +83,7 @@ impl ItemSet {
 
     /// The kind and the name of the small record that has the packed form.
     pub fn record(&self) -> (RecordKind, String) {
-        (RecordKind::WorkerState, self.name())
+        (RecordKind::Keyed, self.name())
     }
 
     /// The packed form of these items; empty if there are none.

@@ -29,10 +29,9 @@ pub enum ListedKind {
 pub enum RecordKind {
     /// A kind that can be listed.
     Listed(ListedKind),
-    /// How far a background worker has come, by its name. So any process can continue where the
-    /// last one stopped. Also the packed form of an [`ItemSet`](crate::sets::ItemSet); so these records
-    /// cannot be listed: nothing ever reads the private keys of all domains.
-    WorkerState,
+    /// Records that are read only by name: the progress of background workers, login records, and
+    /// packed sets. They cannot be listed, so nothing ever reads the private keys of all domains.
+    Keyed,
     /// The further senders of an account.
     FurtherSenders,
 }
@@ -155,7 +154,7 @@ impl RecordKind {
             Self::Listed(ListedKind::Domain) => "read the domain",
             Self::Listed(ListedKind::Administrator) => "read the administrator",
             Self::Listed(ListedKind::Token) => "read the token",
-            Self::WorkerState => "read the state of a background job",
+            Self::Keyed => "read the state of a background job",
             Self::FurtherSenders => "read the further senders of the account",
         }
     }
@@ -166,7 +165,7 @@ impl RecordKind {
             Self::Listed(ListedKind::Domain) => "change the domain",
             Self::Listed(ListedKind::Administrator) => "change the administrator",
             Self::Listed(ListedKind::Token) => "change the token",
-            Self::WorkerState => "save the state of a background job",
+            Self::Keyed => "save the state of a background job",
             Self::FurtherSenders => "save the further senders of the account",
         }
     }

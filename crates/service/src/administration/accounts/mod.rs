@@ -221,7 +221,7 @@ impl Administration {
     pub async fn check_account(&self, request: &AccountRequest) -> AdminResult<()> {
         let (address, _) = self.checked_account(request).await?;
         let mut turn = self.admit_account(address.domain(), request.quota).await?;
-        if self.cap_ledger.is_rehearsal {
+        if self.cap_ledger.is_dry_run {
             turn.commit();
         }
         Ok(())
@@ -232,7 +232,7 @@ impl Administration {
         &self,
         request: &AccountRequest,
     ) -> AdminResult<(Address, CheckedPassword)> {
-        let (address, existing) = self.kept_in_served_domain(&request.address).await?;
+        let (address, existing) = self.stored_entry_in_served_domain(&request.address).await?;
         check_account_name(&address)?;
         if existing.is_some() {
             return Err(AdministrationError::AddressInUse(address));
@@ -279,7 +279,7 @@ impl Administration {
 
     /// Call [`Self::wait_for_other_nodes`] before the removal is reported.
     pub(super) async fn remove_account_at_once(&self, address: &Address) -> AdminResult<()> {
-        let (address, entry) = self.kept(address).await?;
+        let (address, entry) = self.stored_entry(address).await?;
         let mail = self.mail_of(entry.as_ref()).await;
         let missing = || AdministrationError::NoSuchAccount(address.clone());
         let removed = self.changed(self.store.remove_account(address.clone()).await);
@@ -471,7 +471,7 @@ impl Administration {
 
     /// The stored spelling of an address with its entry; without an entry, the spelling that a new
     /// address would get.
-    pub(super) async fn kept(
+    pub(super) async fn stored_entry(
         &self,
         address: &Address,
     ) -> AdminResult<(Address, Option<AddressEntry>)> {
@@ -483,12 +483,12 @@ impl Administration {
 
     /// The spelling and the entry of an address that is to be created. Its domain has to be served
     /// and no alias.
-    pub(super) async fn kept_in_served_domain(
+    pub(super) async fn stored_entry_in_served_domain(
         &self,
         address: &Address,
     ) -> AdminResult<(Address, Option<AddressEntry>)> {
         let domain = self.hosted(address.domain()).await?;
-        self.kept(&address.with_domain(domain.name)).await
+        self.stored_entry(&address.with_domain(domain.name)).await
     }
 
     pub(crate) async fn account(

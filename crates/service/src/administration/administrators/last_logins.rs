@@ -2,7 +2,7 @@
 
 use cassmail_mail::{LruMap, UnixTime};
 use cassmail_store::Store;
-use cassmail_store::directory::LoginNote;
+use cassmail_store::directory::LoginRecord;
 use cassmail_telemetry::{chain, event};
 use parking_lot::Mutex;
 
@@ -14,7 +14,7 @@ const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 const CAPACITY: usize = 10_000;
 
 /// The days that this process has written.
-pub(crate) struct LastLogins(Mutex<LruMap<LoginNote, u64>>);
+pub(crate) struct LastLogins(Mutex<LruMap<LoginRecord, u64>>);
 
 impl LastLogins {
     pub(crate) fn new() -> Self {
@@ -25,8 +25,8 @@ impl LastLogins {
     /// who can free it.
     pub(crate) async fn note(&self, store: &dyn Store, login: &AdminIdentity, now: UnixTime) {
         let note = match login {
-            AdminIdentity::Administrator(name) => LoginNote::LastLogin(name.clone()),
-            AdminIdentity::Token { id, .. } => LoginNote::LastUse(id.clone()),
+            AdminIdentity::Administrator(name) => LoginRecord::LastLogin(name.clone()),
+            AdminIdentity::Token { id, .. } => LoginRecord::LastUse(id.clone()),
             AdminIdentity::Owner | AdminIdentity::Anonymous | AdminIdentity::User(_) => return,
         };
         let day = now.as_secs() - now.as_secs() % SECONDS_PER_DAY;

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock, Secret, UnixTime, hex};
 use cassmail_store::directory::{
-    AdminName, Administrator, Author, Change, LoginNote, Rights, Token, TokenId,
+    AdminName, Administrator, Author, Change, LoginRecord, Rights, Token, TokenId,
 };
 use cassmail_store::{ErrorKind, Feature, Records as _, SealingError, Store, StoreError};
 
@@ -254,7 +254,7 @@ impl AdminAccounts {
     }
 
     async fn end_wait_for_code(&self, name: &AdminName) -> AdminAccountsResult<()> {
-        let note = LoginNote::WrongCodes(name.clone());
+        let note = LoginRecord::WrongCodes(name.clone());
         Ok(note.remove(&*self.store).await?)
     }
 
@@ -274,13 +274,13 @@ impl AdminAccounts {
     }
 
     /// The start of the day of a login's last use, in seconds since 1970; none if it is not known.
-    pub async fn last_day(&self, note: &LoginNote) -> Option<u64> {
+    pub async fn last_day(&self, note: &LoginRecord) -> Option<u64> {
         // A missing figure must not make a list fail.
         note.get(&*self.store).await.ok().flatten()
     }
 
     /// A note that stays grants nothing, so errors are ignored.
-    async fn forget(&self, note: LoginNote) {
+    async fn forget(&self, note: LoginRecord) {
         let _ = note.remove(&*self.store).await;
     }
 
@@ -314,14 +314,14 @@ impl AdminAccounts {
         for token in self.store.list_records::<Token>().await? {
             if token.owner.as_ref() == Some(name) {
                 self.store.remove_record::<Token>(&token.id).await?;
-                self.forget(LoginNote::LastUse(token.id)).await;
+                self.forget(LoginRecord::LastUse(token.id)).await;
             }
         }
         self.store.remove_record::<Administrator>(name).await?;
-        self.forget(LoginNote::LastLogin(name.clone())).await;
-        self.forget(LoginNote::LastStep(name.clone())).await;
-        self.forget(LoginNote::WrongCodes(name.clone())).await;
-        self.forget(LoginNote::UsedRecoveryCodes(name.clone()))
+        self.forget(LoginRecord::LastLogin(name.clone())).await;
+        self.forget(LoginRecord::LastStep(name.clone())).await;
+        self.forget(LoginRecord::WrongCodes(name.clone())).await;
+        self.forget(LoginRecord::UsedRecoveryCodes(name.clone()))
             .await;
         Ok(())
     }
@@ -407,7 +407,7 @@ impl AdminAccounts {
     pub async fn revoke(&self, by: &Principal, id: &TokenId) -> AdminAccountsResult<()> {
         self.token(by, id).await?;
         self.store.remove_record::<Token>(id).await?;
-        self.forget(LoginNote::LastUse(id.clone())).await;
+        self.forget(LoginRecord::LastUse(id.clone())).await;
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Clock, Secret, hex};
-use cassmail_store::directory::{AdminName, Administrator, Author, LoginNote, SecondFactor};
+use cassmail_store::directory::{AdminName, Administrator, Author, LoginRecord, SecondFactor};
 use cassmail_store::{ErrorKind, Feature, Records as _, Store, StoreSecret, seal, unseal};
 use subtle::ConstantTimeEq as _;
 use tokio::sync::Mutex;
@@ -152,8 +152,8 @@ impl SecondFactors {
         let codes = codes.collect::<Result<Vec<_>, _>>()?;
         let digests = codes.iter().map(|code| token_digest(&plain(code.expose())));
         let store = &*self.store;
-        LoginNote::LastStep(name.clone()).put(store, step).await?;
-        let used = LoginNote::UsedRecoveryCodes(name.clone());
+        LoginRecord::LastStep(name.clone()).put(store, step).await?;
+        let used = LoginRecord::UsedRecoveryCodes(name.clone());
         used.remove(store).await?;
         let change = Administrator::SECOND_FACTOR.set(Some(SecondFactor {
             key: seal(self.options.secret?.as_ref(), &key_name(name), &key.0)?,
@@ -178,7 +178,7 @@ impl SecondFactors {
         if one.second_factor.is_none() {
             return Ok(0);
         }
-        let note = LoginNote::UsedRecoveryCodes(one.name.clone());
+        let note = LoginRecord::UsedRecoveryCodes(one.name.clone());
         let used = note.get(&*self.store).await?.unwrap_or(0);
         Ok(unused_codes(one, used).count())
     }
@@ -199,7 +199,7 @@ impl SecondFactors {
         // Recovery codes cannot be guessed, so they need no wait, and guesses lock nobody out.
         let digest = token_digest(&code);
         let is_it = |stored: &String| bool::from(stored.as_bytes().ct_eq(digest.as_bytes()));
-        let note = LoginNote::UsedRecoveryCodes(name.clone());
+        let note = LoginRecord::UsedRecoveryCodes(name.clone());
         let used = note.get(&*self.store).await?.unwrap_or(0);
         let Some((bit, _)) = unused_codes(&one, used).find(|(_, stored)| is_it(stored)) else {
             return Ok(CodeVerdict::Wrong);
@@ -222,7 +222,7 @@ impl SecondFactors {
         let key = unseal(self.options.secret?.as_ref(), &key_name(name), &factor.key)?;
         let key = SecondFactorKey(key.try_into().map_err(|_| AdminAccountsError::BadKey)?);
         let (store, now) = (&*self.store, self.clock.wall());
-        let note = LoginNote::WrongCodes(name.clone());
+        let note = LoginRecord::WrongCodes(name.clone());
         let wrong = note.get(store).await?.map(WrongCodes::from_note);
         let wrong = wrong.unwrap_or_default();
         if let Some(wait) = wrong.wait_at(now) {
@@ -234,7 +234,7 @@ impl SecondFactors {
             return Ok(CodeVerdict::Wrong);
         };
         // RFC 6238 5.2: a code is accepted once.
-        let note = LoginNote::LastStep(name.clone());
+        let note = LoginRecord::LastStep(name.clone());
         if note.get(store).await?.is_some_and(|last| step <= last) {
             return Ok(CodeVerdict::Wrong);
         }
@@ -243,7 +243,7 @@ impl SecondFactors {
     }
 
     async fn accept(&self, name: &AdminName) -> FactorResult<CodeVerdict> {
-        let note = LoginNote::WrongCodes(name.clone());
+        let note = LoginRecord::WrongCodes(name.clone());
         note.remove(&*self.store).await?;
         Ok(CodeVerdict::Right)
     }

@@ -119,13 +119,13 @@ impl ForeignAlias {
 impl Administration {
     /// The result for each entry, if they are imported in this order.
     pub async fn plan_aliases(&self, entries: &[ForeignAlias]) -> AdminResult<Vec<AliasVerdict>> {
-        let rehearsal = self.rehearsal(named_addresses(entries)).await?;
-        let roles = rehearsal
-            .without_catch_alls(rehearsal.working_roles(entries))
+        let dry_run = self.dry_run(named_addresses(entries)).await?;
+        let roles = dry_run
+            .without_catch_alls(dry_run.working_roles(entries))
             .await?;
         let mut verdicts = Vec::with_capacity(entries.len());
         for entry in entries {
-            verdicts.push(match rehearsal.import_alias(entry).await {
+            verdicts.push(match dry_run.import_alias(entry).await {
                 Err(AliasRefusal::Change(error @ AdministrationError::Store(_))) => {
                     return Err(error);
                 }
@@ -135,11 +135,11 @@ impl Administration {
                 }),
             });
         }
-        let refusals = rehearsal.refuse_hidden_roles(roles, &mut verdicts);
-        rehearsal.without_catch_alls(refusals).await?;
+        let refusals = dry_run.refuse_hidden_roles(roles, &mut verdicts);
+        dry_run.without_catch_alls(refusals).await?;
         for (entry, verdict) in entries.iter().zip(&mut verdicts) {
             if let Ok(plan) = verdict {
-                let dead_ends = rehearsal.dead_ends(entry.targets().to_vec()).await?;
+                let dead_ends = dry_run.dead_ends(entry.targets().to_vec()).await?;
                 plan.dead_ends = dead_ends.into_keys().collect();
             }
         }
@@ -147,7 +147,7 @@ impl Administration {
     }
 
     /// Does work while no domain has a catch-all, which would make every target seem to exist. Only
-    /// for a rehearsal.
+    /// for a dry run.
     async fn without_catch_alls<T>(
         &self,
         work: impl Future<Output = AdminResult<T>>,
@@ -226,7 +226,7 @@ impl Administration {
         targets: &[Address],
     ) -> Result<AliasAction, AliasRefusal> {
         let keeps_copy = targets.iter().any(|target| self.is_same(target, address));
-        match self.kept_in_served_domain(address).await? {
+        match self.stored_entry_in_served_domain(address).await? {
             (address, Some(AddressEntry::Account { .. })) => {
                 self.import_forward(address, targets, keeps_copy).await
             }

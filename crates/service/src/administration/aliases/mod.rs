@@ -90,7 +90,7 @@ impl AliasSummary {
 impl Administration {
     /// One alias.
     pub async fn alias(&self, address: &Address) -> AdminResult<AliasSummary> {
-        let (address, entry) = self.kept(address).await?;
+        let (address, entry) = self.stored_entry(address).await?;
         let summary = entry.and_then(|entry| AliasSummary::of((address.clone(), entry)));
         summary.ok_or(AdministrationError::NoSuchAlias(address))
     }
@@ -109,7 +109,7 @@ impl Administration {
                 .map(|target| self.directory.canonical(target));
             names.collect()
         };
-        match self.kept_in_served_domain(address).await? {
+        match self.stored_entry_in_served_domain(address).await? {
             (address, Some(AddressEntry::Alias { targets: there, .. }))
                 if names(&there) != names(&new.targets) =>
             {
@@ -132,7 +132,7 @@ impl Administration {
         address: &Address,
         change: impl Into<AliasChange>,
     ) -> AdminResult<()> {
-        let (address, there) = self.kept_in_served_domain(address).await?;
+        let (address, there) = self.stored_entry_in_served_domain(address).await?;
         self.put_alias_over(address, there, change.into()).await
     }
 
@@ -174,7 +174,8 @@ impl Administration {
     async fn create_alias(&self, address: Address, alias: NewAlias) -> AdminResult<()> {
         let mut turn = self.cap_turn(address.domain()).await?;
         // Read again in the turn: the alias may have been created since.
-        let is_new = turn.entry.caps.aliases.is_some() && self.kept(&address).await?.1.is_none();
+        let is_new =
+            turn.entry.caps.aliases.is_some() && self.stored_entry(&address).await?.1.is_none();
         let change = CapUse {
             aliases: is_new.into(),
             ..CapUse::default()
@@ -322,7 +323,7 @@ impl Administration {
 
     /// Removes an alias.
     pub async fn remove_alias(&self, address: &Address) -> AdminResult<()> {
-        let (address, _) = self.kept(address).await?;
+        let (address, _) = self.stored_entry(address).await?;
         let missing = || AdministrationError::NoSuchAlias(address.clone());
         let removed = self.changed(self.store.remove_alias(address.clone()).await);
         self.cap_ledger.forget(address.domain()).await;

@@ -91,7 +91,7 @@ impl Administration {
 
     /// The targets of the alias or the forward at an address; empty if it has none.
     pub async fn targets_of(&self, address: &Address) -> AdminResult<Vec<Address>> {
-        Ok(match self.kept(address).await?.1 {
+        Ok(match self.stored_entry(address).await?.1 {
             Some(AddressEntry::Alias { targets, .. }) => targets,
             Some(AddressEntry::Account { id, .. }) => {
                 let forwarding = self
@@ -310,7 +310,7 @@ impl Administration {
             meant = target.with_domain(original);
         }
         if let Some(untagged) = self.directory.without_tag(&meant)
-            && self.kept(&meant).await?.1.is_none()
+            && self.stored_entry(&meant).await?.1.is_none()
         {
             meant = untagged;
         }

@@ -42,7 +42,7 @@ pub(crate) struct Tally {
 #[derive(Default)]
 pub(crate) struct CapLedger {
     /// Whether the changes are only tried, so that a new count would not find them.
-    pub(crate) is_rehearsal: bool,
+    pub(crate) is_dry_run: bool,
     tallies: parking_lot::Mutex<HashMap<Domain, Arc<Mutex<Option<Tally>>>>>,
 }
 
@@ -126,9 +126,9 @@ impl Tally {
 }
 
 impl CapLedger {
-    pub(super) fn for_rehearsal() -> Arc<Self> {
+    pub(super) fn for_dry_run() -> Arc<Self> {
         Arc::new(Self {
-            is_rehearsal: true,
+            is_dry_run: true,
             ..Self::default()
         })
     }

@@ -76,7 +76,7 @@ impl Administration {
     #[must_use]
     pub fn for_checks(&self) -> Self {
         Self {
-            cap_ledger: CapLedger::for_rehearsal(),
+            cap_ledger: CapLedger::for_dry_run(),
             ..self.clone()
         }
     }
@@ -92,9 +92,9 @@ impl Administration {
         if entry.caps.are_none() {
             return Ok(());
         }
-        let (is_rehearsal, now) = (self.cap_ledger.is_rehearsal, self.clock.now());
+        let (is_dry_run, now) = (self.cap_ledger.is_dry_run, self.clock.now());
         let known = turn.tally.take();
-        let mut tally = match known.filter(|one| is_rehearsal || one.decides(change, entry, now)) {
+        let mut tally = match known.filter(|one| is_dry_run || one.decides(change, entry, now)) {
             Some(tally) => tally,
             None if change == CapUse::default() => return Ok(()),
             None => {
@@ -147,9 +147,10 @@ impl Administration {
         from: &Address,
         to: &Address,
     ) -> AdminResult<Vec<CapTurn>> {
-        let (Some(AddressEntry::Account { id, .. }), there) =
-            (self.kept(from).await?.1, self.kept(to).await?.1)
-        else {
+        let (Some(AddressEntry::Account { id, .. }), there) = (
+            self.stored_entry(from).await?.1,
+            self.stored_entry(to).await?.1,
+        ) else {
             return Ok(Vec::new());
         };
         let (old, new) = (from.domain().canonical(), to.domain().canonical());
@@ -209,7 +210,7 @@ impl Administration {
 
     /// Counts the addresses of a domain, with the sizes that they have under the settings `under`.
     async fn count_use(&self, domain: &Domain, under: &DomainEntry) -> AdminResult<CapUse> {
-        // A rehearsal has only a part of the addresses.
+        // A dry run has only a part of the addresses.
         let real = Self {
             store: self.shared_store.clone(),
             ..self.clone()

@@ -43,8 +43,8 @@ impl Administration {
     /// The new address may be an alias of this account alone.
     pub async fn rename_account(&self, from: &Address, to: &Address) -> AdminResult<()> {
         self.changed(self.store.check_data_centers("rename the account").await)?;
-        let (from, _) = self.kept(from).await?;
-        let (to, there) = self.kept_in_served_domain(to).await?;
+        let (from, _) = self.stored_entry(from).await?;
+        let (to, there) = self.stored_entry_in_served_domain(to).await?;
         check_account_name(&to)?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
         let turns = self.admit_renaming(&from, &to).await?;

@@ -108,10 +108,12 @@ impl Administration {
         if !visible.has(&hosted) {
             return Ok(None);
         }
-        Ok(match self.kept(&address.with_domain(hosted)).await? {
-            (address, Some(AddressEntry::Account { .. })) => Some(ExactName::Account(address)),
-            (address, Some(AddressEntry::Alias { .. })) => Some(ExactName::Alias(address)),
-            (_, Some(AddressEntry::Removed { .. }) | None) => None,
-        })
+        Ok(
+            match self.stored_entry(&address.with_domain(hosted)).await? {
+                (address, Some(AddressEntry::Account { .. })) => Some(ExactName::Account(address)),
+                (address, Some(AddressEntry::Alias { .. })) => Some(ExactName::Alias(address)),
+                (_, Some(AddressEntry::Removed { .. }) | None) => None,
+            },
+        )
     }
 }

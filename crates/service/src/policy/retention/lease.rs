@@ -46,17 +46,13 @@ pub(super) enum NextStep {
 impl RetentionLease {
     /// Reads the record.
     pub(super) async fn read(store: &dyn Store) -> Result<Self, StoreError> {
-        let row = store.get_row(RecordKind::WorkerState, RECORD_NAME.to_owned());
+        let row = store.get_row(RecordKind::Keyed, RECORD_NAME.to_owned());
         Ok(Self::decode(&row.await?.unwrap_or_default()))
     }
 
     /// Writes the record.
     pub(super) async fn write(&self, store: &dyn Store) -> Result<(), StoreError> {
-        let put = store.put_row(
-            RecordKind::WorkerState,
-            RECORD_NAME.to_owned(),
-            self.encode(),
-        );
+        let put = store.put_row(RecordKind::Keyed, RECORD_NAME.to_owned(), self.encode());
         put.await
     }
 

@@ -112,7 +112,7 @@ impl TrustedClock {
     pub async fn check(&self) -> Result<ClockCheck, StoreError> {
         let recorded = self
             .store
-            .get_row(RecordKind::WorkerState, RECORD_NAME.to_owned())
+            .get_row(RecordKind::Keyed, RECORD_NAME.to_owned())
             .await?;
         let recorded: Option<ClockRecord> =
             recorded.and_then(|record| serde_json::from_slice(&record).ok());
@@ -158,7 +158,7 @@ impl TrustedClock {
             RECORD_NAME.to_owned(),
             serde_json::to_vec(record).unwrap_or_default(),
         );
-        self.store.put_row(RecordKind::WorkerState, name, row).await
+        self.store.put_row(RecordKind::Keyed, name, row).await
     }
 
     /// The last known time before this process started, of a store that has no record.

@@ -1,4 +1,4 @@
-//! Numbers that logins of administrators and tokens leave behind.
+//! Records of the logins of administrators and tokens: the last one, and used or wrong codes.
 //!
 //! Each is a record of its own. If a login rewrote the record of its administrator, it could undo a
 //! removal or a new password of the same moment.
@@ -8,7 +8,7 @@ use crate::{ErrorKind, RecordKind, RecordRows, StoreError, StoreResult};
 
 /// The name of one number.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum LoginNote {
+pub enum LoginRecord {
     /// The start of the day of an administrator's last login, in seconds since 1970.
     LastLogin(AdminName),
     /// The start of the day of a token's last use, in seconds since 1970.
@@ -21,9 +21,9 @@ pub enum LoginNote {
     UsedRecoveryCodes(AdminName),
 }
 
-const KIND: RecordKind = RecordKind::WorkerState;
+const KIND: RecordKind = RecordKind::Keyed;
 
-impl LoginNote {
+impl LoginRecord {
     fn name(&self) -> String {
         match self {
             Self::LastLogin(name) => format!("admin-login/{name}"),

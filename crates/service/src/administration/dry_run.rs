@@ -13,7 +13,7 @@ use super::{AdminResult, Administration};
 impl Administration {
     /// An administration whose changes affect nothing. It has these addresses with their domains,
     /// and all to which they lead; no others may be used.
-    pub(super) async fn rehearsal(&self, mut pending: Vec<Address>) -> AdminResult<Self> {
+    pub(super) async fn dry_run(&self, mut pending: Vec<Address>) -> AdminResult<Self> {
         let store = Arc::new(MemoryStore::new());
         let copy = Self {
             directory: self.directory.over(store.clone()),
@@ -47,7 +47,7 @@ impl Administration {
     /// Copies the entry of an address; returns the other addresses that can get its mail.
     async fn copy_address(&self, address: &Address, copy: &Self) -> AdminResult<Vec<Address>> {
         let mut next = Vec::from_iter(self.directory.without_tag(address));
-        match self.kept(address).await? {
+        match self.stored_entry(address).await? {
             (
                 address,
                 Some(AddressEntry::Alias {
