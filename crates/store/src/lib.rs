@@ -1,13 +1,13 @@
 //! The interface of a mail store: a few operations in terms of mail, each with exact promises.
 //!
 //! A back-end implements [`Accounts`], [`RecordRows`], [`ItemSets`], [`Maildrops`], [`Audit`],
-//! [`Seen`], [`traces::Traces`], [`Usages`], [`Store`] and, if it can, [`queue::Queue`]; the service
-//! uses it as `Arc<dyn Store>`.
+//! [`Seen`], [`traces::Traces`], [`Usages`], [`Store`] and, if it can, [`queue::Queue`]; the
+//! service uses it as `Arc<dyn Store>`.
 //!
-//! Each operation's comment has five parts: *Promise*, *Retry* (what a second
-//! call with the same ids does), *Crash* (what may be found afterwards), *Errors* (beside
-//! `Unavailable` and `Corrupt`, which every operation may return), *Cancel* (what dropping the
-//! future leaves). The suite in `cassmail-store-contract` has at least one test for each sentence.
+//! Each operation's comment has five parts: *Promise*, *Retry* (what a second call with the same
+//! ids does), *Crash* (what may be found afterwards), *Errors* (beside `Unavailable` and `Corrupt`,
+//! which every operation may return), *Cancel* (what dropping the future leaves). The suite in
+//! `cassmail-store-contract` has at least one test for each sentence.
 //!
 //! | question | file |
 //! |---|---|

@@ -40,8 +40,8 @@ pub struct DomainEntry {
     pub sending_limits: SendingLimits,
     /// How much may be created in it.
     pub caps: Caps,
-    /// Whether it may have [`InboundRules`](crate::sets::InboundRules); mail reads them only then. It is
-    /// set before the first rule and never cleared, so that no rule is missed.
+    /// Whether it may have [`InboundRules`](crate::sets::InboundRules); mail reads them only then.
+    /// It is set before the first rule and never cleared, so that no rule is missed.
     pub has_inbound_rules: bool,
     /// What its users may change themselves.
     pub self_service: SelfService,
@@ -142,8 +142,8 @@ pub struct Profile {
     pub forwarding: Option<Forwarding>,
     /// The account's sending limits, where they differ from its domain's.
     pub sending_limits: SendingLimits,
-    /// Whether it may have [`InboundRules`](crate::sets::InboundRules); mail reads them only then. It is
-    /// set before the first rule and never cleared, so that no rule is missed.
+    /// Whether it may have [`InboundRules`](crate::sets::InboundRules); mail reads them only then.
+    /// It is set before the first rule and never cleared, so that no rule is missed.
     pub has_inbound_rules: bool,
 }
 

@@ -1,8 +1,8 @@
 //! The addresses in other domains that an account may write in `From`.
 //!
-//! They are a record of their own, not a field of [`Profile`](crate::directory::Profile): a node of an earlier
-//! version writes a whole profile when it changes one, and would remove a field that it does not
-//! know. It never touches these records.
+//! They are a record of their own, not a field of [`Profile`](crate::directory::Profile): a node of
+//! an earlier version writes a whole profile when it changes one, and would remove a field that it
+//! does not know. It never touches these records.
 
 use cassmail_mail::{AccountId, Address};
 use serde::{Deserialize, Serialize};

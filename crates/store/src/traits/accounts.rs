@@ -192,7 +192,8 @@ pub trait Accounts: Send + Sync {
     ///
     /// *Promise*: durable with the answer. Other settings stay as they are, also those that are
     /// changed at the same time. Of changes of one setting that do not know of each other, the
-    /// [`Author`](crate::directory::Author) decides which stays. Nothing brings a removed record back.
+    /// [`Author`](crate::directory::Author) decides which stays. Nothing brings a removed record
+    /// back.
     /// *Retry*: harmless. *Crash*: all of it or nothing. *Errors*: `Missing`; `Conflict` if a
     /// condition is not met. *Cancel*: it may have happened.
     fn change_profile(&self, id: AccountId, change: Change<Profile>) -> StoreFuture<'_, ()>;

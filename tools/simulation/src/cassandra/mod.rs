@@ -189,7 +189,7 @@ impl Cluster {
         self.state().network.link = link;
     }
 
-    /// Ends all faults of nodes, data centers, links and clients, and frees the disks.
+    /// Ends all faults of nodes, data centers, links and clients.
     pub fn calm(&self) {
         let mut state = self.state();
         for node in self.layout().all_nodes() {
