@@ -89,6 +89,8 @@ pub struct AccountInfo {
     pub state: AccountState,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retention: Option<RetentionInfo>,
+    #[serde(default)]
+    #[schema(required = true)]
     pub retention_mode: Mode,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota: Option<QuotaInfo>,
@@ -215,6 +217,8 @@ pub struct NewState {
 pub struct ImportResult {
     pub address: String,
     /// The form in which all spellings of the address are equal.
+    #[serde(default)]
+    #[schema(required = true)]
     pub canonical_address: String,
     pub problem: Option<String>,
 }

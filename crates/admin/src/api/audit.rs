@@ -83,4 +83,7 @@ pub enum SubjectKind {
     Mailbox,
     Administrator,
     Token,
+    /// A word of a later version.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }

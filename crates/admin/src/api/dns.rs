@@ -67,6 +67,7 @@ pub enum RecordState {
     /// It is, but it is no longer needed.
     Obsolete,
     /// The DNS or the store does not answer.
+    #[serde(other)]
     Unknown,
 }
 

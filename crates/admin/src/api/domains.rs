@@ -89,6 +89,8 @@ pub struct DomainInfo {
     pub catch_all: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retention: Option<RetentionInfo>,
+    #[serde(default)]
+    #[schema(required = true)]
     pub retention_mode: Mode,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota: Option<QuotaInfo>,

@@ -42,4 +42,7 @@ pub enum JobOutcome {
     Unfinished,
     /// It failed, or has found errors.
     Failed,
+    /// A word of a later version, which may also have stored the run.
+    #[serde(other)]
+    Unknown,
 }

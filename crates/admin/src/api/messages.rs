@@ -37,7 +37,7 @@ pub(crate) const EVENTS: [&str; 9] = [
     "imported",
 ];
 
-/// Which events of the message trace: all of it has to be so, what is left out may be anything.
+/// Filters of the message trace. An event must match all given filters.
 #[derive(Default, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]

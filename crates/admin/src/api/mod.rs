@@ -1,5 +1,10 @@
 //! The calls of the API with the types that they exchange. The server, the pages and the command
 //! line share them.
+//!
+//! Commands also read the answers of servers of other versions. So a new field of an answer is
+//! optional or has `serde(default)`, with `schema(required = true)` if this version always sends
+//! it. An enum of an answer has a `serde(other)` case, which `skip_serializing` keeps out of the
+//! API description.
 
 pub mod account_changes;
 pub mod accounts;

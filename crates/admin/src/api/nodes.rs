@@ -55,6 +55,9 @@ pub enum NodeState {
     Alive,
     /// It has not, or has ended.
     Silent,
+    /// A word of a later version.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -137,6 +137,9 @@ pub enum DestinationWord {
     Paused,
     /// They wait for the next attempt.
     Waiting,
+    /// A word of a later version.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -175,7 +178,7 @@ pub struct SuppressedInfo {
     pub reply: String,
 }
 
-/// Which entries: all of it has to be so, what is left out may be anything.
+/// An entry must match all given filters.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -254,6 +257,9 @@ pub enum EntryWord {
     Held,
     /// It was given up, and is removed soon.
     Cancelled,
+    /// A word of a later version.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -277,6 +283,9 @@ pub enum RecipientWord {
     Sent,
     /// It has failed, and the sender was told.
     Failed,
+    /// A word of a later version.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

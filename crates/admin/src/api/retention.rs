@@ -48,7 +48,7 @@ pub struct RetentionInfo {
 }
 
 /// What retention does on this server (`retention.mode`).
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 #[schema(as = RetentionMode)]
 pub enum Mode {
@@ -58,6 +58,10 @@ pub enum Mode {
     Observe,
     /// It deletes what is due.
     Remove,
+    /// A word of a later version, or an old server that does not tell its mode.
+    #[default]
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 /// Omitted fields are not changed.
@@ -90,6 +94,8 @@ pub struct DueInfo {
     pub most_messages: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub most_octets: Option<u64>,
+    #[serde(default)]
+    #[schema(required = true)]
     pub retention_mode: Mode,
 }
 

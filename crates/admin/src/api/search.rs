@@ -73,6 +73,9 @@ pub enum NameKind {
     Account,
     Alias,
     Domain,
+    /// A word of a later version.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -27,7 +27,8 @@ pub struct StatusInfo {
     /// How bad that is; null if nothing is known to be wrong.
     pub urgency: Option<Urgency>,
     #[serde(default)]
-    pub flow: MailFlow,
+    #[schema(value_type = MailFlow)]
+    pub flow: Option<MailFlow>,
     /// The hostname of this node.
     pub name: String,
     pub version: String,
@@ -80,12 +81,14 @@ pub struct FlowInfo {
 )]
 #[serde(rename_all = "lowercase")]
 pub enum FlowState {
+    // The numbers order the states, since serde needs the case for other words last.
+    Working = 1,
+    /// Nearly all recent mail has failed on a node.
+    Failing = 2,
     /// Too little mail was seen.
     #[default]
-    Unknown,
-    Working,
-    /// Nearly all recent mail has failed on a node.
-    Failing,
+    #[serde(other)]
+    Unknown = 0,
 }
 
 /// What the server holds. A large one is counted in the background.
@@ -125,6 +128,9 @@ pub enum Urgency {
     Now,
     /// Something will break, or works less well.
     Soon,
+    /// A word of a later version.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }
 
 /// What is wrong; the worst first. Later versions may have more kinds.
@@ -191,4 +197,7 @@ pub enum AttentionKind {
     NeedsRestart,
     /// Something could not be checked, so this list may be incomplete.
     NotChecked,
+    /// A word of a later version.
+    #[serde(other, skip_serializing)]
+    Unknown,
 }

@@ -86,7 +86,8 @@ pub struct CreatedToken {
     pub id: String,
     pub token: String,
     /// What it may do.
-    #[schema(schema_with = schemas::scopes)]
+    #[serde(default)]
+    #[schema(required = true, schema_with = schemas::scopes)]
     pub scopes: Vec<String>,
     /// Null: all domains, and the server itself.
     pub domains: Option<Vec<String>>,

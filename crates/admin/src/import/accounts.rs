@@ -162,13 +162,19 @@ impl Batches<'_> {
             .iter()
             .map(|one| one.borrow().request(options.awaits_import));
         let sent = List(requests.collect());
-        let List(results) = if options.is_check {
+        let List(mut results) = if options.is_check {
             let checked = client.ask(&import_checks::OF_ACCOUNTS, [], sent).await;
             checked.map_err(ImportError::Check)?
         } else {
             let imported = client.ask(&accounts::IMPORT, [], sent).await;
             imported.map_err(|error| self.report.interrupted(&imported_lines(batch), error))?
         };
+        // Old servers do not send the canonical address.
+        for result in &mut results {
+            if result.canonical_address.is_empty() {
+                result.canonical_address.clone_from(&result.address);
+            }
+        }
         Ok(results)
     }
 }

@@ -39,7 +39,7 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
     Ok(Json(StatusInfo {
         sentence,
         urgency,
-        flow,
+        flow: Some(flow),
         name: machine.hostname,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         started_at: api.monitoring.status.started_at.get().copied(),

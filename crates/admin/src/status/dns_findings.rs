@@ -81,7 +81,7 @@ pub(super) async fn visible(
 pub(super) fn next_at(last: &JobRun) -> u64 {
     last.at.saturating_add(match last.outcome {
         JobOutcome::Ok => CHECK_INTERVAL_SECONDS,
-        JobOutcome::Unfinished | JobOutcome::Failed => RETRY_SECONDS,
+        JobOutcome::Unfinished | JobOutcome::Failed | JobOutcome::Unknown => RETRY_SECONDS,
     })
 }
 

@@ -27,7 +27,7 @@ pub(super) async fn list(user: &PageUser) -> Markup {
                 li {
                     @match item.urgency {
                         Urgency::Now => span.when.now { "Now" },
-                        Urgency::Soon => span.when.soon { "Soon" },
+                        Urgency::Soon | Urgency::Unknown => span.when.soon { "Soon" },
                     }
                     div {
                         strong { (item.sentence.trim_end_matches('.')) }
@@ -112,7 +112,9 @@ fn details(user: &PageUser, kind: Kind) -> Option<String> {
         Kind::ReceivingFails | Kind::SendingFails | Kind::FetchingFails => {
             user.offer(&messages::SEARCH, "/messages")
         }
-        Kind::NotChecked | Kind::ExpiredMail | Kind::FailingPart | Kind::Alert => None,
+        Kind::NotChecked | Kind::ExpiredMail | Kind::FailingPart | Kind::Alert | Kind::Unknown => {
+            None
+        }
         Kind::StorageAway
         | Kind::StorageFull
         | Kind::StorageDegraded

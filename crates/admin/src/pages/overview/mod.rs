@@ -55,7 +55,8 @@ async fn show(user: PageUser, list: ListQuery) -> Outcome {
             span.bad[is_broken].warn[is_weak] { (status.sentence.trim_end_matches('.')) }
         })
         .state(html! {
-            (directions(&status.flow)) "Version " (status.version) @if let Some(running) = running {
+            @if let Some(flow) = &status.flow { (directions(flow)) }
+            "Version " (status.version) @if let Some(running) = running {
                 ", running for " (running)
             } "."
         })

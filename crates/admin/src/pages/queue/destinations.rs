@@ -92,7 +92,7 @@ fn now(user: &PageUser, destination: &DestinationInfo) -> Markup {
                 "sending on " (count(destination.connections, "connection"))
             }
             DestinationWord::Paused => span.warn { "paused" },
-            DestinationWord::Waiting => "waiting",
+            DestinationWord::Waiting | DestinationWord::Unknown => "waiting",
         }
         @if let Some(at) = destination.next_at { ", next attempt " (user.time(at)) }
     }

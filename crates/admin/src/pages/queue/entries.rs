@@ -146,8 +146,8 @@ fn next(user: &PageUser, entry: &QueueEntryInfo) -> Markup {
     match (entry.state, entry.next_at) {
         (EntryWord::Held, _) => html! { span.warn { "held" } },
         (EntryWord::Cancelled, _) => html! { "cancelled" },
-        (EntryWord::Waiting, Some(at)) => user.time(at),
-        (EntryWord::Waiting, None) => html! { span.warn { "sending is off" } },
+        (_, Some(at)) => user.time(at),
+        (_, None) => html! { span.warn { "sending is off" } },
     }
 }
 
@@ -175,7 +175,7 @@ pub(super) async fn one(user: PageUser, Path(id): Path<String>) -> Outcome {
     let actions: &[&str] = match entry.state {
         EntryWord::Waiting => &["retry", "hold", "cancel"],
         EntryWord::Held => &["release", "cancel"],
-        EntryWord::Cancelled => &[],
+        EntryWord::Cancelled | EntryWord::Unknown => &[],
     };
     let offered = changes::selection(&user)
         .actions

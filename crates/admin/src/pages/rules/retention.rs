@@ -56,7 +56,7 @@ fn inactive(mode: Mode) -> Option<&'static str> {
         Mode::Observe => {
             Some("Automatic deletion is only logged on this server: no mail is deleted.")
         }
-        Mode::Remove => None,
+        Mode::Remove | Mode::Unknown => None,
     }
 }
 

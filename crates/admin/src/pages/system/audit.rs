@@ -67,7 +67,7 @@ fn with_link(user: &PageUser, entry: &AuditEntry) -> Markup {
     let linked = entry.subject.as_ref().and_then(|subject| {
         let name = subject.name.as_str();
         let link = match subject.kind {
-            SubjectKind::Administrator | SubjectKind::Token => return None,
+            SubjectKind::Administrator | SubjectKind::Token | SubjectKind::Unknown => return None,
             _ => user.address(name),
         };
         let split = |name: &str| sentence.split_once(&format!(" {name}"));

@@ -152,7 +152,7 @@ async fn job_table(user: &PageUser) -> Shown {
                 html! {
                     (user.time(run.at))
                     @match run.outcome {
-                        JobOutcome::Ok => {}
+                        JobOutcome::Ok | JobOutcome::Unknown => {}
                         JobOutcome::Unfinished => { ", " span.warn { "not finished" } }
                         JobOutcome::Failed => { ", " span.bad { "failed" } }
                     }
