@@ -38,10 +38,7 @@ mod server;
 mod status;
 mod traffic;
 
-pub use access::{
-    Authentication, Authenticator, HealthAccess, LoginAuthenticator, LoginPeer, LoginRefusal,
-    RemoteAccess,
-};
+pub use access::{HealthAccess, LoginAuthenticator, LoginPeer, LoginRefusal, RemoteAccess};
 pub use api::nodes::{CertificateInfo, NodeInfo, NodeState, OrderInfo, ReloadResult};
 pub use api::store::{ClusterInfo, FormatInfo, MaintenanceReport, ScrubInfo};
 pub use client::{Client, ClientError, Succession, Successor, Uploads};
@@ -58,8 +55,7 @@ pub use pages::users::UserPageOptions;
 pub use pages::{FirstSteps, Pages};
 pub use problem::{Kind as ProblemKind, Problem};
 pub use public::{
-    APPLE_PROFILE_TYPE, Challenges, ClientPort, ClientSettings, PortSecurity, PublicPort,
-    PublicSite, public_routes,
+    Challenges, ClientPort, ClientSettings, PortSecurity, PublicPort, PublicSite, public_routes,
 };
 pub use serve::{ServeError, bind_socket, serve_monitoring, serve_socket};
 pub use server::{AdminServices, administration, description, remote_administration, user_page};

@@ -1,9 +1,6 @@
-//! Authenticates requests over TCP: by passwords and tokens in the header (RFC 7617, RFC 6750), or
-//! by a further [`Authenticator`].
+//! Authenticates requests over TCP: by passwords and tokens in the header (RFC 7617, RFC 6750).
 
-use std::future::Future;
 use std::net::{IpAddr, SocketAddr};
-use std::pin::Pin;
 use std::sync::Arc;
 
 use axum::Router;
@@ -34,16 +31,6 @@ pub struct LoginPeer {
     pub source: Source,
 }
 
-/// An authentication in progress; none if the request has no login of this kind.
-pub type Authentication<'a> =
-    Pin<Box<dyn Future<Output = Option<Result<Principal, LoginRefusal>>> + Send + 'a>>;
-
-/// Authenticates requests by their headers.
-pub trait Authenticator: Send + Sync {
-    /// Returns the principal; none if the request has no login that this one understands.
-    fn authenticate<'a>(&'a self, headers: &'a HeaderMap, peer: LoginPeer) -> Authentication<'a>;
-}
-
 /// Why a login was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LoginRefusal {
@@ -69,8 +56,8 @@ pub enum HealthAccess {
 /// The options for access over TCP.
 #[derive(Clone)]
 pub struct RemoteAccess {
-    /// Authenticate requests; the first one that understands a login decides.
-    pub authenticators: Vec<Arc<dyn Authenticator>>,
+    /// Checks the login of each request.
+    pub logins: Arc<LoginAuthenticator>,
     /// Whether health can be read without a login.
     pub health: HealthAccess,
     /// Maps an address to its source.
@@ -141,12 +128,10 @@ impl RemoteAccess {
             address: peer,
             source: (self.source_of)(peer.ip()),
         };
-        for authenticator in &self.authenticators {
-            if let Some(login) = authenticator.authenticate(headers, peer).await {
-                return login.map_err(login_problem);
-            }
-        }
-        Err(login_problem(LoginRefusal::Wrong))
+        let field = headers.get(header::AUTHORIZATION);
+        let login = field.and_then(|field| read_login(field.to_str().ok()?));
+        let login = login.ok_or_else(|| login_problem(LoginRefusal::Wrong))?;
+        self.logins.check(&login, peer).await.map_err(login_problem)
     }
 }
 
@@ -212,18 +197,6 @@ pub(crate) fn add_security_headers(headers: &mut HeaderMap) {
         headers
             .entry(name)
             .or_insert(HeaderValue::from_static(value));
-    }
-}
-
-impl Authenticator for LoginAuthenticator {
-    fn authenticate<'a>(&'a self, headers: &'a HeaderMap, peer: LoginPeer) -> Authentication<'a> {
-        Box::pin(async move {
-            let field = headers.get(header::AUTHORIZATION)?;
-            let Some(login) = field.to_str().ok().and_then(read_login) else {
-                return Some(Err(LoginRefusal::Wrong));
-            };
-            Some(self.check(&login, peer).await)
-        })
     }
 }
 

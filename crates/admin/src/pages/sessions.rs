@@ -8,8 +8,8 @@
 //! Between the password and the code of a second factor there is no session, only a pending login
 //! whose secret is in the form for the code.
 //!
-//! Sessions are only for pages, and no [`Authenticator`](crate::Authenticator) of the API: browsers
-//! send cookies by themselves, so changes have to come from a form of a page.
+//! Sessions are only for pages, and no login of the API: browsers send cookies by themselves, so
+//! changes have to come from a form of a page.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -8,7 +8,7 @@ use super::client_settings::{ClientPort, ClientSettings};
 
 /// The media type by which Apple's devices recognize a profile. Its file name ends with
 /// `.mobileconfig`.
-pub const APPLE_PROFILE_TYPE: &str = "application/x-apple-aspen-config";
+pub(crate) const APPLE_PROFILE_TYPE: &str = "application/x-apple-aspen-config";
 
 const PROLOG: PreEscaped<&str> = PreEscaped(concat!(
     r#"<?xml version="1.0" encoding="UTF-8"?>"#,

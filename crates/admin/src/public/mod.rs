@@ -21,7 +21,7 @@ use axum::response::Response;
 use cassmail_mail::Network;
 use cassmail_service::Administration;
 
-pub use apple_profile::APPLE_PROFILE_TYPE;
+pub(crate) use apple_profile::APPLE_PROFILE_TYPE;
 pub use challenges::Challenges;
 pub use client_settings::{ClientPort, ClientSettings, PortSecurity, PublicPort};
 

@@ -408,7 +408,7 @@ impl TestApi {
             first_steps: None,
         };
         let access = RemoteAccess {
-            authenticators: vec![logins],
+            logins,
             health,
             source_of: Arc::new(Source::of),
         };

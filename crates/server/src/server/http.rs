@@ -82,7 +82,7 @@ fn router(context: &AppContext<'_>, monitoring: &Monitoring) -> Outcome<Router> 
         first_steps: context.first_steps.cloned(),
     };
     let access = RemoteAccess {
-        authenticators: vec![logins],
+        logins,
         health: if context.settings.admin.health_without_login {
             HealthAccess::Everyone
         } else {
