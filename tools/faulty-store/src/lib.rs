@@ -42,7 +42,8 @@ use tokio::sync::{Semaphore, watch};
 /// ```
 /// # use std::sync::Arc;
 /// # use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script};
-/// # use cassmail_store::{DomainEntry, ErrorKind, MemoryStore, Reason, Records, StoreResult};
+/// # use cassmail_store::directory::DomainEntry;
+/// # use cassmail_store::{ErrorKind, MemoryStore, Reason, Records, StoreResult};
 /// async fn scene(store: &FaultyStore) -> StoreResult<usize> {
 ///     store.put_record(&DomainEntry::new("example.org".parse().unwrap())).await?;
 ///     Ok(store.list_records::<DomainEntry>().await?.len())

@@ -43,7 +43,7 @@ const MAX_PIECE_SIZE: usize = 256 * 1024;
 /// [reopened](MemoryStore::reopened) from it.
 ///
 /// ```
-/// # use cassmail_store::{Accounts, Credentials, MemoryStore, NewAccount, Store};
+/// # use cassmail_store::{Accounts, MemoryStore, NewAccount, Store, directory::Credentials};
 /// # use cassmail_mail::UnixTime;
 /// # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
 /// let store = MemoryStore::new();
