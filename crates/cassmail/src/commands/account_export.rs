@@ -9,12 +9,13 @@ use anyhow::anyhow;
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::ListRange;
-use cassmail_admin::api::accounts::LIST_PASSWORDS;
+use cassmail_admin::api::accounts::{LIST_PASSWORDS, StoredPasswordInfo};
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
-use serde_json::Value;
+use cassmail_store::directory::AccountState;
 
-use super::api::{call, domain_names, read_pages, text};
+use super::api::{call, domain_names, read_pages};
+use super::output::only_if;
 
 /// Exports the accounts of one domain or of all. Accounts that a passwd file cannot have are named.
 pub(super) async fn export(client: &Client, file: &Path, domain: Option<String>) -> Outcome {
@@ -25,12 +26,12 @@ pub(super) async fn export(client: &Client, file: &Path, domain: Option<String>)
             let range = Query(ListRange { after, limit: None });
             call(client, &LIST_PASSWORDS, [&domain], &range).await
         };
-        for account in read_pages("address", usize::MAX, page).await? {
-            let address = text(&account["address"]);
+        for account in read_pages(page, |one| &one.address, usize::MAX).await? {
+            let address = &account.address;
             if let Some(line) = passwd_line(&account) {
                 lines += &line;
                 exported += 1;
-                if !is_known_to_dovecot(text(&account["password_hash"])) {
+                if !is_known_to_dovecot(account.password_hash.as_deref().unwrap_or_default()) {
                     print::remark(format!(
                         "{address}: Dovecot cannot read the password hash, which is from \
                          hMailServer or Mailu; cassmail can"
@@ -61,19 +62,14 @@ pub(super) async fn export(client: &Client, file: &Path, domain: Option<String>)
 /// A line of a passwd file, as Dovecot and `account import` read it. An exclamation mark before the
 /// hash disables the account in both. None if the address contains a separator, or would begin a
 /// comment.
-fn passwd_line(account: &Value) -> Option<String> {
-    let address = text(&account["address"]);
+fn passwd_line(account: &StoredPasswordInfo) -> Option<String> {
+    let address = &account.address;
     if address.contains([':', '\n', '\r']) || address.starts_with('#') {
         return None;
     }
-    let lock = if account["state"] == "disabled" {
-        "!"
-    } else {
-        ""
-    };
-    let hash = text(&account["password_hash"]);
-    let is_blocked = account["logins_disabled"] == true;
-    let extra_fields = if is_blocked { "nologin=y" } else { "" };
+    let lock = only_if(account.state == AccountState::Disabled, "!");
+    let hash = account.password_hash.as_deref().unwrap_or_default();
+    let extra_fields = only_if(account.logins_disabled, "nologin=y");
     Some(format!("{address}:{lock}{hash}::::::{extra_fields}\n"))
 }
 
@@ -103,7 +99,8 @@ mod tests {
     use super::*;
 
     fn line(address: &str, state: &str, hash: Option<&str>) -> Option<String> {
-        passwd_line(&json!({ "address": address, "state": state, "password_hash": hash }))
+        let account = json!({ "address": address, "state": state, "password_hash": hash });
+        passwd_line(&serde_json::from_value(account).unwrap())
     }
 
     #[test]

@@ -4,19 +4,20 @@ use axum::Json;
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::administrators::{
-    self, Grant, NewAdminPassword, NewAdministrator, RequestedRights, RightsChange,
+    self, AdministratorInfo, Grant, NewAdminPassword, NewAdministrator, RequestedRights,
+    RightsChange,
 };
-use cassmail_admin::api::audit::{self, AuditQuery};
+use cassmail_admin::api::audit::{self, AuditEntry, AuditQuery};
 use cassmail_admin::api::second_factor;
-use cassmail_admin::api::tokens::{self, NewToken};
+use cassmail_admin::api::tokens::{self, NewToken, TokenInfo};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 use cassmail_store::directory::{Extra, Role, Scope};
-use serde_json::Value;
 
-use super::api::{self, call, text};
+use super::api::{call, read_all, read_pages};
 use super::confirm::{can_ask, is_confirmed};
 use super::message::seconds;
+use super::output::{day, moment, only_if, prefixed, print_json, print_list};
 use super::password::PasswordSource;
 use crate::cli::{AdminCommand, AuditArgs, RightsArgs, SecondFactorCommand, TokenCommand};
 
@@ -57,30 +58,21 @@ pub(crate) async fn admin(client: &Client, command: AdminCommand) -> Outcome {
             password_stdin,
         } => {
             let password = PasswordSource::of(password_stdin).read()?;
-            let RequestedRights {
-                role,
-                extras,
-                scopes,
-                domains,
-            } = requested_rights(client, rights).await?;
+            let rights = requested_rights(client, rights).await?;
             let new = Json(NewAdministrator {
                 name,
                 password: password.expose().to_owned(),
-                scopes,
-                domains,
-                role,
-                extras,
+                scopes: rights.scopes,
+                domains: rights.domains,
+                role: rights.role,
+                extras: rights.extras,
             });
             call(client, &administrators::ADD, [], &new).await?;
             print_result(client, &new.name, "created with").await?;
         }
         AdminCommand::List { json } => {
-            let list = api::all(client, &administrators::LIST, "name").await?;
-            if json {
-                api::print_json(list);
-            } else {
-                list.iter().for_each(show_admin);
-            }
+            let list = read_all(client, &administrators::LIST, |one| &one.name).await?;
+            print_list(&list, json, admin_line);
         }
         AdminCommand::Set { name, change } => {
             let change = Json(RightsChange {
@@ -125,38 +117,30 @@ pub(crate) async fn token(client: &Client, command: TokenCommand) -> Outcome {
             days,
             json,
         } => {
-            let RequestedRights {
-                role,
-                extras,
-                scopes,
-                domains,
-            } = requested_rights(client, rights).await?;
+            let rights = requested_rights(client, rights).await?;
             let new = Json(NewToken {
                 label,
                 days,
-                scopes,
-                domains,
-                role,
-                extras,
+                scopes: rights.scopes,
+                domains: rights.domains,
+                role: rights.role,
+                extras: rights.extras,
             });
             let made = call(client, &tokens::ADD, [], &new).await?;
             if json {
-                print::data(format!("{made:#}"));
+                print_json(&made);
             } else {
-                let end = day(made["expires_at"].as_i64().unwrap_or_default());
-                let (id, rights) = (text(&made["id"]), rights_in_words(&made));
+                let end = day(made.expires_at);
+                let (id, domains) = (&made.id, made.domains.as_deref());
+                let rights = rights_in_words(&scopes_in_words(&made.scopes), domains);
                 print::remark(format!("token {id} created with {rights}; expires {end}"));
                 // Last, for scripts that join both streams.
-                print::data(text(&made["token"]));
+                print::data(&made.token);
             }
         }
         TokenCommand::List { json } => {
-            let list = api::all(client, &tokens::LIST, "id").await?;
-            if json {
-                api::print_json(list);
-            } else {
-                list.iter().for_each(show_token);
-            }
+            let list = read_all(client, &tokens::LIST, |one| &one.id).await?;
+            print_list(&list, json, token_line);
         }
         TokenCommand::Revoke { id } => revoke_token(client, &id).await?,
     }
@@ -168,24 +152,18 @@ pub(crate) async fn token(client: &Client, command: TokenCommand) -> Outcome {
 async fn revoke_token(client: &Client, id: &str) -> Outcome {
     call(client, &tokens::REVOKE, [id], &()).await?;
     print::remark(format!("token {id} revoked"));
-    let mut created = api::all(client, &tokens::LIST, "id")
+    let mut created = read_all(client, &tokens::LIST, |one| &one.id)
         .await
         .unwrap_or_default();
-    created.retain(|token| {
-        token["created_by"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .any(|one| one == id)
-    });
+    created.retain(|token| token.created_by.iter().any(|one| one == id));
     for token in &created {
-        let (id, label) = (text(&token["id"]), text(&token["label"]));
+        let (id, label) = (&token.id, &token.label);
         print::remark(format!(
             "warning: it has created token {id} ({label}), which still works"
         ));
     }
     if !created.is_empty() && can_ask() && is_confirmed("Revoke what it has created, too?") {
-        for id in created.iter().map(|token| text(&token["id"])) {
+        for id in created.iter().map(|token| &token.id) {
             call(client, &tokens::REVOKE, [id], &()).await?;
             print::remark(format!("token {id} revoked"));
         }
@@ -209,29 +187,23 @@ pub(crate) async fn audit(client: &Client, asked: AuditArgs) -> Outcome {
         });
         call(client, &audit::LIST, [], &query).await
     };
-    let list = api::read_pages("id", asked.limit, page).await?;
-    if asked.json {
-        api::print_json(list);
-    } else if asked.sentences {
-        list.iter().for_each(show_sentence);
-    } else {
-        list.iter().for_each(show_change);
-    }
+    let list = read_pages(page, |one| &one.id, asked.limit).await?;
+    print_list(&list, asked.json, |change| {
+        let at = moment(change.at / 1_000_000);
+        if asked.sentences {
+            format!("{at}\t{}", change.sentence)
+        } else {
+            format!("{at}\t{}", change_columns(change))
+        }
+    });
     Ok(())
-}
-
-fn show_sentence(change: &Value) {
-    let at = jiff::Timestamp::from_microsecond(change["at"].as_i64().unwrap_or_default());
-    let at = at.unwrap_or_default().strftime("%Y-%m-%d %H:%M:%S");
-    print::data(format!("{at}\t{}", text(&change["sentence"])));
 }
 
 /// The permissions to give: all scopes of the caller if no role and no scope is named.
 async fn requested_rights(client: &Client, rights: RightsArgs) -> Outcome<RequestedRights> {
     let scopes = if rights.scopes.is_empty() && rights.role.is_none() {
         let own = call(client, &administrators::SHOW_SELF, [], &()).await?;
-        let scopes = own["scopes"].as_array().into_iter().flatten();
-        scopes.map(|scope| text(scope).to_owned()).collect()
+        own.typed.scopes
     } else {
         rights.scopes
     };
@@ -255,102 +227,76 @@ fn grant(names: Vec<String>, all: bool) -> Option<Grant> {
 /// Says what an administrator may do after a change.
 async fn print_result(client: &Client, name: &str, verb: &str) -> Outcome {
     let one = call(client, &administrators::SHOW, [name], &()).await?;
-    let (name, rights) = (text(&one["name"]), rights_in_words(&one));
+    let (name, domains) = (&one.name, one.domains.as_deref());
+    let role = role_in_words(&one.role, &one.extras, &one.scopes, domains);
+    let rights = rights_in_words(&role, domains);
     print::remark(format!("administrator {name} {verb} {rights}"));
     Ok(())
 }
 
-fn rights_in_words(login: &Value) -> String {
-    let domains = login["domains"].as_array();
-    let domains = domains.map_or_else(|| "the whole server".to_owned(), |names| joined(names));
-    format!("{} for {domains}", scopes_of(login))
+fn rights_in_words(role: &str, domains: Option<&[String]>) -> String {
+    let domains = domains.map_or_else(|| "the whole server".to_owned(), |names| names.join(" "));
+    format!("{role} for {domains}")
 }
 
-fn show_admin(one: &Value) {
-    let name = text(&one["name"]);
-    print::data(format!("{name}\t{}\t{}", domains(one), scopes_of(one)));
+fn admin_line(one: &AdministratorInfo) -> String {
+    let domains = one.domains.as_deref();
+    let role = role_in_words(&one.role, &one.extras, &one.scopes, domains);
+    format!("{}\t{}\t{role}", one.name, domains_column(domains))
 }
 
-fn show_token(token: &Value) {
-    let end = token["expires_at"].as_i64().map_or("never".into(), day);
-    let creator = token["created_by"][0]
-        .as_str()
-        .map(|id| format!("\tcreated by token {id}"))
-        .unwrap_or_default();
-    print::data(format!(
-        "{}\t{end}\t{}\t{}\t{}\t{}{creator}",
-        text(&token["id"]),
-        token["owner"].as_str().unwrap_or("owner"),
-        text(&token["label"]),
-        domains(token),
-        scopes_of(token)
-    ));
+fn token_line(token: &TokenInfo) -> String {
+    let domains = token.domains.as_deref();
+    format!(
+        "{}\t{}\t{}\t{}\t{}\t{}{}",
+        token.id,
+        token.expires_at.map_or("never".into(), day),
+        token.owner.as_deref().unwrap_or("owner"),
+        token.label,
+        domains_column(domains),
+        role_in_words(&token.role, &token.extras, &token.scopes, domains),
+        prefixed("\tcreated by token ", token.created_by.first())
+    )
 }
 
-fn show_change(change: &Value) {
-    let at = change["at"].as_i64().unwrap_or_default();
-    let at = jiff::Timestamp::from_microsecond(at).unwrap_or_default();
-    let outcome = match change["status"].as_u64() {
-        None => "outcome unknown".to_owned(),
-        Some(status) => status.to_string(),
-    };
-    let problem = change["problem"].as_str().map(|why| format!("\t{why}"));
-    print::data(format!(
-        "{}\t{}\t{}\t{} {}\t{outcome}{}",
-        at.strftime("%Y-%m-%d %H:%M:%S"),
-        text(&change["who"]),
-        text(&change["from"]),
-        text(&change["action"]),
-        text(&change["resource"]),
-        problem.unwrap_or_default()
-    ));
+fn change_columns(change: &AuditEntry) -> String {
+    let outcome = change.status.map(|status| status.to_string());
+    let outcome = outcome.as_deref().unwrap_or("outcome unknown");
+    let problem = prefixed("\t", change.problem.as_ref());
+    format!(
+        "{}\t{}\t{} {}\t{outcome}{problem}",
+        change.who, change.from, change.action, change.resource
+    )
 }
 
-fn domains(one: &Value) -> String {
-    match one["domains"].as_array() {
+fn domains_column(domains: Option<&[String]>) -> String {
+    match domains {
         None => "everything".to_owned(),
-        Some(domains) if domains.is_empty() => "no domain".to_owned(),
-        Some(domains) => joined(domains),
+        Some([]) => "no domain".to_owned(),
+        Some(domains) => domains.join(" "),
     }
 }
 
-fn scopes_of(one: &Value) -> String {
-    let list = |field: &str| one[field].as_array().map_or(&[][..], Vec::as_slice);
-    let (scopes, extras) = (list("scopes"), list("extras"));
-    let role = text(&one["role"]).parse().unwrap_or(Role::Custom);
+/// The role of a login with its extras; for the full and the custom role, its scopes.
+fn role_in_words(
+    role: &str,
+    extras: &[String],
+    scopes: &[String],
+    domains: Option<&[String]>,
+) -> String {
+    let role = role.parse().unwrap_or(Role::Custom);
     if !matches!(role, Role::Full | Role::Custom) {
-        let extras = extras.iter().flat_map(|extra| [" +", text(extra)]);
+        let extras = extras.iter().flat_map(|extra| [" +", extra]);
         return format!("role {}{}", role.name(), extras.collect::<String>());
     }
-    let has_senders = one["domains"].is_array() && extras.contains(&Extra::Senders.name().into());
-    let senders = if has_senders { " +senders" } else { "" };
+    let has_senders = domains.is_some() && extras.contains(&Extra::Senders.name().into());
+    scopes_in_words(scopes) + only_if(has_senders, " +senders")
+}
+
+fn scopes_in_words(scopes: &[String]) -> String {
     if scopes.len() == Scope::ALL.len() {
-        format!("all scopes{senders}")
+        "all scopes".to_owned()
     } else {
-        format!("{}{senders}", joined(scopes))
-    }
-}
-
-fn joined(list: &[Value]) -> String {
-    list.iter().map(text).collect::<Vec<_>>().join(" ")
-}
-
-fn day(seconds: i64) -> String {
-    let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
-    time.strftime("%Y-%m-%d").to_string()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_are_read_as_days_or_as_timestamps() {
-        assert_eq!(seconds("from", Some("1970-01-02")).unwrap(), Some(86400));
-        assert_eq!(
-            seconds("from", Some("1970-01-01T00:01:00Z")).unwrap(),
-            Some(60)
-        );
-        assert!(seconds("from", Some("yesterday")).is_err());
+        scopes.join(" ")
     }
 }

@@ -1,23 +1,124 @@
 //! Calls the API of the server, and reads its lists page by page.
 //!
-//! Answers stay JSON: the server may have another version, and `--json` prints all that it said.
+//! The server may have another version. Commands read the types of this version, and `--json`
+//! prints all that the server said.
 
+use std::ops::Deref;
+
+use axum::Json;
 use axum::extract::Query;
-use cassmail_admin::api::{DomainPage, Endpoint, Input, ListRange, PathVariables, domains};
+use cassmail_admin::api::domains::{self, DomainInfo};
+use cassmail_admin::api::{DomainPage, Endpoint, Input, List, ListRange, Maybe, PathVariables};
 use cassmail_admin::{Client, ClientError};
 use cassmail_server::exit::{Failure, Outcome};
-use cassmail_server::print;
-use futures_util::TryFutureExt as _;
-use serde_json::Value;
+use futures_util::FutureExt as _;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
-/// Makes a call; null if the answer is empty.
-pub(super) fn call<At: PathVariables, In: Input, Out>(
+/// An answer of the API, or an item of a list. It is read as its type, and serialized as the
+/// server sent it.
+#[derive(Serialize)]
+#[serde(transparent, bound = "")]
+pub(super) struct ApiAnswer<T> {
+    #[serde(skip)]
+    pub(super) typed: T,
+    pub(super) json: Value,
+}
+
+impl<T: DeserializeOwned> ApiAnswer<T> {
+    pub(super) fn read(json: Value) -> Outcome<Self> {
+        Ok(Self {
+            typed: parse(&json)?,
+            json,
+        })
+    }
+
+    /// The items of an answer that consists of a list and some facts about it, such as a page.
+    pub(super) fn items<Item: DeserializeOwned>(&self) -> Outcome<Vec<ApiAnswer<Item>>> {
+        #[derive(Deserialize)]
+        struct Page {
+            #[serde(alias = "accounts", alias = "aliases")]
+            #[serde(alias = "events", alias = "records")]
+            entries: Value,
+        }
+        List::<Item>::read(parse::<Page>(&self.json)?.entries)
+    }
+
+    /// Sets a field of the JSON, for commands that print the answers of several calls as one.
+    pub(super) fn set_json(&mut self, field: &str, value: &impl Serialize) {
+        self.json[field] = json!(value);
+    }
+}
+
+impl<T> Deref for ApiAnswer<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.typed
+    }
+}
+
+/// The output of an endpoint, with the form in which commands get it.
+pub(super) trait Readable {
+    type Content;
+
+    fn read(json: Value) -> Outcome<Self::Content>;
+}
+
+impl Readable for () {
+    type Content = ();
+
+    fn read(_: Value) -> Outcome {
+        Ok(())
+    }
+}
+
+impl<T: DeserializeOwned> Readable for Json<T> {
+    type Content = ApiAnswer<T>;
+
+    fn read(json: Value) -> Outcome<Self::Content> {
+        ApiAnswer::read(json)
+    }
+}
+
+impl<T: DeserializeOwned> Readable for Maybe<T> {
+    type Content = ApiAnswer<Option<T>>;
+
+    fn read(json: Value) -> Outcome<Self::Content> {
+        ApiAnswer::read(json)
+    }
+}
+
+impl<T: DeserializeOwned> Readable for List<T> {
+    type Content = Vec<ApiAnswer<T>>;
+
+    fn read(json: Value) -> Outcome<Self::Content> {
+        let Value::Array(items) = json else {
+            return Err(unexpected("not a list"));
+        };
+        items.into_iter().map(ApiAnswer::read).collect()
+    }
+}
+
+pub(super) fn parse<T: DeserializeOwned>(json: &Value) -> Outcome<T> {
+    T::deserialize(json).map_err(|error| unexpected(&error.to_string()))
+}
+
+/// The failure for an answer that this version cannot use.
+pub(super) fn unexpected(reason: &str) -> Failure {
+    refused(ClientError::Answer(reason.to_owned()))
+}
+
+/// Makes a call.
+pub(super) fn call<At: PathVariables, In: Input, Out: Readable>(
     client: &Client,
     endpoint: &Endpoint<At, In, Out>,
     at: At::Texts<'_>,
     input: &In,
-) -> impl Future<Output = Outcome<Value>> {
-    client.call(endpoint, at, input).map_err(refused)
+) -> impl Future<Output = Outcome<Out::Content>> {
+    let answer = client.call(endpoint, at, input);
+    answer.map(|json| Out::read(json.map_err(refused)?))
 }
 
 pub(super) fn refused(error: ClientError) -> Failure {
@@ -28,59 +129,42 @@ pub(super) fn refused(error: ClientError) -> Failure {
 }
 
 /// All items of a list. The next page is requested with the `key` of the last item.
-pub(super) async fn all<Out>(
+pub(super) async fn read_all<T: DeserializeOwned>(
     client: &Client,
-    endpoint: &Endpoint<(), Query<ListRange>, Out>,
-    key: &str,
-) -> Outcome<Vec<Value>> {
+    endpoint: &Endpoint<(), Query<ListRange>, List<T>>,
+    key: fn(&T) -> &str,
+) -> Outcome<Vec<ApiAnswer<T>>> {
     let page = async |after| {
         let range = Query(ListRange { after, limit: None });
         call(client, endpoint, [], &range).await
     };
-    read_pages(key, usize::MAX, page).await
+    read_pages(page, key, usize::MAX).await
 }
 
 /// Reads up to `limit` items of a list. `page` requests the items after the one with a given `key`.
-pub(super) async fn read_pages(
-    key: &str,
+pub(super) async fn read_pages<T>(
+    page: impl AsyncFn(Option<String>) -> Outcome<Vec<ApiAnswer<T>>>,
+    key: impl Fn(&T) -> &str,
     limit: usize,
-    page: impl AsyncFn(Option<String>) -> Outcome<Value>,
-) -> Outcome<Vec<Value>> {
-    let mut found: Vec<Value> = Vec::new();
-    let mut after = None;
+) -> Outcome<Vec<ApiAnswer<T>>> {
+    let (mut found, mut after) = (Vec::new(), None);
     while found.len() < limit {
-        let read = items(page(after).await?);
+        let read = page(after).await?;
         let Some(last) = read.last() else { break };
-        after = Some(text(&last[key]).to_owned());
+        after = Some(key(last).to_owned());
         found.extend(read);
     }
     found.truncate(limit);
     Ok(found)
 }
 
-/// Prints a list as JSON.
-pub(super) fn print_json(list: Vec<Value>) {
-    print::data(format!("{:#}", Value::Array(list)));
-}
-
-/// The items of a list.
-pub(super) fn items(list: Value) -> Vec<Value> {
-    match list {
-        Value::Array(items) => items,
-        _ => Vec::new(),
-    }
-}
-
-pub(super) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
 /// Calls `show` for every item of a list, of one domain or of all.
-pub(super) async fn each<Out>(
+pub(super) async fn each<T: DeserializeOwned>(
     client: &Client,
-    endpoint: &Endpoint<(), Query<DomainPage>, Out>,
+    endpoint: &Endpoint<(), Query<DomainPage>, List<T>>,
     domain: Option<String>,
-    mut show: impl FnMut(&Value),
+    address: fn(&T) -> &str,
+    mut show: impl FnMut(ApiAnswer<T>),
 ) -> Outcome {
     for domain in domain_names(client, domain).await? {
         let mut page = Query(DomainPage {
@@ -89,11 +173,11 @@ pub(super) async fn each<Out>(
             limit: None,
         });
         loop {
-            let read = items(call(client, endpoint, [], &page).await?);
-            read.iter().for_each(&mut show);
+            let read = call(client, endpoint, [], &page).await?;
             let Some(last) = read.last() else { break };
-            let (local, _) = text(&last["address"]).rsplit_once('@').unwrap_or_default();
+            let (local, _) = address(last).rsplit_once('@').unwrap_or_default();
             page.0.after = Some(local.to_owned());
+            read.into_iter().for_each(&mut show);
         }
     }
     Ok(())
@@ -105,10 +189,9 @@ pub(super) async fn domain_names(client: &Client, domain: Option<String>) -> Out
         return Ok(vec![domain]);
     }
     let domains = all_domains(client).await?;
-    let names = domains.iter().map(|found| text(&found["name"]));
-    Ok(names.map(str::to_owned).collect())
+    Ok(domains.into_iter().map(|one| one.typed.name).collect())
 }
 
-pub(super) async fn all_domains(client: &Client) -> Outcome<Vec<Value>> {
-    all(client, &domains::LIST, "name").await
+pub(super) async fn all_domains(client: &Client) -> Outcome<Vec<ApiAnswer<DomainInfo>>> {
+    read_all(client, &domains::LIST, |domain| &domain.name).await
 }

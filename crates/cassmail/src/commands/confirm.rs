@@ -2,11 +2,11 @@
 
 use std::io::{BufRead as _, IsTerminal as _};
 
+use cassmail_admin::api::effects::Effects;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
-use serde_json::Value;
 
-use super::api::text;
+use super::api::ApiAnswer;
 
 /// Whether a person is at the terminal. Programs are not asked.
 pub(super) fn can_ask() -> bool {
@@ -22,19 +22,23 @@ pub(super) fn is_confirmed(question: &str) -> bool {
     matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
 }
 
+/// Asks whether to remove something permanently, and fails unless that is confirmed.
+pub(super) fn confirm_removal(what: &str) -> Outcome {
+    if is_confirmed(&format!("remove {what} permanently?")) {
+        return Ok(());
+    }
+    Err(Failure::failed(anyhow::anyhow!("nothing was removed")))
+}
+
 /// Tells a person at the terminal what a change would do that cannot be undone, and fails unless
 /// they confirm it. `effects` asks the server.
-pub(super) async fn confirm_effects(effects: impl Future<Output = Outcome<Value>>) -> Outcome {
+pub(super) async fn confirm_effects(
+    effects: impl Future<Output = Outcome<ApiAnswer<Effects>>>,
+) -> Outcome {
     if !can_ask() {
         return Ok(());
     }
-    let effects = effects.await?;
-    let warnings: Vec<_> = effects["warnings"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(text)
-        .collect();
+    let warnings = effects.await?.typed.warnings;
     if warnings.is_empty() || is_confirmed(&format!("{}\nContinue?", warnings.join("\n"))) {
         return Ok(());
     }

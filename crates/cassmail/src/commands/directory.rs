@@ -14,27 +14,18 @@ mod show;
 mod vacation;
 mod warnings;
 
-use serde_json::Value;
-
 pub(crate) use account::{account, check};
 pub(crate) use alias::alias;
 pub(crate) use domain::domain;
 pub(crate) use search::search;
 
 /// A target, with a remark if it gets no mail.
-fn target_with_remark(address: &str, listed: &Value) -> String {
-    let mut remarks = UNDELIVERABLE_FIELDS.iter();
-    match remarks.find(|(field, _)| is_among(address, &listed[field])) {
-        Some((_, remark)) => format!("{address} ({remark})"),
-        None => address.to_owned(),
+fn target_with_remark(target: &String, missing: &[String], disabled: &[String]) -> String {
+    if missing.contains(target) {
+        format!("{target} (no such account)")
+    } else if disabled.contains(target) {
+        format!("{target} (disabled)")
+    } else {
+        target.clone()
     }
-}
-
-/// The JSON fields that list the targets which get no mail, each with its remark.
-const UNDELIVERABLE_FIELDS: [(&str, &str); 2] =
-    [("missing", "no such account"), ("disabled", "disabled")];
-
-fn is_among(address: &str, list: &Value) -> bool {
-    list.as_array()
-        .is_some_and(|list| list.iter().any(|one| one == address))
 }

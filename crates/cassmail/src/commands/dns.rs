@@ -2,12 +2,12 @@
 //! ones.
 
 use cassmail_admin::Client;
-use cassmail_admin::api::{dns, domains};
+use cassmail_admin::api::dns::{self, RecordInfo, RecordState};
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
-use serde_json::Value;
 
-use super::api::{self, call, text};
+use super::api::{ApiAnswer, all_domains, call};
+use super::output::{print_json, print_list, word};
 use crate::cli::OutboundCommand;
 
 /// Maximum number of domains whose records `outbound check` includes: each needs several look-ups.
@@ -18,16 +18,12 @@ const MAX_CHECKED_DOMAINS: usize = 10;
 pub(super) async fn records(client: &Client, domain: &str, json: bool, zone: bool) -> Outcome {
     if zone {
         let file = call(client, &dns::SHOW_ZONE, [domain], &()).await?;
-        print::data(text(&file["text"]).trim_end());
+        print::data(file.text.trim_end());
         return Ok(());
     }
-    show(records_of(client, domain).await?, json);
-    Ok(())
-}
-
-async fn records_of(client: &Client, domain: &str) -> Outcome<Vec<Value>> {
     let records = call(client, &dns::LIST_OF_DOMAIN, [domain], &()).await?;
-    Ok(api::items(records))
+    print_list(&records, json, line);
+    Ok(())
 }
 
 /// Runs an `outbound` command.
@@ -41,25 +37,23 @@ pub(crate) async fn outbound(client: &Client, command: OutboundCommand) -> Outco
 
 /// Checks the DNS records. Fails if one is missing or different, so that scripts notice it.
 async fn check(client: &Client, json: bool) -> Outcome {
-    let mut checked = call(client, &dns::CHECK, [], &()).await?;
-    if let Some(smarthost) = checked["smarthost"].as_str() {
+    let checked = call(client, &dns::CHECK, [], &()).await?;
+    if let Some(smarthost) = &checked.smarthost {
         print::remark(format!("mail to other servers goes to {smarthost}"));
     }
-    let mut records = api::items(checked["records"].take());
-    let domains = api::all(client, &domains::LIST, "name").await?;
+    let mut records = checked.items()?;
+    let domains = all_domains(client).await?;
     if domains.len() <= MAX_CHECKED_DOMAINS {
         for domain in &domains {
-            merge(
-                &mut records,
-                records_of(client, text(&domain["name"])).await?,
-            );
+            let of_domain = call(client, &dns::LIST_OF_DOMAIN, [&domain.name], &()).await?;
+            merge(&mut records, of_domain);
         }
     } else {
         print::remark("to check a domain, use: cassmail domain records NAME");
     }
-    let is_wrong = |record: &&Value| ["missing", "different"].contains(&text(&record["state"]));
-    let wrong = records.iter().filter(is_wrong).count();
-    show(records, json);
+    let is_wrong = |state| matches!(state, RecordState::Missing | RecordState::Different);
+    let wrong = records.iter().filter(|one| is_wrong(one.state)).count();
+    print_list(&records, json, line);
     if wrong == 0 {
         return Ok(());
     }
@@ -71,60 +65,52 @@ async fn check(client: &Client, json: bool) -> Outcome {
 
 /// Adds the records of a domain. A name has one SPF record: if the domain lists one for the
 /// hostname, it replaces that of the server.
-fn merge(records: &mut Vec<Value>, of_domain: Vec<Value>) {
-    let is_listed = |record: &Value| {
-        let is_same = |other: &Value| ["type", "name"].iter().all(|key| other[key] == record[key]);
-        text(&record["value"]).starts_with("v=spf1") && of_domain.iter().any(is_same)
-    };
-    records.retain(|record| !is_listed(record));
+fn merge(records: &mut Vec<ApiAnswer<RecordInfo>>, of_domain: Vec<ApiAnswer<RecordInfo>>) {
+    records.retain(|old| {
+        let is_spf = old
+            .value
+            .as_ref()
+            .is_some_and(|it| it.starts_with("v=spf1"));
+        let is_same = |new: &ApiAnswer<RecordInfo>| new.kind == old.kind && new.name == old.name;
+        !(is_spf && of_domain.iter().any(is_same))
+    });
     records.extend(of_domain);
 }
 
 async fn route(client: &Client, address: &str, json: bool) -> Outcome {
     let route = call(client, &dns::SHOW_ROUTE, [address], &()).await?;
     if json {
-        print::data(format!("{route:#}"));
+        print_json(&route);
         return Ok(());
     }
-    if let Some(problem) = route["problem"].as_str() {
+    if let Some(problem) = &route.problem {
         return Err(Failure::failed(anyhow::anyhow!("{address}: {problem}")));
     }
-    if route["is_local"] == true {
+    if route.is_local {
         print::data("this server");
     }
-    for host in route["hosts"].as_array().into_iter().flatten() {
-        let [name, address, tls] = ["name", "address", "tls"].map(|key| text(&host[key]));
-        let policy = host["policy"].as_str();
-        let policy = policy.map(|policy| format!(" ({policy})"));
+    for host in &route.hosts {
+        let (name, address, tls) = (&host.name, &host.address, &host.tls);
+        let policy = host.policy.as_ref().map(|policy| format!(" ({policy})"));
         let policy = policy.unwrap_or_default();
         print::data(format!("{name}\t{address}\tTLS {tls}{policy}"));
     }
     Ok(())
 }
 
-fn show(records: Vec<Value>, json: bool) {
-    if json {
-        api::print_json(records);
-    } else {
-        records.iter().map(line).for_each(print::data);
-    }
-}
-
 /// The line of a record: state, type, name, value, and remarks.
-fn line(record: &Value) -> String {
-    let [state, kind, name] = ["state", "type", "name"].map(|key| text(&record[key]));
-    let found = record["found"].as_array().map(Vec::as_slice);
-    let found: Vec<&str> = found.unwrap_or_default().iter().map(text).collect();
-    let found = found.join(", ");
-    let value = record["value"].as_str().unwrap_or(match state {
-        "present" => &found,
+fn line(record: &RecordInfo) -> String {
+    let found = record.found.join(", ");
+    let value = record.value.as_deref().unwrap_or(match record.state {
+        RecordState::Present => &found,
         _ => "-",
     });
-    let is_other = state == "different" && !found.is_empty();
+    let is_other = record.state == RecordState::Different && !found.is_empty();
     let found = is_other.then(|| format!("found: {found}"));
-    let notes = found.as_deref().into_iter().chain(record["note"].as_str());
+    let notes = found.as_deref().into_iter().chain(record.note.as_deref());
     let notes: Vec<&str> = notes.collect();
-    let columns = [state, kind, name, value, &notes.join("; ")].join("\t");
+    let state = word(record.state);
+    let columns = [&state, &record.kind, &record.name, value, &notes.join("; ")].join("\t");
     columns.trim_end().to_owned()
 }
 
@@ -133,9 +119,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::commands::api::parse;
 
     #[test]
     fn a_record_is_a_line_with_what_is_there_instead() {
+        let line = |json: &_| line(&parse(json).unwrap());
         let mut record = json!({
             "type": "MX", "name": "x.example", "value": "10 mx.here.example.",
             "state": "present", "found": ["5 mx.here.example."], "note": null,
@@ -159,9 +147,15 @@ mod tests {
 
     #[test]
     fn a_hostname_that_is_a_domain_has_one_spf_record() {
-        let record = |kind, value| json!({ "type": kind, "name": "x.example", "value": value });
+        let record = |kind, value| {
+            let record = json!({
+                "type": kind, "name": "x.example", "value": value, "state": "missing", "found": [],
+            });
+            ApiAnswer::read(record).unwrap()
+        };
         let mut records = vec![record("A", ""), record("TXT", "v=spf1 a -all")];
         merge(&mut records, vec![record("TXT", "v=spf1 mx -all")]);
-        assert_eq!(records, [record("A", ""), record("TXT", "v=spf1 mx -all")]);
+        let expected = [record("A", ""), record("TXT", "v=spf1 mx -all")];
+        assert_eq!(json!(records), json!(expected));
     }
 }

@@ -3,12 +3,14 @@
 use axum::Json;
 use axum::extract::Query;
 use cassmail_admin::Client;
-use cassmail_admin::api::inbound::{self as calls, EntryAccess, EntryRequest, MarkedRequest};
+use cassmail_admin::api::inbound::{
+    self as calls, EntryAccess, EntryRequest, InboundStatusInfo, MarkedRequest,
+};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use serde_json::Value;
 
-use super::api::{self, call, text};
+use super::api::call;
+use super::output::{only_if, print_json, print_list, word};
 use crate::cli::{EntryArgs, InboundCommand};
 
 /// What `--for` names.
@@ -55,25 +57,18 @@ pub(crate) async fn run(client: &Client, command: InboundCommand) -> Outcome {
 async fn status(client: &Client, json: bool) -> Outcome {
     let status = call(client, &calls::STATUS, [], &()).await?;
     if json {
-        print::data(format!("{status:#}"));
+        print_json(&status);
     } else {
         status_lines(&status).into_iter().for_each(print::data);
     }
     Ok(())
 }
 
-fn status_lines(status: &Value) -> Vec<String> {
-    let texts = |field: &str| status[field].as_array().into_iter().flatten().map(text);
-    let (mode, count) = (text(&status["mode"]), |field: &str| {
-        &status["counts"][field]
-    });
-    let lists = texts("block_lists").collect::<Vec<_>>().join(", ");
+fn status_lines(status: &InboundStatusInfo) -> Vec<String> {
+    let (mode, mail) = (status.mode.as_str(), &status.counts);
+    let lists = status.block_lists.join(", ");
     let lists = if lists.is_empty() { "none" } else { &lists };
-    let rspamd = if status["has_rspamd"] == true {
-        "on"
-    } else {
-        "off"
-    };
+    let rspamd = if status.has_rspamd { "on" } else { "off" };
     let marked = if mode == "observe" {
         "would be marked"
     } else {
@@ -81,33 +76,29 @@ fn status_lines(status: &Value) -> Vec<String> {
     };
     let mut counts = vec![format!(
         "{} days: {} accepted, {} {marked}",
-        count("days"),
-        count("accepted"),
-        count("marked")
+        mail.days, mail.accepted, mail.marked
     )];
-    if mode == "enforce" || count("deferred") != 0 || count("refused") != 0 {
+    if mode == "enforce" || mail.deferred != 0 || mail.refused != 0 {
         counts.push(format!(
             "{} deferred, {} refused",
-            count("deferred"),
-            count("refused")
+            mail.deferred, mail.refused
         ));
     }
     if matches!(mode, "observe" | "mark") {
         counts.push(format!(
             "enforce would refuse {} of these, and greylist {}",
-            count("would_refuse"),
-            count("would_greylist")
+            mail.would_refuse, mail.would_greylist
         ));
     }
     let mut lines = vec![
         format!("mode {mode}; block lists: {lists}; rspamd: {rspamd}"),
         counts.join("; "),
     ];
-    if status["marked"] == "header" {
+    if status.marked == "header" {
         let remedy = "to tag its subject, too: cassmail inbound marked subject";
         lines.push(format!("marked mail has only X-Spam-Flag; {remedy}"));
     }
-    lines.extend(texts("warnings").map(|warning| format!("warning: {warning}")));
+    lines.extend(status.warnings.iter().map(|it| format!("warning: {it}")));
     lines
 }
 
@@ -118,9 +109,9 @@ async fn set(client: &Client, entry: EntryArgs, access: EntryAccess) -> Outcome 
         Scope::Server => call(client, &calls::SET_OF_SERVER, [sender], request).await?,
         Scope::Domain(name) => call(client, &calls::SET_OF_DOMAIN, [name, sender], request).await?,
         Scope::Account(name) => {
-            call(client, &calls::SET_OF_ACCOUNT, [name, sender], request).await?
+            call(client, &calls::SET_OF_ACCOUNT, [name, sender], request).await?;
         }
-    };
+    }
     let done = match access {
         EntryAccess::Allow => "allowed",
         EntryAccess::Block => "blocked",
@@ -135,15 +126,15 @@ async fn remove(client: &Client, entry: EntryArgs) -> Outcome {
         Scope::Server => call(client, &calls::REMOVE_OF_SERVER, [sender], &()).await?,
         Scope::Domain(name) => call(client, &calls::REMOVE_OF_DOMAIN, [name, sender], &()).await?,
         Scope::Account(name) => {
-            call(client, &calls::REMOVE_OF_ACCOUNT, [name, sender], &()).await?
+            call(client, &calls::REMOVE_OF_ACCOUNT, [name, sender], &()).await?;
         }
-    };
+    }
     print::data(format!("entry {sender} for {} removed", scope.name()));
     Ok(())
 }
 
 async fn list(client: &Client, scope: Scope<'_>, json: bool) -> Outcome {
-    let list = api::items(match scope {
+    let list = match scope {
         Scope::Server => call(client, &calls::LIST_OF_SERVER, [], &Query::default()).await?,
         Scope::Domain(name) => {
             call(client, &calls::LIST_OF_DOMAIN, [name], &Query::default()).await?
@@ -151,24 +142,12 @@ async fn list(client: &Client, scope: Scope<'_>, json: bool) -> Outcome {
         Scope::Account(name) => {
             call(client, &calls::LIST_OF_ACCOUNT, [name], &Query::default()).await?
         }
+    };
+    print_list(&list, json, |entry| {
+        let scope = Scope::of(entry.scope.as_deref()).name();
+        let author = only_if(entry.by_user, "\tby the user");
+        format!("{}\t{}\t{scope}{author}", word(entry.access), entry.sender)
     });
-    if json {
-        api::print_json(list);
-        return Ok(());
-    }
-    for entry in &list {
-        let scope = Scope::of(entry["for"].as_str()).name();
-        let author = if entry["by_user"] == true {
-            "\tby the user"
-        } else {
-            ""
-        };
-        print::data(format!(
-            "{}\t{}\t{scope}{author}",
-            text(&entry["access"]),
-            text(&entry["sender"])
-        ));
-    }
     Ok(())
 }
 
@@ -179,27 +158,19 @@ pub(crate) async fn marked(client: &Client, scope: Scope<'_>, style: Option<Stri
         match scope {
             Scope::Server => call(client, &calls::SET_MARKED_OF_SERVER, [], request).await?,
             Scope::Domain(name) => {
-                call(client, &calls::SET_MARKED_OF_DOMAIN, [name], request).await?
+                call(client, &calls::SET_MARKED_OF_DOMAIN, [name], request).await?;
             }
             Scope::Account(name) => {
-                call(client, &calls::SET_MARKED_OF_ACCOUNT, [name], request).await?
+                call(client, &calls::SET_MARKED_OF_ACCOUNT, [name], request).await?;
             }
-        };
+        }
     }
     let shown = match scope {
         Scope::Server => call(client, &calls::SHOW_MARKED_OF_SERVER, [], &()).await?,
         Scope::Domain(name) => call(client, &calls::SHOW_MARKED_OF_DOMAIN, [name], &()).await?,
         Scope::Account(name) => call(client, &calls::SHOW_MARKED_OF_ACCOUNT, [name], &()).await?,
     };
-    let origin = if shown["is_inherited"] == true {
-        " (inherited)"
-    } else {
-        ""
-    };
-    print::data(format!(
-        "marked mail for {}: {}{origin}",
-        scope.name(),
-        text(&shown["marked"])
-    ));
+    let (name, origin) = (scope.name(), only_if(shown.is_inherited, " (inherited)"));
+    print::data(format!("marked mail for {name}: {}{origin}", shown.marked));
     Ok(())
 }

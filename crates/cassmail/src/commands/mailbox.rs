@@ -26,14 +26,15 @@ use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::imports::{self, ImportEnd};
 use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageOrder, MessageRemoval};
+use cassmail_admin::api::quota::UsageInfo;
 use cassmail_config::Settings;
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use serde_json::json;
 
-use self::listing::{show_as_line, time};
-use super::api::{call, items, refused, text};
-use super::quota::bars;
+use self::listing::show_as_line;
+use super::api::{call, refused};
+use super::output::moment;
+use super::quota::print_bars;
 use crate::cli::MailboxCommand;
 
 /// Number of messages in one request of a listing.
@@ -55,27 +56,22 @@ pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCo
             headers,
         } => {
             let order = newest.then_some(MessageOrder::Newest);
-            list(
-                client,
-                &address,
-                MailboxPage {
-                    after,
-                    limit,
-                    order,
-                    headers,
-                },
-                json,
-            )
-            .await
+            let range = MailboxPage {
+                after,
+                limit,
+                order,
+                headers,
+            };
+            list(client, &address, range, json).await
         }
         MailboxCommand::Headers { address, id, json } => {
             let found = call(client, &mailboxes::SHOW_HEADER, [&address, &id], &()).await?;
             if json {
-                print::data(&found);
+                print::data(&found.json);
                 return Ok(());
             }
-            print::octets(printable(text(&found["header"])).as_bytes());
-            if found["is_cut"] == json!(true) {
+            print::octets(printable(&found.header).as_bytes());
+            if found.is_cut {
                 print::remark("the header is longer; to see all of it: cassmail mailbox raw");
             }
             Ok(())
@@ -87,9 +83,7 @@ pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCo
         MailboxCommand::Remove { address, ids } => {
             let removal = Json(MessageRemoval { ids });
             let removed = call(client, &mailboxes::REMOVE_MANY, [&address], &removal).await?;
-            let count = removed["removed"].as_u64().unwrap_or_default();
-            let messages = print::count(count, "message", "messages");
-            print::remark(format!("{messages} removed"));
+            print::remark(format!("{} removed", print::messages(removed.removed)));
             Ok(())
         }
         MailboxCommand::Import(args) => import::import(client, settings, &args).await,
@@ -108,21 +102,19 @@ pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCo
 async fn show(client: &Client, address: &str, json: bool) -> Outcome {
     let found = call(client, &mailboxes::SHOW, [address], &()).await?;
     if json {
-        print::data(&found);
+        print::data(&found.json);
         return Ok(());
     }
-    let used = json!({ "messages": found["messages"], "octets": found["octets"] });
-    let quota = json!({
-        "used": used,
-        "limits": found["quota"]["limits"],
-        "fullness": found["quota"]["fullness"],
-    });
-    for line in bars(&quota) {
-        print::data(line);
-    }
-    for name in ["oldest", "newest"] {
-        if let Some(at) = found[name].as_i64() {
-            print::data(format!("{name:<12}{}", time(at)));
+    let (messages, octets) = (found.messages, found.octets);
+    let (limits, fullness) = found
+        .quota
+        .as_ref()
+        .map(|it| (&it.limits, &*it.fullness))
+        .unzip();
+    print_bars(&UsageInfo { messages, octets }, limits, fullness);
+    for (name, at) in [("oldest", found.oldest), ("newest", found.newest)] {
+        if let Some(at) = at {
+            print::data(format!("{name:<12}{} UTC", moment(at)));
         }
     }
     Ok(())
@@ -146,17 +138,17 @@ async fn list(client: &Client, address: &str, range: MailboxPage, json: bool) ->
     while left > 0 {
         let asked = left.min(page_size);
         range.limit = Some(asked);
-        let page = items(call(client, &mailboxes::LIST, [address], &range).await?);
+        let page = call(client, &mailboxes::LIST, [address], &range).await?;
         for message in &page {
             if json {
-                print::data(message);
+                print::data(&message.json);
             } else {
                 show_as_line(message, &names);
             }
         }
         left -= page.len();
         match page.last() {
-            Some(last) if page.len() == asked => range.after = Some(text(&last["id"]).to_owned()),
+            Some(last) if page.len() == asked => range.after = Some(last.id.clone()),
             _ => break,
         }
     }

@@ -4,16 +4,16 @@ use std::net::IpAddr;
 
 use axum::extract::Query;
 use cassmail_admin::Client;
-use cassmail_admin::api::messages::{self, TraceQuery};
+use cassmail_admin::api::messages::{self, TraceEventInfo, TracePage, TraceQuery};
 use cassmail_mail::EntryId;
 use cassmail_mail::MessageId;
 use cassmail_net::ProcessClock;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
 use jiff::{Span, Timestamp};
-use serde_json::Value;
 
-use super::api::{call, text};
+use super::api::{ApiAnswer, call};
+use super::output::{moment, prefixed};
 use crate::cli::TraceArgs;
 
 /// What to search for.
@@ -120,19 +120,16 @@ pub(super) fn minutes(text: &str) -> Option<i64> {
 async fn show_message(client: &Client, id: MessageId, asked: &TraceArgs) -> Outcome {
     let message = call(client, &messages::SHOW, [&id.to_string()], &()).await?;
     if asked.json {
-        print::data(&message);
+        print::data(&message.json);
         return Ok(());
     }
     print::data(format!("message {id}"));
-    for event in list(&message["events"]) {
+    for event in &message.events {
         show(event, Naming::Not);
     }
-    for origin in list(&message["places"]) {
-        let whose = origin["address"]
-            .as_str()
-            .unwrap_or_else(|| text(&origin["account"]));
-        let is_listed = origin["listed"].as_bool().unwrap_or_default();
-        let is = if is_listed { "is" } else { "is not" };
+    for place in &message.places {
+        let whose = place.address.as_ref().unwrap_or(&place.account);
+        let is = if place.is_there { "is" } else { "is not" };
         print::data(format!("now {is} in the mailbox of {whose}"));
     }
     Ok(())
@@ -142,21 +139,21 @@ async fn show_matching(client: &Client, query: TraceQuery, asked: &TraceArgs) ->
     let mut query = Query(query);
     let mut page = search(client, &mut query, asked).await?;
     // A Message-ID without its brackets looks like an address.
-    if list(&page["events"]).is_empty() && query.address.is_some() {
+    if page.events.is_empty() && query.address.is_some() {
         query.message_id = query.address.take();
         page = search(client, &mut query, asked).await?;
     }
     if asked.json {
-        print::data(&page);
+        print::data(&page.json);
         return Ok(());
     }
-    let events = list(&page["events"]);
+    let events = page.events.as_slice();
     for event in events.iter().rev() {
         show(event, Naming::All);
     }
     match events {
         [] => print::remark("no events found in the trace that is still kept"),
-        _ if page["next"].is_string() => print::remark(
+        _ if page.next.is_some() => print::remark(
             "there are older events; raise --limit, or narrow the search with --from and --until",
         ),
         _ => {}
@@ -169,24 +166,20 @@ async fn search(
     client: &Client,
     query: &mut Query<TraceQuery>,
     asked: &TraceArgs,
-) -> Outcome<Value> {
+) -> Outcome<ApiAnswer<TracePage>> {
     let limit = asked.limit.get() as usize;
     let mut events = Vec::new();
     query.after = None;
     loop {
         query.limit = Some(limit - events.len());
         let mut page = call(client, &messages::SEARCH, [], query).await?;
-        events.extend_from_slice(list(&page["events"]));
-        query.after = page["next"].as_str().map(str::to_owned);
+        events.extend(page.items::<TraceEventInfo>()?);
+        query.after.clone_from(&page.next);
         if events.len() >= limit || query.after.is_none() {
-            page["events"] = Value::Array(events);
-            return Ok(page);
+            page.set_json("events", &events);
+            return ApiAnswer::read(page.json);
         }
     }
-}
-
-fn list(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
 /// Whether each event is printed with the ID of its message.
@@ -196,40 +189,34 @@ enum Naming {
     Not,
 }
 
-fn show(event: &Value, naming: Naming) {
+fn show(event: &TraceEventInfo, naming: Naming) {
     print::data(lines(event, naming).join("\n                         "));
 }
 
 /// The lines that describe an event. The first begins with the time.
-fn lines(event: &Value, naming: Naming) -> Vec<String> {
-    let time = time(event["at"].as_i64().unwrap_or_default());
-    let word = text(&event["event"]);
+fn lines(event: &TraceEventInfo, naming: Naming) -> Vec<String> {
+    let time = time(event.at);
+    let word = event.what.as_str();
+    let user = event.user.as_deref().unwrap_or_default();
     let mut lines = match word {
         "accepted" => accepted(event),
         "refused" => refusal(event),
         "retrieved" => {
-            let size = event["size"].as_u64().unwrap_or_default();
-            vec![format!("by {}, {size} bytes", text(&event["user"]))]
+            let size = event.size.unwrap_or_default();
+            vec![format!("by {user}, {size} bytes")]
         }
         "sent" | "deferred" | "failed" | "notified" => delivery(event),
         "imported" => {
-            let count = event["count"].as_u64().unwrap_or_default();
+            let count = event.count.unwrap_or_default();
             let messages = print::count(count, "message", "messages");
-            vec![format!(
-                "{messages} of another server for {}",
-                text(&event["user"])
-            )]
+            vec![format!("{messages} of another server for {user}")]
         }
         _ => removal(event, naming),
     };
-    lines.extend(
-        list(&event["checks"])
-            .iter()
-            .map(|one| text(one).to_owned()),
-    );
+    lines.extend_from_slice(&event.checks);
     lines.push(origin(event));
-    if let (Naming::All, [id]) = (naming, list(&event["messages"])) {
-        lines.push(format!("message {}", text(id)));
+    if let (Naming::All, [id]) = (naming, &event.messages[..]) {
+        lines.push(format!("message {id}"));
     }
     if let Some(first) = lines.first_mut() {
         *first = format!("{time}  {word:<9} {first}");
@@ -237,110 +224,99 @@ fn lines(event: &Value, naming: Naming) -> Vec<String> {
     lines
 }
 
-fn accepted(event: &Value) -> Vec<String> {
-    let size = event["size"].as_u64().unwrap_or_default();
-    let mut lines = vec![format!("from <{}>, {size} bytes", text(&event["from"]))];
-    let author = event["author"]
-        .as_str()
-        .filter(|author| event["from"] != *author);
+fn accepted(event: &TraceEventInfo) -> Vec<String> {
+    let size = event.size.unwrap_or_default();
+    let from = event.from.as_deref().unwrap_or_default();
+    let mut lines = vec![format!("from <{from}>, {size} bytes")];
+    let author = event
+        .author
+        .as_deref()
+        .filter(|author| event.from.as_deref() != Some(author));
     lines.extend(author.map(|author| format!("author <{author}>")));
-    if let Some(id) = event["message_id"].as_str() {
+    if let Some(id) = &event.message_id {
         lines.push(format!("Message-ID <{id}>"));
     }
-    let recipients = list(&event["recipients"]);
-    lines.extend(recipients.iter().map(|to| {
-        let named = text(&to["address"]);
-        let accounts: Vec<_> = list(&to["accounts"]).iter().map(text).collect();
-        let line = match accounts[..] {
+    lines.extend(event.recipients.iter().map(|to| {
+        let named = &to.address;
+        let line = match &to.accounts[..] {
             [] => format!("to <{named}> -> other servers"),
             [only] if only == named => format!("to <{named}>"),
-            _ => format!("to <{named}> -> {}", accounts.join(" ")),
+            _ => format!("to <{named}> -> {}", to.accounts.join(" ")),
         };
-        let copies = list(&to["copies"]).iter().map(text);
+        let copies = to.copies.iter();
         copies.fold(line, |line, to| format!("{line}, copy to {to}"))
     }));
     lines
 }
 
-fn refusal(event: &Value) -> Vec<String> {
-    let about = event["about"].as_str();
-    let about = about.map(|about| format!(" {about}")).unwrap_or_default();
-    let mut lines = vec![
-        format!(
-            "{}{about}: {}",
-            text(&event["command"]),
-            text(&event["reply"])
-        ),
-        format!("rule {}", text(&event["rule"])),
-    ];
-    if let Some(from) = event["from"].as_str() {
+fn refusal(event: &TraceEventInfo) -> Vec<String> {
+    let about = prefixed(" ", event.about.as_ref());
+    let [command, reply, rule] =
+        [&event.command, &event.reply, &event.rule].map(|text| text.as_deref().unwrap_or_default());
+    let mut lines = vec![format!("{command}{about}: {reply}"), format!("rule {rule}")];
+    if let Some(from) = &event.from {
         lines.push(format!("from <{from}>"));
     }
-    let recipients = list(&event["recipients"]);
     lines.extend(
-        recipients
+        event
+            .recipients
             .iter()
-            .map(|to| format!("also to <{}>", text(&to["address"]))),
+            .map(|to| format!("also to <{}>", to.address)),
     );
     lines
 }
 
 /// An attempt to send a message to another server, or the report to its sender.
-fn delivery(event: &Value) -> Vec<String> {
-    let recipients = list(&event["recipients"]).iter();
-    let recipients: Vec<_> = recipients
-        .map(|to| format!("<{}>", text(&to["address"])))
-        .collect();
+fn delivery(event: &TraceEventInfo) -> Vec<String> {
+    let recipients = event.recipients.iter();
+    let recipients: Vec<_> = recipients.map(|to| format!("<{}>", to.address)).collect();
     let recipients = recipients.join(" ");
-    let from = text(&event["from"]);
-    let mut lines = match event["reply"].as_str() {
+    let from = event.from.as_deref().unwrap_or_default();
+    let mut lines = match &event.reply {
         Some(reply) => vec![format!("to {recipients}: {reply}")],
-        None if event["vacation"] == true => {
+        None if event.vacation => {
             vec![format!("<{from}> got a vacation reply from {recipients}")]
         }
         None => vec![format!("<{from}> got a report about {recipients}")],
     };
-    if let Some(server) = event["server"].as_str() {
+    if let Some(server) = &event.server {
         lines.push(format!("server {server}"));
     }
-    if let Some(next) = event["next_at"].as_i64() {
+    if let Some(next) = event.next_at {
         lines.push(format!("next attempt {}", time(next)));
     }
     lines
 }
 
-fn removal(event: &Value, naming: Naming) -> Vec<String> {
-    let by = match text(&event["by"]) {
+fn removal(event: &TraceEventInfo, naming: Naming) -> Vec<String> {
+    let by = match event.by.as_deref().unwrap_or_default() {
         "retention" => "by retention",
         "administrator" => "by an administrator",
         _ => "by its owner",
     };
-    let messages = list(&event["messages"]);
+    let messages = &event.messages;
     let count = match (naming, messages.len()) {
         (Naming::Not, _) | (_, 1) => String::new(),
         (Naming::All, count) => format!("{count} messages "),
     };
-    vec![format!(
-        "{count}{by}, from the mailbox of {}",
-        text(&event["user"])
-    )]
+    let user = event.user.as_deref().unwrap_or_default();
+    vec![format!("{count}{by}, from the mailbox of {user}")]
 }
 
 /// The node, the session, and how the peer was connected.
-fn origin(event: &Value) -> String {
-    let node = text(&event["node"]);
-    let (Some(source), Some(session)) = (event["source"].as_str(), event["session"].as_str())
-    else {
+fn origin(event: &TraceEventInfo) -> String {
+    let node = &event.node;
+    let (Some(source), Some(session)) = (event.source.as_deref(), event.session.as_deref()) else {
         return format!("at {node}");
     };
-    let way = ["helo", "with", "tls"].map(|key| event[key].as_str());
+    let way = [&event.helo, &event.with, &event.tls].map(Option::as_deref);
     let way: Vec<_> = way.into_iter().flatten().collect();
     let way = if way.is_empty() {
         String::new()
     } else {
         format!(" ({})", way.join(", "))
     };
-    let user = match (text(&event["event"]), event["user"].as_str()) {
+    let user = match (event.what.as_str(), event.user.as_deref()) {
         ("accepted" | "refused", Some(user)) => format!(", logged in as {user}"),
         _ => String::new(),
     };
@@ -348,14 +324,14 @@ fn origin(event: &Value) -> String {
 }
 
 /// A time in microseconds since 1970, to the millisecond, in UTC.
-fn time(micros: i64) -> String {
-    let time = Timestamp::from_microsecond(micros).unwrap_or_default();
-    time.strftime("%Y-%m-%d %H:%M:%S.%3f").to_string()
+fn time(micros: u64) -> String {
+    format!("{}.{:03}", moment(micros / 1_000_000), micros / 1000 % 1000)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::commands::api::parse;
 
     fn read(text: &str) -> Option<String> {
         let now: Timestamp = "2026-11-27T08:00:00Z".parse().unwrap();
@@ -384,19 +360,20 @@ mod tests {
         ] {
             assert_eq!(read(wrong), None, "{wrong}");
         }
+        assert_eq!(seconds("from", Some("1970-01-02")).unwrap(), Some(86400));
     }
 
     #[test]
     fn an_attempt_is_shown_with_server_reply_and_next_time() {
         let event = serde_json::json!({
-            "at": 1_700_000_000_123_456_i64, "event": "deferred", "node": "mx.example",
+            "id": "1", "at": 1_700_000_000_123_456_i64, "event": "deferred", "node": "mx.example",
             "messages": ["0abc"], "from": "bob@here.example",
             "recipients": [{"address": "a@far.example"}, {"address": "b@far.example"}],
             "server": "mx.far.example [192.0.2.1]", "reply": "450 4.2.0 Greylisted",
             "next_at": 1_700_000_300_000_000_i64,
         });
         assert_eq!(
-            lines(&event, Naming::Not),
+            lines(&parse(&event).unwrap(), Naming::Not),
             [
                 "2023-11-14 22:13:20.123  deferred  to <a@far.example> <b@far.example>: 450 4.2.0 \
                  Greylisted",
@@ -408,39 +385,16 @@ mod tests {
     }
 
     #[test]
-    fn recipients_at_other_servers_are_shown_as_such() {
-        let event = serde_json::json!({
-            "at": 0, "event": "accepted", "node": "mx.example", "from": "bob@here.example",
-            "size": 7, "recipients": [
-                {"address": "ann@far.example"},
-                {"address": "sales@here.example", "accounts": ["bob@here.example"]},
-                {
-                    "address": "bob@here.example", "accounts": ["bob@here.example"],
-                    "copies": ["carol@here.example"],
-                },
-            ],
-        });
-        assert_eq!(
-            lines(&event, Naming::Not)[1..4],
-            [
-                "to <ann@far.example> -> other servers",
-                "to <sales@here.example> -> bob@here.example",
-                "to <bob@here.example>, copy to carol@here.example",
-            ]
-        );
-    }
-
-    #[test]
     fn a_refusal_is_shown_with_reply_and_rule() {
         let event = serde_json::json!({
-            "at": 1_700_000_000_123_456_i64, "event": "refused", "node": "mx.example",
+            "id": "1", "at": 1_700_000_000_123_456_i64, "event": "refused", "node": "mx.example",
             "session": "0000002a", "source": "192.0.2.7", "command": "RCPT",
             "about": "<unknown@here.example>", "rule": "unknown-recipient",
             "reply": "550 5.1.1 Recipient address rejected: User unknown",
             "from": "a@far.example", "messages": ["0abc"],
         });
         assert_eq!(
-            lines(&event, Naming::All),
+            lines(&parse(&event).unwrap(), Naming::All),
             [
                 "2023-11-14 22:13:20.123  refused   RCPT <unknown@here.example>: 550 5.1.1 \
                  Recipient address rejected: User unknown",

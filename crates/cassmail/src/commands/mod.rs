@@ -21,6 +21,7 @@ pub(crate) mod inbound;
 mod local_store;
 pub(crate) mod mailbox;
 pub(crate) mod message;
+mod output;
 pub(crate) mod owner_process;
 mod password;
 pub(crate) mod queue;

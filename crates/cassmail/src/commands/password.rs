@@ -11,6 +11,8 @@ use cassmail_server::print;
 use cassmail_service::administration::accounts::{ADVISED_PASSWORD_LENGTH, is_short_password};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
+use super::api::call;
+
 /// Where a password comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PasswordSource {
@@ -68,8 +70,8 @@ pub(super) async fn warn_of_short(client: &Client, count: u64) {
     if count == 0 {
         return;
     }
-    let own = client.call(&SHOW_SELF, [], &()).await;
-    if own.is_ok_and(|own| own["min_password_length"].is_null()) {
+    let own = call(client, &SHOW_SELF, [], &()).await;
+    if own.is_ok_and(|own| own.min_password_length.is_none()) {
         print::remark(format!(
             "warning: {} fewer than {ADVISED_PASSWORD_LENGTH} characters and can be guessed; to \
              refuse such passwords, set login.min_password_length",

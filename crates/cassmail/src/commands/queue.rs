@@ -4,15 +4,16 @@ use axum::Json;
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::queue::{
-    self, ActionWord, ProviderChange, QueueChangeRequest, QueueQuery,
+    self, ActionWord, DestinationInfo, DestinationWord, EntryWord, ProviderChange,
+    QueueChangeRequest, QueueEntryInfo, QueueInfo, QueueQuery, RecipientWord, WaitingInfo,
 };
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
-use serde_json::Value;
 
-use super::api::{call, text};
+use super::api::{ApiAnswer, call};
 use super::confirm::{can_ask, is_confirmed};
 use super::message::minutes;
+use super::output::{moment, prefixed, print_json, print_list, timestamp, word};
 use super::sizes::size;
 use crate::cli::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
 
@@ -30,10 +31,12 @@ pub(crate) async fn run(client: &Client, args: QueueArgs) -> Outcome {
             limit,
             json,
         } => {
-            let show = if json || args.json {
-                print_json
-            } else {
-                print_line
+            let show = |entry: ApiAnswer<_>| {
+                if json || args.json {
+                    print::data(&entry.json);
+                } else {
+                    print_line(&entry);
+                }
             };
             each(client, query(&filter)?, limit.unwrap_or(usize::MAX), show).await
         }
@@ -56,7 +59,9 @@ pub(crate) async fn run(client: &Client, args: QueueArgs) -> Outcome {
                 return Ok(());
             }
             let held = call(client, &queue::LIST_SENDERS, [], &()).await?;
-            print_list(&held, json || args.json, ["address", "since", "reason"]);
+            print_list(&held, json || args.json, |one| {
+                format!("{}\t{}\t{}", one.address, moment(one.since), one.reason)
+            });
             Ok(())
         }
         QueueCommand::Suppressed { remove, json } => {
@@ -66,11 +71,9 @@ pub(crate) async fn run(client: &Client, args: QueueArgs) -> Outcome {
                 return Ok(());
             }
             let suppressed = call(client, &queue::LIST_SUPPRESSED, [], &()).await?;
-            print_list(
-                &suppressed,
-                json || args.json,
-                ["address", "until", "reply"],
-            );
+            print_list(&suppressed, json || args.json, |one| {
+                format!("{}\t{}\t{}", one.address, moment(one.until), one.reply)
+            });
             Ok(())
         }
     }
@@ -79,25 +82,13 @@ pub(crate) async fn run(client: &Client, args: QueueArgs) -> Outcome {
 async fn set_paused(client: &Client, provider: &str, paused: bool) -> Outcome {
     let change = Json(ProviderChange { paused });
     let changed = call(client, &queue::CHANGE_PROVIDER, [provider], &change).await?;
-    let name = text(&changed["name"]);
+    let name = &changed.name;
     print::remark(if paused {
         format!("{name} gets no mail until: cassmail queue resume {name}")
     } else {
         format!("{name} gets mail again")
     });
     Ok(())
-}
-
-/// Prints an address, a time and a reason for each item.
-fn print_list(items: &Value, json: bool, [address, at, reason]: [&str; 3]) {
-    if json {
-        return print::data(format!("{items:#}"));
-    }
-    for one in list(items) {
-        let at = time(one[at].as_i64().unwrap_or_default());
-        let (address, reason) = (text(&one[address]), text(&one[reason]));
-        print::data(format!("{address}\t{at}\t{reason}"));
-    }
 }
 
 fn query(filter: &QueueFilterArgs) -> Outcome<QueueQuery> {
@@ -123,16 +114,15 @@ async fn each(
     client: &Client,
     query: QueueQuery,
     limit: usize,
-    mut show: impl FnMut(&Value),
+    mut show: impl FnMut(ApiAnswer<QueueEntryInfo>),
 ) -> Outcome {
     let (mut query, mut left) = (Query(query), limit);
     while left > 0 {
         query.limit = Some(left.min(PAGE_SIZE));
         let page = call(client, &queue::LIST_ENTRIES, [], &query).await?;
-        let entries = list(&page["entries"]);
-        entries.iter().for_each(&mut show);
-        left -= entries.len();
-        query.after = page["next"].as_str().map(str::to_owned);
+        page.items()?.into_iter().for_each(&mut show);
+        left -= page.entries.len();
+        query.after = page.typed.next;
         if query.after.is_none() {
             break;
         }
@@ -154,7 +144,7 @@ async fn change(
     };
     let entries = |count: usize| print::count(count as u64, "entry", "entries");
     if !is_named {
-        print::remark(format!("{} to {}", entries(ids.len()), verb(action)));
+        print::remark(format!("{} to {}", entries(ids.len()), word(action)));
     }
     let is_harmless = ids.is_empty() || (is_named && action != ActionWord::Cancel);
     if !selection.yes && !is_harmless && can_ask() {
@@ -163,7 +153,7 @@ async fn change(
         } else {
             ""
         };
-        let question = format!("{} {}{with_reports}?", verb(action), entries(ids.len()));
+        let question = format!("{} {}{with_reports}?", word(action), entries(ids.len()));
         if !is_confirmed(&question) {
             return Err(Failure::failed(anyhow::anyhow!("nothing was changed")));
         }
@@ -177,10 +167,10 @@ async fn change(
             report,
         });
         let done = call(client, &queue::CHANGE, [], &request).await?;
-        changed += done["changed"].as_u64().unwrap_or_default();
-        missing.extend(list(&done["missing"]).iter().map(|id| text(id).to_owned()));
+        changed += done.changed;
+        missing.extend(done.typed.missing);
     }
-    let changed = print::count(changed, "entry", "entries");
+    let changed = entries(changed);
     print::remark(format!("{changed} {}", participle(action)));
     // Of those that matched, some may have been sent meanwhile.
     if is_named && !missing.is_empty() {
@@ -193,27 +183,18 @@ async fn change(
 /// The IDs of the entries that match and that the action can change.
 async fn matching(client: &Client, action: ActionWord, query: QueueQuery) -> Outcome<Vec<String>> {
     let mut ids = Vec::new();
-    let add = |entry: &Value| {
+    let add = |entry: ApiAnswer<QueueEntryInfo>| {
         let is_meant = match action {
-            ActionWord::Hold | ActionWord::Retry => entry["state"] == "waiting",
-            ActionWord::Release => entry["state"] == "held",
-            ActionWord::Cancel => entry["state"] != "cancelled",
+            ActionWord::Hold | ActionWord::Retry => entry.state == EntryWord::Waiting,
+            ActionWord::Release => entry.state == EntryWord::Held,
+            ActionWord::Cancel => entry.state != EntryWord::Cancelled,
         };
         if is_meant {
-            ids.push(text(&entry["id"]).to_owned());
+            ids.push(entry.typed.id);
         }
     };
     each(client, query, usize::MAX, add).await?;
     Ok(ids)
-}
-
-fn verb(action: ActionWord) -> &'static str {
-    match action {
-        ActionWord::Hold => "hold",
-        ActionWord::Release => "release",
-        ActionWord::Retry => "retry",
-        ActionWord::Cancel => "cancel",
-    }
 }
 
 fn participle(action: ActionWord) -> &'static str {
@@ -229,18 +210,11 @@ fn participle(action: ActionWord) -> &'static str {
 async fn show_entries(client: &Client, id: &str, json: bool) -> Outcome {
     let mut entries = Vec::new();
     if id.parse::<cassmail_mail::MessageId>().is_ok() {
-        let mut query = Query(QueueQuery {
+        let query = QueueQuery {
             message: Some(id.to_owned()),
             ..QueueQuery::default()
-        });
-        loop {
-            let mut page = call(client, &queue::LIST_ENTRIES, [], &query).await?;
-            entries.extend(super::api::items(page["entries"].take()));
-            query.after = page["next"].as_str().map(str::to_owned);
-            if query.after.is_none() {
-                break;
-            }
-        }
+        };
+        each(client, query, usize::MAX, |entry| entries.push(entry)).await?;
     } else {
         entries.push(call(client, &queue::SHOW_ENTRY, [id], &()).await?);
     }
@@ -250,7 +224,7 @@ async fn show_entries(client: &Client, id: &str, json: bool) -> Outcome {
     }
     for entry in &entries {
         if json {
-            print::data(format!("{entry:#}"));
+            print_json(entry);
         } else {
             details(entry).iter().for_each(print::data);
         }
@@ -261,7 +235,7 @@ async fn show_entries(client: &Client, id: &str, json: bool) -> Outcome {
 async fn show_all(client: &Client, json: bool) -> Outcome {
     let shown = call(client, &queue::SHOW, [], &()).await?;
     if json {
-        print::data(format!("{shown:#}"));
+        print_json(&shown);
         return Ok(());
     }
     let rows = rows(&shown);
@@ -270,36 +244,28 @@ async fn show_all(client: &Client, json: bool) -> Outcome {
     } else {
         table(&rows).iter().for_each(print::data);
     }
-    if let Some(remark) = missing_nodes_remark(&shown) {
+    if let Some(remark) = missing_nodes_remark(shown.missing_nodes) {
         print::remark(remark);
     }
     Ok(())
 }
 
 /// A remark if the counts lack the mail of some nodes.
-fn missing_nodes_remark(queue: &Value) -> Option<String> {
-    let nodes = queue["missing_nodes"].as_u64().filter(|&nodes| nodes > 0)?;
-    let nodes = print::count(nodes, "node", "nodes");
-    Some(format!(
-        "without the mail of {nodes}: no report in the last minutes"
-    ))
+fn missing_nodes_remark(missing: usize) -> Option<String> {
+    let nodes = print::count(missing as u64, "node", "nodes");
+    (missing > 0).then(|| format!("without the mail of {nodes}: no report in the last minutes"))
 }
 
 /// A line of the table: the destination, the numbers of its entries, and what happens to them.
 type Row = (String, [u64; 5], String);
 
 /// The destinations with entries, then the others and those that are held.
-fn rows(queue: &Value) -> Vec<Row> {
-    let destinations = list(&queue["destinations"]).iter();
-    let destinations = destinations.map(|one| {
-        let to = text(&one["to"]).to_owned();
-        (to, counts(&one["waiting"]), destination_state(one))
-    });
-    let rest = [("others", "others"), ("held", "held")];
-    let rest = rest.iter().map(|(name, key)| {
-        let name = (*name).to_owned();
-        (name, counts(&queue[key]), String::new())
-    });
+fn rows(queue: &QueueInfo) -> Vec<Row> {
+    let destinations = queue.destinations.iter();
+    let destinations =
+        destinations.map(|one| (one.to.clone(), counts(&one.waiting), destination_state(one)));
+    let rest = [("others", &queue.others), ("held", &queue.held)];
+    let rest = rest.map(|(name, waiting)| (name.to_owned(), counts(waiting), String::new()));
     // A provider that an administrator has paused is there without mail, too.
     let all = destinations.chain(rest);
     all.filter(|(_, [sum, ..], now)| *sum > 0 || !now.is_empty())
@@ -307,32 +273,21 @@ fn rows(queue: &Value) -> Vec<Row> {
 }
 
 /// The sum, and the numbers by age.
-fn counts(waiting: &Value) -> [u64; 5] {
-    let [hour, four_hours, day, older] =
-        ["hour", "four_hours", "day", "older"].map(|age| waiting[age].as_u64().unwrap_or_default());
-    [
-        hour + four_hours + day + older,
-        hour,
-        four_hours,
-        day,
-        older,
-    ]
+fn counts(mail: &WaitingInfo) -> [u64; 5] {
+    let total = mail.total();
+    [total, mail.hour, mail.four_hours, mail.day, mail.older]
 }
 
 /// The column "now": what happens to the entries for a destination.
-fn destination_state(destination: &Value) -> String {
-    let next_at = destination["next_at"].as_i64();
-    let at = jiff::Timestamp::from_second(next_at.unwrap_or_default()).unwrap_or_default();
-    let at = at.strftime("%H:%M UTC");
-    let reason = destination["reason"].as_str();
-    let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
-    match text(&destination["state"]) {
-        "sending" => {
-            let connections = destination["connections"].as_u64().unwrap_or_default();
-            print::count(connections, "connection", "connections")
+fn destination_state(to: &DestinationInfo) -> String {
+    let at = timestamp(to.next_at.unwrap_or_default()).strftime("%H:%M UTC");
+    let reason = prefixed(": ", to.reason.as_ref());
+    match to.state {
+        DestinationWord::Sending => {
+            print::count(to.connections as u64, "connection", "connections")
         }
-        "paused" if next_at.is_none() => "paused by an administrator".to_owned(),
-        "paused" => format!("paused until {at}{reason}"),
+        DestinationWord::Paused if to.next_at.is_none() => "paused by an administrator".to_owned(),
+        DestinationWord::Paused => format!("paused until {at}{reason}"),
         _ => format!("next attempt {at}{reason}"),
     }
 }
@@ -355,87 +310,58 @@ fn table(rows: &[Row]) -> Vec<String> {
     std::iter::once(head).chain(rows).collect()
 }
 
-fn print_json(entry: &Value) {
-    print::data(entry);
-}
-
-fn print_line(entry: &Value) {
-    let recipients = list(&entry["recipients"]).iter();
-    let recipients = recipients.filter(|one| one["state"] == "waiting");
-    let recipients: Vec<_> = recipients.map(|one| text(&one["address"])).collect();
-    let last = list(&entry["history"]).last();
-    let last = last.map(|last| text(&last["reply"]));
-    let reason = entry["waits_for"].as_str().or(last);
-    let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
-    print::data(format!(
-        "{}\t{}\t{}\t{}{reason}",
-        text(&entry["id"]),
-        sender(entry),
-        recipients.join(" "),
-        next_step(entry)
-    ));
+fn print_line(entry: &QueueEntryInfo) {
+    let recipients = entry.recipients.iter();
+    let recipients = recipients.filter(|one| one.state == RecipientWord::Waiting);
+    let recipients: Vec<_> = recipients.map(|one| one.address.as_str()).collect();
+    let last = entry.history.last().map(|last| &last.reply);
+    let reason = prefixed(": ", entry.waits_for.as_ref().or(last));
+    let (from, to, next) = (sender(entry), recipients.join(" "), next_step(entry));
+    print::data(format!("{}\t{from}\t{to}\t{next}{reason}", entry.id));
 }
 
 /// The sender of an entry; `<>` for the null sender, as in a DSN.
-fn sender(entry: &Value) -> &str {
-    Some(text(&entry["from"]))
-        .filter(|from| !from.is_empty())
-        .unwrap_or("<>")
+fn sender(entry: &QueueEntryInfo) -> &str {
+    match entry.from.as_str() {
+        "" => "<>",
+        from => from,
+    }
 }
 
 /// What happens to an entry next.
-fn next_step(entry: &Value) -> String {
-    match (text(&entry["state"]), entry["next_at"].as_i64()) {
-        ("held", _) => "held".to_owned(),
-        ("cancelled", _) => "cancelled".to_owned(),
-        (_, Some(at)) => format!("next attempt {}", time(at)),
+fn next_step(entry: &QueueEntryInfo) -> String {
+    match (entry.state, entry.next_at) {
+        (EntryWord::Held | EntryWord::Cancelled, _) => word(entry.state),
+        (_, Some(at)) => format!("next attempt {}", moment(at)),
         (_, None) => "not sent now, see outbound.mode".to_owned(),
     }
 }
 
 /// The lines of `queue show`.
-fn details(entry: &Value) -> Vec<String> {
-    let seconds = |name: &str| time(entry[name].as_i64().unwrap_or_default());
+fn details(entry: &QueueEntryInfo) -> Vec<String> {
     let mut lines = vec![
-        format!("entry     {}", text(&entry["id"])),
-        format!("message   {}", text(&entry["message"])),
+        format!("entry     {}", entry.id),
+        format!("message   {}", entry.message),
         format!("from      {}", sender(entry)),
     ];
-    lines.extend(list(&entry["recipients"]).iter().map(|to| {
-        let reply = to["reply"].as_str();
-        let reply = reply.map_or_else(String::new, |reply| format!(": {reply}"));
-        let (address, state) = (text(&to["address"]), text(&to["state"]));
-        format!("to        {address}, {state}{reply}")
+    lines.extend(entry.recipients.iter().map(|to| {
+        let reply = prefixed(": ", to.reply.as_ref());
+        format!("to        {}, {}{reply}", to.address, word(to.state))
     }));
-    let waits_for = entry["waits_for"].as_str();
-    let waits_for = waits_for.map_or_else(String::new, |reason| format!(": {reason}"));
+    let waits_for = prefixed(": ", entry.waits_for.as_ref());
     lines.extend([
-        format!(
-            "size      {}",
-            size(entry["size"].as_u64().unwrap_or_default())
-        ),
-        format!("accepted  {}", seconds("accepted_at")),
+        format!("size      {}", size(entry.size)),
+        format!("accepted  {}", moment(entry.accepted_at)),
         format!("now       {}{waits_for}", next_step(entry)),
-        format!("expires   {}", seconds("expires_at")),
-        format!("attempts  {}", entry["attempts"]),
+        format!("expires   {}", moment(entry.expires_at)),
+        format!("attempts  {}", entry.attempts),
     ]);
-    lines.extend(list(&entry["history"]).iter().map(|attempt| {
-        let at = time(attempt["at"].as_i64().unwrap_or_default());
-        let server = attempt["server"].as_str();
+    lines.extend(entry.history.iter().map(|attempt| {
+        let server = attempt.server.as_ref();
         let server = server.map_or_else(String::new, |server| format!("{server}: "));
-        format!("{at}  {server}{}", text(&attempt["reply"]))
+        format!("{}  {server}{}", moment(attempt.at), attempt.reply)
     }));
     lines
-}
-
-fn list(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
-}
-
-/// A time in seconds since 1970, in UTC.
-fn time(seconds: i64) -> String {
-    let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
-    time.strftime("%Y-%m-%d %H:%M:%S").to_string()
 }
 
 #[cfg(test)]
@@ -443,6 +369,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::commands::api::parse;
 
     #[test]
     fn the_queue_is_a_table_by_destination_and_age() {
@@ -464,6 +391,7 @@ mod tests {
             ],
             "others": waiting(0, 0),
             "held": waiting(0, 1),
+            "counted_at": 0, "missing_nodes": 0,
         });
         let expected = "\
 to                      waiting    < 1 h    < 4 h    < 1 d    older   now
@@ -472,15 +400,14 @@ protection.outlook.com      512      512        0        0        0   paused unt
 example.net                   3        1        0        0        2   next attempt 22:13 UTC
 example.org                   0        0        0        0        0   paused by an administrator
 held                          1        0        0        0        1";
-        assert_eq!(table(&rows(&queue)).join("\n"), expected);
+        assert_eq!(table(&rows(&parse(&queue).unwrap())).join("\n"), expected);
     }
 
     #[test]
     fn nodes_that_do_not_report_their_mail_are_mentioned() {
-        let said = |nodes: u64| missing_nodes_remark(&json!({ "missing_nodes": nodes }));
-        assert_eq!(said(0), None);
+        assert_eq!(missing_nodes_remark(0), None);
         let expected = "without the mail of 1 node: no report in the last minutes";
-        assert_eq!(said(1).as_deref(), Some(expected));
+        assert_eq!(missing_nodes_remark(1).as_deref(), Some(expected));
     }
 
     #[test]
@@ -499,7 +426,7 @@ held                          1        0        0        0        1";
             ],
         });
         assert_eq!(
-            details(&entry),
+            details(&parse(&entry).unwrap()),
             [
                 "entry     0abc-0",
                 "message   0abc",

@@ -3,15 +3,17 @@
 use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::RequestedBound;
+use cassmail_admin::api::accounts::AccountInfo;
 use cassmail_admin::api::quota::{
-    RequestedQuota, SET_OF_ACCOUNT, SET_OF_DOMAIN, SHOW_OF_ACCOUNT, SHOW_OF_DOMAIN,
+    AccountQuotaInfo, LimitsInfo, QuotaInfo, RequestedQuota, SET_OF_ACCOUNT, SET_OF_DOMAIN,
+    SHOW_OF_ACCOUNT, SHOW_OF_DOMAIN, UsageInfo,
 };
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use serde_json::Value;
 
 use super::api::call;
-use super::sizes::{parse_size, size};
+use super::output::prefixed;
+use super::sizes::{bound, number, parse_size, size};
 use crate::cli::{AccountQuotaCommand, DomainQuotaCommand, QuotaArgs};
 
 /// Runs a `domain quota` command.
@@ -20,16 +22,22 @@ pub(crate) async fn of_domain(client: &Client, command: DomainQuotaCommand) -> O
         DomainQuotaCommand::Show { name, json } => {
             let quota = call(client, &SHOW_OF_DOMAIN, [&name], &()).await?;
             if json {
-                print::data(&quota);
+                print::data(&quota.json);
                 return Ok(());
             }
-            for line in limits(&quota["limits"]) {
-                print::data(line);
+            let messages = quota.limits.messages.map(number);
+            for (name, limit) in [
+                ("messages", messages),
+                ("size", quota.limits.octets.map(size)),
+            ] {
+                let limit = limit.as_deref().unwrap_or("no limit");
+                print::data(format!("{name:<12}{limit}"));
             }
         }
         DomainQuotaCommand::Set { name, quota } => {
             call(client, &SET_OF_DOMAIN, [&name], &change(&quota)?).await?;
-            print_result(&name, &call(client, &SHOW_OF_DOMAIN, [&name], &()).await?);
+            let domain = call(client, &SHOW_OF_DOMAIN, [&name], &()).await?;
+            print_result(&name, &domain.limits);
         }
     }
     Ok(())
@@ -41,18 +49,16 @@ pub(crate) async fn of_account(client: &Client, command: AccountQuotaCommand) ->
         AccountQuotaCommand::Show { address, json } => {
             let quota = call(client, &SHOW_OF_ACCOUNT, [&address], &()).await?;
             if json {
-                print::data(&quota);
+                print::data(&quota.json);
                 return Ok(());
             }
-            for line in bars(&quota) {
-                print::data(line);
-            }
+            print_bars(&quota.used, Some(&quota.limits), Some(&quota.fullness));
             print::data(format!("origin      {}", origin(&quota)));
         }
         AccountQuotaCommand::Set { address, quota } => {
             call(client, &SET_OF_ACCOUNT, [&address], &change(&quota)?).await?;
             let account = call(client, &SHOW_OF_ACCOUNT, [&address], &()).await?;
-            print_result(&address, &account);
+            print_result(&address, &account.limits);
         }
     }
     Ok(())
@@ -69,19 +75,20 @@ pub(super) fn change(quota: &QuotaArgs) -> Outcome<Json<RequestedQuota>> {
 }
 
 /// Says which limits are in effect for a domain or an account after a change.
-fn print_result(name: &str, shown: &Value) {
-    let limit = |key: &str| shown["limits"][key].as_u64();
-    let messages = limit("messages").map(|maximum| print::count(maximum, "message", "messages"));
+fn print_result(name: &str, limits: &LimitsInfo) {
+    let messages = limits
+        .messages
+        .map(|maximum| print::count(maximum, "message", "messages"));
     print::remark(format!(
         "quota of {name}: {}, {}",
-        limit("octets").map_or_else(|| "any size".to_owned(), size),
+        limits.octets.map_or_else(|| "any size".to_owned(), size),
         messages.as_deref().unwrap_or("any number of messages")
     ));
 }
 
 /// Where the limits in force come from.
-fn origin(quota: &Value) -> &'static str {
-    match (quota["own"].is_object(), quota["domain"].is_object()) {
+fn origin(quota: &AccountQuotaInfo) -> &'static str {
+    match (quota.own.is_some(), quota.domain.is_some()) {
         (true, true) => "account and domain",
         (true, false) => "account",
         (false, true) => "domain",
@@ -89,44 +96,23 @@ fn origin(quota: &Value) -> &'static str {
     }
 }
 
-fn limits(limits: &Value) -> [String; 2] {
-    let limit = |key, shown: fn(u64) -> String| match limits[key].as_u64() {
-        None => "no limit".to_owned(),
-        Some(maximum) => shown(maximum),
+/// Prints usage and limits of a mailbox, with a bar for each limit.
+pub(super) fn print_bars(used: &UsageInfo, limits: Option<&LimitsInfo>, fullness: Option<&str>) {
+    let line = |name: &str, used: u64, limit: Option<u64>, shown: fn(u64) -> String| {
+        let limit = match limit {
+            None => ", no limit".to_owned(),
+            Some(maximum) => format!(" of {} {}", shown(maximum), bar(used, maximum)),
+        };
+        print::data(format!("{name:<12}{}{limit}", shown(used)));
     };
-    [
-        format!(
-            "messages    {}",
-            limit("messages", |maximum| maximum.to_string())
-        ),
-        format!("size        {}", limit("octets", size)),
-    ]
-}
-
-/// Usage and limits of a mailbox, with a bar for each limit.
-pub(super) fn bars(quota: &Value) -> Vec<String> {
-    let line = |name: &str, key: &str, shown: fn(u64) -> String| {
-        let used = quota["used"][key].as_u64().unwrap_or_default();
-        match quota["limits"][key].as_u64() {
-            None => format!("{name:<12}{}, no limit", shown(used)),
-            Some(maximum) => format!(
-                "{name:<12}{} of {} {}",
-                shown(used),
-                shown(maximum),
-                bar(used, maximum)
-            ),
-        }
-    };
-    let mut lines = vec![
-        line("messages", "messages", |number| number.to_string()),
-        line("size", "octets", size),
-    ];
-    lines.extend(match quota["fullness"].as_str() {
-        Some("nearly_full") => Some("nearly full: at least 90 % used".to_owned()),
-        Some("full") => Some("full: new mail is refused until messages are removed".to_owned()),
-        _ => None,
-    });
-    lines
+    let (messages, octets) = limits.map_or((None, None), |it| (it.messages, it.octets));
+    line("messages", used.messages, messages, number);
+    line("size", used.octets, octets, size);
+    match fullness {
+        Some("nearly_full") => print::data("nearly full: at least 90 % used"),
+        Some("full") => print::data("full: new mail is refused until messages are removed"),
+        _ => {}
+    }
 }
 
 /// A bar with 20 steps, and the usage in percent.
@@ -141,40 +127,35 @@ fn bar(used: u64, maximum: u64) -> String {
 }
 
 /// The quota of a domain, as a listing shows it.
-pub(super) fn note(of: &Value) -> String {
-    let rule = &of["quota"];
-    let shown = |key: &str, name: &str, text: fn(u64) -> String| match rule[key].as_u64() {
-        None => String::new(),
-        Some(0) => format!("\t{name} none"),
-        Some(maximum) => format!("\t{name} {}", text(maximum)),
+pub(super) fn note(rule: Option<&QuotaInfo>) -> String {
+    let Some(rule) = rule else {
+        return String::new();
     };
-    let messages = shown("messages", "quota-messages", |maximum| maximum.to_string());
-    messages + &shown("octets", "quota-size", size)
+    prefixed("\tquota-messages ", bound(rule.messages, number))
+        + &prefixed("\tquota-size ", bound(rule.octets, size))
 }
 
 /// Number and size of messages.
-pub(super) fn used(usage: &Value) -> String {
-    let number = |key: &str| usage[key].as_u64().unwrap_or_default();
-    let messages = print::count(number("messages"), "message", "messages");
-    format!("{messages}, {}", size(number("octets")))
+pub(super) fn used(usage: &UsageInfo) -> String {
+    let messages = print::count(usage.messages, "message", "messages");
+    format!("{messages}, {}", size(usage.octets))
 }
 
 /// How full an account's mailbox is, as a listing shows it.
-pub(super) fn fill(account: &Value) -> String {
-    let limits = &account["limits"];
-    if limits.is_null() && account["used"].is_object() {
-        return format!("\t{}", used(&account["used"]));
-    }
-    let one = |key: &str, text: fn(u64) -> String, unit: &str| {
-        let maximum = text(limits[key].as_u64()?);
-        let used = account["used"][key].as_u64().map(text);
-        let used = used.unwrap_or_else(|| "?".to_owned());
-        Some(format!("{used} of {maximum}{unit}"))
+pub(super) fn fill(account: &AccountInfo) -> String {
+    let usage = account.used.as_ref();
+    let Some(limits) = &account.limits else {
+        return prefixed("\t", usage.map(used));
     };
-    let messages = one("messages", |number| number.to_string(), " messages");
-    let octets = one("octets", size, "");
+    let one = |used: Option<u64>, limit: Option<u64>, shown: fn(u64) -> String| {
+        let used = used.map_or_else(|| "?".to_owned(), shown);
+        Some(format!("{used} of {}", shown(limit?)))
+    };
+    let messages = one(usage.map(|it| it.messages), limits.messages, number);
+    let messages = messages.map(|text| text + " messages");
+    let octets = one(usage.map(|it| it.octets), limits.octets, size);
     let used: Vec<_> = messages.into_iter().chain(octets).collect();
-    let mark = match account["fullness"].as_str() {
+    let mark = match account.fullness.as_deref() {
         Some("nearly_full") => "\tnearly full",
         Some("full") => "\tfull",
         _ => "",
@@ -190,6 +171,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::commands::api::parse;
 
     #[test]
     fn a_usage_bar_is_never_longer_than_its_limit() {
@@ -204,17 +186,20 @@ mod tests {
 
     #[test]
     fn accounts_are_listed_with_usage_and_quota() {
-        let account = json!({
+        let mut account = parse(&json!({
+            "address": "a@b.example", "state": "enabled",
             "limits": { "messages": 10, "octets": 1024 },
             "used": { "messages": 9, "octets": 512 },
             "fullness": "nearly_full",
-        });
+        }))
+        .unwrap();
         let shown = "\t9 of 10 messages, 512 bytes of 1 KiB\tnearly full";
         assert_eq!(fill(&account), shown);
-        assert_eq!(fill(&json!({ "address": "a@b.example" })), "");
-        let unknown = json!({ "limits": { "octets": 1024 }, "fullness": "ample" });
-        assert_eq!(fill(&unknown), "\t? of 1 KiB");
-        let rule = json!({ "quota": { "messages": 0, "octets": 2048 } });
-        assert_eq!(note(&rule), "\tquota-messages none\tquota-size 2 KiB");
+        (account.limits, account.used, account.fullness) = (None, None, None);
+        assert_eq!(fill(&account), "");
+        account.limits = parse(&json!({ "octets": 1024 })).unwrap();
+        assert_eq!(fill(&account), "\t? of 1 KiB");
+        let rule = parse(&json!({ "messages": 0, "octets": 2048 })).unwrap();
+        assert_eq!(note(Some(&rule)), "\tquota-messages none\tquota-size 2 KiB");
     }
 }

@@ -6,7 +6,8 @@ use cassmail_admin::api::relays::{self, RelayRequest};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 
-use super::api::{self, call, text};
+use super::api::call;
+use super::output::{only_if, prefixed, print_list};
 use crate::cli::{RelayClientArgs, RelayCommand};
 
 /// Runs a `relay` command.
@@ -50,24 +51,12 @@ async fn remove(client: &Client, relay_client: RelayClientArgs) -> Outcome {
 }
 
 async fn list(client: &Client, json: bool) -> Outcome {
-    let list = api::items(call(client, &relays::LIST, [], &()).await?);
-    if json {
-        api::print_json(list);
-        return Ok(());
-    }
-    for relay in &list {
-        let kind = if relay["user"].is_null() {
-            "network"
-        } else {
-            "user"
-        };
-        let state = if relay["may_send"] == true {
-            ""
-        } else {
-            "\tdisabled"
-        };
-        let (name, account) = (text(&relay[kind]), text(&relay["account"]));
-        print::data(format!("{kind}\t{name}\t{account}{state}"));
-    }
+    let list = call(client, &relays::LIST, [], &()).await?;
+    print_list(&list, json, |relay| {
+        let network = prefixed("network\t", relay.network.as_ref());
+        let user = prefixed("user\t", relay.user.as_ref());
+        let state = only_if(!relay.may_send, "\tdisabled");
+        format!("{network}{user}\t{}{state}", relay.account)
+    });
     Ok(())
 }

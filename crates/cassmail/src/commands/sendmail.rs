@@ -115,7 +115,7 @@ fn list(folder: &DropFolder, now: UnixTime) -> Outcome {
             };
             let waiting = envelope.recipients.iter().filter(|to| !to.is_done);
             let waiting: Vec<_> = waiting.map(|to| to.address.to_string()).collect();
-            let time = super::server::moment(&entry.dropped_at.as_secs().into());
+            let time = super::output::moment(entry.dropped_at.as_secs());
             let (name, size) = (&entry.name, entry.size);
             print::data(format!(
                 "{name}\t{user}\t{time}\t{size}\t{}",

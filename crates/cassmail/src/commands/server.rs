@@ -4,13 +4,15 @@ use std::net::IpAddr;
 
 use axum::Json;
 use cassmail_admin::Client;
-use cassmail_admin::api::nodes::{self, DrainRequest, RenewRequest};
+use cassmail_admin::api::nodes::{self, CertificateInfo, DrainRequest, OrderInfo, RenewRequest};
+use cassmail_admin::api::store::FormatInfo;
 use cassmail_admin::api::{accounts, limits, store};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::api::{self, call, text};
+use super::api::{call, read_all};
+use super::output::{moment, only_if, prefixed, print_json, print_list, word};
 use crate::cli::{BanCommand, CertificateCommand, NodeCommand, SessionCommand};
 
 /// Runs a `node` command.
@@ -18,19 +20,11 @@ pub(crate) async fn node(client: &Client, command: NodeCommand) -> Outcome {
     match command {
         NodeCommand::List { json } => {
             let list = call(client, &nodes::LIST, [], &()).await?;
-            show(api::items(list), json, |node| {
-                let this = if node["is_this"] == true {
-                    "\tthis"
-                } else {
-                    ""
-                };
-                format!(
-                    "{}\t{}\t{}\t{}{this}",
-                    text(&node["id"]),
-                    node["data_center"].as_str().unwrap_or("-"),
-                    text(&node["state"]),
-                    moment(&node["seen_at"])
-                )
+            print_list(&list, json, |node| {
+                let center = node.data_center.as_deref().unwrap_or("-");
+                let seen = node.seen_at.map_or("-".into(), moment);
+                let this = only_if(node.is_this, "\tthis");
+                format!("{}\t{center}\t{}\t{seen}{this}", node.id, word(node.state))
             });
         }
         NodeCommand::Drain => drain(client, true).await?,
@@ -54,22 +48,13 @@ async fn drain(client: &Client, drained: bool) -> Outcome {
 pub(crate) async fn ban(client: &Client, command: BanCommand) -> Outcome {
     match command {
         BanCommand::List { json } => {
-            let list = api::all(client, &limits::LIST, "name").await?;
-            show(list, json, |line| {
-                let of = line["of"].as_str().map(|of| format!(" for {of}"));
-                let of = of.unwrap_or_default();
-                let blocked = if line["blocked"] == true {
-                    "\tblocked"
-                } else {
-                    ""
-                };
+            let list = read_all(client, &limits::LIST, |one| &one.name).await?;
+            print_list(&list, json, |one| {
+                let of = prefixed(" for ", one.of.as_ref());
+                let blocked = only_if(one.blocked, "\tblocked");
                 format!(
                     "{}\t{}{of}\t{}\t{} of {}{blocked}",
-                    text(&line["kind"]),
-                    text(&line["name"]),
-                    text(&line["at"]),
-                    line["used"],
-                    line["most"]
+                    one.kind, one.name, one.at, one.used, one.most
                 )
             });
         }
@@ -100,10 +85,9 @@ pub(crate) async fn session(client: &Client, command: SessionCommand) -> Outcome
 }
 
 async fn list_sessions(client: &Client, json: bool) -> Outcome {
-    let list = api::all(client, &limits::LIST_SESSIONS, "address").await?;
-    show(list, json, |line| {
-        let (address, service) = (text(&line["address"]), text(&line["service"]));
-        format!("{address}\t{service}\t{}", line["open"])
+    let list = read_all(client, &limits::LIST_SESSIONS, |one| &one.address).await?;
+    print_list(&list, json, |one| {
+        format!("{}\t{}\t{}", one.address, word(one.service), one.open)
     });
     Ok(())
 }
@@ -113,12 +97,10 @@ pub(crate) async fn certificate(client: &Client, command: CertificateCommand) ->
     match command {
         CertificateCommand::List { json } => {
             let list = call(client, &nodes::LIST_CERTIFICATES, [], &()).await?;
-            show(api::items(list), json, |one| {
-                let names = one["names"].as_array().map(Vec::as_slice);
-                let names: Vec<_> = names.unwrap_or_default().iter().map(text).collect();
-                let end = moment(&one["not_after"]);
-                let order = order_state(&one["order"]);
-                format!("{}\t{end}\t{}{order}", names.join(" "), validity(one))
+            print_list(&list, json, |one| {
+                let end = one.not_after.map_or("-".into(), moment);
+                let order = one.order.as_ref().map(order_state).unwrap_or_default();
+                format!("{}\t{end}\t{}{order}", one.names.join(" "), validity(one))
             });
         }
         CertificateCommand::Renew { name } => {
@@ -128,10 +110,11 @@ pub(crate) async fn certificate(client: &Client, command: CertificateCommand) ->
         }
         CertificateCommand::Reload => {
             let result = call(client, &nodes::RELOAD, [], &()).await?;
-            for (key, words) in [("changed", "changed"), ("needs_restart", "needs a restart")] {
-                for name in result[key].as_array().into_iter().flatten() {
-                    print::data(format!("{words}: {}", text(name)));
-                }
+            for name in &result.changed {
+                print::data(format!("changed: {name}"));
+            }
+            for name in &result.needs_restart {
+                print::data(format!("needs a restart: {name}"));
             }
             print::remark("configuration and certificates reloaded");
         }
@@ -140,27 +123,23 @@ pub(crate) async fn certificate(client: &Client, command: CertificateCommand) ->
 }
 
 /// How long a certificate is still valid.
-fn validity(certificate: &Value) -> String {
-    let now = jiff::Timestamp::now().as_second();
-    let has_ended = certificate["not_after"]
-        .as_i64()
-        .is_some_and(|end| end <= now);
-    match certificate["days_left"].as_u64() {
+fn validity(certificate: &CertificateInfo) -> String {
+    let now = jiff::Timestamp::now().as_second().unsigned_abs();
+    let has_ended = certificate.not_after.is_some_and(|end| end <= now);
+    match certificate.days_left {
         _ if has_ended => "has ended".to_owned(),
         Some(days) => format!("{days} days left"),
-        None if certificate["order"].is_object() => "no certificate".to_owned(),
+        None if certificate.order.is_some() => "no certificate".to_owned(),
         None => "? days left".to_owned(),
     }
 }
 
 /// A further column for a name whose certificate the server orders.
-fn order_state(order: &Value) -> String {
-    let next = &order["next_at"];
-    match (order["problem"].as_str(), next.is_null()) {
-        (None, true) => String::new(),
-        (None, false) => format!("\tnext order at {}", moment(next)),
-        (Some(problem), true) => format!("\tnot ordered: {problem}"),
-        (Some(problem), false) => format!("\t{problem}; next order at {}", moment(next)),
+fn order_state(order: &OrderInfo) -> String {
+    match (&order.problem, order.next_at.map(moment)) {
+        (None, next) => prefixed("\tnext order at ", next),
+        (Some(problem), None) => format!("\tnot ordered: {problem}"),
+        (Some(problem), Some(next)) => format!("\t{problem}; next order at {next}"),
     }
 }
 
@@ -169,52 +148,34 @@ pub(crate) async fn status(client: &Client, json: bool) -> Outcome {
     let store = call(client, &store::SHOW, [], &()).await?;
     let scrub = call(client, &store::SHOW_SCRUB, [], &()).await?;
     if json {
-        print::data(format!("{:#}", json!({ "store": store, "scrub": scrub })));
+        print_json(&json!({ "store": store, "scrub": scrub }));
         return Ok(());
     }
-    let detail = store["detail"].as_str().map(|how| format!(": {how}"));
-    print::data(format!(
-        "store\t{}\t{}{}",
-        text(&store["kind"]),
-        text(&store["health"]),
-        detail.unwrap_or_default()
-    ));
-    if let Some(number) = store["format"]["number"].as_u64() {
-        let opened_by = text(&store["format"]["opened_by"]);
+    let detail = prefixed(": ", store.detail.as_ref());
+    print::data(format!("store\t{}\t{}{detail}", store.kind, store.health));
+    if let Some(FormatInfo { number, opened_by }) = &store.format {
         print::data(format!("format\t{number}\topened by {opened_by}"));
     }
-    if store["drained"] == true {
+    if store.drained {
         print::data("node\tdrained");
     }
-    for (name, number) in store["cluster"].as_object().into_iter().flatten() {
-        print::data(format!("{name}\t{number}"));
+    if let Some(cluster) = store.cluster {
+        for (name, number) in [
+            ("acknowledged_by_fewer", cluster.acknowledged_by_fewer),
+            ("periodic_commit_logs", cluster.periodic_commit_logs),
+            ("requests", cluster.requests),
+            ("waiting_for_healing", cluster.waiting_for_healing),
+        ] {
+            print::data(format!("{name}\t{number}"));
+        }
     }
-    if let Some(done) = scrub["done"].as_f64() {
-        let state = match (scrub["finished"] == true, scrub["trouble"] == true) {
-            (false, _) => format!("{:.0} % done", done * 100.0),
+    if let Some(scrub) = scrub.typed {
+        let state = match (scrub.finished, scrub.trouble) {
+            (false, _) => format!("{:.0} % done", scrub.done * 100.0),
             (true, false) => "finished".to_owned(),
             (true, true) => "finished, with errors that it cannot fix".to_owned(),
         };
-        print::data(format!("scrub\t{}\t{state}", moment(&scrub["at"])));
+        print::data(format!("scrub\t{}\t{state}", moment(scrub.at)));
     }
     Ok(())
-}
-
-fn show(list: Vec<Value>, json: bool, line: impl Fn(&Value) -> String) {
-    if json {
-        api::print_json(list);
-    } else {
-        for one in &list {
-            print::data(line(one));
-        }
-    }
-}
-
-/// A time in seconds since 1970, for people.
-pub(super) fn moment(seconds: &Value) -> String {
-    let Some(seconds) = seconds.as_i64() else {
-        return "-".to_owned();
-    };
-    let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
-    time.strftime("%Y-%m-%d %H:%M:%S").to_string()
 }

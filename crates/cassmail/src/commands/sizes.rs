@@ -1,4 +1,4 @@
-//! Sizes as people type and read them.
+//! Sizes and limits as people type and read them.
 
 use cassmail_admin::api::Size;
 use cassmail_server::exit::{Failure, Outcome};
@@ -13,6 +13,19 @@ pub(super) fn parse_size(option: &str, text: &str) -> Outcome<String> {
         Err(error) if has_unit => Err(Failure::usage(format!("{option}: {error}, got {text}"))),
         Err(_) => Ok(text.to_owned()),
     }
+}
+
+/// A limit of a rule, in which 0 is written as "none".
+pub(super) fn bound(limit: Option<u64>, shown: fn(u64) -> String) -> Option<String> {
+    limit.map(|limit| match limit {
+        0 => "none".to_owned(),
+        _ => shown(limit),
+    })
+}
+
+/// A number without a unit, for functions that also take [`size`].
+pub(super) fn number(number: u64) -> String {
+    number.to_string()
 }
 
 /// A size for people, such as "1.5 KiB", rounded down.

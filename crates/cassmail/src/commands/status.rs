@@ -2,15 +2,18 @@
 
 use axum::extract::Query;
 use cassmail_admin::Client;
+use cassmail_admin::api;
+use cassmail_admin::api::cluster::{ClusterNode, DiskInfo};
+use cassmail_admin::api::jobs::JobRun;
+use cassmail_admin::api::status::{AttentionItem, AttentionKind};
 use cassmail_admin::api::traffic::{Period, TrafficQuery};
-use cassmail_admin::api::{self, cluster::SHOW as SHOW_CLUSTER};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::api::{call, items, print_json, text};
-use super::server::moment;
-use super::sizes::size;
+use super::api::{call, parse, unexpected};
+use super::output::{moment, only_if, prefixed, print_json, print_list, word};
+use super::sizes::{number, size};
 use crate::cli::{StatusArgs, TrafficArgs, TrafficPeriod};
 
 /// Runs `status`.
@@ -18,61 +21,40 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
     let status = call(client, &api::status::SHOW, [], &()).await?;
     let attention = call(client, &api::status::LIST_ATTENTION, [], &()).await?;
     if args.json {
-        print::data(format!(
-            "{:#}",
-            json!({ "status": status, "attention": attention })
-        ));
+        print_json(&json!({ "status": status, "attention": attention }));
         return Ok(());
     }
-    let (counts, disk) = (&status["counts"], &status["fullest_disk"]);
-    let number = |value: &Value| value.as_u64().map(|number| number.to_string());
-    let run = |run: &Value| run.is_object().then(|| job_run(run));
-    let flow = |name: &'static str| {
-        (
-            name,
-            status["flow"][name]["state"].as_str().map(str::to_owned),
-        )
-    };
-    print::data(text(&status["sentence"]));
+    let (counts, flow) = (status.counts, status.flow.as_ref());
+    let fullest = |disk: &DiskInfo| format!("{} on {}", disk_usage(disk), disk.node);
+    let link_wait = status.link_wait_ms.map(|ms| format!("{ms} ms"));
+    print::data(&status.sentence);
     for (name, value) in [
-        ("name", Some(text(&status["name"]).to_owned())),
-        ("version", Some(text(&status["version"]).to_owned())),
-        (
-            "running since",
-            status
-                .get("started_at")
-                .filter(|at| !at.is_null())
-                .map(moment),
-        ),
-        ("domains", number(&counts["domains"])),
-        ("accounts", number(&counts["accounts"])),
-        ("messages", number(&counts["messages"])),
-        ("stored mail", counts["bytes"].as_u64().map(size)),
-        ("counted", counts.get("counted_at").map(moment)),
-        ("free disk", status["free_disk_bytes"].as_u64().map(size)),
-        ("keyspace", status["keyspace_bytes"].as_u64().map(size)),
-        (
-            "fullest disk",
-            disk_usage(disk).map(|usage| format!("{usage} on {}", text(&disk["node"]))),
-        ),
-        (
-            "link wait",
-            number(&status["link_wait_ms"]).map(|ms| ms + " ms"),
-        ),
-        ("queue entries", number(&status["queued"])),
-        ("last check", run(&status["last_check"])),
-        ("last backup", run(&status["last_backup"])),
-        flow("receiving"),
-        flow("sending"),
-        flow("fetching"),
+        ("name", Some(status.name.clone())),
+        ("version", Some(status.version.clone())),
+        ("running since", status.started_at.map(moment)),
+        ("domains", counts.map(|it| number(it.domains))),
+        ("accounts", counts.map(|it| number(it.accounts))),
+        ("messages", counts.and_then(|it| it.messages).map(number)),
+        ("stored mail", counts.and_then(|it| it.bytes).map(size)),
+        ("counted", counts.map(|it| moment(it.counted_at))),
+        ("free disk", status.free_disk_bytes.map(size)),
+        ("keyspace", status.keyspace_bytes.map(size)),
+        ("fullest disk", status.fullest_disk.as_ref().map(fullest)),
+        ("link wait", link_wait),
+        ("queue entries", status.queued.map(number)),
+        ("last check", status.last_check.as_ref().map(job_run)),
+        ("last backup", status.last_backup.as_ref().map(job_run)),
+        ("receiving", flow.map(|it| word(it.receiving.state))),
+        ("sending", flow.map(|it| word(it.sending.state))),
+        ("fetching", flow.map(|it| word(it.fetching.state))),
     ] {
         if let Some(value) = value {
             print::data(format!("{name}\t{value}"));
         }
     }
-    for item in list(&attention) {
-        let (urgency, sentence) = (text(&item["urgency"]), text(&item["sentence"]));
-        let remedy = item["remedy"].as_str().unwrap_or_default();
+    for item in &attention {
+        let (urgency, sentence) = (word(item.urgency), &item.sentence);
+        let remedy = item.remedy.as_deref().unwrap_or_default();
         let line = format!("{urgency}\t{sentence}\t{}\t{remedy}", names(item));
         print::data(line.trim_end());
     }
@@ -80,18 +62,21 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
 }
 
 /// The names of an item that needs attention, and how many it does not name.
-fn names(item: &Value) -> String {
-    let named = list(&item["names"]).len() as u64;
-    let more = item["total"]
-        .as_u64()
-        .unwrap_or_default()
-        .saturating_sub(named);
+fn names(item: &AttentionItem) -> String {
+    let named = item.names.len() as u64;
+    let more = item.total.saturating_sub(named);
     // These items count messages, and name their destinations.
-    let is_of_queue = matches!(text(&item["kind"]), "delayed_mail" | "held_mail");
+    let is_of_queue = [AttentionKind::DelayedMail, AttentionKind::HeldMail].contains(&item.kind);
     if named == 0 || more == 0 || is_of_queue {
-        return joined(&item["names"]);
+        return item.names.join(", ");
     }
-    format!("{} and {more} more", joined(&item["names"]))
+    format!("{} and {more} more", item.names.join(", "))
+}
+
+/// The part of the answer that `traffic --json` prints.
+#[derive(serde::Deserialize)]
+struct PrintedTraffic {
+    history: Option<serde_json::Value>,
 }
 
 /// Runs `traffic`.
@@ -102,38 +87,28 @@ pub(crate) async fn traffic(client: &Client, args: TrafficArgs) -> Outcome {
         TrafficPeriod::Week => Period::Week,
         TrafficPeriod::Month => Period::Month,
     });
-    let traffic = call(
-        client,
-        &api::traffic::SHOW,
-        [],
-        &Query(TrafficQuery { period }),
-    )
-    .await?;
-    let history = &traffic["history"];
+    let query = Query(TrafficQuery { period });
+    let traffic = call(client, &api::traffic::SHOW, [], &query).await?;
     if args.json {
-        print::data(format!("{history:#}"));
+        print_json(&parse::<PrintedTraffic>(&traffic.json)?.history);
         return Ok(());
     }
-    for name in [
-        "received",
-        "marked",
-        "rejected",
-        "sent",
-        "fetched",
-        "failed_logins",
-        "failed",
+    let Some(history) = &traffic.history else {
+        return Err(unexpected("no history of the traffic"));
+    };
+    let total = history.total;
+    for (name, count) in [
+        ("received", total.received),
+        ("marked", total.marked),
+        ("rejected", total.rejected),
+        ("sent", total.sent),
+        ("fetched", total.fetched),
+        ("failed logins", total.failed_logins),
+        ("failed", total.failed),
     ] {
-        print::data(format!(
-            "{}\t{}",
-            name.replace('_', " "),
-            history["total"][name]
-        ));
+        print::data(format!("{name}\t{count}"));
     }
-    for (reason, count) in history["rejected_by_reason"]
-        .as_object()
-        .into_iter()
-        .flatten()
-    {
+    for (reason, count) in &history.rejected_by_reason {
         print::data(format!("rejected: {reason}\t{count}"));
     }
     Ok(())
@@ -141,120 +116,75 @@ pub(crate) async fn traffic(client: &Client, args: TrafficArgs) -> Outcome {
 
 /// Runs `jobs`.
 pub(crate) async fn jobs(client: &Client, args: StatusArgs) -> Outcome {
-    let jobs = items(call(client, &api::jobs::LIST, [], &()).await?);
-    if args.json {
-        print_json(jobs);
-        return Ok(());
-    }
-    for job in &jobs {
-        let mut columns = vec![text(&job["name"]).to_owned()];
-        columns.push(match &job["last_run"] {
-            Value::Null => "has not run".to_owned(),
-            run => job_run(run),
-        });
-        let next = job.get("next_at").filter(|at| !at.is_null());
-        columns.extend(next.map(|at| format!("next {}", moment(at))));
-        print::data(columns.join("\t"));
-    }
+    let jobs = call(client, &api::jobs::LIST, [], &()).await?;
+    print_list(&jobs, args.json, |job| {
+        let last = job.last_run.as_ref().map_or("has not run".into(), job_run);
+        let next = prefixed("\tnext ", job.next_at.map(moment));
+        format!("{}\t{last}{next}", job.name)
+    });
     Ok(())
 }
 
 /// Runs `cluster`.
 pub(crate) async fn cluster(client: &Client, args: StatusArgs) -> Outcome {
-    let cluster = call(client, &SHOW_CLUSTER, [], &()).await?;
+    let cluster = call(client, &api::cluster::SHOW, [], &()).await?;
     if args.json {
-        print::data(format!("{cluster:#}"));
+        print_json(&cluster);
         return Ok(());
     }
-    print::data(text(&cluster["promise"]));
-    for how in list(&cluster["degraded"]) {
-        print::data(format!("degraded\t{}", text(how)));
+    print::data(&cluster.promise);
+    for how in &cluster.degraded {
+        print::data(format!("degraded\t{how}"));
     }
-    for center in list(&cluster["data_centers"]) {
-        if let Some(name) = center["name"].as_str() {
-            let replicas = center["replicas"].as_u64();
+    for center in &cluster.data_centers {
+        if let Some(name) = &center.name {
+            let replicas = center.replicas;
             let replicas = replicas.map(|count| print::count(count, "replica", "replicas"));
-            let away = if center["is_away"] == true {
-                "\taway"
-            } else {
-                ""
-            };
-            print::data(format!(
-                "data center\t{name}\t{}{away}",
-                replicas.as_deref().unwrap_or("-")
-            ));
+            let replicas = replicas.as_deref().unwrap_or("-");
+            let away = only_if(center.is_away, "\taway");
+            print::data(format!("data center\t{name}\t{replicas}{away}"));
         }
-        for node in list(&center["nodes"]) {
+        for node in &center.nodes {
             print::data(node_line(node));
         }
-        for node in list(&center["cassandra_nodes"]) {
-            let state = if node["is_up"] == false { "down" } else { "up" };
-            let used = node["keyspace_bytes"]
-                .as_u64()
-                .map(size)
-                .unwrap_or_default();
-            let disk = disk_usage(&node["disk"]).map(|usage| format!("disk {usage}"));
-            let (address, disk) = (text(&node["address"]), disk.unwrap_or_default());
-            let line = format!("cassandra\t{address}\t{state}\t{used}\t{disk}");
+        for node in &center.cassandra_nodes {
+            let state = if node.is_up { "up" } else { "down" };
+            let used = node.keyspace_bytes.map(size).unwrap_or_default();
+            let disk = prefixed("disk ", node.disk.as_ref().map(disk_usage));
+            let line = format!("cassandra\t{}\t{state}\t{used}\t{disk}", node.address);
             print::data(line.trim_end());
         }
     }
     Ok(())
 }
 
-fn disk_usage(disk: &Value) -> Option<String> {
-    let used = size(disk["used_bytes"].as_u64()?);
-    Some(match disk["used_percent"].as_u64() {
+fn disk_usage(disk: &DiskInfo) -> String {
+    let used = size(disk.used_bytes);
+    match disk.used_percent {
         Some(percent) => format!("{percent} % ({used})"),
         None => used,
-    })
+    }
 }
 
-fn node_line(node: &Value) -> String {
+fn node_line(node: &ClusterNode) -> String {
     let mut columns = vec![
-        node["name"]
-            .as_str()
-            .unwrap_or(text(&node["id"]))
-            .to_owned(),
-        node["version"].as_str().unwrap_or("-").to_owned(),
-        text(&node["state"]).to_owned(),
+        node.name.as_ref().unwrap_or(&node.id).clone(),
+        node.version.as_deref().unwrap_or("-").to_owned(),
+        word(node.state),
     ];
-    let started_at = node.get("started_at").filter(|at| !at.is_null());
-    columns.extend(started_at.map(|at| format!("started {}", moment(at))));
-    columns.extend(
-        node["queued"]
-            .as_u64()
-            .map(|count| format!("{count} queued")),
-    );
-    columns.extend((node["drained"] == true).then(|| "drained".to_owned()));
-    let healing = node["waiting_for_healing"]
-        .as_u64()
-        .filter(|count| *count > 0);
-    columns.extend(
-        healing.map(|count| print::count(count, "partition to heal", "partitions to heal")),
-    );
-    columns.extend(node["degraded"].as_str().map(str::to_owned));
-    let taken_over = joined(&node["taken_over"]);
+    columns.extend(node.started_at.map(|at| format!("started {}", moment(at))));
+    columns.extend(node.queued.map(|count| format!("{count} queued")));
+    columns.extend(node.drained.then(|| "drained".to_owned()));
+    if let Some(count @ 1..) = node.waiting_for_healing {
+        columns.push(print::count(count, "partition", "partitions") + " to heal");
+    }
+    columns.extend(node.degraded.clone());
+    let taken_over = node.taken_over.join(", ");
     columns.extend((!taken_over.is_empty()).then(|| format!("has taken over {taken_over}")));
-    let wait = node["link_wait_ms"].as_u64();
-    columns.extend(wait.map(|ms| format!("link wait {ms} ms")));
+    columns.extend(node.link_wait_ms.map(|ms| format!("link wait {ms} ms")));
     format!("node\t{}", columns.join("\t"))
 }
 
-fn job_run(run: &Value) -> String {
-    let word = |name: &str| run[name].as_str().unwrap_or("-");
-    format!(
-        "{}\t{}\t{}",
-        moment(&run["at"]),
-        word("outcome"),
-        word("result")
-    )
-}
-
-fn list(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
-}
-
-fn joined(texts: &Value) -> String {
-    list(texts).iter().map(text).collect::<Vec<_>>().join(", ")
+fn job_run(run: &JobRun) -> String {
+    format!("{}\t{}\t{}", moment(run.at), word(run.outcome), run.result)
 }

@@ -5,7 +5,6 @@ use std::path::Path;
 use axum::Json;
 use cassmail_admin::api::quota::RECOUNT;
 use cassmail_admin::api::store::{self, BackupRequest};
-use cassmail_admin::api::{Endpoint, Input};
 use cassmail_admin::{Client, MaintenanceReport};
 use cassmail_config::StoreKind;
 use cassmail_server::exit::{Failure, Outcome};
@@ -48,7 +47,8 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
         }
         StoreCommand::Check { connect: false, .. } => {
             connect::with_client(runtime, target, async |client| {
-                print_report(&report(client, &store::CHECK, &()).await?)
+                let report = client.ask(&store::CHECK, [], ()).await;
+                print_report(&report.map_err(Failure::failed)?.0)
             })
         }
         StoreCommand::Recount { json } => {
@@ -87,7 +87,8 @@ async fn backup(client: &Client, folder: &Path) -> Outcome {
     let wanted = Json(BackupRequest {
         folder: folder.to_owned(),
     });
-    let made = report(client, &store::BACK_UP, &wanted).await?;
+    let made = client.ask(&store::BACK_UP, [], wanted).await;
+    let made = made.map_err(Failure::failed)?;
     if let Err(error) = std::fs::metadata(&completion_file) {
         return Err(Failure::failed(anyhow::anyhow!(
             "the server has written the backup to {}, but it is not visible here ({error}): with \
@@ -103,15 +104,14 @@ async fn backup(client: &Client, folder: &Path) -> Outcome {
 async fn recount(client: &Client, json: bool) -> Outcome {
     let found = call(client, &RECOUNT, [], &()).await?;
     if json {
-        print::data(&found);
+        print::data(&found.json);
         return Ok(());
     }
-    let number = |key: &str| found[key].as_u64().unwrap_or_default();
     print::data(format!(
         "counted {} with a quota: {} corrected, {} full",
-        print::count(number("counted"), "account", "accounts"),
-        print::count(number("mended"), "usage figure", "usage figures"),
-        print::count(number("full"), "mailbox", "mailboxes")
+        print::count(found.counted, "account", "accounts"),
+        print::count(found.corrected, "usage figure", "usage figures"),
+        print::count(found.full, "mailbox", "mailboxes")
     ));
     Ok(())
 }
@@ -141,16 +141,6 @@ async fn create_tables(target: &Target) -> Outcome {
         "the tables of keyspace {keyspace} are ready on all Cassandra nodes; next, {next}"
     ));
     Ok(())
-}
-
-/// Requests maintenance; returns its result.
-async fn report<In: Input>(
-    client: &Client,
-    endpoint: &Endpoint<(), In, Json<MaintenanceReport>>,
-    input: &In,
-) -> Outcome<MaintenanceReport> {
-    let answer = client.call(endpoint, [], input).await;
-    serde_json::from_value(answer.map_err(Failure::failed)?).map_err(Failure::failed)
 }
 
 /// Prints the result of maintenance. Exits with 1 if the store is damaged, for scripts.

@@ -3,42 +3,34 @@
 use axum::Json;
 use cassmail_admin::Client;
 use cassmail_admin::api::accounts::{
-    self, LoginsChange, NewAccount, NewState, PasswordChange, Renaming,
+    self, AccountInfo, LoginsChange, NewAccount, NewState, PasswordChange, Renaming,
 };
 use cassmail_admin::api::copies::{self, NewCopy};
 use cassmail_admin::api::quota::SHOW_OF_ACCOUNT;
-use cassmail_admin::api::retention::SET_OF_ACCOUNT;
 use cassmail_admin::api::senders::{self, SendersChange};
 use cassmail_admin::api::{app_passwords, mailboxes, sending_limits as limits_api};
 use cassmail_mail::Secret;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
 use cassmail_store::directory::AccountState;
-use serde_json::Value;
 
 use super::app_password::app_password;
 use super::{bulk, forward, search, sending_limits, show, vacation, warnings};
 use crate::cli::{self, AccountCommand};
-use crate::commands::api::{self, call, each, text};
-use crate::commands::confirm::{can_ask, is_confirmed};
+use crate::commands::api::{ApiAnswer, call, each};
+use crate::commands::confirm::{can_ask, confirm_removal};
 use crate::commands::import::secret::{PasswordValue, typed};
 use crate::commands::inbound;
+use crate::commands::output::{only_if, prefixed, print_json, print_list};
 use crate::commands::password::PasswordSource;
 use crate::commands::{account_export, import, quota, retention};
 
 /// Prints an account after a change. Errors are ignored, since the change has been made.
 async fn print_changed_account(client: &Client, address: &str) {
     if let Ok(account) = call(client, &accounts::SHOW, [address], &()).await {
-        let state = if account["state"] == "enabled" {
-            "\tenabled"
-        } else {
-            ""
-        };
-        print::remark(format!(
-            "{}{state}{}",
-            text(&account["address"]),
-            account_notes(&account, false)
-        ));
+        let state = only_if(account.state == AccountState::Enabled, "\tenabled");
+        let notes = account_notes(&account, false);
+        print::remark(format!("{}{state}{notes}", account.address));
     }
 }
 
@@ -130,8 +122,10 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
         }
         AccountCommand::Quota(command) => quota::of_account(client, command).await?,
         AccountCommand::Remove { address, yes } => {
-            if !yes {
-                confirm_removal(client, &address).await?;
+            if !yes && can_ask() {
+                let mailbox = call(client, &mailboxes::SHOW, [&address], &()).await?;
+                let messages = print::count(mailbox.messages, "message", "messages");
+                confirm_removal(&format!("{address} and {messages}"))?;
             }
             call(client, &accounts::REMOVE, [&address], &()).await?;
             warnings::of_removed(client, &address).await;
@@ -157,7 +151,10 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
                 let new = Json(NewCopy { to, until });
                 call(client, &copies::ADD, [&address], &new).await?;
             }
-            show_copies(client, &address, json).await?;
+            let list = call(client, &copies::LIST, [&address], &()).await?;
+            print_list(&list, json, |copy| {
+                copy.to.clone() + &prefixed("\tuntil ", copy.until.as_ref())
+            });
         }
         AccountCommand::Import {
             file,
@@ -192,17 +189,12 @@ async fn set_account(
         inbound::marked(client, inbound::Scope::Account(address), marked).await?;
     }
     if !retention.is_empty() {
-        retention::set(client, &SET_OF_ACCOUNT, &accounts::SHOW, address, retention).await?;
+        retention::set_of_account(client, address, retention).await?;
     }
     if let Some(logins) = logins {
         let enabled = logins == cli::Switch::On;
-        call(
-            client,
-            &accounts::SET_LOGINS,
-            [address],
-            &Json(LoginsChange { enabled }),
-        )
-        .await?;
+        let change = Json(LoginsChange { enabled });
+        call(client, &accounts::SET_LOGINS, [address], &change).await?;
         print_changed_account(client, address).await;
     }
     Ok(())
@@ -212,8 +204,8 @@ async fn set_account(
 async fn print_changed_password(client: &Client, address: &str) {
     print::remark(format!("password of {address} changed, its sessions ended"));
     let listed = call(client, &app_passwords::LIST, [address], &()).await;
-    let listed = listed.map(api::items).unwrap_or_default();
-    let names: Vec<_> = listed.iter().map(|one| text(&one["name"])).collect();
+    let listed = listed.unwrap_or_default();
+    let names: Vec<_> = listed.iter().map(|one| one.name.as_str()).collect();
     if !names.is_empty() {
         print::remark(format!(
             "app passwords that stay valid: {}; to remove one: cassmail account app-password \
@@ -222,25 +214,11 @@ async fn print_changed_password(client: &Client, address: &str) {
         ));
     }
     let account = call(client, &accounts::SHOW, [address], &()).await;
-    if let Some(forward) = account.ok().as_ref().and_then(forward::described) {
+    if let Some(forward) = account.ok().as_deref().and_then(forward::described) {
         print::remark(format!(
             "{address} still {forward}; to end that: cassmail account forward {address} --remove"
         ));
     }
-}
-
-/// Asks for confirmation on a terminal, since the mail is removed at once.
-async fn confirm_removal(client: &Client, address: &str) -> Outcome {
-    if !can_ask() {
-        return Ok(());
-    }
-    let mailbox = call(client, &mailboxes::SHOW, [address], &()).await?;
-    let messages = mailbox["messages"].as_u64().unwrap_or_default();
-    let messages = print::count(messages, "message", "messages");
-    if is_confirmed(&format!("remove {address} and {messages} permanently?")) {
-        return Ok(());
-    }
-    Err(Failure::failed(anyhow::anyhow!("nothing was removed")))
 }
 
 /// Applies a change to the additional sender addresses of an account, if there is one, and prints
@@ -257,25 +235,10 @@ async fn show_senders(
         call(client, &senders::CHANGE, [address], &Json(change)).await?
     };
     if json {
-        print::data(format!("{shown:#}"));
+        print_json(&shown);
         return Ok(());
     }
-    let senders = shown["senders"].as_array().into_iter().flatten();
-    senders.map(text).for_each(print::data);
-    Ok(())
-}
-
-async fn show_copies(client: &Client, address: &str, json: bool) -> Outcome {
-    let listed = api::items(call(client, &copies::LIST, [address], &()).await?);
-    if json {
-        api::print_json(listed);
-        return Ok(());
-    }
-    for copy in &listed {
-        let until = copy["until"].as_str();
-        let until = until.map_or_else(String::new, |day| format!("\tuntil {day}"));
-        print::data(format!("{}{until}", text(&copy["to"])));
-    }
+    shown.senders.iter().for_each(print::data);
     Ok(())
 }
 
@@ -321,54 +284,37 @@ async fn list_accounts(
     if filter != cli::AccountFilterArgs::default() {
         return search::list_accounts(client, domain, filter, old_hashes, json).await;
     }
-    let print_line = |account: &Value| {
-        print::data(text(&account["address"]).to_owned() + &account_notes(account, old_hashes));
-    };
+    let line =
+        |account: &AccountInfo| account.address.clone() + &account_notes(account, old_hashes);
     let mut gathered = Vec::new();
-    each(client, &accounts::LIST, domain, |account| {
-        match !old_hashes || account["old_hash"].is_string() {
-            true if json || usage => gathered.push(account.clone()),
-            true => print_line(account),
-            false => {}
-        }
-    })
-    .await?;
+    let show = |account: ApiAnswer<AccountInfo>| match !old_hashes || account.old_hash.is_some() {
+        true if json || usage => gathered.push(account),
+        true => print::data(line(&account)),
+        false => {}
+    };
+    each(client, &accounts::LIST, domain, |it| &it.address, show).await?;
     for account in &mut gathered {
-        if usage && account["used"].is_null() {
-            let mut counted =
-                call(client, &SHOW_OF_ACCOUNT, [text(&account["address"])], &()).await?;
-            account["used"] = counted["used"].take();
+        if usage && account.used.is_none() {
+            let counted = call(client, &SHOW_OF_ACCOUNT, [&account.address], &()).await?;
+            account.set_json("used", &counted.used);
+            account.typed.used = Some(counted.typed.used);
         }
     }
-    if json {
-        api::print_json(gathered);
-    } else {
-        gathered.iter().for_each(print_line);
-    }
+    print_list(&gathered, json, line);
     Ok(())
 }
 
 /// What a listing shows after the address of an account, each part after a tab.
-pub(super) fn account_notes(account: &Value, with_old_hash: bool) -> String {
-    let state = Some(text(&account["state"])).filter(|state| *state != "enabled");
-    let forward = forward::described(account);
-    let notes = [
-        state,
-        (account["awaits_import"] == true).then_some("awaits its import"),
-        (account["logins_disabled"] == true).then_some("logins off"),
-        forward.as_deref(),
-        account["old_hash"].as_str().filter(|_| with_old_hash),
-    ];
-    let notes: String = notes
-        .into_iter()
-        .flatten()
-        .flat_map(|note| ["\t", note])
-        .collect();
+pub(super) fn account_notes(account: &AccountInfo, with_old_hash: bool) -> String {
     [
-        notes,
-        retention::note(account),
-        sending_limits::note(account),
-        quota::fill(account),
+        only_if(account.state == AccountState::Disabled, "\tdisabled"),
+        only_if(account.awaits_import, "\tawaits its import"),
+        only_if(account.logins_disabled, "\tlogins off"),
+        &prefixed("\t", forward::described(account)),
+        &prefixed("\t", account.old_hash.as_ref().filter(|_| with_old_hash)),
+        &retention::note(account.retention.as_ref()),
+        &sending_limits::note(account.sending_limits.as_ref()),
+        &quota::fill(account),
     ]
     .concat()
 }

@@ -1,18 +1,19 @@
 //! `alias`: creates, changes, lists and removes aliases and catch-alls.
 
 use axum::Json;
-use cassmail_admin::api::aliases::{self, AliasChange, AliasTargets, NewAlias};
+use cassmail_admin::api::aliases::{self, AliasChange, AliasInfo, AliasTargets, NewAlias};
 use cassmail_admin::api::domains::{self, CatchAll};
 use cassmail_admin::{Client, ClientError};
 use cassmail_mail::{Address, Domain};
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{UNDELIVERABLE_FIELDS, is_among, target_with_remark, warnings};
+use super::{target_with_remark, warnings};
 use crate::cli::AliasCommand;
-use crate::commands::api::{self, all_domains, call, each, text};
+use crate::commands::api::{ApiAnswer, all_domains, call, each, refused};
 use crate::commands::import;
+use crate::commands::output::{prefixed, print_list, word};
 
 /// Runs an `alias` command.
 pub(crate) async fn alias(client: &Client, command: AliasCommand) -> Outcome {
@@ -23,15 +24,12 @@ pub(crate) async fn alias(client: &Client, command: AliasCommand) -> Outcome {
             senders,
         } => {
             let senders = senders.map(Into::into);
-            add_alias(
-                client,
-                NewAlias {
-                    address,
-                    targets,
-                    senders,
-                },
-            )
-            .await?;
+            let new = NewAlias {
+                address,
+                targets,
+                senders,
+            };
+            add_alias(client, new).await?;
         }
         AliasCommand::Change {
             address,
@@ -40,16 +38,12 @@ pub(crate) async fn alias(client: &Client, command: AliasCommand) -> Outcome {
             senders,
         } => {
             let senders = senders.map(Into::into);
-            change_alias(
-                client,
-                &address,
-                AliasChange {
-                    add,
-                    remove,
-                    senders,
-                },
-            )
-            .await?;
+            let change = AliasChange {
+                add,
+                remove,
+                senders,
+            };
+            change_alias(client, &address, change).await?;
         }
         AliasCommand::Import {
             file,
@@ -102,7 +96,7 @@ async fn change_alias(client: &Client, address: &str, change: AliasChange) -> Ou
         Err(ClientError::Refused(problem)) if problem.status == 404 => {
             replace_targets(client, address, change.0).await?;
         }
-        changed => drop(changed.map_err(api::refused)?),
+        changed => drop(changed.map_err(refused)?),
     }
     if let Ok(alias) = call(client, &aliases::SHOW, [address], &()).await {
         print::remark(alias_line(&alias));
@@ -121,7 +115,7 @@ async fn replace_targets(client: &Client, address: &str, change: AliasChange) ->
             .map(|it: Address| it.canonical())
     };
     let alias = client.ask(&aliases::SHOW, [address], ()).await;
-    let (mut targets, senders) = (alias.map_err(api::refused)?.0.targets, change.senders);
+    let (mut targets, senders) = (alias.map_err(refused)?.0.targets, change.senders);
     for gone in change.remove {
         let Some(place) = targets
             .iter()
@@ -134,13 +128,12 @@ async fn replace_targets(client: &Client, address: &str, change: AliasChange) ->
     }
     targets.extend(change.add);
     let new = Json(AliasTargets { targets, senders });
-    call(client, &aliases::PUT, [address], &new).await.map(drop)
+    call(client, &aliases::PUT, [address], &new).await
 }
 
 async fn set_catch_all(client: &Client, domain: &str, target: Option<String>) -> Outcome {
     let new = Json(CatchAll { target });
-    let changed = call(client, &domains::SET_CATCH_ALL, [domain], &new).await;
-    changed.map(drop)
+    call(client, &domains::SET_CATCH_ALL, [domain], &new).await
 }
 
 /// Lists the aliases of one domain or of all, the catch-alls first.
@@ -149,45 +142,32 @@ async fn list_aliases(client: &Client, domain: Option<String>, json: bool) -> Ou
     let wanted = domain.as_deref().map(canonical);
     let mut all = Vec::new();
     for found in all_domains(client).await? {
-        let name = text(&found["name"]);
+        let name = &found.name;
         let is_wanted = wanted
             .as_ref()
             .is_none_or(|wanted| *wanted == canonical(name));
-        if let (true, Some(target)) = (is_wanted, found["catch_all"].as_str()) {
-            let mut catch_all = json!({ "address": format!("@{name}"), "targets": [target] });
-            for (field, _) in UNDELIVERABLE_FIELDS {
-                if is_among(target, &found[field]) {
-                    catch_all[field] = json!([target]);
-                }
-            }
-            all.push(catch_all);
+        if let (true, Some(target)) = (is_wanted, &found.catch_all) {
+            let only_target = |list: &[String]| list.iter().find(|one| *one == target).cloned();
+            let catch_all = AliasInfo {
+                address: format!("@{name}"),
+                targets: vec![target.clone()],
+                missing: Vec::from_iter(only_target(&found.missing)),
+                disabled: Vec::from_iter(only_target(&found.disabled)),
+                senders: None,
+            };
+            all.push(ApiAnswer::read(json!(catch_all))?);
         }
     }
-    each(client, &aliases::LIST, domain, |alias| {
-        all.push(alias.clone());
-    })
-    .await?;
-    if json {
-        api::print_json(all);
-        return Ok(());
-    }
-    all.iter().map(alias_line).for_each(print::data);
+    let add = |alias| all.push(alias);
+    each(client, &aliases::LIST, domain, |it| &it.address, add).await?;
+    print_list(&all, json, alias_line);
     Ok(())
 }
 
 /// An alias as a listing shows it.
-pub(super) fn alias_line(alias: &Value) -> String {
-    let targets = alias["targets"].as_array().into_iter().flatten().map(text);
-    let targets: Vec<_> = targets
-        .map(|target| target_with_remark(target, alias))
-        .collect();
-    let senders = alias["senders"]
-        .as_str()
-        .map(|who| format!("\tsenders {who}"));
-    format!(
-        "{}\t{}{}",
-        text(&alias["address"]),
-        targets.join(" "),
-        senders.unwrap_or_default()
-    )
+pub(super) fn alias_line(alias: &AliasInfo) -> String {
+    let with_remark = |target| target_with_remark(target, &alias.missing, &alias.disabled);
+    let targets: Vec<_> = alias.targets.iter().map(with_remark).collect();
+    let senders = prefixed("\tsenders ", alias.senders.map(word));
+    format!("{}\t{}{senders}", alias.address, targets.join(" "))
 }

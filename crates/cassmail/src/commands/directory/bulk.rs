@@ -9,11 +9,11 @@ use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
 
 use crate::cli::BulkCommand;
-use crate::commands::api::{self, call, text};
-use crate::commands::confirm::{can_ask, is_confirmed};
+use crate::commands::api::call;
+use crate::commands::confirm::{can_ask, confirm_removal};
 use crate::commands::quota;
 
-fn accounts(number: usize) -> String {
+fn count(number: usize) -> String {
     print::count(number as u64, "account", "accounts")
 }
 
@@ -27,8 +27,8 @@ pub(super) async fn run(client: &Client, command: BulkCommand) -> Outcome {
             (accounts, AccountAction::Quota, Some(quota), "changed")
         }
         BulkCommand::Remove { accounts, yes } => {
-            if !yes {
-                confirm_removal(accounts.addresses.len())?;
+            if !yes && can_ask() {
+                confirm_removal(&(count(accounts.addresses.len()) + " with all mail"))?;
             }
             (accounts, AccountAction::Remove, None, "removed")
         }
@@ -48,29 +48,21 @@ pub(super) async fn run(client: &Client, command: BulkCommand) -> Outcome {
         });
         let answer = call(client, &APPLY, [], &changes).await;
         if answer.is_err() && changed > 0 {
-            print::remark(format!("{} {done} before the error", accounts(changed)));
+            print::remark(format!("{} {done} before the error", count(changed)));
         }
-        for result in api::items(answer?) {
-            if let Some(problem) = result["problem"].as_str() {
-                print::remark(format!("{}: {problem}", text(&result["address"])));
+        for result in answer? {
+            if let Some(problem) = &result.problem {
+                print::remark(format!("{}: {problem}", result.address));
                 failed += 1;
             } else {
                 changed += 1;
             }
         }
     }
-    print::remark(format!("{} {done}", accounts(changed)));
+    print::remark(format!("{} {done}", count(changed)));
     if failed > 0 {
-        let text = format!("{} not {done}", accounts(failed));
+        let text = format!("{} not {done}", count(failed));
         return Err(Failure::failed(anyhow::anyhow!(text)));
     }
     Ok(())
-}
-
-fn confirm_removal(number: usize) -> Outcome {
-    let question = format!("remove {} with all mail permanently?", accounts(number));
-    if !can_ask() || is_confirmed(&question) {
-        return Ok(());
-    }
-    Err(Failure::failed(anyhow::anyhow!("nothing was removed")))
 }

@@ -9,7 +9,8 @@ use cassmail_server::print;
 
 use crate::cli::CapsArgs;
 use crate::commands::api::call;
-use crate::commands::sizes::size;
+use crate::commands::output::print_json;
+use crate::commands::sizes::{number, size};
 
 /// Changes the caps that are named, and prints all of them with what is in use.
 pub(super) async fn run(client: &Client, args: CapsArgs) -> Outcome {
@@ -23,20 +24,20 @@ pub(super) async fn run(client: &Client, args: CapsArgs) -> Outcome {
     }
     let shown = call(client, &SHOW, [&args.name], &()).await?;
     if args.json {
-        print::data(format!("{shown:#}"));
+        print_json(&shown);
         return Ok(());
     }
-    let line = |name: &str, field: &str, text: fn(u64) -> String| {
-        let [used, cap] = ["in_use", "caps"].map(|part| shown[part][field].as_u64().map(text));
-        print::data(match (used, cap) {
+    let line = |name: &str, used: Option<u64>, cap: Option<u64>, text: fn(u64) -> String| {
+        print::data(match (used.map(text), cap.map(text)) {
             (Some(used), Some(cap)) => format!("{name}\t{used} of {cap}"),
             (Some(used), None) => format!("{name}\t{used}, no cap"),
             (None, Some(cap)) => format!("{name}\tmore than {cap}: an account has no size limit"),
             (None, None) => format!("{name}\tno cap"),
         });
     };
-    line("accounts", "accounts", |number| number.to_string());
-    line("aliases", "aliases", |number| number.to_string());
-    line("total-size", "octets", size);
+    let (used, caps) = (&shown.in_use, &shown.caps);
+    line("accounts", Some(used.accounts), caps.accounts, number);
+    line("aliases", Some(used.aliases), caps.aliases, number);
+    line("total-size", used.octets, caps.octets, size);
     Ok(())
 }

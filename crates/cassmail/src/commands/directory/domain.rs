@@ -2,21 +2,20 @@
 
 use axum::Json;
 use cassmail_admin::api::accounts::NewState;
-use cassmail_admin::api::domains::{self, NewDomain, Postmaster};
+use cassmail_admin::api::domains::{self, DomainInfo, NewDomain, Postmaster};
 use cassmail_admin::api::effects;
-use cassmail_admin::api::retention::SET_OF_DOMAIN;
 use cassmail_admin::api::sending_limits as limits_api;
 use cassmail_admin::{Client, ClientError};
-use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 use cassmail_service::administration::search::NamePattern;
 use cassmail_store::directory::{AccountState, SelfService};
-use serde_json::Value;
 
 use super::{mta_sts, sending_limits, target_with_remark, warnings};
 use crate::cli;
-use crate::commands::api::{self, all_domains, call, refused, text};
-use crate::commands::confirm::{can_ask, confirm_effects, is_confirmed};
+use crate::commands::api::{all_domains, call, refused};
+use crate::commands::confirm::{can_ask, confirm_effects, confirm_removal};
+use crate::commands::output::{only_if, prefixed, print_json};
 use crate::commands::{dns, inbound, quota, retention};
 
 /// Runs a `domain` command.
@@ -63,8 +62,7 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
                 mta_sts::set(client, &name, mode.into()).await?;
             }
             if !retention.is_empty() {
-                let (set, show) = (&SET_OF_DOMAIN, &domains::SHOW);
-                retention::set(client, set, show, &name, &retention).await?;
+                retention::set_of_domain(client, &name, &retention).await?;
             }
         }
         cli::DomainCommand::Quota(command) => quota::of_domain(client, command).await?,
@@ -110,28 +108,33 @@ async fn list_domains(
 ) -> Outcome {
     let mut list = all_domains(client).await?;
     if let Some(pattern) = part.as_deref().map(NamePattern::new) {
-        let name = |domain: &Value| text(&domain["name"]).parse();
+        let name = |domain: &DomainInfo| domain.name.parse();
         list.retain(|domain| name(domain).is_ok_and(|name| pattern.matches_domain(&name)));
     }
-    for domain in list.iter_mut().filter(|_| with_usage) {
-        domain["usage"] = call(client, &domains::SHOW_USAGE, [text(&domain["name"])], &()).await?;
+    let mut lines = Vec::new();
+    for domain in &mut list {
+        let mut columns = vec![domain_line(domain)];
+        if with_usage {
+            let usage = call(client, &domains::SHOW_USAGE, [&domain.name], &()).await?;
+            domain.set_json("usage", &usage);
+            if domain.alias_of.is_none() {
+                columns.push(address_counts(usage.accounts, usage.aliases));
+                columns.push(quota::used(&usage.used));
+            }
+        }
+        lines.push(columns.join("\t"));
     }
     if json {
-        api::print_json(list);
+        print_json(&list);
     } else {
-        list.iter().map(domain_line).for_each(print::data);
+        lines.iter().for_each(print::data);
     }
     Ok(())
 }
 
 async fn set_domain_state(client: &Client, name: &str, state: AccountState) -> Outcome {
-    call(
-        client,
-        &domains::SET_STATE,
-        [name],
-        &Json(NewState { state }),
-    )
-    .await?;
+    let new = Json(NewState { state });
+    call(client, &domains::SET_STATE, [name], &new).await?;
     print_changed_domain(client, name).await;
     Ok(())
 }
@@ -140,36 +143,27 @@ async fn set_domain_state(client: &Client, name: &str, state: AccountState) -> O
 async fn purge_domain(client: &Client, name: &str, yes: bool) -> Outcome {
     if !yes && can_ask() {
         let usage = call(client, &domains::SHOW_USAGE, [name], &()).await?;
-        let (addresses, mail) = (address_counts(&usage), quota::used(&usage["used"]));
-        if !is_confirmed(&format!(
-            "remove {name} with {addresses} ({mail}) permanently?"
-        )) {
-            return Err(Failure::failed(anyhow::anyhow!("nothing was removed")));
-        }
+        let addresses = address_counts(usage.accounts, usage.aliases);
+        let mail = quota::used(&usage.used);
+        confirm_removal(&format!("{name} with {addresses} ({mail})"))?;
     }
     let removed = call(client, &domains::PURGE, [name], &()).await?;
-    print::remark(format!("{name} removed with {}", address_counts(&removed)));
+    let addresses = address_counts(removed.accounts, removed.aliases);
+    print::remark(format!("{name} removed with {addresses}"));
     Ok(())
 }
 
 /// Such as "2 accounts and 1 alias".
-fn address_counts(counts: &Value) -> String {
-    let count = |one, many| print::count(counts[many].as_u64().unwrap_or_default(), one, many);
-    format!(
-        "{} and {}",
-        count("account", "accounts"),
-        count("alias", "aliases")
-    )
+fn address_counts(accounts: u64, aliases: u64) -> String {
+    let accounts = print::count(accounts, "account", "accounts");
+    let aliases = print::count(aliases, "alias", "aliases");
+    format!("{accounts} and {aliases}")
 }
 
 /// Prints a domain after a change. Errors are ignored, since the change has been made.
 async fn print_changed_domain(client: &Client, name: &str) {
     if let Ok(domain) = call(client, &domains::SHOW, [name], &()).await {
-        let state = if domain["is_disabled"] == true {
-            ""
-        } else {
-            "\tenabled"
-        };
+        let state = only_if(!domain.is_disabled, "\tenabled");
         print::remark(domain_line(&domain) + state);
     }
 }
@@ -202,15 +196,14 @@ async fn rename_domain(client: &Client, old: &str, new: String) -> Outcome {
     confirm_effects(call(client, &effects::OF_RENAMING, [old], &to)).await?;
     let moved = call(client, &domains::RENAME, [old], &to).await?;
     let domains::Renaming { to: new } = to.0;
-    let counts = address_counts(&moved);
+    let counts = address_counts(moved.accounts, moved.aliases);
     print::remark(format!(
         "{counts} renamed; {old} stays as an alias of {new}"
     ));
-    if let Some(conflicts) = moved["conflicts"].as_array() {
-        let conflicts: Vec<_> = conflicts.iter().map(text).collect();
+    if !moved.conflicts.is_empty() {
         print::remark(format!(
             "warning: {new} existed, and its own settings apply instead of those of {old}: {}",
-            conflicts.join(", ")
+            moved.conflicts.join(", ")
         ));
     }
     if mta_sts::has_policy(client, old).await {
@@ -228,8 +221,7 @@ async fn set_old_server(client: &Client, name: &str, server: cli::OldServer) -> 
         cli::OldServer::None => None,
     };
     let new = Json(domains::OldServer { url });
-    let changed = call(client, &domains::SET_OLD_SERVER, [name], &new).await;
-    changed.map(drop)
+    call(client, &domains::SET_OLD_SERVER, [name], &new).await
 }
 
 async fn set_self_service(client: &Client, name: &str, self_service: SelfService) -> Outcome {
@@ -239,49 +231,33 @@ async fn set_self_service(client: &Client, name: &str, self_service: SelfService
     Ok(())
 }
 
-/// The note of a listing about self-service; empty for the default.
-pub(super) fn self_service_note(domain: &Value) -> String {
-    let level = domain["self_service"].as_str();
-    level.map_or_else(String::new, |level| format!("\tself-service {level}"))
+/// The settings of a domain that are not the default, each after a tab.
+pub(super) fn setting_notes(domain: &DomainInfo) -> String {
+    let self_service = Some(domain.self_service).filter(|level| *level != SelfService::On);
+    [
+        retention::note(domain.retention.as_ref()),
+        quota::note(domain.quota.as_ref()),
+        sending_limits::note(domain.sending_limits.as_ref()),
+        prefixed("\tself-service ", self_service.map(SelfService::as_str)),
+        mta_sts::note(domain),
+    ]
+    .concat()
 }
 
 /// A domain as a listing shows it.
-fn domain_line(domain: &Value) -> String {
-    if let Some(original) = domain["alias_of"].as_str() {
+fn domain_line(domain: &DomainInfo) -> String {
+    if let Some(original) = &domain.alias_of {
         let policy = mta_sts::note(domain);
-        return format!("{}\talias of {original}{policy}", text(&domain["name"]));
+        return format!("{}\talias of {original}{policy}", domain.name);
     }
-    let notes = [("postmaster", "postmaster"), ("catch-all", "catch_all")];
-    let notes = notes.iter().filter_map(|(name, key)| {
-        let address = domain[key].as_str()?;
-        Some(format!("\t{name} {}", target_with_remark(address, domain)))
-    });
-    let old_server = domain["old_server"].as_str();
-    let old_server = old_server.map(|url| format!("\told-server {url}"));
-    let usage = domain.get("usage");
-    let usage = usage.map(|usage| {
-        format!(
-            "\t{}\t{}",
-            address_counts(usage),
-            quota::used(&usage["used"])
-        )
-    });
+    let with_remark = |target| target_with_remark(target, &domain.missing, &domain.disabled);
     [
-        text(&domain["name"]).to_owned(),
-        notes.collect(),
-        old_server.unwrap_or_default(),
-        retention::note(domain),
-        quota::note(domain),
-        sending_limits::note(domain),
-        self_service_note(domain),
-        mta_sts::note(domain),
-        if domain["is_disabled"] == true {
-            "\tdisabled"
-        } else {
-            ""
-        }
-        .to_owned(),
-        usage.unwrap_or_default(),
+        domain.name.as_str(),
+        &prefixed("\tpostmaster ", domain.postmaster.as_ref().map(with_remark)),
+        &prefixed("\tcatch-all ", domain.catch_all.as_ref().map(with_remark)),
+        &prefixed("\told-server ", domain.old_server.as_ref()),
+        &setting_notes(domain),
+        only_if(domain.is_disabled, "\tdisabled"),
     ]
     .concat()
 }

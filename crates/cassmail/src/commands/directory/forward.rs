@@ -2,14 +2,13 @@
 
 use axum::Json;
 use cassmail_admin::Client;
-use cassmail_admin::api::accounts::{self, ForwardChange};
+use cassmail_admin::api::accounts::{self, AccountInfo, ForwardChange};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use serde_json::Value;
 
 use super::warnings;
 use crate::cli::ForwardArgs;
-use crate::commands::api::{call, text};
+use crate::commands::api::call;
 
 /// Applies the given options, and prints the forward.
 pub(super) async fn run(client: &Client, args: ForwardArgs) -> Outcome {
@@ -23,21 +22,14 @@ pub(super) async fn run(client: &Client, args: ForwardArgs) -> Outcome {
     }
     let account = call(client, &accounts::SHOW, [&address], &()).await?;
     let forward = described(&account).unwrap_or_else(|| "does not forward".to_owned());
-    print::data(format!("{} {forward}", text(&account["address"])));
+    print::data(format!("{} {forward}", account.address));
     warnings::of_delivery(client, &address, &address).await;
     Ok(())
 }
 
 /// The forward of an account in words; none if it has none.
-pub(super) fn described(account: &Value) -> Option<String> {
-    let targets: Vec<_> = account["forward_to"].as_array()?.iter().map(text).collect();
-    let copy = if account["keep_copy"] == true {
-        "a"
-    } else {
-        "no"
-    };
-    Some(format!(
-        "forwards to {} and keeps {copy} copy",
-        targets.join(" ")
-    ))
+pub(super) fn described(account: &AccountInfo) -> Option<String> {
+    let targets = account.forward_to.join(" ");
+    let copy = if account.keep_copy { "a" } else { "no" };
+    (!targets.is_empty()).then(|| format!("forwards to {targets} and keeps {copy} copy"))
 }

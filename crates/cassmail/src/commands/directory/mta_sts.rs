@@ -2,20 +2,19 @@
 
 use axum::Json;
 use cassmail_admin::Client;
-use cassmail_admin::api::domains;
+use cassmail_admin::api::domains::{self, DomainInfo};
 use cassmail_admin::api::mta_sts::{NewMtaSts, SET};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 use cassmail_store::directory::OwnStsMode;
-use serde_json::Value;
 
-use super::app_password::day;
-use crate::commands::api::{call, text};
+use crate::commands::api::call;
+use crate::commands::output::day;
 
 pub(super) async fn set(client: &Client, name: &str, mode: OwnStsMode) -> Outcome {
     call(client, &SET, [name], &Json(NewMtaSts { mode })).await?;
-    let domain = shown(client, name).await;
-    match note(&domain).as_str() {
+    let domain = call(client, &domains::SHOW, [name], &()).await;
+    match domain.as_deref().map(note).unwrap_or_default().as_str() {
         "" => print::remark(format!("{name}\tmta-sts {}", mode.as_str())),
         note => {
             print::remark(format!("{name}{note}"));
@@ -28,33 +27,21 @@ pub(super) async fn set(client: &Client, name: &str, mode: OwnStsMode) -> Outcom
 }
 
 /// The note of a listing; empty without a policy.
-pub(super) fn note(domain: &Value) -> String {
-    let Some(policy) = domain.get("mta_sts") else {
+pub(super) fn note(domain: &DomainInfo) -> String {
+    let Some(policy) = &domain.mta_sts else {
         return String::new();
     };
-    if let Some(end) = policy["ends_at"].as_i64() {
+    if let Some(end) = policy.ends_at {
         return format!("\tmta-sts off (keep its DNS records until {})", day(end));
     }
-    let hosts: Vec<_> = policy["mx"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(text)
-        .collect();
-    format!("\tmta-sts {} ({})", text(&policy["mode"]), hosts.join(", "))
+    let hosts = policy.mx.join(", ");
+    format!("\tmta-sts {} ({hosts})", policy.mode.as_str())
 }
 
 /// Whether a domain publishes a policy; false if that cannot be read.
 pub(super) async fn has_policy(client: &Client, name: &str) -> bool {
-    shown(client, name).await.get("mta_sts").is_some()
-}
-
-/// A domain; null after an error, since it only serves remarks.
-async fn shown(client: &Client, name: &str) -> Value {
-    client
-        .call(&domains::SHOW, [name], &())
-        .await
-        .unwrap_or_default()
+    let domain = call(client, &domains::SHOW, [name], &()).await;
+    domain.is_ok_and(|domain| domain.mta_sts.is_some())
 }
 
 pub(super) fn warn_of_renaming(old: &str, new: &str) {

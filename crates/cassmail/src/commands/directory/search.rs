@@ -2,19 +2,20 @@
 
 use axum::extract::Query;
 use cassmail_admin::Client;
+use cassmail_admin::api::overviews::AccountRow;
 use cassmail_admin::api::search::{
-    ACCOUNTS, ALIASES, AccountQuery, AccountSort, AliasQuery, SEARCH, SearchQuery,
+    ACCOUNTS, ALIASES, AccountQuery, AccountSort, AliasQuery, Matches, SEARCH, SearchQuery,
 };
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 use cassmail_store::directory::AccountState;
-use serde_json::Value;
 
 use super::account::account_notes;
 use super::alias::alias_line;
 use super::show::last_login;
 use crate::cli::{AccountFilterArgs, AccountOrder, SearchArgs};
-use crate::commands::api::{self, call, text};
+use crate::commands::api::{ApiAnswer, call};
+use crate::commands::output::{only_if, print_json, print_list};
 
 /// The largest page of the API.
 const PAGE_SIZE: Option<usize> = Some(1000);
@@ -23,28 +24,26 @@ const PAGE_SIZE: Option<usize> = Some(1000);
 pub(crate) async fn search(client: &Client, args: SearchArgs) -> Outcome {
     let found = call(client, &SEARCH, [], &Query(SearchQuery { q: args.text })).await?;
     if args.json {
-        print::data(format!("{found:#}"));
+        print_json(&found);
         return Ok(());
     }
     let mut total = 0;
-    for (kind, field) in [
-        ("account", "accounts"),
-        ("alias", "aliases"),
-        ("domain", "domains"),
+    for (kind, plural, Matches { names, count }) in [
+        ("account", "accounts", &found.accounts),
+        ("alias", "aliases", &found.aliases),
+        ("domain", "domains", &found.domains),
     ] {
-        let names = api::items(found[field]["names"].clone());
-        let count = found[field]["count"].as_u64().unwrap_or_default();
-        for name in &names {
-            print::data(format!("{kind}\t{}", text(name)));
+        for name in names {
+            print::data(format!("{kind}\t{name}"));
         }
-        if count > names.len() as u64 {
+        if *count > names.len() as u64 {
             print::remark(format!(
-                "{count} {field} match; list all with: cassmail {kind} list --search TEXT"
+                "{count} {plural} match; list all with: cassmail {kind} list --search TEXT"
             ));
         }
         total += count;
     }
-    if let Some(domain) = found["stopped_in"].as_str() {
+    if let Some(domain) = &found.stopped_in {
         print::remark(format!(
             "the search stopped in {domain}; search all with: cassmail account list --search TEXT"
         ));
@@ -83,19 +82,19 @@ pub(super) async fn list_accounts(
             after,
             ..query.clone()
         });
-        call(client, &ACCOUNTS, [], &query).await
+        let page = call(client, &ACCOUNTS, [], &query).await?;
+        Ok((page.items()?, page.typed.next))
     };
-    let line = |account: &Value| {
-        let is_held = account["may_send"] == false;
+    let line = |row: &AccountRow| {
         format!(
             "{}{}{}\tlast login {}",
-            text(&account["address"]),
-            account_notes(account, old_hashes),
-            if is_held { "\tmay not send" } else { "" },
-            last_login(account)
+            row.account.address,
+            account_notes(&row.account, old_hashes),
+            only_if(!row.may_send, "\tmay not send"),
+            last_login(row)
         )
     };
-    print_pages("accounts", page, line, json).await
+    print_pages(page, line, json).await
 }
 
 /// Prints the aliases whose address contains a text.
@@ -112,34 +111,33 @@ pub(super) async fn list_aliases(
             after,
             limit: PAGE_SIZE,
         });
-        call(client, &ALIASES, [], &query).await
+        let page = call(client, &ALIASES, [], &query).await?;
+        Ok((page.items()?, page.typed.next))
     };
-    print_pages("aliases", page, alias_line, json).await
+    print_pages(page, alias_line, json).await
 }
 
-/// Prints the list in `field` of each page, until a page has no `next`.
-async fn print_pages(
-    field: &str,
-    page: impl AsyncFn(Option<String>) -> Outcome<Value>,
-    line: impl Fn(&Value) -> String,
+/// Prints all pages of a list. `page` returns the items after a cursor, and the next cursor.
+async fn print_pages<T>(
+    page: impl AsyncFn(Option<String>) -> Outcome<(Vec<ApiAnswer<T>>, Option<String>)>,
+    line: impl Fn(&T) -> String,
     json: bool,
 ) -> Outcome {
     let (mut gathered, mut after) = (Vec::new(), None);
     loop {
-        let mut read = page(after).await?;
-        let items = api::items(read[field].take());
+        let (items, next) = page(after).await?;
         if json {
             gathered.extend(items);
         } else {
-            items.iter().map(&line).for_each(print::data);
+            print_list(&items, false, &line);
         }
-        after = read["next"].as_str().map(str::to_owned);
+        after = next;
         if after.is_none() {
             break;
         }
     }
     if json {
-        api::print_json(gathered);
+        print_json(&gathered);
     }
     Ok(())
 }

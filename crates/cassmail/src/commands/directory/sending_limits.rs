@@ -2,27 +2,23 @@
 
 use axum::Json;
 use cassmail_admin::Client;
-use cassmail_admin::api::sending_limits::RequestedSendingLimits;
+use cassmail_admin::api::sending_limits::{
+    RequestedSendingLimits, SendingLimitsInfo, SendingLimitsReportInfo,
+};
 use cassmail_admin::api::{Endpoint, PathVariable, RequestedBound};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use serde_json::Value;
 
 use crate::cli::SendingLimitsArgs;
 use crate::commands::api::call;
-
-/// The fields of the limits. With hyphens they are the names of the options.
-const FIELDS: [&str; 3] = [
-    "messages_per_hour",
-    "recipients_per_hour",
-    "remote_recipients_per_day",
-];
+use crate::commands::output::{only_if, prefixed, print_json};
+use crate::commands::sizes::{bound, number};
 
 /// Changes the limits that are named, and prints all of them.
-pub(super) async fn run<At: PathVariable, Shown>(
+pub(super) async fn run<At: PathVariable>(
     client: &Client,
     set: &Endpoint<At, Json<RequestedSendingLimits>, ()>,
-    show: &Endpoint<At, (), Shown>,
+    show: &Endpoint<At, (), Json<SendingLimitsReportInfo>>,
     name: &str,
     args: SendingLimitsArgs,
 ) -> Outcome {
@@ -39,33 +35,30 @@ pub(super) async fn run<At: PathVariable, Shown>(
     }
     let shown = call(client, show, [name], &()).await?;
     if args.json {
-        print::data(format!("{shown:#}"));
+        print_json(&shown);
         return Ok(());
     }
-    for field in FIELDS {
-        let origin = if shown["own"][field].is_null() {
-            "\tinherited"
-        } else {
-            ""
-        };
-        let limit = limit(field, &shown["limits"]).unwrap_or_default();
-        print::data(format!("{limit}{origin}"));
+    for (limit, own) in in_words(&shown.limits)
+        .into_iter()
+        .zip(in_words(&shown.own))
+    {
+        print::data(limit.unwrap_or_default() + only_if(own.is_none(), "\tinherited"));
     }
     Ok(())
 }
 
 /// The limits of a domain or an account, as a listing shows them.
-pub(super) fn note(of: &Value) -> String {
-    let set = FIELDS
-        .iter()
-        .filter_map(|field| limit(field, &of["sending_limits"]));
-    set.flat_map(|limit| ["\t".to_owned(), limit]).collect()
+pub(super) fn note(limits: Option<&SendingLimitsInfo>) -> String {
+    let limits = limits.map(in_words).unwrap_or_default();
+    limits.map(|limit| prefixed("\t", limit)).concat()
 }
 
-fn limit(field: &str, limits: &Value) -> Option<String> {
-    let name = field.replace('_', "-");
-    Some(match limits[field].as_u64()? {
-        0 => format!("{name} none"),
-        number => format!("{name} {number}"),
-    })
+/// Each limit that is set, after the name of its option.
+fn in_words(set: &SendingLimitsInfo) -> [Option<String>; 3] {
+    [
+        ("messages-per-hour", set.messages_per_hour),
+        ("recipients-per-hour", set.recipients_per_hour),
+        ("remote-recipients-per-day", set.remote_recipients_per_day),
+    ]
+    .map(|(name, limit)| Some(format!("{name} {}", bound(limit, number)?)))
 }

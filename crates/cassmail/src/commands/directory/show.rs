@@ -5,15 +5,14 @@ use std::fmt::Display;
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::domains;
-use cassmail_admin::api::overviews::{FiguresQuery, OF_ACCOUNT, OF_DOMAIN};
+use cassmail_admin::api::overviews::{AccountRow, FiguresQuery, OF_ACCOUNT, OF_DOMAIN};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use serde_json::Value;
 
-use super::app_password::day;
-use super::domain::self_service_note;
+use super::domain::setting_notes;
 use super::{forward, mta_sts, sending_limits};
-use crate::commands::api::{self, call, text};
+use crate::commands::api::call;
+use crate::commands::output::{day, print_json, word};
 use crate::commands::{quota, retention};
 
 fn line(name: &str, value: impl Display) {
@@ -21,8 +20,8 @@ fn line(name: &str, value: impl Display) {
 }
 
 /// Prints a line for a field that has a text.
-fn optional_line(name: &str, value: &Value) {
-    if let Some(value) = value.as_str() {
+fn optional_line(name: &str, value: Option<&str>) {
+    if let Some(value) = value {
         line(name, value);
     }
 }
@@ -35,43 +34,44 @@ fn settings(notes: &[String]) {
 }
 
 /// The day of the last login of an account.
-pub(super) fn last_login(account: &Value) -> String {
-    let seconds = account["last_login"].as_i64();
+pub(super) fn last_login(account: &AccountRow) -> String {
+    let seconds = account.last_login;
     seconds.map_or_else(|| "not recorded".to_owned(), day)
 }
 
 pub(super) async fn account(client: &Client, address: &str, json: bool) -> Outcome {
-    let account = call(client, &OF_ACCOUNT, [address], &()).await?;
+    let overview = call(client, &OF_ACCOUNT, [address], &()).await?;
     if json {
-        print::data(format!("{account:#}"));
+        print_json(&overview);
         return Ok(());
     }
-    line("address", text(&account["address"]));
-    line("state", text(&account["state"]));
-    if account["awaits_import"] == true {
+    let (row, account) = (&overview.row, &overview.row.account);
+    line("address", &account.address);
+    line("state", word(account.state));
+    if account.awaits_import {
         line("mailbox", "awaits its import");
     }
-    if account["logins_disabled"] == true {
+    if account.logins_disabled {
         line("logins", "off");
     }
-    optional_line("old hash", &account["old_hash"]);
-    line("last login", last_login(&account));
-    if let Some(reason) = account["held_reason"].as_str() {
-        let since = day(account["held_since"].as_i64().unwrap_or_default());
+    optional_line("old hash", account.old_hash.as_deref());
+    line("last login", last_login(row));
+    if let Some(reason) = &row.held_reason {
+        let since = day(row.held_since.unwrap_or_default());
         line("sending", format!("may not send since {since}: {reason}"));
     }
-    if account["used"].is_object() {
-        quota::bars(&account).into_iter().for_each(print::data);
+    if let Some(used) = &account.used {
+        quota::print_bars(used, account.limits.as_ref(), account.fullness.as_deref());
     }
     settings(&[
-        forward::described(&account).unwrap_or_default(),
-        retention::note(&account),
-        sending_limits::note(&account),
+        forward::described(account).unwrap_or_default(),
+        retention::note(account.retention.as_ref()),
+        sending_limits::note(account.sending_limits.as_ref()),
     ]);
-    for alias in api::items(account["aliases"].clone()) {
-        line("alias", text(&alias["address"]));
+    for alias in &overview.aliases {
+        line("alias", &alias.address);
     }
-    if account["has_all_aliases"] == false {
+    if !overview.has_all_aliases {
         print::remark("not all aliases were searched; list all with: cassmail alias list");
     }
     Ok(())
@@ -80,42 +80,38 @@ pub(super) async fn account(client: &Client, address: &str, json: bool) -> Outco
 pub(super) async fn domain(client: &Client, name: &str, json: bool) -> Outcome {
     let mut domain = call(client, &domains::SHOW, [name], &()).await?;
     let fresh = Query(FiguresQuery { fresh: Some(true) });
-    domain["figures"] = call(client, &OF_DOMAIN, [name], &fresh).await?;
+    let figures = call(client, &OF_DOMAIN, [name], &fresh).await?;
     if json {
-        print::data(format!("{domain:#}"));
+        domain.set_json("figures", &figures);
+        print_json(&domain);
         return Ok(());
     }
-    line("domain", text(&domain["name"]));
-    if let Some(original) = domain["alias_of"].as_str() {
+    line("domain", &domain.name);
+    if let Some(original) = &domain.alias_of {
         line("alias of", original);
         settings(&[mta_sts::note(&domain)]);
         return Ok(());
     }
-    let is_disabled = domain["is_disabled"] == true;
+    let is_disabled = domain.is_disabled;
     line("state", if is_disabled { "disabled" } else { "enabled" });
-    optional_line("postmaster", &domain["postmaster"]);
-    optional_line("catch-all", &domain["catch_all"]);
-    optional_line("old server", &domain["old_server"]);
-    let figures = &domain["figures"];
-    line("accounts", &figures["accounts"]);
-    for (name, field) in [
-        ("disabled", "disabled"),
-        ("full", "full"),
-        ("to import", "awaiting_import"),
-        ("old hashes", "old_hashes"),
-    ] {
-        if figures[field] != 0 {
-            line(name, &figures[field]);
+    optional_line("postmaster", domain.postmaster.as_deref());
+    optional_line("catch-all", domain.catch_all.as_deref());
+    optional_line("old server", domain.old_server.as_deref());
+    if let Some(figures) = figures.typed {
+        line("accounts", figures.accounts);
+        for (name, count) in [
+            ("disabled", figures.disabled),
+            ("full", figures.full),
+            ("to import", figures.awaiting_import),
+            ("old hashes", figures.old_hashes),
+        ] {
+            if count != 0 {
+                line(name, count);
+            }
         }
+        line("aliases", figures.aliases);
+        line("stored", quota::used(&figures.used));
     }
-    line("aliases", &figures["aliases"]);
-    line("stored", quota::used(&figures["used"]));
-    settings(&[
-        retention::note(&domain),
-        quota::note(&domain),
-        sending_limits::note(&domain),
-        self_service_note(&domain),
-        mta_sts::note(&domain),
-    ]);
+    settings(&[setting_notes(&domain)]);
     Ok(())
 }

@@ -10,6 +10,7 @@ use cassmail_server::print;
 
 use crate::cli::VacationArgs;
 use crate::commands::api::call;
+use crate::commands::output::{prefixed, print_json};
 
 /// At most this much is read; the server has a lower limit, and names it.
 const MAX_INPUT_SIZE: u64 = 32 * 1024;
@@ -23,13 +24,13 @@ pub(super) async fn run(client: &Client, args: VacationArgs) -> Outcome {
         call(client, &vacation::SET, [address], &Json(request)).await?;
     }
     let shown = call(client, &vacation::SHOW, [address], &()).await?;
-    match shown["text"].as_str() {
-        _ if args.json => print::data(format!("{shown:#}")),
+    match &shown.text {
+        _ if args.json => print_json(&shown),
         None => print::data(format!("{address} sends no vacation reply")),
         Some(text) => {
-            let day = |name| Some(format!(" {name} {}", shown[name].as_str()?));
-            let period: String = ["from", "until"].into_iter().filter_map(day).collect();
-            print::data(format!("{address} replies{period}:"));
+            let from = prefixed(" from ", shown.from.as_ref());
+            let until = prefixed(" until ", shown.until.as_ref());
+            print::data(format!("{address} replies{from}{until}:"));
             text.lines().for_each(print::data);
         }
     }
@@ -46,12 +47,12 @@ async fn requested(client: &Client, args: &VacationArgs) -> Outcome<Option<Vacat
         return Ok(None);
     }
     let shown = call(client, &vacation::SHOW, [&args.address], &()).await?;
-    let present = |name: &str| shown[name].as_str().map(str::to_owned);
+    let present = shown.typed;
     let missing = || Failure::usage("expected the text of the reply on standard input");
     Ok(Some(VacationRequest {
-        text: present("text").ok_or_else(missing)?,
-        from: from.or_else(|| present("from")),
-        until: until.or_else(|| present("until")),
+        text: present.text.ok_or_else(missing)?,
+        from: from.or(present.from),
+        until: until.or(present.until),
     }))
 }
 

@@ -90,8 +90,8 @@ fn described(reference: &ReferenceInfo) -> String {
 }
 
 async fn delivery(client: &Client, address: &str) -> Option<DeliveryInfo> {
-    let shown = client.call(&addresses::SHOW, [address], &()).await;
-    serde_json::from_value(shown.ok()?).ok()
+    let shown = client.ask(&addresses::SHOW, [address], ()).await;
+    Some(shown.ok()?.0)
 }
 
 async fn references<At: PathVariable>(
@@ -99,8 +99,8 @@ async fn references<At: PathVariable>(
     endpoint: &Endpoint<At, (), List<ReferenceInfo>>,
     name: &str,
 ) -> Vec<ReferenceInfo> {
-    let listed = client.call(endpoint, [name], &()).await.unwrap_or_default();
-    serde_json::from_value(listed).unwrap_or_default()
+    let listed = client.ask(endpoint, [name], ()).await;
+    listed.map(|List(all)| all).unwrap_or_default()
 }
 
 fn warn(warnings: &[String]) {

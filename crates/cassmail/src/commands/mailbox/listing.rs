@@ -3,11 +3,11 @@
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageInfo};
-use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::exit::Outcome;
 use cassmail_server::print;
-use serde_json::Value;
 
-use crate::commands::api::{call, read_pages, text};
+use crate::commands::api::{call, read_pages};
+use crate::commands::output::{moment, prefixed};
 use crate::commands::sizes::size;
 
 /// All messages, in the order in which mail programs get them.
@@ -21,33 +21,15 @@ pub(super) async fn messages(client: &Client, address: &str) -> Outcome<Vec<Mess
         });
         call(client, &mailboxes::LIST, [address], &page).await
     };
-    let found = read_pages("id", usize::MAX, page).await?;
-    serde_json::from_value(Value::Array(found)).map_err(Failure::unavailable)
+    let found = read_pages(page, |one| &one.id, usize::MAX).await?;
+    Ok(found.into_iter().map(|one| one.typed).collect())
 }
 
 /// Prints a message with the header fields that have these names.
-pub(super) fn show_as_line(message: &Value, names: &[&str]) {
-    let id = text(&message["id"]);
-    let uidl = text(&message["uidl"]);
-    let octets = message["octets"].as_u64().unwrap_or_default();
-    let came_at = time(message["came_at"].as_i64().unwrap_or_default());
-    let imported = if uidl == id {
-        String::new()
-    } else {
-        format!("\t{uidl}")
-    };
-    let fields = names
-        .iter()
-        .flat_map(|name| ["\t", text(&message["headers"][name])]);
-    let fields: String = fields.collect();
-    print::data(format!(
-        "{id}\t{}\t{came_at}{fields}{imported}",
-        size(octets)
-    ));
-}
-
-/// A time in seconds since 1970, in UTC.
-pub(super) fn time(seconds: i64) -> String {
-    let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
-    time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
+pub(super) fn show_as_line(message: &MessageInfo, names: &[&str]) {
+    let (id, size, came_at) = (&message.id, size(message.octets), moment(message.came_at));
+    let imported = prefixed("\t", Some(&message.uidl).filter(|uidl| *uidl != id));
+    let field = |name: &str| message.headers.get(name).map_or("", String::as_str);
+    let fields: String = names.iter().flat_map(|name| ["\t", field(name)]).collect();
+    print::data(format!("{id}\t{size}\t{came_at} UTC{fields}{imported}"));
 }

@@ -35,8 +35,7 @@ pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
     let present = with(RestoreOutcomeInfo::Present).count();
     let address = args.address;
     if args.dry_run {
-        with(RestoreOutcomeInfo::Restored)
-            .for_each(|one| show_as_line(&serde_json::json!(one.message), &[]));
+        with(RestoreOutcomeInfo::Restored).for_each(|one| show_as_line(&one.message, &[]));
         print::remark(format!(
             "{address}: {restored} would be restored, {present} here already"
         ));

@@ -2,14 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use axum::extract::Query;
 use cassmail_admin::Client;
-use cassmail_admin::api::{DomainPage, accounts};
+use cassmail_admin::api::accounts::{self, AccountInfo};
 use cassmail_server::exit::{Failure, Outcome};
-use serde_json::Value;
 
 use crate::cli::MailboxSelection;
-use crate::commands::api::{call, read_pages, text};
+use crate::commands::api::{ApiAnswer, call, each};
 
 /// An account whose mail comes from elsewhere.
 pub(super) struct MovingAccount {
@@ -19,10 +17,10 @@ pub(super) struct MovingAccount {
 }
 
 impl MovingAccount {
-    fn new(address: &str, account: &Value) -> Self {
+    fn new(address: &str, account: &AccountInfo) -> Self {
         Self {
             address: address.to_owned(),
-            old_address: account["old_login"].as_str().unwrap_or(address).to_owned(),
+            old_address: account.old_login.as_deref().unwrap_or(address).to_owned(),
         }
     }
 }
@@ -37,7 +35,7 @@ pub(super) async fn moving_accounts(
         return Ok(vec![MovingAccount::new(address, &account)]);
     }
     let found = accounts_of_domain(client, selection).await?;
-    let moving = |account: &Value| MovingAccount::new(text(&account["address"]), account);
+    let moving = |account: &AccountInfo| MovingAccount::new(&account.address, account);
     Ok(found.iter().map(moving).collect())
 }
 
@@ -50,21 +48,17 @@ pub(super) async fn addresses(
         return Ok(vec![address.clone()]);
     }
     let found = accounts_of_domain(client, selection).await?;
-    let address = |account: &Value| text(&account["address"]).to_owned();
-    Ok(found.iter().map(address).collect())
+    Ok(found.into_iter().map(|one| one.address).collect())
 }
 
-async fn accounts_of_domain(client: &Client, selection: &MailboxSelection) -> Outcome<Vec<Value>> {
+async fn accounts_of_domain(
+    client: &Client,
+    selection: &MailboxSelection,
+) -> Outcome<Vec<AccountInfo>> {
     let domain = selection.domain.as_deref().unwrap_or_default();
-    let page = async |after| {
-        let range = Query(DomainPage {
-            domain: domain.to_owned(),
-            after,
-            limit: None,
-        });
-        call(client, &accounts::LIST, [], &range).await
-    };
-    let found = read_pages("address", usize::MAX, page).await?;
+    let (name, mut found) = (Some(domain.to_owned()), Vec::new());
+    let add = |account: ApiAnswer<_>| found.push(account.typed);
+    each(client, &accounts::LIST, name, |it| &it.address, add).await?;
     if found.is_empty() {
         let text = format!("{domain} has no accounts; create them first: cassmail account import");
         return Err(Failure::failed(anyhow::anyhow!(text)));
