@@ -21,6 +21,7 @@ mod old_server;
 mod passwords;
 mod queue;
 mod relay;
+mod released_servers;
 mod run;
 mod search;
 mod sendmail;

@@ -1,0 +1,94 @@
+//! Commands read the answers of servers of other versions. `released_servers/README.md` describes
+//! the recordings.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::os::unix::net::UnixListener;
+
+use crate::run::{cassmail, run_with};
+
+const PASSWORD: &str = "three blue trams";
+const LATEST: &str = include_str!("released_servers/71f88f0.txt");
+
+/// The lines of a recording that have this mark, without it.
+fn marked<'a>(recording: &'a str, mark: &str) -> Vec<&'a str> {
+    let lines = recording.lines();
+    lines.filter_map(|line| line.strip_prefix(mark)).collect()
+}
+
+/// Expects the recorded requests in their order, and gives the recorded answers.
+fn serve(socket: &UnixListener, recording: &str) {
+    let connections = socket.incoming().map(|one| BufReader::new(one.unwrap()));
+    // A command first connects without a request, to see whether a server runs.
+    let requests = connections.filter_map(|mut connection| {
+        let lines = connection.by_ref().lines().map(Result::unwrap);
+        let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+        (!head.is_empty()).then(|| (head.join("\n"), connection))
+    });
+    for (exchange, (head, mut connection)) in marked(recording, "> ").iter().zip(requests) {
+        let (request, _) = head.split_once("HTTP/").unwrap();
+        let Some(answer) = exchange.strip_prefix(request) else {
+            panic!("got {request}in place of {exchange}");
+        };
+        if let [length] = marked(&head, "content-length: ")[..] {
+            let mut body = vec![0; length.parse().unwrap()];
+            connection.read_exact(&mut body).unwrap();
+        }
+        let (status, body) = answer.split_once(' ').unwrap_or((answer, ""));
+        let answer = format!("HTTP/1.0 {status} \r\n\r\n{body}");
+        connection.get_mut().write_all(answer.as_bytes()).unwrap();
+    }
+}
+
+/// Runs each command of a recording, and compares what it prints.
+fn replay(recording: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    let socket = UnixListener::bind(folder.path().join("admin.sock")).unwrap();
+    let answers = recording.to_owned();
+    std::thread::spawn(move || serve(&socket, &answers));
+    for case in recording.strip_prefix("$ ").unwrap().split("\n$ ") {
+        let words: Vec<_> = case.lines().next().unwrap().split(' ').collect();
+        let input = if words.contains(&"import") {
+            format!("cy@a.example,{PASSWORD}\ndi@a.example,{PASSWORD}\n")
+        } else {
+            PASSWORD.to_owned()
+        };
+        let mut command = cassmail(&words);
+        let result = run_with(command.arg("--data").arg(folder.path()), input.as_bytes());
+        for (mark, printed) in [("2 ", &result.stderr), ("1 ", &result.stdout)] {
+            let printed: Vec<_> = printed.lines().collect();
+            assert_eq!(printed, marked(case, mark), "{words:?}");
+        }
+        result.done();
+    }
+}
+
+#[test]
+fn commands_read_the_answers_of_c6aedb4() {
+    replay(include_str!("released_servers/c6aedb4.txt"));
+}
+
+#[test]
+fn commands_read_the_answers_of_0730511() {
+    replay(include_str!("released_servers/0730511.txt"));
+}
+
+#[test]
+fn commands_read_the_answers_of_71f88f0() {
+    replay(LATEST);
+}
+
+#[test]
+fn new_words_and_fields_of_a_later_server_are_read_and_json_keeps_them() {
+    let mut cases = LATEST.split("\n$ ");
+    let status = cases.find(|case| case.starts_with("status\n")).unwrap();
+    let status = status.replace(r#""kind":""#, r#""new":1,"kind":"new_"#);
+    replay(&format!("$ {status}"));
+    replay(
+        r#"$ node list
+> GET /v1/nodes 200 [{"id":"n","state":"joining","is_this":false}]
+1 n	-	unknown	-
+$ store recount --json
+> POST /v1/quota/recount 200 {"counted":1,"full":0,"mended":0,"new":7}
+1 {"counted":1,"full":0,"mended":0,"new":7}"#,
+    );
+}
