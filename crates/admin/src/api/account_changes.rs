@@ -13,6 +13,7 @@ use super::{Endpoint, List, domains_of};
 pub const APPLY: Endpoint<(), Json<AccountChanges>, List<ChangeResult>> =
     Endpoint::post("/v1/accounts/changes", Scope::AccountsWrite)
         .summary("Enables, disables or removes many accounts, or changes their quota.")
+        .audited("changed many accounts")
         .records_failures()
         .domains_in(|changes| domains_of(&changes.addresses));
 

@@ -25,28 +25,33 @@ pub const SHOW: Endpoint<Address, (), Json<AccountInfo>> =
 pub const LIST_PASSWORDS: Endpoint<Domain, Query<ListRange>, List<StoredPasswordInfo>> =
     Endpoint::get("/v1/domains/{name}/password-hashes", Scope::AccountsWrite)
         .summary("Lists the accounts of a domain with their password hashes.")
+        .audited("read the password hashes of {0}")
         .records_reader();
 
 pub const ADD: Endpoint<(), Json<NewAccount>, ()> =
     Endpoint::create("/v1/accounts", Scope::AccountsWrite)
         .summary("Creates an account.")
+        .audited("created the account {0}")
         .domains_in(|new| domains_of([&new.address]));
 
 pub const IMPORT: Endpoint<(), List<NewAccount>, List<ImportResult>> =
     Endpoint::post("/v1/accounts/import", Scope::AccountsWrite)
         .summary("Creates many accounts, each with its own result.")
+        .audited("imported accounts")
         .records_only("address")
         .domains_in(|List(all)| domains_of(all.iter().map(|new| &new.address)));
 
 pub const REMOVE: Endpoint<Address, (), ()> =
     Endpoint::delete("/v1/accounts/{address}", Scope::AccountsWrite)
         .summary("Removes an account with its mail.")
+        .audited("removed the account {0} with its mail")
         .domain_in_path()
         .changes(&SHOW);
 
 pub const RENAME: Endpoint<Address, Json<Renaming>, Json<AccountInfo>> =
     Endpoint::post("/v1/accounts/{address}/rename", Scope::AccountsWrite)
         .summary("Gives an account another address; the old one becomes an alias.")
+        .audited("renamed the account {0}")
         .domain_in_path()
         .changes(&SHOW)
         .domains_in(|new| domains_of([&new.to]));
@@ -54,24 +59,28 @@ pub const RENAME: Endpoint<Address, Json<Renaming>, Json<AccountInfo>> =
 pub const SET_PASSWORD: Endpoint<Address, Json<PasswordChange>, ()> =
     Endpoint::put("/v1/accounts/{address}/password", Scope::PasswordsWrite)
         .summary("Changes the password of an account.")
+        .audited("changed the password of {0}")
         .domain_in_path()
         .changes(&SHOW);
 
 pub const SET_STATE: Endpoint<Address, Json<NewState>, ()> =
     Endpoint::put("/v1/accounts/{address}/state", Scope::AccountsWrite)
         .summary("Disables or enables an account.")
+        .audited("changed the state of {0}")
         .domain_in_path()
         .changes(&SHOW);
 
 pub const SET_LOGINS: Endpoint<Address, Json<LoginsChange>, ()> =
     Endpoint::put("/v1/accounts/{address}/logins", Scope::AccountsWrite)
         .summary("Refuses or allows the logins of an account; it receives mail in both cases.")
+        .audited("changed the logins of {0}")
         .domain_in_path()
         .changes(&SHOW);
 
 pub const SET_FORWARD: Endpoint<Address, Json<ForwardChange>, ()> =
     Endpoint::put("/v1/accounts/{address}/forward", Scope::AccountsWrite)
         .summary("Changes where an account forwards its new mail.")
+        .audited("changed the forward of {0}")
         .domain_in_path()
         .changes(&SHOW)
         .delivers_to("targets", "forward_to");
@@ -79,6 +88,7 @@ pub const SET_FORWARD: Endpoint<Address, Json<ForwardChange>, ()> =
 pub const END_SESSIONS: Endpoint<Address, (), ()> =
     Endpoint::delete("/v1/accounts/{address}/sessions", Scope::AccountsWrite)
         .summary("Ends the open sessions of an account, on all nodes.")
+        .audited("ended the sessions of {0}")
         .domain_in_path();
 
 #[derive(Serialize, Deserialize, ToSchema)]

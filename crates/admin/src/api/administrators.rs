@@ -21,23 +21,27 @@ pub const SHOW: Endpoint<AdminName, (), Json<AdministratorInfo>> =
 pub const ADD: Endpoint<(), Json<NewAdministrator>, ()> =
     Endpoint::create("/v1/administrators", Scope::AdminsWrite)
         .summary("Creates an administrator.")
+        .audited("created the administrator {0}")
         .checked_by_handler();
 
 pub const SET_RIGHTS: Endpoint<AdminName, Json<RightsChange>, ()> =
     Endpoint::put("/v1/administrators/{name}", Scope::AdminsWrite)
         .summary("Changes the permissions of an administrator; omitted fields are not changed.")
+        .audited("changed the permissions of the administrator {0}")
         .checked_by_handler()
         .changes(&SHOW);
 
 pub const SET_PASSWORD: Endpoint<AdminName, Json<NewAdminPassword>, ()> =
     Endpoint::put("/v1/administrators/{name}/password", Scope::AdminsWrite)
         .summary("Changes the password of an administrator.")
+        .audited("changed the password of {0}")
         .checked_by_handler()
         .changes(&SHOW);
 
 pub const REMOVE: Endpoint<AdminName, (), ()> =
     Endpoint::delete("/v1/administrators/{name}", Scope::AdminsWrite)
         .summary("Removes an administrator and all API tokens that they created.")
+        .audited("removed the administrator {0}")
         .checked_by_handler()
         .changes(&SHOW);
 
@@ -46,7 +50,9 @@ pub const SHOW_SELF: Endpoint<(), (), Json<CallerInfo>> =
         .summary("Shows your own login and its permissions.");
 
 pub const SET_OWN_PASSWORD: Endpoint<(), Json<OwnPasswordChange>, ()> =
-    Endpoint::for_every_login(Verb::Put, "/v1/self/password").summary("Changes your own password.");
+    Endpoint::for_every_login(Verb::Put, "/v1/self/password")
+        .summary("Changes your own password.")
+        .audited("changed their own password");
 
 /// The permissions to grant. None: all that the caller has.
 #[derive(Default)]

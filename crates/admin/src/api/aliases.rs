@@ -22,12 +22,14 @@ pub const SHOW: Endpoint<Address, (), Json<AliasInfo>> =
 pub const ADD: Endpoint<(), Json<NewAlias>, ()> =
     Endpoint::create("/v1/aliases", Scope::AccountsWrite)
         .summary("Creates an alias.")
+        .audited("created the alias {0}")
         .delivers_to("targets", "targets")
         .domains_in(|new| domains_of([&new.address]));
 
 pub const PUT: Endpoint<Address, Json<AliasTargets>, ()> =
     Endpoint::put("/v1/aliases/{address}", Scope::AccountsWrite)
         .summary("Creates an alias, or changes its targets.")
+        .audited("set the alias {0}")
         .domain_in_path()
         .changes(&SHOW)
         .delivers_to("targets", "targets");
@@ -35,6 +37,7 @@ pub const PUT: Endpoint<Address, Json<AliasTargets>, ()> =
 pub const CHANGE: Endpoint<Address, Json<AliasChange>, ()> =
     Endpoint::post("/v1/aliases/{address}/changes", Scope::AccountsWrite)
         .summary("Adds and removes targets of an alias, and leaves the others as they are.")
+        .audited("changed the alias {0}")
         .domain_in_path()
         .changes(&SHOW)
         .delivers_to("add", "targets");
@@ -42,6 +45,7 @@ pub const CHANGE: Endpoint<Address, Json<AliasChange>, ()> =
 pub const REMOVE: Endpoint<Address, (), ()> =
     Endpoint::delete("/v1/aliases/{address}", Scope::AccountsWrite)
         .summary("Removes an alias.")
+        .audited("removed the alias {0}")
         .domain_in_path()
         .changes(&SHOW);
 

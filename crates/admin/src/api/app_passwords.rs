@@ -16,6 +16,7 @@ pub const LIST: Endpoint<Address, (), List<AppPasswordInfo>> =
 pub const ADD: Endpoint<Address, Json<NewAppPassword>, Json<CreatedAppPassword>> =
     Endpoint::create("/v1/accounts/{address}/app-passwords", Scope::AccountsWrite)
         .summary("Creates an app password and returns it; it cannot be shown again.")
+        .audited("created an app password for {0}")
         .domain_in_path();
 
 /// The second variable is the name of the app password.
@@ -24,6 +25,7 @@ pub const REMOVE: Endpoint<(Address, String), (), ()> = Endpoint::delete(
     Scope::AccountsWrite,
 )
 .summary("Removes an app password.")
+.audited("removed the app password {1} of {0}")
 .domain_in_path();
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -17,6 +17,7 @@ pub const SHOW: Endpoint<Domain, (), Json<DomainCapsInfo>> =
 pub const SET: Endpoint<Domain, Json<RequestedCaps>, ()> =
     Endpoint::put("/v1/domains/{name}/caps", Scope::DomainsWrite)
         .summary("Changes the caps of a domain; omitted fields are not changed.")
+        .audited("changed the caps of {0}")
         .changes(&domains::SHOW);
 
 /// Omitted: no cap.

@@ -16,6 +16,7 @@ pub const LIST: Endpoint<Address, (), List<CopyInfo>> =
 pub const ADD: Endpoint<Address, Json<NewCopy>, ()> =
     Endpoint::create("/v1/accounts/{address}/copies", Scope::AccountsWrite)
         .summary("Lets another account get a copy of all new mail, or changes until when it does.")
+        .audited("gave a deputy copies of the mail of {0}")
         .domain_in_path()
         .delivers_to("to", "to");
 
@@ -25,6 +26,7 @@ pub const REMOVE: Endpoint<(Address, Address), (), ()> = Endpoint::delete(
     Scope::AccountsWrite,
 )
 .summary("Ends the copies for an account.")
+.audited("ended the copies of the mail of {0} for {1}")
 .domain_in_path();
 
 #[derive(Serialize, Deserialize, ToSchema)]

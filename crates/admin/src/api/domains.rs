@@ -26,11 +26,14 @@ pub const SHOW: Endpoint<Domain, (), Json<DomainInfo>> =
         .domain_in_path();
 
 pub const ADD: Endpoint<(), Json<NewDomain>, ()> =
-    Endpoint::create("/v1/domains", Scope::DomainsWrite).summary("Adds a domain.");
+    Endpoint::create("/v1/domains", Scope::DomainsWrite)
+        .summary("Adds a domain.")
+        .audited("added the domain {0}");
 
 pub const SET_POSTMASTER: Endpoint<Domain, Json<Postmaster>, ()> =
     Endpoint::put("/v1/domains/{name}", Scope::DomainsWrite)
         .summary("Changes the postmaster of a domain.")
+        .audited("changed the postmaster of {0}")
         .domain_in_path()
         .changes(&SHOW)
         .delivers_to("postmaster", "postmaster");
@@ -38,6 +41,7 @@ pub const SET_POSTMASTER: Endpoint<Domain, Json<Postmaster>, ()> =
 pub const SET_CATCH_ALL: Endpoint<Domain, Json<CatchAll>, ()> =
     Endpoint::put("/v1/domains/{name}/catch-all", Scope::DomainsWrite)
         .summary("Changes the catch-all of a domain.")
+        .audited("changed the catch-all of {0}")
         .domain_in_path()
         .changes(&SHOW)
         .delivers_to("target", "catch_all");
@@ -45,32 +49,38 @@ pub const SET_CATCH_ALL: Endpoint<Domain, Json<CatchAll>, ()> =
 pub const RENAME: Endpoint<Domain, Json<Renaming>, Json<RenamedDomain>> =
     Endpoint::post("/v1/domains/{name}/rename", Scope::DomainsWrite)
         .summary("Moves all addresses of a domain to another one, and makes it an alias of that.")
+        .audited("renamed the domain {0}")
         .changes(&SHOW);
 
 pub const SET_OLD_SERVER: Endpoint<Domain, Json<OldServer>, ()> =
     Endpoint::put("/v1/domains/{name}/old-server", Scope::DomainsWrite)
         .summary("Changes the server from which the accounts of a domain move here.")
+        .audited("changed the old server of {0}")
         .changes(&SHOW);
 
 pub const SET_SELF_SERVICE: Endpoint<Domain, Json<NewSelfService>, ()> =
     Endpoint::put("/v1/domains/{name}/self-service", Scope::DomainsWrite)
         .summary("Changes what users may do themselves; with-forwarding also needs forwards:write.")
+        .audited("changed the self-service of {0}")
         .domain_in_path()
         .changes(&SHOW);
 
 pub const REMOVE: Endpoint<Domain, (), ()> =
     Endpoint::delete("/v1/domains/{name}", Scope::DomainsWrite)
         .summary("Removes a domain without accounts.")
+        .audited("removed the domain {0}")
         .changes(&SHOW);
 
 pub const PURGE: Endpoint<Domain, (), Json<AddressCountsInfo>> =
     Endpoint::post("/v1/domains/{name}/purge", Scope::DomainsWrite)
         .summary("Removes a domain with all its addresses and mail; also needs accounts:write.")
+        .audited("removed the domain {0} with its addresses and mail")
         .changes(&SHOW);
 
 pub const SET_STATE: Endpoint<Domain, Json<NewState>, ()> =
     Endpoint::put("/v1/domains/{name}/state", Scope::DomainsWrite)
         .summary("Disables or enables a domain: its mail, and the logins of its accounts.")
+        .audited("changed the state of {0}")
         .changes(&SHOW);
 
 pub const SHOW_USAGE: Endpoint<Domain, (), Json<DomainUsageInfo>> =

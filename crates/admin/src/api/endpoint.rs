@@ -34,6 +34,8 @@ pub(crate) struct Definition {
     pub(crate) status: StatusCode,
     /// A summary, for the API description and the log.
     pub(crate) summary: &'static str,
+    /// What the audit log says of the call; see [`Endpoint::audited`].
+    pub(crate) audit_phrase: Option<&'static str>,
     /// The path of the resource that is changed. Its `ETag` is compared with `If-Match`, and its
     /// variables are those of `path`.
     pub(crate) resource: Option<&'static str>,
@@ -179,6 +181,7 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
                 about: About::Server,
                 status,
                 summary: "",
+                audit_phrase: None,
                 resource: None,
                 targets: None,
                 changes_nothing: false,
@@ -197,6 +200,13 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
 
     pub(super) const fn summary(mut self, text: &'static str) -> Self {
         self.definition.summary = text;
+        self
+    }
+
+    /// Says what the call has done, for the audit log. `{0}` is the name of what the record is
+    /// about, such as an account, and `{1}` the last variable of the path.
+    pub(super) const fn audited(mut self, phrase: &'static str) -> Self {
+        self.definition.audit_phrase = Some(phrase);
         self
     }
 

@@ -14,6 +14,7 @@ use super::{Endpoint, Output, Schemas, domains_of};
 pub const EXPORT: Endpoint<(), Json<ExportRequest>, ExportStream> =
     Endpoint::post("/v1/exports", Scope::MailRead)
         .summary("Returns all messages of some mailboxes, exactly as POP3 delivers them.")
+        .audited("exported mailboxes")
         .records_reader()
         .domains_in(|request| domains_of(&request.addresses));
 

@@ -17,6 +17,7 @@ use super::{Endpoint, Upload};
 pub const BEGIN: Endpoint<Address, Json<OldMailboxInfo>, Json<ImportPlanInfo>> =
     Endpoint::post("/v1/mailboxes/{address}/import/begin", Scope::MailWrite)
         .summary("Compares a mailbox with the list of another server.")
+        .audited("began an import into the mailbox of {0}")
         .domain_in_path()
         .lists_mailbox();
 
@@ -31,6 +32,7 @@ pub const ADD: Endpoint<(Address, Uidl), Upload<ImportedMessageInfo>, ()> = Endp
 pub const END: Endpoint<Address, Json<ImportEnd>, Json<ImportReportInfo>> =
     Endpoint::post("/v1/mailboxes/{address}/import/end", Scope::MailWrite)
         .summary("Ends an import, and can open the mailbox.")
+        .audited("ended an import into the mailbox of {0}")
         .domain_in_path();
 
 #[derive(Serialize, Deserialize, ToSchema)]

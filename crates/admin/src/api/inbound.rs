@@ -21,11 +21,13 @@ pub const LIST_OF_SERVER: Endpoint<(), Query<EntriesQuery>, List<EntryInfo>> =
 
 pub const SET_OF_SERVER: Endpoint<SenderPattern, Json<EntryRequest>, ()> =
     Endpoint::put("/v1/inbound/entries/{sender}", Scope::DomainsWrite)
-        .summary("Allows or blocks an address, a domain or a network for the server.");
+        .summary("Allows or blocks an address, a domain or a network for the server.")
+        .audited("set an allow or block entry for {1} at the server");
 
 pub const REMOVE_OF_SERVER: Endpoint<SenderPattern, (), ()> =
     Endpoint::delete("/v1/inbound/entries/{sender}", Scope::DomainsWrite)
-        .summary("Removes an allow or block entry of the server.");
+        .summary("Removes an allow or block entry of the server.")
+        .audited("removed the allow or block entry for {1} at the server");
 
 pub const SHOW_MARKED_OF_SERVER: Endpoint<(), (), Json<MarkedInfo>> =
     Endpoint::get("/v1/inbound/marked", Scope::DomainsRead)
@@ -34,6 +36,7 @@ pub const SHOW_MARKED_OF_SERVER: Endpoint<(), (), Json<MarkedInfo>> =
 pub const SET_MARKED_OF_SERVER: Endpoint<(), Json<MarkedRequest>, ()> =
     Endpoint::put("/v1/inbound/marked", Scope::DomainsWrite)
         .summary("Changes how the marked mail of the server looks.")
+        .audited("changed the marking of mail for the server")
         .changes(&SHOW_MARKED_OF_SERVER);
 
 pub const LIST_OF_DOMAIN: Endpoint<Domain, Query<EntriesQuery>, List<EntryInfo>> =
@@ -46,6 +49,7 @@ pub const SET_OF_DOMAIN: Endpoint<(Domain, SenderPattern), Json<EntryRequest>, (
     Scope::DomainsWrite,
 )
 .summary("Allows or blocks an address, a domain or a network for a domain.")
+.audited("set an allow or block entry for {1} at {0}")
 .domain_in_path();
 
 pub const REMOVE_OF_DOMAIN: Endpoint<(Domain, SenderPattern), (), ()> = Endpoint::delete(
@@ -53,6 +57,7 @@ pub const REMOVE_OF_DOMAIN: Endpoint<(Domain, SenderPattern), (), ()> = Endpoint
     Scope::DomainsWrite,
 )
 .summary("Removes an allow or block entry of a domain.")
+.audited("removed the allow or block entry for {1} at {0}")
 .domain_in_path();
 
 pub const SHOW_MARKED_OF_DOMAIN: Endpoint<Domain, (), Json<MarkedInfo>> =
@@ -63,6 +68,7 @@ pub const SHOW_MARKED_OF_DOMAIN: Endpoint<Domain, (), Json<MarkedInfo>> =
 pub const SET_MARKED_OF_DOMAIN: Endpoint<Domain, Json<MarkedRequest>, ()> =
     Endpoint::put("/v1/domains/{name}/inbound/marked", Scope::DomainsWrite)
         .summary("Changes how the marked mail of a domain looks.")
+        .audited("changed the marking of mail for {0}")
         .domain_in_path()
         .changes(&SHOW_MARKED_OF_DOMAIN);
 
@@ -79,6 +85,7 @@ pub const SET_OF_ACCOUNT: Endpoint<(Address, SenderPattern), Json<EntryRequest>,
         Scope::AccountsWrite,
     )
     .summary("Allows or blocks an address, a domain or a network for an account.")
+    .audited("set an allow or block entry for {1} at {0}")
     .domain_in_path();
 
 pub const REMOVE_OF_ACCOUNT: Endpoint<(Address, SenderPattern), (), ()> = Endpoint::delete(
@@ -86,6 +93,7 @@ pub const REMOVE_OF_ACCOUNT: Endpoint<(Address, SenderPattern), (), ()> = Endpoi
     Scope::AccountsWrite,
 )
 .summary("Removes an allow or block entry of an account.")
+.audited("removed the allow or block entry for {1} at {0}")
 .domain_in_path();
 
 pub const SHOW_MARKED_OF_ACCOUNT: Endpoint<Address, (), Json<MarkedInfo>> =
@@ -98,6 +106,7 @@ pub const SET_MARKED_OF_ACCOUNT: Endpoint<Address, Json<MarkedRequest>, ()> = En
     Scope::AccountsWrite,
 )
 .summary("Changes how the marked mail of an account looks.")
+.audited("changed the marking of mail for {0}")
 .domain_in_path()
 .changes(&SHOW_MARKED_OF_ACCOUNT);
 

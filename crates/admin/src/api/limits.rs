@@ -17,16 +17,19 @@ pub const LIST: Endpoint<(), Query<ListRange>, List<ThrottledInfo>> =
 
 pub const UNBLOCK_SOURCE: Endpoint<IpAddr, (), ()> =
     Endpoint::delete("/v1/limits/sources/{source}", Scope::LimitsWrite)
-        .summary("Unblocks an IP address.");
+        .summary("Unblocks an IP address.")
+        .audited("unblocked {1}");
 
 pub const UNBLOCK_ACCOUNT: Endpoint<Address, (), ()> =
     Endpoint::delete("/v1/limits/accounts/{address}", Scope::LimitsWrite)
         .summary("Unblocks an account.")
+        .audited("unblocked {0}")
         .domain_in_path();
 
 pub const UNBLOCK_ADMINISTRATOR: Endpoint<AdminName, (), ()> =
     Endpoint::delete("/v1/limits/administrators/{name}", Scope::LimitsWrite)
-        .summary("Unblocks an administrator.");
+        .summary("Unblocks an administrator.")
+        .audited("unblocked the administrator {0}");
 
 pub const LIST_SESSIONS: Endpoint<(), Query<ListRange>, List<SessionInfo>> =
     Endpoint::get("/v1/sessions", Scope::LimitsRead)

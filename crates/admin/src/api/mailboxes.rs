@@ -20,6 +20,7 @@ pub const SHOW: Endpoint<Address, (), Json<MailboxInfo>> =
 pub const LIST: Endpoint<Address, Query<MailboxPage>, List<MessageInfo>> =
     Endpoint::get("/v1/mailboxes/{address}/messages", Scope::MailRead)
         .summary("Lists the messages of a mailbox.")
+        .audited("read header fields of the messages of {0}")
         .domain_in_path()
         .records_reader_with("headers");
 
@@ -28,23 +29,27 @@ pub const SHOW_HEADER: Endpoint<(Address, MessageId), (), Json<MessageHeader>> =
     Scope::MailRead,
 )
 .summary("Shows the header of a message.")
+.audited("read the header of message {1} of {0}")
 .domain_in_path()
 .records_reader();
 
 pub const SHOW_RAW: Endpoint<(Address, MessageId), (), RawMessage> =
     Endpoint::get("/v1/mailboxes/{address}/messages/{id}/raw", Scope::MailRead)
         .summary("Returns a message exactly as POP3 delivers it.")
+        .audited("read message {1} of {0}")
         .domain_in_path()
         .records_reader();
 
 pub const REMOVE: Endpoint<(Address, MessageId), (), ()> =
     Endpoint::delete("/v1/mailboxes/{address}/messages/{id}", Scope::MailWrite)
         .summary("Removes a message permanently.")
+        .audited("removed message {1} of {0}")
         .domain_in_path();
 
 pub const REMOVE_MANY: Endpoint<Address, Json<MessageRemoval>, Json<RemovedMessages>> =
     Endpoint::post("/v1/mailboxes/{address}/remove", Scope::MailWrite)
         .summary("Removes messages permanently; if one does not exist, none is removed.")
+        .audited("removed messages of {0}")
         .domain_in_path();
 
 /// Which page of a mailbox.

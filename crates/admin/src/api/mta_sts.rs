@@ -11,6 +11,7 @@ use super::{Endpoint, domains, schemas};
 pub const SET: Endpoint<Domain, Json<NewMtaSts>, ()> =
     Endpoint::put("/v1/domains/{name}/mta-sts", Scope::DomainsWrite)
         .summary("Gives a domain an MTA-STS policy with its present MX records, or withdraws it.")
+        .audited("changed the MTA-STS policy of {0}")
         .domain_in_path()
         .changes(&domains::SHOW);
 

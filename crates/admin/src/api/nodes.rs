@@ -13,18 +13,21 @@ pub const LIST: Endpoint<(), (), List<NodeInfo>> =
 
 pub const DRAIN: Endpoint<(), Json<DrainRequest>, ()> =
     Endpoint::put("/v1/nodes/this/drain", Scope::ServiceWrite)
-        .summary("Drains this node, or ends draining.");
+        .summary("Drains this node, or ends draining.")
+        .audited("changed the draining of a node");
 
 pub const LIST_CERTIFICATES: Endpoint<(), (), List<CertificateInfo>> =
     Endpoint::get("/v1/certificates", Scope::ServiceRead).summary("Lists the certificates in use.");
 
 pub const RENEW_CERTIFICATE: Endpoint<(), Json<RenewRequest>, ()> =
     Endpoint::begin("/v1/certificates/renew", Scope::ServiceWrite)
-        .summary("Lets this node order a certificate now; the list shows the result.");
+        .summary("Lets this node order a certificate now; the list shows the result.")
+        .audited("let this node order a certificate now");
 
 pub const RELOAD: Endpoint<(), (), Json<ReloadResult>> =
     Endpoint::post("/v1/certificates/reload", Scope::ServiceWrite)
-        .summary("Reloads configuration and certificates.");
+        .summary("Reloads configuration and certificates.")
+        .audited("reloaded configuration and certificates");
 
 pub const SHOW_VERSION: Endpoint<(), (), Json<VersionInfo>> =
     Endpoint::for_every_login(Verb::Get, "/v1/version")

@@ -27,11 +27,13 @@ pub const SHOW_ENTRY: Endpoint<EntryId, (), Json<QueueEntryInfo>> =
 pub const CHANGE: Endpoint<(), Json<QueueChangeRequest>, Json<QueueChangeResult>> =
     Endpoint::post("/v1/queue/actions", Scope::QueueWrite)
         .summary("Holds, releases, retries or cancels entries of the queue.")
+        .audited("changed entries of the queue")
         .checked_by_handler();
 
 pub const CHANGE_PROVIDER: Endpoint<String, Json<ProviderChange>, Json<ProviderInfo>> =
     Endpoint::post("/v1/queue/providers/{name}", Scope::QueueWrite)
-        .summary("Pauses the mail to a provider, or resumes it.");
+        .summary("Pauses the mail to a provider, or resumes it.")
+        .audited("changed the sending to {1}");
 
 pub const LIST_SENDERS: Endpoint<(), (), List<HeldSenderInfo>> =
     Endpoint::get("/v1/queue/senders", Scope::QueueRead)
@@ -41,6 +43,7 @@ pub const LIST_SENDERS: Endpoint<(), (), List<HeldSenderInfo>> =
 pub const RELEASE_SENDER: Endpoint<Address, (), ()> =
     Endpoint::delete("/v1/queue/senders/{address}", Scope::QueueWrite)
         .summary("Lets an account send again. What is held of its mail stays held.")
+        .audited("let {0} send again")
         .domain_in_path();
 
 pub const LIST_SUPPRESSED: Endpoint<(), (), List<SuppressedInfo>> =
@@ -49,7 +52,8 @@ pub const LIST_SUPPRESSED: Endpoint<(), (), List<SuppressedInfo>> =
 
 pub const END_SUPPRESSION: Endpoint<Address, (), ()> =
     Endpoint::delete("/v1/queue/suppressed/{address}", Scope::QueueWrite)
-        .summary("Lets users write to an address at another server again.");
+        .summary("Lets users write to an address at another server again.")
+        .audited("let users write to {1} again");
 
 /// The queue by destination.
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -18,6 +18,7 @@ pub const SHOW_OF_DOMAIN: Endpoint<Domain, (), Json<DomainQuotaInfo>> =
 pub const SET_OF_DOMAIN: Endpoint<Domain, Json<RequestedQuota>, ()> =
     Endpoint::put("/v1/domains/{name}/quota", Scope::DomainsWrite)
         .summary("Changes the quota for accounts of a domain without a quota of their own.")
+        .audited("changed the quota of {0}")
         .changes(&domains::SHOW);
 
 pub const SHOW_OF_ACCOUNT: Endpoint<Address, (), Json<AccountQuotaInfo>> =
@@ -31,12 +32,14 @@ pub const SET_OF_ACCOUNT: Endpoint<Address, Json<RequestedQuota>, ()> =
             "Changes the quota of an account; administrators of single domains cannot exceed the \
              quota of the domain.",
         )
+        .audited("changed the quota of {0}")
         .domain_in_path()
         .changes(&accounts::SHOW);
 
 pub const RECOUNT: Endpoint<(), (), Json<RecountResult>> =
     Endpoint::post("/v1/quota/recount", Scope::ServiceWrite)
-        .summary("Counts all mailboxes that have a quota, and corrects their usage figures.");
+        .summary("Counts all mailboxes that have a quota, and corrects their usage figures.")
+        .audited("counted all mailboxes that have a quota");
 
 /// The limits set here. 0: no limit; omitted: inherited.
 #[derive(Serialize, Deserialize, ToSchema)]

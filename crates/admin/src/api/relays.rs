@@ -14,19 +14,23 @@ pub const LIST: Endpoint<(), (), List<RelayInfo>> =
 
 pub const SET_NETWORK: Endpoint<RelayNetwork, Json<RelayRequest>, ()> =
     Endpoint::put("/v1/relays/networks/{network}", Scope::AccountsWrite)
-        .summary("Lets an IP address or a network (192.0.2.0%2F24) send as an account.");
+        .summary("Lets an IP address or a network (192.0.2.0%2F24) send as an account.")
+        .audited("let the network {1} send without a login");
 
 pub const REMOVE_NETWORK: Endpoint<RelayNetwork, (), ()> =
     Endpoint::delete("/v1/relays/networks/{network}", Scope::AccountsWrite)
-        .summary("Removes the relay of an IP address or a network.");
+        .summary("Removes the relay of an IP address or a network.")
+        .audited("removed the relay of an IP address or a network ({1})");
 
 pub const SET_USER: Endpoint<LocalUser, Json<RelayRequest>, ()> =
     Endpoint::put("/v1/relays/users/{user}", Scope::AccountsWrite)
-        .summary("Lets a local user send as an account, with sendmail.");
+        .summary("Lets a local user send as an account, with sendmail.")
+        .audited("let the local user {1} send as an account");
 
 pub const REMOVE_USER: Endpoint<LocalUser, (), ()> =
     Endpoint::delete("/v1/relays/users/{user}", Scope::AccountsWrite)
-        .summary("Removes the relay of a local user.");
+        .summary("Removes the relay of a local user.")
+        .audited("removed the relay of a local user ({1})");
 
 impl PathVariable for RelayNetwork {}
 

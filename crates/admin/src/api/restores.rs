@@ -12,7 +12,8 @@ use super::{Endpoint, List};
 
 pub const RESTORE: Endpoint<(), Json<RestoreRequestInfo>, List<BackupMessageInfo>> =
     Endpoint::post("/v1/store/restore", Scope::MailWrite)
-        .summary("Restores messages of a backup into a mailbox, with new unique IDs.");
+        .summary("Restores messages of a backup into a mailbox, with new unique IDs.")
+        .audited("restored messages of a backup into a mailbox");
 
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

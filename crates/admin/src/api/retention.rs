@@ -13,12 +13,14 @@ use super::{DomainPage, Endpoint, List, accounts, domains, schemas};
 pub const SET_OF_DOMAIN: Endpoint<Domain, Json<RequestedRetention>, ()> =
     Endpoint::put("/v1/domains/{name}/retention", Scope::DomainsWrite)
         .summary("Changes the retention of a domain.")
+        .audited("changed the automatic deletion of {0}")
         .domain_in_path()
         .changes(&domains::SHOW);
 
 pub const SET_OF_ACCOUNT: Endpoint<Address, Json<RequestedRetention>, ()> =
     Endpoint::put("/v1/accounts/{address}/retention", Scope::AccountsWrite)
         .summary("Changes the retention of an account.")
+        .audited("changed the automatic deletion of {0}")
         .domain_in_path()
         .changes(&accounts::SHOW);
 
@@ -33,7 +35,8 @@ pub const SHOW_CLOCK: Endpoint<(), (), Json<ClockInfo>> =
 
 pub const CONFIRM_CLOCK: Endpoint<(), (), Json<ClockInfo>> =
     Endpoint::post("/v1/retention/clock", Scope::ServiceWrite)
-        .summary("Confirms that the clock is right, so that retention continues.");
+        .summary("Confirms that the clock is right, so that retention continues.")
+        .audited("confirmed that the clock is right");
 
 /// The limits set here. 0: no limit; omitted: inherited.
 #[derive(Serialize, Deserialize, ToSchema)]

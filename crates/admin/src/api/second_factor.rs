@@ -14,17 +14,20 @@ pub const BEGIN: Endpoint<(), Json<KeyRequest>, Json<KeyInfo>> =
 
 pub const CONFIRM: Endpoint<(), Json<Confirmation>, Json<RecoveryCodes>> =
     Endpoint::post_for_every_login("/v1/self/second-factor")
-        .summary("Sets up your second factor, ends your sessions, and returns recovery codes.");
+        .summary("Sets up your second factor, ends your sessions, and returns recovery codes.")
+        .audited("set up their own second factor");
 
 pub const REMOVE_OWN: Endpoint<(), (), ()> =
     Endpoint::for_every_login(Verb::Delete, "/v1/self/second-factor")
-        .summary("Removes your second factor, and ends your sessions.");
+        .summary("Removes your second factor, and ends your sessions.")
+        .audited("removed their own second factor");
 
 pub const REMOVE: Endpoint<AdminName, (), ()> = Endpoint::delete(
     "/v1/administrators/{name}/second-factor",
     Scope::AdminsWrite,
 )
 .summary("Removes the second factor of an administrator, and ends their sessions.")
+.audited("removed the second factor of the administrator {0}")
 .checked_by_handler()
 .changes(&administrators::SHOW);
 

@@ -17,6 +17,7 @@ pub const SHOW: Endpoint<Address, (), Json<SendersInfo>> =
 pub const CHANGE: Endpoint<Address, Json<SendersChange>, Json<SendersInfo>> =
     Endpoint::post("/v1/accounts/{address}/senders", Scope::AccountsWrite)
         .summary("Adds and removes addresses in other domains that an account may write in From.")
+        .audited("changed the sender addresses of {0}")
         .domain_in_path()
         .changes(&SHOW);
 

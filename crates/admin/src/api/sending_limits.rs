@@ -18,6 +18,7 @@ pub const SHOW_OF_DOMAIN: Endpoint<Domain, (), Json<SendingLimitsReportInfo>> =
 pub const SET_OF_DOMAIN: Endpoint<Domain, Json<RequestedSendingLimits>, ()> =
     Endpoint::put("/v1/domains/{name}/sending-limits", Scope::DomainsWrite)
         .summary("Changes the sending limits for each account of a domain.")
+        .audited("changed the sending limits of {0}")
         .changes(&domains::SHOW);
 
 pub const SHOW_OF_ACCOUNT: Endpoint<Address, (), Json<SendingLimitsReportInfo>> =
@@ -31,6 +32,7 @@ pub const SET_OF_ACCOUNT: Endpoint<Address, Json<RequestedSendingLimits>, ()> = 
     Scope::AccountsWrite,
 )
 .summary("Changes the sending limits of an account.")
+.audited("changed the sending limits of {0}")
 .changes(&accounts::SHOW);
 
 /// 0: no limit; omitted: inherited.

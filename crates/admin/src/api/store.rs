@@ -19,11 +19,13 @@ pub const SHOW_SCRUB: Endpoint<(), (), Maybe<ScrubInfo>> =
 
 pub const BACK_UP: Endpoint<(), Json<BackupRequest>, Json<MaintenanceReport>> =
     Endpoint::post("/v1/store/backup", Scope::ServiceWrite)
-        .summary("Backs up the store to a folder.");
+        .summary("Backs up the store to a folder.")
+        .audited("backed up the store");
 
 pub const CHECK: Endpoint<(), (), Json<MaintenanceReport>> =
     Endpoint::post("/v1/store/check", Scope::ServiceWrite)
-        .summary("Verifies all data in the store.");
+        .summary("Verifies all data in the store.")
+        .audited("verified all data in the store");
 
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Store)]

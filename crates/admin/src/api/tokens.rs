@@ -21,11 +21,13 @@ pub const SHOW: Endpoint<TokenId, (), Json<TokenInfo>> =
 pub const ADD: Endpoint<(), Json<NewToken>, Json<CreatedToken>> =
     Endpoint::create("/v1/tokens", Scope::AdminsWrite)
         .summary("Creates an API token and returns it; it cannot be shown again.")
+        .audited("created an API token")
         .checked_by_handler();
 
 pub const REVOKE: Endpoint<TokenId, (), ()> =
     Endpoint::delete("/v1/tokens/{id}", Scope::AdminsWrite)
         .summary("Revokes an API token.")
+        .audited("revoked the API token {0}")
         .checked_by_handler()
         .changes(&SHOW);
 

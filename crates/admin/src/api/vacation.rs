@@ -16,12 +16,14 @@ pub const SHOW: Endpoint<Address, (), Json<VacationInfo>> =
 pub const SET: Endpoint<Address, Json<VacationRequest>, ()> =
     Endpoint::put("/v1/accounts/{address}/vacation", Scope::AccountsWrite)
         .summary("Lets an account reply to new mail, once in seven days to each sender.")
+        .audited("set the vacation reply of {0}")
         .domain_in_path()
         .changes(&SHOW);
 
 pub const REMOVE: Endpoint<Address, (), ()> =
     Endpoint::delete("/v1/accounts/{address}/vacation", Scope::AccountsWrite)
         .summary("Ends the vacation replies of an account.")
+        .audited("ended the vacation reply of {0}")
         .domain_in_path()
         .changes(&SHOW);
 

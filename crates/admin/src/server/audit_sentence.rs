@@ -13,171 +13,6 @@ use crate::api::{Definition, Size};
 /// Maximum number of values of a list that a sentence names.
 const MAX_NAMED_VALUES: usize = 3;
 
-/// What calls do, by method and path after `/v1/`. `{0}` is what the record is about, `{1}` the
-/// last variable of the path. Other calls are described by their summary.
-const PHRASES: &[(&str, &str)] = &[
-    ("POST accounts", "created the account {0}"),
-    ("POST accounts/import", "imported accounts"),
-    (
-        "DELETE accounts/{address}",
-        "removed the account {0} with its mail",
-    ),
-    ("POST accounts/{address}/rename", "renamed the account {0}"),
-    ("PUT accounts/{address}/state", "changed the state of {0}"),
-    ("PUT accounts/{address}/logins", "changed the logins of {0}"),
-    (
-        "PUT accounts/{address}/forward",
-        "changed the forward of {0}",
-    ),
-    (
-        "DELETE accounts/{address}/sessions",
-        "ended the sessions of {0}",
-    ),
-    (
-        "POST accounts/{address}/app-passwords",
-        "created an app password for {0}",
-    ),
-    (
-        "DELETE accounts/{address}/app-passwords/{name}",
-        "removed the app password {1} of {0}",
-    ),
-    (
-        "POST accounts/{address}/copies",
-        "gave a deputy copies of the mail of {0}",
-    ),
-    (
-        "DELETE accounts/{address}/copies/{deputy}",
-        "ended the copies of the mail of {0} for {1}",
-    ),
-    (
-        "POST accounts/{address}/senders",
-        "changed the sender addresses of {0}",
-    ),
-    (
-        "PUT accounts/{address}/vacation",
-        "set the vacation reply of {0}",
-    ),
-    (
-        "DELETE accounts/{address}/vacation",
-        "ended the vacation reply of {0}",
-    ),
-    ("POST administrators", "created the administrator {0}"),
-    (
-        "PUT administrators/{name}",
-        "changed the permissions of the administrator {0}",
-    ),
-    (
-        "DELETE administrators/{name}",
-        "removed the administrator {0}",
-    ),
-    (
-        "DELETE administrators/{name}/second-factor",
-        "removed the second factor of the administrator {0}",
-    ),
-    ("POST self/second-factor", "set up their own second factor"),
-    (
-        "DELETE self/second-factor",
-        "removed their own second factor",
-    ),
-    ("PUT self/password", "changed their own password"),
-    ("POST aliases", "created the alias {0}"),
-    ("PUT aliases/{address}", "set the alias {0}"),
-    ("POST aliases/{address}/changes", "changed the alias {0}"),
-    ("DELETE aliases/{address}", "removed the alias {0}"),
-    ("POST domains", "added the domain {0}"),
-    ("PUT domains/{name}", "changed the postmaster of {0}"),
-    ("DELETE domains/{name}", "removed the domain {0}"),
-    ("PUT domains/{name}/caps", "changed the caps of {0}"),
-    ("POST domains/{name}/rename", "renamed the domain {0}"),
-    (
-        "POST domains/{name}/purge",
-        "removed the domain {0} with its addresses and mail",
-    ),
-    (
-        "GET domains/{name}/password-hashes",
-        "read the password hashes of {0}",
-    ),
-    ("POST exports", "exported mailboxes"),
-    (
-        "GET mailboxes/{address}/messages",
-        "read header fields of the messages of {0}",
-    ),
-    (
-        "GET mailboxes/{address}/messages/{id}/headers",
-        "read the header of message {1} of {0}",
-    ),
-    (
-        "GET mailboxes/{address}/messages/{id}/raw",
-        "read message {1} of {0}",
-    ),
-    (
-        "DELETE mailboxes/{address}/messages/{id}",
-        "removed message {1} of {0}",
-    ),
-    ("POST mailboxes/{address}/remove", "removed messages of {0}"),
-    (
-        "POST mailboxes/{address}/import/begin",
-        "began an import into the mailbox of {0}",
-    ),
-    (
-        "POST mailboxes/{address}/import/end",
-        "ended an import into the mailbox of {0}",
-    ),
-    ("DELETE limits/sources/{source}", "unblocked {1}"),
-    ("DELETE limits/accounts/{address}", "unblocked {0}"),
-    (
-        "DELETE limits/administrators/{name}",
-        "unblocked the administrator {0}",
-    ),
-    ("PUT nodes/this/drain", "changed the draining of a node"),
-    ("POST queue/actions", "changed entries of the queue"),
-    ("POST queue/providers/{name}", "changed the sending to {1}"),
-    ("DELETE queue/senders/{address}", "let {0} send again"),
-    (
-        "DELETE queue/suppressed/{address}",
-        "let users write to {1} again",
-    ),
-    (
-        "PUT relays/networks/{network}",
-        "let the network {1} send without a login",
-    ),
-    (
-        "PUT relays/users/{user}",
-        "let the local user {1} send as an account",
-    ),
-    (
-        "POST quota/recount",
-        "counted all mailboxes that have a quota",
-    ),
-    ("POST store/backup", "backed up the store"),
-    ("POST tokens", "created an API token"),
-    ("DELETE tokens/{id}", "revoked the API token {0}"),
-];
-
-/// What the calls for servers, domains and accounts alike do, by method and the end of the path.
-const SETTING_PHRASES: &[(&str, &str, &str)] = &[
-    ("PUT", "/password", "changed the password of"),
-    ("PUT", "/quota", "changed the quota of"),
-    ("PUT", "/state", "changed the state of"),
-    ("PUT", "/retention", "changed the automatic deletion of"),
-    ("PUT", "/sending-limits", "changed the sending limits of"),
-    ("PUT", "/catch-all", "changed the catch-all of"),
-    ("PUT", "/old-server", "changed the old server of"),
-    ("PUT", "/mta-sts", "changed the MTA-STS policy of"),
-    ("PUT", "/self-service", "changed the self-service of"),
-    ("PUT", "/inbound/marked", "changed the marking of mail for"),
-    (
-        "PUT",
-        "/inbound/entries/{sender}",
-        "set an allow or block entry for {1} at",
-    ),
-    (
-        "DELETE",
-        "/inbound/entries/{sender}",
-        "removed the allow or block entry for {1} at",
-    ),
-];
-
 /// The paths whose next part names a thing; without that part, a field of the request does.
 const SUBJECTS: [(&str, &str, SubjectKind); 9] = [
     ("/v1/accounts", "address", SubjectKind::Account),
@@ -209,11 +44,9 @@ pub(super) fn described(mut entry: AuditEntry) -> AuditEntry {
         .and_then(|call| call.subject(entry.new.as_ref()));
     entry.actor = actor(&entry.who, &entry.from);
     let (phrase, values) = of_many_accounts(&entry).unwrap_or_else(|| {
-        let phrase = match &call {
-            Some(call) => call.phrase(&entry),
-            None => format!("made the request {} {}", entry.action, entry.resource),
-        };
-        (phrase, values(&entry))
+        let phrase = call.and_then(|call| call.phrase(entry.subject.as_ref()));
+        let request = || format!("made the request {} {}", entry.action, entry.resource);
+        (phrase.unwrap_or_else(request), values(&entry))
     });
     let comma = if entry.actor.contains(',') { "," } else { "" };
     let values = values.map(|text| format!(": {text}")).unwrap_or_default();
@@ -287,37 +120,12 @@ impl<'a> RecordedCall<'a> {
         })
     }
 
-    fn phrase(&self, entry: &AuditEntry) -> String {
-        let path = self.definition.path;
-        let call = format!("{} {}", entry.action, path.trim_start_matches("/v1/"));
-        let own = PHRASES.iter().find(|(key, _)| *key == call);
-        let own = own.map(|(_, phrase)| (*phrase).to_owned());
-        let mut settings = SETTING_PHRASES.iter();
-        let setting =
-            settings.find(|(method, end, _)| *method == entry.action && path.ends_with(end));
-        let Some(phrase) = own.or(setting.map(|(.., phrase)| format!("{phrase} {{0}}"))) else {
-            let phrase = in_the_past(self.definition.summary);
-            return match (&entry.subject, self.variables.join(", ")) {
-                (Some(subject), _) => format!("{phrase} ({})", subject.name),
-                (None, names) if names.is_empty() => phrase,
-                (None, names) => format!("{phrase} ({names})"),
-            };
-        };
-        let nameless = if setting.is_some() {
-            "the server"
-        } else {
-            "(no name)"
-        };
-        let subject = entry
-            .subject
-            .as_ref()
-            .map_or(nameless, |subject| &subject.name);
+    fn phrase(&self, subject: Option<&AuditSubject>) -> Option<String> {
+        let subject = subject.map_or("(no name)", |subject| &subject.name);
         let last = self.variables.last().copied().unwrap_or_default();
-        let parts: Vec<_> = phrase
-            .split("{0}")
-            .map(|part| part.replace("{1}", last))
-            .collect();
-        parts.join(subject)
+        let parts = self.definition.audit_phrase?.split("{0}");
+        let parts: Vec<_> = parts.map(|part| part.replace("{1}", last)).collect();
+        Some(parts.join(subject))
     }
 }
 
@@ -335,30 +143,6 @@ fn variables<'a>(path: &str, resource: &'a str) -> Option<Vec<&'a str>> {
         rest = after;
     }
     rest.is_empty().then_some(values)
-}
-
-/// The first clause of a summary in the past: "Creates an alias, or ..." becomes "created an
-/// alias".
-fn in_the_past(summary: &str) -> String {
-    let clause = summary
-        .split([',', ';', ':', '.'])
-        .next()
-        .unwrap_or_default();
-    let clause = clause.split(" and returns").next().unwrap_or_default();
-    let (verb, rest) = clause.split_once(' ').unwrap_or((clause, ""));
-    let verb = verb.to_lowercase();
-    let past = match verb.strip_suffix('s').unwrap_or(&verb) {
-        same @ ("let" | "set" | "reset" | "put" | "read") => same.to_owned(),
-        "begin" => "began".to_owned(),
-        "give" => "gave".to_owned(),
-        "hold" => "held".to_owned(),
-        "make" => "made".to_owned(),
-        "run" => "ran".to_owned(),
-        "send" => "sent".to_owned(),
-        "stop" => "stopped".to_owned(),
-        stem => format!("{}ed", stem.trim_end_matches('e')),
-    };
-    format!("{past} {rest}").trim_end().to_owned()
 }
 
 /// The requested values, each after the previous one if that is known and differs.
@@ -458,14 +242,15 @@ fn shortened(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::Verb;
 
     #[test]
-    fn every_phrase_is_that_of_a_call() {
-        for (key, _) in PHRASES {
-            let (method, path) = key.split_once(' ').unwrap();
-            let path = format!("/v1/{path}");
-            let found = RecordedCall::of(method, &path).map(|call| call.definition.path);
-            assert_eq!(found, Some(&*path));
+    fn every_recorded_call_has_a_phrase() {
+        for call in ROUTES.all().map(Operation::definition) {
+            let is_private = call.records_reader || call.private_parameter.is_some();
+            let is_exempt = call.makes_calls || call.is_streamed || call.changes_nothing;
+            let is_recorded = (call.method != Verb::Get || is_private) && !is_exempt;
+            assert_eq!(call.audit_phrase.is_some(), is_recorded, "{call:?}");
         }
     }
 
@@ -473,13 +258,6 @@ mod tests {
     fn variables_may_contain_slashes() {
         let call = RecordedCall::of("PUT", "/v1/domains/x.example/inbound/entries/192.0.2.0/24");
         assert_eq!(call.unwrap().variables, ["x.example", "192.0.2.0/24"]);
-    }
-
-    #[test]
-    fn a_summary_becomes_a_phrase_in_the_past() {
-        assert_eq!(in_the_past("Verifies all data."), "verified all data");
-        assert_eq!(in_the_past("Sets the caps; or not."), "set the caps");
-        assert_eq!(in_the_past("Unblocks an account."), "unblocked an account");
     }
 
     #[test]
