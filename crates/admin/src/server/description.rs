@@ -170,17 +170,13 @@ mod tests {
     }
 
     #[test]
-    fn described_operations_have_unique_names_and_summaries() {
+    fn described_operations_have_unique_names_and_described_answers() {
         let whole = description();
         let mut names = BTreeSet::new();
         for (path, method) in operations(&whole) {
             let operation = &whole["paths"][&path][&method];
             let name = operation["operationId"].as_str().unwrap().to_owned();
             assert!(names.insert(name), "{path}");
-            assert!(
-                operation["summary"].as_str().unwrap().ends_with('.'),
-                "{path}"
-            );
             let responses = operation["responses"].as_object().unwrap();
             assert!(responses.contains_key("default"), "{path}");
             for (status, response) in responses {

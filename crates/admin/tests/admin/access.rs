@@ -48,367 +48,73 @@ async fn two_domains() -> TestApi {
     api
 }
 
-/// Requests about this domain, each with its scope. The last field marks requests that are about
-/// the whole service.
-fn requests(domain: &str) -> Vec<(&'static str, String, String, &'static str, bool)> {
-    let name = domain;
-    let bob = format!("bob%40{domain}");
-    let row = |method, path: String, body: Value, scope, of_service| {
-        let body = if body.is_null() {
-            String::new()
-        } else {
-            body.to_string()
-        };
-        (method, path, body, scope, of_service)
+/// Requests in an order in which they succeed: realm, scope, method, path and body.
+const REQUESTS: &str = r#"
+service domains:write   POST   /v1/domains {"name":"x.example"}
+domain  domains:read    GET    /v1/domains/HERE
+domain  domains:write   PUT    /v1/domains/HERE {"postmaster":null}
+service domains:write   DELETE /v1/domains/HERE
+domain  domains:write   PUT    /v1/domains/HERE/catch-all {"target":null}
+domain  domains:write   PUT    /v1/domains/HERE/retention {"days":"30"}
+domain  accounts:read   GET    /v1/accounts?domain=HERE
+domain  accounts:write  POST   /v1/accounts {"address":"new@HERE","password":"x"}
+domain  accounts:write  POST   /v1/accounts/import [{"address":"newer@HERE","password":"x"}]
+domain  accounts:read   GET    /v1/accounts/BOB
+domain  passwords:write PUT    /v1/accounts/BOB/password {"password":"x"}
+domain  accounts:write  PUT    /v1/accounts/BOB/state {"state":"enabled"}
+domain  accounts:write  PUT    /v1/accounts/BOB/retention {"days":"30"}
+domain  accounts:read   GET    /v1/accounts/BOB/app-passwords
+domain  accounts:write  POST   /v1/accounts/BOB/app-passwords {"name":"phone","services":["pop3"]}
+domain  accounts:write  DELETE /v1/accounts/BOB/app-passwords/phone
+domain  accounts:read   GET    /v1/aliases?domain=HERE
+domain  accounts:write  POST   /v1/aliases {"address":"team@HERE","targets":["bob@HERE"]}
+domain  accounts:read   GET    /v1/aliases/team%40HERE
+domain  accounts:write  PUT    /v1/aliases/team%40HERE {"targets":["bob@HERE"]}
+domain  accounts:write  DELETE /v1/aliases/team%40HERE
+domain  accounts:read   GET    /v1/retention?domain=HERE
+domain  domains:read    GET    /v1/domains/HERE/quota
+service domains:write   PUT    /v1/domains/HERE/quota {"messages":"30"}
+domain  accounts:read   GET    /v1/accounts/BOB/quota
+domain  accounts:write  PUT    /v1/accounts/BOB/quota {"messages":"30"}
+service service:write   POST   /v1/quota/recount
+domain  mail:read       GET    /v1/mailboxes/BOB
+domain  mail:read       GET    /v1/mailboxes/BOB/messages
+domain  mail:read       GET    /v1/mailboxes/BOB/messages/ID/headers
+domain  mail:read       GET    /v1/mailboxes/BOB/messages/ID/raw
+domain  mail:write      DELETE /v1/mailboxes/BOB/messages/ID
+domain  mail:write      POST   /v1/mailboxes/BOB/remove {"ids":[]}
+domain  accounts:write  DELETE /v1/accounts/BOB
+service service:write   POST   /v1/store/backup {"folder":"/b"}
+service service:write   POST   /v1/store/check
+service service:read    GET    /v1/store
+service service:read    GET    /v1/store/scrub
+service service:read    GET    /v1/nodes
+service service:write   PUT    /v1/nodes/this/drain {"drained":false}
+service service:read    GET    /v1/traffic
+service service:read    GET    /v1/certificates
+service service:read    GET    /v1/retention/clock
+service service:write   POST   /v1/retention/clock
+service service:write   POST   /v1/certificates/renew {"name":"mx.example"}
+service service:write   POST   /v1/certificates/reload
+service limits:write    DELETE /v1/limits/sources/192.0.2.9
+domain  limits:write    DELETE /v1/limits/accounts/BOB
+service limits:write    DELETE /v1/limits/administrators/alice
+service service:read    GET    /metrics
+"#;
+
+/// Method, path, body and scope of each request, and whether it is about the whole service.
+fn requests() -> impl Iterator<Item = (&'static str, String, String, &'static str, bool)> {
+    let filled = |text: &str| {
+        text.replace("BOB", "bob%40HERE")
+            .replace("HERE", "here.example")
+            .replace("ID", &"0".repeat(26))
     };
-    let null = Value::Null;
-    let id = "0".repeat(26);
-    vec![
-        row(
-            "POST",
-            "/v1/domains".into(),
-            json!({"name": "x.example"}),
-            "domains:write",
-            true,
-        ),
-        row(
-            "GET",
-            format!("/v1/domains/{name}"),
-            null.clone(),
-            "domains:read",
-            false,
-        ),
-        row(
-            "PUT",
-            format!("/v1/domains/{name}"),
-            json!({"postmaster": null}),
-            "domains:write",
-            false,
-        ),
-        row(
-            "DELETE",
-            format!("/v1/domains/{name}"),
-            null.clone(),
-            "domains:write",
-            true,
-        ),
-        row(
-            "PUT",
-            format!("/v1/domains/{name}/catch-all"),
-            json!({"target": null}),
-            "domains:write",
-            false,
-        ),
-        row(
-            "PUT",
-            format!("/v1/domains/{name}/retention"),
-            json!({"days": "30"}),
-            "domains:write",
-            false,
-        ),
-        row(
-            "GET",
-            format!("/v1/accounts?domain={name}"),
-            null.clone(),
-            "accounts:read",
-            false,
-        ),
-        row(
-            "POST",
-            "/v1/accounts".into(),
-            json!({"address": format!("new@{name}"), "password": "x"}),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "POST",
-            "/v1/accounts/import".into(),
-            json!([{"address": format!("newer@{name}"), "password": "x"}]),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "GET",
-            format!("/v1/accounts/{bob}"),
-            null.clone(),
-            "accounts:read",
-            false,
-        ),
-        row(
-            "PUT",
-            format!("/v1/accounts/{bob}/password"),
-            json!({"password": "x"}),
-            "passwords:write",
-            false,
-        ),
-        row(
-            "PUT",
-            format!("/v1/accounts/{bob}/state"),
-            json!({"state": "enabled"}),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "PUT",
-            format!("/v1/accounts/{bob}/retention"),
-            json!({"days": "30"}),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "GET",
-            format!("/v1/accounts/{bob}/app-passwords"),
-            null.clone(),
-            "accounts:read",
-            false,
-        ),
-        row(
-            "POST",
-            format!("/v1/accounts/{bob}/app-passwords"),
-            json!({"name": "phone", "services": ["pop3"]}),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "DELETE",
-            format!("/v1/accounts/{bob}/app-passwords/phone"),
-            null.clone(),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "GET",
-            format!("/v1/aliases?domain={name}"),
-            null.clone(),
-            "accounts:read",
-            false,
-        ),
-        row(
-            "POST",
-            "/v1/aliases".into(),
-            json!({"address": format!("team@{name}"), "targets": [format!("bob@{name}")]}),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "GET",
-            format!("/v1/aliases/team%40{name}"),
-            null.clone(),
-            "accounts:read",
-            false,
-        ),
-        row(
-            "PUT",
-            format!("/v1/aliases/team%40{name}"),
-            json!({"targets": [format!("bob@{name}")]}),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "DELETE",
-            format!("/v1/aliases/team%40{name}"),
-            null.clone(),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "GET",
-            format!("/v1/retention?domain={name}"),
-            null.clone(),
-            "accounts:read",
-            false,
-        ),
-        row(
-            "GET",
-            format!("/v1/domains/{name}/quota"),
-            null.clone(),
-            "domains:read",
-            false,
-        ),
-        row(
-            "PUT",
-            format!("/v1/domains/{name}/quota"),
-            json!({"messages": "30"}),
-            "domains:write",
-            true,
-        ),
-        row(
-            "GET",
-            format!("/v1/accounts/{bob}/quota"),
-            null.clone(),
-            "accounts:read",
-            false,
-        ),
-        row(
-            "PUT",
-            format!("/v1/accounts/{bob}/quota"),
-            json!({"messages": "30"}),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "POST",
-            "/v1/quota/recount".into(),
-            null.clone(),
-            "service:write",
-            true,
-        ),
-        row(
-            "GET",
-            format!("/v1/mailboxes/{bob}"),
-            null.clone(),
-            "mail:read",
-            false,
-        ),
-        row(
-            "GET",
-            format!("/v1/mailboxes/{bob}/messages"),
-            null.clone(),
-            "mail:read",
-            false,
-        ),
-        row(
-            "GET",
-            format!("/v1/mailboxes/{bob}/messages/{id}/headers"),
-            null.clone(),
-            "mail:read",
-            false,
-        ),
-        row(
-            "GET",
-            format!("/v1/mailboxes/{bob}/messages/{id}/raw"),
-            null.clone(),
-            "mail:read",
-            false,
-        ),
-        row(
-            "DELETE",
-            format!("/v1/mailboxes/{bob}/messages/{id}"),
-            null.clone(),
-            "mail:write",
-            false,
-        ),
-        row(
-            "POST",
-            format!("/v1/mailboxes/{bob}/remove"),
-            json!({"ids": []}),
-            "mail:write",
-            false,
-        ),
-        row(
-            "DELETE",
-            format!("/v1/accounts/{bob}"),
-            null.clone(),
-            "accounts:write",
-            false,
-        ),
-        row(
-            "POST",
-            "/v1/store/backup".into(),
-            json!({"folder": "/b"}),
-            "service:write",
-            true,
-        ),
-        row(
-            "POST",
-            "/v1/store/check".into(),
-            null.clone(),
-            "service:write",
-            true,
-        ),
-        row(
-            "GET",
-            "/v1/store".into(),
-            null.clone(),
-            "service:read",
-            true,
-        ),
-        row(
-            "GET",
-            "/v1/store/scrub".into(),
-            null.clone(),
-            "service:read",
-            true,
-        ),
-        row(
-            "GET",
-            "/v1/nodes".into(),
-            null.clone(),
-            "service:read",
-            true,
-        ),
-        row(
-            "PUT",
-            "/v1/nodes/this/drain".into(),
-            json!({"drained": false}),
-            "service:write",
-            true,
-        ),
-        row(
-            "GET",
-            "/v1/traffic".into(),
-            null.clone(),
-            "service:read",
-            true,
-        ),
-        row(
-            "GET",
-            "/v1/certificates".into(),
-            null.clone(),
-            "service:read",
-            true,
-        ),
-        row(
-            "GET",
-            "/v1/retention/clock".into(),
-            null.clone(),
-            "service:read",
-            true,
-        ),
-        row(
-            "POST",
-            "/v1/retention/clock".into(),
-            null.clone(),
-            "service:write",
-            true,
-        ),
-        row(
-            "POST",
-            "/v1/certificates/renew".into(),
-            json!({"name": "mx.example"}),
-            "service:write",
-            true,
-        ),
-        row(
-            "POST",
-            "/v1/certificates/reload".into(),
-            null.clone(),
-            "service:write",
-            true,
-        ),
-        row(
-            "DELETE",
-            "/v1/limits/sources/192.0.2.9".into(),
-            null.clone(),
-            "limits:write",
-            true,
-        ),
-        row(
-            "DELETE",
-            format!("/v1/limits/accounts/{bob}"),
-            null.clone(),
-            "limits:write",
-            false,
-        ),
-        row(
-            "DELETE",
-            "/v1/limits/administrators/alice".into(),
-            null.clone(),
-            "limits:write",
-            true,
-        ),
-        row("GET", "/metrics".into(), null, "service:read", true),
-    ]
+    REQUESTS.trim().lines().map(move |line| {
+        let mut words = line.split_whitespace();
+        let [realm, scope, method, path, body] = [(); 5].map(|()| words.next().unwrap_or_default());
+        let of_service = realm == "service";
+        (method, filled(path), filled(body), scope, of_service)
+    })
 }
 
 /// Every operation in the API description: method, path, scope, and whether it is about the whole
@@ -441,7 +147,7 @@ fn is_of(request: &str, path: &str) -> bool {
 #[test]
 fn scopes_and_realms_are_those_of_the_requests_in_this_file() {
     let operations = operations();
-    for (method, request, _, scope, of_service) in requests("here.example") {
+    for (method, request, _, scope, of_service) in requests() {
         let is_called = |one: &&(String, String, _, _)| one.0 == method && is_of(&request, &one.1);
         // Only paths below /v1 are described.
         let Some((.., needs, realm)) = operations.iter().find(is_called) else {
@@ -480,7 +186,7 @@ async fn administrators_of_another_domain_are_refused_everywhere() {
     let api = two_domains().await;
     let others = json!({"domains": ["there.example"]});
     let of_others = api.token(others).await;
-    for (method, path, body, ..) in requests("here.example") {
+    for (method, path, body, ..) in requests() {
         let refused = api.as_(&of_others, method, &path, &body).await;
         refused.problem(403);
     }
@@ -489,7 +195,7 @@ async fn administrators_of_another_domain_are_refused_everywhere() {
 #[tokio::test]
 async fn one_scope_is_enough_for_requests_about_the_own_domain() {
     let api = two_domains().await;
-    for (method, path, body, scope, of_service) in requests("here.example") {
+    for (method, path, body, scope, of_service) in requests() {
         let rights = json!({"scopes": [scope], "domains": ["here.example"]});
         let own = api.token(rights).await;
         let answer = api.as_(&own, method, &path, &body).await;
@@ -511,7 +217,7 @@ async fn one_scope_is_enough_for_requests_about_the_own_domain() {
 #[tokio::test]
 async fn requests_without_a_login_are_refused() {
     let api = two_domains().await;
-    let paths = requests("here.example").into_iter();
+    let paths = requests();
     let paths = paths.map(|(method, path, body, ..)| (method, path, body));
     let others = [
         "/healthz",

@@ -11,13 +11,19 @@ const BOB: &str = "/v1/mailboxes/bob%40here.example";
 
 /// Delivers a message to bob, this number of seconds after the start of the test data.
 pub(crate) async fn deliver(api: &TestApi, second: u64, body: &str) -> MessageId {
+    let at = UnixTime::from_micros((1_700_000_000 + second) * 1_000_000);
+    let id = IdMinter::new(NodeId::from_random(second)).mint(at);
+    deliver_as(api, id, at, body).await;
+    id
+}
+
+/// Delivers a message with this ID and time to bob.
+pub(crate) async fn deliver_as(api: &TestApi, id: MessageId, at: UnixTime, body: &str) {
     let bob = "bob@here.example".parse().unwrap();
     let entry = api.store.resolve(bob).await.unwrap().unwrap();
     let cassmail_store::directory::AddressEntry::Account { id: account, .. } = entry else {
         panic!("an account");
     };
-    let at = UnixTime::from_micros((1_700_000_000 + second) * 1_000_000);
-    let id = IdMinter::new(NodeId::from_random(second)).mint(at);
     let mut writer = api.store.begin(id).await.unwrap();
     writer.write(body.to_owned().into()).await.unwrap();
     let owner = Owner {
@@ -34,7 +40,6 @@ pub(crate) async fn deliver(api: &TestApi, second: u64, body: &str) -> MessageId
     };
     let timeout = Timeout(std::time::Duration::from_secs(1));
     let _ = writer.commit(delivery, timeout).await.unwrap();
-    id
 }
 
 #[tokio::test]

@@ -1,39 +1,18 @@
 //! `.../retention`.
 
-use cassmail_mail::{Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
+use cassmail_mail::{IdMinter, NodeId, UnixTime};
 use cassmail_service::RetentionMode;
-use cassmail_store::Timeout;
 use serde_json::json;
 
+use crate::mailboxes::deliver_as;
 use crate::test_api::{FakeStoreControl, TestApi};
 
 const DAY: u64 = 24 * 60 * 60 * 1_000_000;
 
 /// Delivers a message to bob that is this number of days old by the test's clock.
 async fn deliver(api: &TestApi, minter: &IdMinter, days: u64) {
-    let bob = "bob@here.example".parse().unwrap();
-    let entry = api.store.resolve(bob).await.unwrap().unwrap();
-    let cassmail_store::directory::AddressEntry::Account { id: account, .. } = entry else {
-        panic!("an account");
-    };
     let at = UnixTime::from_micros(1_700_000_000_000_000 - days * DAY);
-    let id = minter.mint(at);
-    let mut writer = api.store.begin(id).await.unwrap();
-    writer.write("ten octets".into()).await.unwrap();
-    let owner = Owner {
-        account,
-        recipient: None,
-        uidl: None,
-    };
-    let delivery = Delivery {
-        reverse_path: ReversePath::Null,
-        received_at: at,
-        surrogate_size: None,
-        remote: None,
-        owners: vec![owner],
-    };
-    let timeout = Timeout(std::time::Duration::from_secs(1));
-    let _ = writer.commit(delivery, timeout).await.unwrap();
+    deliver_as(api, minter.mint(at), at, "ten octets").await;
 }
 
 #[tokio::test]
