@@ -10,7 +10,9 @@ use cassmail_service::Source;
 use cassmail_service::administration::administrators::{
     AdminAccountsError, AdminIdentity, AdminLoginAttempt, AdminLoginFailure, Principal,
 };
-use cassmail_store::directory::{AdminName, Administrator, DomainAccess, LoginNote, Rights, Scope};
+use cassmail_store::directory::{
+    AdminName, Administrator, DomainAccess, LoginRecord, Rights, Scope,
+};
 use futures_util::{StreamExt as _, stream};
 
 use super::roles::{all_extras, all_roles, extras_of, role_of};
@@ -62,7 +64,7 @@ async fn info_of(api: &Api, one: Administrator) -> AdministratorInfo {
         role: role_of(&one.rights),
         extras: extras_of(&one.rights),
         has_second_factor: one.second_factor.is_some(),
-        last_login: api.admins.last_day(&LoginNote::LastLogin(one.name)).await,
+        last_login: api.admins.last_day(&LoginRecord::LastLogin(one.name)).await,
     }
 }
 

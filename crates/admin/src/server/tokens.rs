@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::UnixTime;
-use cassmail_store::directory::{LoginNote, Token, TokenId};
+use cassmail_store::directory::{LoginRecord, Token, TokenId};
 use futures_util::{StreamExt as _, stream};
 
 use super::administrators::{MAX_CONCURRENT_READS, domains_of, scopes_of};
@@ -39,7 +39,7 @@ async fn info_of(api: &Api, token: Token) -> TokenInfo {
         expires_at: token.expires_at.map(UnixTime::as_secs),
         role: role_of(&token.rights),
         extras: extras_of(&token.rights),
-        last_used: api.admins.last_day(&LoginNote::LastUse(token.id)).await,
+        last_used: api.admins.last_day(&LoginRecord::LastUse(token.id)).await,
     }
 }
 

@@ -11,8 +11,8 @@ use cassmail_service::administration::administrators::Principal;
 use cassmail_store::Health;
 use cassmail_store::directory::{DomainAccess, Scope};
 
-use super::claims::{self, Claim};
-use super::dns_findings::{self, Finding};
+use super::dns_findings::{self, DnsFinding};
+use super::findings::{self, Finding};
 use super::node_reports::{self, NodeReport};
 use super::survey::{self, SurveyAge};
 use super::{alerts, blocked_logins, cassandra, counted, jobs, mail_flow};
@@ -197,10 +197,10 @@ impl Attention<'_> {
 
     /// Adds what the last survey has found of a kind, without what was solved since.
     async fn add_surveyed(&mut self, kind: Kind, words: [&str; 2]) -> ApiResult<()> {
-        let (mut first, mut total) = survey::claims(self.api, kind, self.visible, MAX_RECHECKS);
+        let (mut first, mut total) = survey::findings(self.api, kind, self.visible, MAX_RECHECKS);
         if self.survey_age != SurveyAge::Current {
             let solved;
-            (first, solved) = claims::recheck(self.api, first).await?;
+            (first, solved) = findings::recheck(self.api, first).await?;
             survey::forget(self.api, kind, &solved);
             total -= solved.len();
         }
@@ -208,10 +208,10 @@ impl Attention<'_> {
             self.add_being_checked();
         } else if first.is_empty() && total > 0 {
             // So many were solved at once that the others probably were, too.
-            survey::hurry(self.api);
+            survey::recount_now(self.api);
             self.add_being_checked();
         } else {
-            self.add_claims(kind, words, &first, total);
+            self.add_findings(kind, words, &first, total);
         }
         Ok(())
     }
@@ -223,7 +223,7 @@ impl Attention<'_> {
         }
     }
 
-    fn add_claims(&mut self, kind: Kind, words: [&str; 2], first: &[Claim], total: usize) {
+    fn add_findings(&mut self, kind: Kind, words: [&str; 2], first: &[Finding], total: usize) {
         let names: BTreeSet<_> = first.iter().map(ToString::to_string).collect();
         let names = Vec::from_iter(names);
         self.add_counted(kind, words, &names, total as u64);
@@ -420,14 +420,14 @@ impl Attention<'_> {
             "domains could not be checked, since the public DNS did not answer",
         ];
         for (wanted, kind, words) in [
-            (Finding::Wrong, Kind::DnsRecords, wrong),
-            (Finding::Unknown, Kind::NotChecked, unknown),
+            (DnsFinding::Wrong, Kind::DnsRecords, wrong),
+            (DnsFinding::Unknown, Kind::NotChecked, unknown),
         ] {
             let found = findings.iter().filter(|(_, finding)| **finding == wanted);
             let first = found.clone().take(MAX_RECHECKS);
-            let first = first.filter_map(|(name, _)| name.parse().ok().map(Claim::IsServed));
-            let (first, gone) = claims::recheck(self.api, first.collect()).await?;
-            self.add_claims(kind, words, &first, found.count() - gone.len());
+            let first = first.filter_map(|(name, _)| name.parse().ok().map(Finding::IsServed));
+            let (first, gone) = findings::recheck(self.api, first.collect()).await?;
+            self.add_findings(kind, words, &first, found.count() - gone.len());
         }
         Ok(())
     }

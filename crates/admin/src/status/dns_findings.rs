@@ -28,18 +28,18 @@ const DOMAIN_PAUSE: Duration = Duration::from_millis(100);
 /// Why the records of a domain are not known to be right.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Finding {
+pub(super) enum DnsFinding {
     Wrong,
     /// The DNS did not answer.
     Unknown,
 }
 
-fn finding(records: &[DnsRecord]) -> Option<Finding> {
+fn finding(records: &[DnsRecord]) -> Option<DnsFinding> {
     let has = |state| records.iter().any(|record| record.state == state);
     if has(RecordState::Missing) || has(RecordState::Different) {
-        return Some(Finding::Wrong);
+        return Some(DnsFinding::Wrong);
     }
-    has(RecordState::Unknown).then_some(Finding::Unknown)
+    has(RecordState::Unknown).then_some(DnsFinding::Unknown)
 }
 
 /// Stores what a check of a domain has found, if that is new.
@@ -58,7 +58,7 @@ pub(crate) async fn note(api: &Api, domain: &Domain, records: &[DnsRecord]) -> A
 }
 
 /// The findings by the names of their domains; these may have been removed since.
-async fn all(api: &Api) -> ApiResult<BTreeMap<String, Finding>> {
+async fn all(api: &Api) -> ApiResult<BTreeMap<String, DnsFinding>> {
     Ok(ItemSet::DnsFindings.all(&*api.monitoring.store).await?)
 }
 
@@ -66,7 +66,7 @@ async fn all(api: &Api) -> ApiResult<BTreeMap<String, Finding>> {
 pub(super) async fn visible(
     api: &Api,
     access: &DomainAccess,
-) -> ApiResult<BTreeMap<String, Finding>> {
+) -> ApiResult<BTreeMap<String, DnsFinding>> {
     let DomainAccess::Domains(domains) = access else {
         return all(api).await;
     };
@@ -109,7 +109,7 @@ pub(super) async fn check_if_due(api: &Api) -> ApiResult<()> {
         note(api, &domain.name, &records).await?;
         removed.remove(&domain.name.to_string());
         checked += 1;
-        unanswered += u64::from(finding(&records) == Some(Finding::Unknown));
+        unanswered += u64::from(finding(&records) == Some(DnsFinding::Unknown));
         api.clock.sleep(DOMAIN_PAUSE).await;
     }
     ItemSet::DnsFindings

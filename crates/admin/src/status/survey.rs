@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cassmail_mail::{Address, Domain, Moment};
-use cassmail_service::administration::domains::AccountSurvey;
+use cassmail_service::administration::domains::{AccountSurvey, AccountWalk};
 use cassmail_store::Usage;
 use cassmail_store::directory::{DomainAccess, DomainEntry};
 
-use super::claims::Claim;
+use super::findings::Finding;
 use super::{counted, node_reports};
 use crate::api::jobs::{JobOutcome, JobRun};
 use crate::api::status::{AttentionKind as Kind, ServerCounts};
@@ -26,9 +26,6 @@ const SERIAL_COST_IN_CLUSTER: usize = 20;
 
 /// Maximum number of queue entries that a call lists for its own survey.
 const MAX_LISTED_BY_CALL: usize = 1000;
-
-/// Accounts that are listed at once.
-const PAGE_SIZE: usize = 100;
 
 /// Minimum time between two surveys in the background.
 const MIN_REST: Duration = Duration::from_secs(10);
@@ -60,7 +57,7 @@ pub(super) struct SurveyState {
 #[derive(Debug, Default)]
 struct Survey {
     counts: ServerCounts,
-    claims: BTreeMap<Kind, BTreeMap<Domain, BTreeSet<Claim>>>,
+    findings: BTreeMap<Kind, BTreeMap<Domain, BTreeSet<Finding>>>,
     cost: usize,
 }
 
@@ -109,7 +106,7 @@ pub(super) fn is_due(api: &Api) -> bool {
 }
 
 /// Starts a survey in the background, however recent the last one is.
-pub(super) fn hurry(api: &Api) {
+pub(super) fn recount_now(api: &Api) {
     api.monitoring.status.survey.lock().rests_until = None;
     api.monitoring.status.survey_wanted.notify_one();
 }
@@ -120,28 +117,35 @@ pub(crate) fn counts(api: &Api) -> Option<ServerCounts> {
     state.last.as_ref().map(|survey| survey.counts)
 }
 
-/// The first `limit` visible claims of a kind, and the number of all visible ones.
-pub(super) fn claims(
+/// The first `limit` visible findings of a kind, and the number of all visible ones.
+pub(super) fn findings(
     api: &Api,
     kind: Kind,
     visible: &DomainAccess,
     limit: usize,
-) -> (Vec<Claim>, usize) {
+) -> (Vec<Finding>, usize) {
     let state = api.monitoring.status.survey.lock();
-    let all = state.last.iter().filter_map(|last| last.claims.get(&kind));
+    let all = state
+        .last
+        .iter()
+        .filter_map(|last| last.findings.get(&kind));
     let own = all.flatten().filter(|(domain, _)| visible.has(domain));
-    let own: Vec<_> = own.map(|(_, claims)| claims).collect();
+    let own: Vec<_> = own.map(|(_, findings)| findings).collect();
     let first = own.iter().copied().flatten().take(limit).cloned().collect();
     (first, own.into_iter().map(BTreeSet::len).sum())
 }
 
-/// Removes claims that no longer hold, so that the next call checks others.
-pub(super) fn forget(api: &Api, kind: Kind, solved: &[Claim]) {
+/// Removes findings that no longer hold, so that the next call checks others.
+pub(super) fn forget(api: &Api, kind: Kind, solved: &[Finding]) {
     let mut state = api.monitoring.status.survey.lock();
-    if let Some(claims) = state.last.as_mut().and_then(|it| it.claims.get_mut(&kind)) {
-        for claim in solved {
-            if let Some(of_domain) = claims.get_mut(claim.domain()) {
-                of_domain.remove(claim);
+    if let Some(findings) = state
+        .last
+        .as_mut()
+        .and_then(|it| it.findings.get_mut(&kind))
+    {
+        for finding in solved {
+            if let Some(of_domain) = findings.get_mut(finding.domain()) {
+                of_domain.remove(finding);
             }
         }
     }
@@ -230,12 +234,12 @@ impl Walk<'_> {
         self.survey.cost += count * if is_remote { SERIAL_COST_IN_CLUSTER } else { 1 };
     }
 
-    fn claim(&mut self, kind: Kind, claim: Claim) {
-        let of_kind = self.survey.claims.entry(kind).or_default();
+    fn add(&mut self, kind: Kind, finding: Finding) {
+        let of_kind = self.survey.findings.entry(kind).or_default();
         of_kind
-            .entry(claim.domain().clone())
+            .entry(finding.domain().clone())
             .or_default()
-            .insert(claim);
+            .insert(finding);
     }
 
     async fn queue(&mut self) -> ApiResult<()> {
@@ -250,8 +254,8 @@ impl Walk<'_> {
         }
         for id in ids {
             match queue.stuck_entry(id).await? {
-                Some(entry) if entry.is_held => self.claim(Kind::HeldMail, Claim::IsStuck(entry)),
-                Some(entry) => self.claim(Kind::DelayedMail, Claim::IsStuck(entry)),
+                Some(entry) if entry.is_held => self.add(Kind::HeldMail, Finding::IsStuck(entry)),
+                Some(entry) => self.add(Kind::DelayedMail, Finding::IsStuck(entry)),
                 None => {}
             }
             tokio::task::yield_now().await;
@@ -260,19 +264,15 @@ impl Walk<'_> {
     }
 
     async fn domain(&mut self, domain: &DomainEntry) -> ApiResult<()> {
-        let (administration, mut after) = (&self.api.administration, None);
+        let (administration, mut walk) = (&self.api.administration, AccountWalk::new(&domain.name));
         if self.is_affordable() && administration.lacks_postmaster(&domain.name).await? {
-            self.claim(
+            self.add(
                 Kind::NoPostmaster,
-                Claim::LacksPostmaster(domain.name.clone()),
+                Finding::LacksPostmaster(domain.name.clone()),
             );
         }
-        while self.is_affordable() {
-            let page = administration.survey_accounts(domain, after.as_ref(), PAGE_SIZE);
-            let page = page.await?;
-            let Some((last, _)) = page.last() else { break };
-            after = Some(last.clone());
-            for (address, found) in page {
+        while self.is_affordable() && !walk.is_done() {
+            for (address, found) in administration.survey_accounts(domain, &mut walk).await? {
                 self.account(address, found);
             }
             tokio::task::yield_now().await;
@@ -288,10 +288,10 @@ impl Walk<'_> {
             .zip(found.usage)
             .map(|(sum, more)| sum.plus(more));
         if found.is_full {
-            self.claim(Kind::FullMailboxes, Claim::IsFull(address.clone()));
+            self.add(Kind::FullMailboxes, Finding::IsFull(address.clone()));
         }
         if found.awaits_import {
-            self.claim(Kind::AwaitedImports, Claim::AwaitsImport(address));
+            self.add(Kind::AwaitedImports, Finding::AwaitsImport(address));
         }
     }
 }

@@ -10,12 +10,12 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::server::{Api, ApiResult};
 
-/// Maximum number of claims that are checked at the same time.
+/// Maximum number of findings that are checked at the same time.
 const MAX_CONCURRENT_CHECKS: usize = 32;
 
-/// What was true when it was found.
+/// Something that needed an administrator at the time of a survey.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Claim {
+pub(super) enum Finding {
     IsFull(Address),
     AwaitsImport(Address),
     LacksPostmaster(Domain),
@@ -24,7 +24,7 @@ pub(super) enum Claim {
     IsServed(Domain),
 }
 
-impl Claim {
+impl Finding {
     /// The domain whose administrators may see it.
     pub(super) fn domain(&self) -> &Domain {
         match self {
@@ -57,8 +57,8 @@ impl Claim {
     }
 }
 
-/// The name by which a claim is shown.
-impl fmt::Display for Claim {
+/// The name by which a finding is shown.
+impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::IsFull(address) | Self::AwaitsImport(address) => address.fmt(f),
@@ -68,16 +68,19 @@ impl fmt::Display for Claim {
     }
 }
 
-/// Checks claims again; returns those that hold, and those that do not.
-pub(super) async fn recheck(api: &Api, claims: Vec<Claim>) -> ApiResult<(Vec<Claim>, Vec<Claim>)> {
-    let checks = stream::iter(claims).map(|claim| async move {
-        let holds = claim.holds(api).await;
-        holds.map(|holds| (claim, holds))
+/// Checks findings again; returns those that hold, and those that do not.
+pub(super) async fn recheck(
+    api: &Api,
+    findings: Vec<Finding>,
+) -> ApiResult<(Vec<Finding>, Vec<Finding>)> {
+    let checks = stream::iter(findings).map(|finding| async move {
+        let holds = finding.holds(api).await;
+        holds.map(|holds| (finding, holds))
     });
     let checked: Vec<_> = checks.buffered(MAX_CONCURRENT_CHECKS).try_collect().await?;
     let (mut holding, mut solved) = (Vec::new(), Vec::new());
-    for (claim, holds) in checked {
-        if holds { &mut holding } else { &mut solved }.push(claim);
+    for (finding, holds) in checked {
+        if holds { &mut holding } else { &mut solved }.push(finding);
     }
     Ok((holding, solved))
 }
