@@ -1,9 +1,8 @@
 //! A configuration file as an operator writes it, for the domain here.example.
 
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use crate::Port;
+use crate::{Port, set_mode};
 
 /// What differs between the configurations of the tests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,15 +54,14 @@ impl Configuration {
         login_settings: "",
     };
 
-    /// Writes the file and the certificate; returns the path of the file.
-    pub(crate) fn write(
+    /// Writes certificate and secret into the folder; returns the text of the configuration.
+    pub(crate) fn prepare(
         self,
         folder: &Path,
         offset: u16,
         store: Option<String>,
         more: &str,
-    ) -> PathBuf {
-        let file = folder.join("cassmail.toml");
+    ) -> String {
         let mut text = self.text(folder, offset);
         if self.outbound && !more.contains("[dns]") {
             // Otherwise a server that sends would ask the name server of the system.
@@ -77,9 +75,7 @@ impl Configuration {
         if self.certificate {
             text.push_str(&certificate(folder));
         }
-        text.push_str(more);
-        std::fs::write(&file, text).expect("a temporary folder");
-        file
+        text + more
     }
 
     fn text(self, folder: &Path, offset: u16) -> String {
@@ -148,25 +144,19 @@ impl Configuration {
 }
 
 /// Creates a certificate for these names, and writes it and its key.
-///
-/// # Panics
-///
-/// If the disk is full.
 pub fn write_certificate(names: &[&str], chain: &Path, key: &Path) {
     let names: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
     let made = rcgen::generate_simple_self_signed(names).expect("certificates can be made");
     std::fs::write(chain, made.cert.pem()).expect("a temporary folder");
     std::fs::write(key, made.signing_key.serialize_pem()).expect("a temporary folder");
-    let private = std::fs::Permissions::from_mode(0o600);
-    std::fs::set_permissions(key, private).expect("a writable file");
+    set_mode(key, 0o600);
 }
 
 /// Writes a secret; returns the beginning of the table of the configuration that names it.
 fn store_with_secret(folder: &Path) -> String {
     let file = folder.join("secret");
     std::fs::write(&file, "a secret that all servers of a test have").expect("a temporary folder");
-    let private = std::fs::Permissions::from_mode(0o600);
-    std::fs::set_permissions(&file, private).expect("a writable file");
+    set_mode(&file, 0o600);
     format!("[store]\nsecret_file = \"{}\"\n", file.display())
 }
 

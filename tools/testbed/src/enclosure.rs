@@ -8,17 +8,15 @@
 //! processes of their enclosure, and end with it.
 
 use std::fs;
-use std::net::{Ipv4Addr, TcpStream};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use crate::settings::without_settings;
-use crate::{Deadline, Process, ProgramResult, run};
+use crate::{Process, ProgramResult, create_folder, run, supervised};
 
-/// How long a server may take until it listens.
-const START_TIMEOUT: Duration = Duration::from_mins(1);
+/// The time limit of each command. The longest loads snapshots into Cassandra.
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(12);
 
 /// Mounts the layers in `$1` and `$2` above the system's folders, and runs the remaining arguments.
 /// The shell stays as their parent: a program that changes its user does not die with its parent,
@@ -53,13 +51,8 @@ pub fn layers(package: &str) -> Option<PathBuf> {
     layers.canonicalize().ok()
 }
 
-/// Whether a server listens on a port of the loopback.
-pub fn listens(port: u16) -> bool {
-    TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
-}
-
 /// Overlay folders, which remain when the programs in them have ended.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Enclosure {
     layers: PathBuf,
     own: PathBuf,
@@ -67,19 +60,10 @@ pub struct Enclosure {
 
 impl Enclosure {
     /// The layers of a package below those of a test, which are in an empty folder of the test.
-    ///
-    /// # Panics
-    ///
-    /// If the disk is full.
     pub fn new(layers: PathBuf, own: PathBuf) -> Self {
-        for name in ["usr", "etc", "var", "run", "work"] {
-            let folder = own.join(name);
-            fs::create_dir_all(&folder).expect("a temporary folder");
-            // Users other than root have to pass through them.
-            for folder in [&own, &folder] {
-                let open = fs::Permissions::from_mode(0o755);
-                fs::set_permissions(folder, open).expect("a writable folder");
-            }
+        // Users other than root have to pass through the folders.
+        for name in ["", "usr", "etc", "var", "run", "work"] {
+            create_folder(&own.join(name), 0o755);
         }
         Self { layers, own }
     }
@@ -90,10 +74,6 @@ impl Enclosure {
     }
 
     /// Replaces the file with this path, before any program runs.
-    ///
-    /// # Panics
-    ///
-    /// If the disk is full.
     pub fn write(&self, path: &str, text: &str) {
         let file = self.file(path);
         let folder = file.parent().expect("files are in folders");
@@ -101,58 +81,32 @@ impl Enclosure {
         fs::write(file, text).expect("a temporary folder");
     }
 
-    /// Starts a program whose output goes to `output`. The whole enclosure ends with it.
-    ///
-    /// # Panics
-    ///
-    /// If it cannot be started.
-    pub fn start(&self, words: &[&str], output: &Path) -> EnclosedProgram {
-        let file = fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(output)
-            .expect("a temporary folder");
-        let mut command = self.command(words);
-        command
-            .stdin(Stdio::null())
-            .stdout(file.try_clone().expect("files can be shared"))
-            .stderr(file);
-        EnclosedProgram(Process::start::<&str>(&mut command, &[]))
+    /// Starts a program. The whole enclosure ends with it.
+    pub(crate) fn start(&self, words: &[&str]) -> EnclosedProgram {
+        let process = Process::start(&mut self.command(words), &self.own.join("output"));
+        EnclosedProgram {
+            process: process.expect("the program starts"),
+            enclosure: self.clone(),
+        }
     }
 
-    /// Starts a server and waits until it listens on this port of the loopback.
-    ///
-    /// # Panics
-    ///
-    /// With the server's output, if it ends or does not listen within a minute.
+    /// Starts a server, and waits until it listens on this port of the loopback.
     #[track_caller]
-    pub fn serve(&self, words: &[&str], output: &Path, port: u16) -> EnclosedProgram {
-        let server = self.start(words, output);
-        let deadline = Deadline::after(START_TIMEOUT);
-        let said = || String::from_utf8_lossy(&fs::read(output).unwrap_or_default()).into_owned();
-        while !listens(port) {
-            // Polls, since a server does not notify its parent when it is ready.
-            let ended = server.wait(Duration::from_millis(10));
-            assert!(ended.is_none(), "{words:?} ended: {ended:?}\n{}", said());
-            assert!(!deadline.passed(), "{words:?} does not listen:\n{}", said());
-        }
+    pub fn serve(&self, words: &[&str], port: u16) -> EnclosedProgram {
+        let server = self.start(words);
+        server.process.wait_for_port(port).expect(words[0]);
         server
     }
 
     /// Runs a program to its end in an enclosure of its own.
-    ///
-    /// # Panics
-    ///
-    /// If it cannot be started or does not end within `limit`.
     #[track_caller]
-    pub fn run(&self, words: &[&str], limit: Duration) -> ProgramResult {
-        run(&mut self.command(words), b"", limit)
+    pub fn run(&self, words: &[&str]) -> ProgramResult {
+        run(&mut self.command(words), b"", COMMAND_TIMEOUT)
     }
 
     fn command(&self, words: &[&str]) -> Command {
-        // All processes die with the thread that starts them, even if the tests are killed.
-        let mut command = without_settings(Command::new("setpriv"));
-        command.args(["--pdeathsig", "KILL", "--", "unshare", "--mount", "--pid"]);
+        let mut command = supervised("unshare");
+        command.args(["--mount", "--pid"]);
         command.args(["--fork", "--kill-child", "--mount-proc", "--"]);
         command.args(["sh", "-euc", ENTER, "enter"]);
         command.arg(&self.layers).arg(&self.own).args(words);
@@ -163,38 +117,23 @@ impl Enclosure {
 
 /// An enclosure with a running program; dropping it kills all processes there.
 #[derive(Debug)]
-pub struct EnclosedProgram(Process);
+pub struct EnclosedProgram {
+    /// The process with which the whole enclosure ends. Its log has the output of the program.
+    pub process: Process,
+    /// The files of the program.
+    pub enclosure: Enclosure,
+}
 
 impl EnclosedProgram {
     /// Runs another program in the enclosure, to its end.
-    ///
-    /// # Panics
-    ///
-    /// If it cannot be started or does not end within `limit`.
     #[track_caller]
-    pub fn run(&self, words: &[&str], limit: Duration) -> ProgramResult {
-        let id = self.0.id();
+    pub fn run(&self, words: &[&str]) -> ProgramResult {
+        let id = self.process.id();
         let children = fs::read_to_string(format!("/proc/{id}/task/{id}/children"));
         let child = children.unwrap_or_default().trim().to_owned();
         let mut command = without_settings(Command::new("nsenter"));
         command.args(["--mount", "--pid", "--target", &child, "--wd=/", "--"]);
         command.args(words).env("LC_ALL", "C.UTF-8");
-        run(&mut command, b"", limit)
-    }
-
-    /// The exit status of the program, if it ends within `limit`.
-    pub fn wait(&self, limit: Duration) -> Option<std::process::ExitStatus> {
-        self.0.wait(limit)
-    }
-
-    /// Kills all processes of the enclosure, whatever they are doing.
-    ///
-    /// # Panics
-    ///
-    /// If the system does not kill them within a minute.
-    pub fn kill(&self) {
-        self.0.kill();
-        let ended = self.0.wait(Duration::from_mins(1));
-        ended.expect("killed within a minute");
+        run(&mut command, b"", COMMAND_TIMEOUT)
     }
 }

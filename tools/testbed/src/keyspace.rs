@@ -18,10 +18,6 @@ use crate::settings::{self, CassandraCluster};
 /// How long a cluster may take to empty the tables of a keyspace.
 const TRUNCATE_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// How long a cluster may take to create the tables: each one is on the disks of all nodes before
-/// the next one is created.
-pub(crate) const SCHEMA_TIMEOUT: Duration = Duration::from_mins(6);
-
 /// A keyspace that is reserved for one server as long as this value exists.
 #[derive(Debug)]
 pub struct Keyspace {

@@ -1,30 +1,34 @@
-//! The common parts of the end-to-end tests: the real binary, unusual messages, and processes that
-//! end.
+//! Starts cassmail and other programs, for the end-to-end tests and for `lab`.
 //!
-//! The tests in `tests/clients` start `cassmail serve --dev` on free ports, let real clients send
-//! or fetch messages, and compare octets. The clients, and what each is known to change, are in the
-//! tests.
+//! | job | here |
+//! |---|---|
+//! | start, watch and end a program | [`Process`], [`run()`]; with its own system, [`Enclosure`] |
+//! | run cassmail | [`Cassmail`]; with ports, folder and store for a test, [`Server`] |
+//! | run other servers | [`Postfix`], [`Dovecot`], [`Pebble`], [`serve_smtp`], [`NameServer`] |
+//! | talk to a server | [`Conversation`], [`Maildrop`], [`http_request`] |
+//! | wait | [`Wait`] |
+//! | send unusual messages and compare them | [`Message`], [`delivery`] |
 //!
-//! The tests that need no other program are in `crates/cassmail/tests/e2e`.
+//! This crate uses no crate of the product. Its users test the binary, and what they expect is
+//! written down a second time, on purpose. For the same reason it has its own small and strict SMTP
+//! sender and POP3 reader, with which clients are compared.
 //!
-//! The tests use no crate of cassmail except the reader of transcripts and the cases for sending.
-//! They test the binary, and what they expect is written down a second time, on purpose. For the
-//! same reason this crate has its own small and strict SMTP sender and POP3 reader, with which
-//! clients are compared.
-//!
-//! There are no sleeps and no retries, and no test trusts the exit code of a client where it can
-//! compare octets.
-//!
-//! Read [`Message`] and [`Server`] first, then [`delivery`].
+//! A function that returns no `Result` panics if it fails or reaches its time limit.
+
+#![expect(clippy::missing_panics_doc, reason = "a panic is how a test fails")]
 
 pub mod delivery;
 pub mod settings;
+pub mod usage;
 
+mod cassmail;
 mod configuration;
 mod corpus;
-mod deadline;
+mod dovecot;
 mod enclosure;
+mod files;
 mod http;
+mod instance;
 mod keyspace;
 mod later;
 mod machine;
@@ -33,17 +37,24 @@ mod name_server;
 mod pebble;
 mod pop3;
 mod ports;
+mod postfix;
 mod process;
 mod receiver;
+mod run;
 mod server;
 mod smtp;
+mod smtp_server;
+mod wait;
 mod wire;
 
+pub use cassmail::{Cassmail, Readiness};
 pub use configuration::{Configuration, write_certificate};
 pub use corpus::{Message, generated, large, letter, refused, written};
-pub use deadline::Deadline;
-pub use enclosure::{EnclosedProgram, Enclosure, layers, listens};
-pub use http::{ask, ask_with};
+pub use dovecot::Dovecot;
+pub use enclosure::{EnclosedProgram, Enclosure, layers};
+pub use files::{create_folder, read_log, set_mode, tail};
+pub use http::{ask, ask_with, http_request, monitoring_page};
+pub use instance::Instance;
 pub use keyspace::Keyspace;
 pub use later::faketime;
 pub use machine::Machine;
@@ -51,9 +62,19 @@ pub use manual::{ManualStep, is_alike, manual_section, manual_steps};
 pub use name_server::{NameServer, Record, serve_names};
 pub use pebble::Pebble;
 pub use pop3::Maildrop;
-pub use ports::{Port, free_address, free_offset, free_port};
-pub use process::{GETMAIL, Process, ProgramResult, installed, run};
+pub use ports::{Port, free_address, free_offset, free_port, listens};
+pub use postfix::Postfix;
+pub use process::{Process, STARTUP, supervised};
 pub use receiver::MailReceiver;
+pub use run::{GETMAIL, ProgramResult, installed, run};
 pub use server::{ACCOUNTS, Options, PASSWORD, Server};
 pub use smtp::{Conversation, stuffed};
+pub use smtp_server::{SmtpEvent, field_value, serve_smtp};
+pub use wait::Wait;
 pub use wire::{Wire, without_verification};
+
+/// Prints a line directly, since the test runner shows no output of passed tests.
+pub fn say(line: &str) {
+    use std::io::Write as _;
+    drop(writeln!(std::io::stderr(), "{line}"));
+}

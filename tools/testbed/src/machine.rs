@@ -2,12 +2,8 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::time::Duration;
 
-use crate::{Deadline, EnclosedProgram, Enclosure, ProgramResult};
-
-/// The time limit of each command. The longest loads snapshots into Cassandra.
-const COMMAND_TIMEOUT: Duration = Duration::from_mins(12);
+use crate::{EnclosedProgram, Enclosure, ProgramResult, STARTUP};
 
 /// Keeps the network open, and says which process has it.
 const BEGIN: &str = "ip link set lo up
@@ -29,46 +25,25 @@ const TERMINAL: &str = include_str!("terminal.py");
 #[derive(Debug)]
 pub struct Machine {
     home: EnclosedProgram,
-    enclosure: Enclosure,
 }
 
 impl Machine {
     /// Starts it with the programs and files of the enclosure.
-    ///
-    /// # Panics
-    ///
-    /// With its output, if it does not start within minutes.
-    pub fn start(enclosure: Enclosure) -> Self {
-        let output = enclosure.file("/run/output");
-        let words = ["unshare", "--net", "--", "sh", "-euc", BEGIN];
-        let home = enclosure.start(&words, &output);
-        let deadline = Deadline::after(COMMAND_TIMEOUT);
-        while !enclosure.file("/run/home").exists() {
-            // Polls, since a program does not notify its parent when it is ready.
-            let ended = home.wait(Duration::from_millis(10));
-            let said = || fs::read_to_string(&output).unwrap_or_default();
-            assert!(ended.is_none(), "{ended:?}\n{}", said());
-            assert!(!deadline.passed(), "{}", said());
-        }
-        Self { home, enclosure }
+    pub fn start(enclosure: &Enclosure) -> Self {
+        let home = enclosure.start(&["unshare", "--net", "--", "sh", "-euc", BEGIN]);
+        let has_network = || enclosure.file("/run/home").exists();
+        let started = home.process.wait_until(STARTUP, has_network);
+        started.expect("the machine starts");
+        Self { home }
     }
 
     /// Runs lines of a shell as root. The first that fails ends them.
-    ///
-    /// # Panics
-    ///
-    /// If they take longer than minutes.
     #[track_caller]
     pub fn run(&self, lines: &str) -> ProgramResult {
-        self.home
-            .run(&["sh", "-euc", TYPED, "sh", lines], COMMAND_TIMEOUT)
+        self.home.run(&["sh", "-euc", TYPED, "sh", lines])
     }
 
     /// Runs lines that have to succeed; returns what they print.
-    ///
-    /// # Panics
-    ///
-    /// If they fail.
     #[track_caller]
     pub fn typed(&self, lines: &str) -> String {
         String::from_utf8(self.run(lines).assert_success().stdout).expect("text")
@@ -76,10 +51,6 @@ impl Machine {
 
     /// Types a line into a terminal, and the answers to its questions. Its standard output is what
     /// the terminal shows.
-    ///
-    /// # Panics
-    ///
-    /// If they fail.
     #[track_caller]
     pub fn run_in_terminal(&self, folder: &str, line: &str, answers: &[&str]) -> ProgramResult {
         fs::write(self.file("/run/terminal.py"), TERMINAL).expect("free disk space");
@@ -94,6 +65,6 @@ impl Machine {
 
     /// What the machine has as this file.
     pub fn file(&self, path: &str) -> PathBuf {
-        self.enclosure.file(path)
+        self.home.enclosure.file(path)
     }
 }

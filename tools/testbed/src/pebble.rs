@@ -1,14 +1,13 @@
 //! The certificate authority for tests of Let's Encrypt, pebble, on the loopback.
 
-use std::fs::{self, File};
-use std::net::{Ipv4Addr, TcpStream};
+use std::fs;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::{Deadline, Process, free_port, run, write_certificate};
+use crate::{Process, free_port, run, supervised, write_certificate};
 
 const TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -23,10 +22,6 @@ pub struct Pebble {
 impl Pebble {
     /// Starts it. It asks the name server at one port of the loopback, and fetches the answers to
     /// its challenges from the other.
-    ///
-    /// # Panics
-    ///
-    /// If it does not start.
     pub fn start(name_server: u16, challenge_port: u16) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let file = |name| folder.path().join(name);
@@ -44,23 +39,18 @@ impl Pebble {
             key.display()
         );
         fs::write(file("pebble.json"), configuration).expect("free disk space");
-        let log = File::create(file("log")).expect("free disk space");
-        let mut command = Command::new("pebble");
+
+        let mut command = supervised("pebble");
         command.arg("-config").arg(file("pebble.json"));
         command
             .env("PEBBLE_VA_NOSLEEP", "1")
             .env("PEBBLE_AUTHZREUSE", "0");
         // By default it refuses nonces by chance, and now and then three in a row.
         command.env("PEBBLE_WFE_NONCEREJECT", "0");
-        command.stderr(log.try_clone().expect("an open file"));
-        command.stdin(Stdio::null()).stdout(log);
-        let name_server = format!("127.0.0.1:{name_server}");
-        let process = Process::start(&mut command, &["-dnsserver", &name_server]);
-        let deadline = Deadline::after(TIMEOUT);
-        let listens = |port| TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok();
-        while !listens(port) || !listens(management) {
-            let ended = process.wait(Duration::from_millis(20));
-            assert!(ended.is_none() && !deadline.passed(), "pebble: {ended:?}");
+        command.args(["-dnsserver", &format!("127.0.0.1:{name_server}")]);
+        let process = Process::start(&mut command, &file("log")).expect("pebble starts");
+        for port in [port, management] {
+            process.wait_for_port(port).expect("pebble listens");
         }
         let mut fetch = Command::new("curl");
         fetch

@@ -1,10 +1,11 @@
 //! Chooses ports and addresses of the loopback, so that tests do not use the same ones.
 
 use std::fs::File;
-use std::io::ErrorKind;
-use std::net::{Ipv4Addr, TcpListener};
+use std::io::{ErrorKind, Read as _};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, AtomicU16, Ordering};
+use std::time::Duration;
 
 /// The listeners of development mode; each value is the port without the offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -130,6 +131,21 @@ pub fn free_address(port: u16) -> Option<Ipv4Addr> {
             Err(_) => {}
         }
     }
+}
+
+/// Whether a server listens on a port of the loopback.
+pub fn listens(port: u16) -> bool {
+    TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
+}
+
+/// Whether a server sends a greeting on this port.
+pub(crate) fn greets(port: u16) -> bool {
+    let Ok(mut stream) = TcpStream::connect((Ipv4Addr::LOCALHOST, port)) else {
+        return false;
+    };
+    let mut greeting = [0; 3];
+    let waited = stream.set_read_timeout(Some(Duration::from_secs(10)));
+    waited.is_ok() && stream.read_exact(&mut greeting).is_ok() && &greeting == b"220"
 }
 
 /// The number of this process, which holds a lock on its ports until it ends.

@@ -1,115 +1,51 @@
-//! Runs other programs. Each has a time limit and ends before the test does.
+//! Starts, watches and ends a process.
 
-use std::ffi::OsStr;
-use std::io::{Read, Write};
-use std::os::unix::process::CommandExt;
+use std::fs::File;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Arc, Condvar, Mutex};
-use std::thread::{self, JoinHandle};
+use std::sync::{Arc, Condvar, LazyLock, Mutex};
+use std::thread;
 use std::time::Duration;
 
+use anyhow::{Context as _, Result, bail, ensure};
 use rustix::io::Errno;
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
+use rustix::process::{
+    Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid,
+};
 
-/// The result of a program.
-#[derive(Debug)]
-pub struct ProgramResult {
-    /// The exit status.
-    pub status: ExitStatus,
-    /// The standard output.
-    pub stdout: Vec<u8>,
-    /// The standard error, as text.
-    pub stderr: String,
-}
+use crate::{Wait, installed, listens, read_log, settings, tail};
 
-impl ProgramResult {
-    /// Returns the result if the program succeeded.
-    ///
-    /// # Panics
-    ///
-    /// With the output of the program, if it failed.
-    #[track_caller]
-    #[expect(
-        clippy::return_self_not_must_use,
-        reason = "often all that counts is that it succeeded"
-    )]
-    pub fn assert_success(self) -> Self {
-        let stdout = String::from_utf8_lossy(&self.stdout);
-        assert!(
-            self.status.success(),
-            "{}\n{stdout}\n{}",
-            self.status,
-            self.stderr
-        );
-        self
+/// For what a program does right after its start, also on a busy machine.
+pub const STARTUP: Wait = Wait::up_to(Duration::from_mins(2)).every(Duration::from_millis(10));
+
+/// Time limit for the end of a killed process, which finishes its writes to the disk first.
+const KILL_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// A command with a process group of its own, and without the variables of cassmail. Where
+/// `setpriv` (util-linux) is installed, the program dies with the thread that starts it, even if
+/// the tests are killed and nothing is dropped.
+pub fn supervised(program: impl AsRef<Path>) -> Command {
+    static HAS_SETPRIV: LazyLock<bool> = LazyLock::new(|| installed("setpriv"));
+    let mut command = Command::new(program.as_ref());
+    if *HAS_SETPRIV {
+        command = Command::new("setpriv");
+        command.args(["--pdeathsig", "KILL", "--"]);
+        command.arg(program.as_ref());
     }
+    command.process_group(0);
+    settings::without_settings(command)
 }
 
-/// Runs a program to its end, with `input` as its standard input.
+/// A running program; dropping this value kills it.
 ///
-/// # Panics
-///
-/// If it cannot be started, or takes longer than `limit`; then it is killed.
-#[track_caller]
-pub fn run(command: &mut Command, input: &[u8], limit: Duration) -> ProgramResult {
-    command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child = start(command);
-    let writer = feed(&mut child, input.to_vec());
-    let stdout = drain(child.stdout.take().expect("standard output is a pipe"));
-    let stderr = drain(child.stderr.take().expect("standard error is a pipe"));
-    let process = Process::new(child);
-    let status = process.wait(limit);
-    let status = status.unwrap_or_else(|| panic!("no end within {limit:?}: {command:?}"));
-    writer.join().expect("writers do not panic");
-    let stdout = stdout.join().expect("readers do not panic");
-    let stderr = stderr.join().expect("readers do not panic");
-    ProgramResult {
-        status,
-        stdout,
-        stderr: String::from_utf8_lossy(&stderr).into_owned(),
-    }
-}
-
-/// The command line of getmail, with a guard against a race in it; the script says which.
-pub const GETMAIL: [&str; 3] = ["/usr/bin/python3", "-c", include_str!("getmail.py")];
-
-/// Whether the shell finds a program.
-pub fn installed(program: &str) -> bool {
-    let ask = Command::new("sh")
-        .arg("-c")
-        .arg(format!("command -v {program}"))
-        .output();
-    ask.is_ok_and(|found| found.status.success())
-}
-
-#[track_caller]
-fn start(command: &mut Command) -> Child {
-    let child = command.process_group(0).spawn();
-    child.unwrap_or_else(|error| panic!("{}: {error}", command.get_program().display()))
-}
-
-fn feed(child: &mut Child, input: Vec<u8>) -> JoinHandle<()> {
-    let mut stdin = child.stdin.take().expect("standard input is a pipe");
-    // The exit code shows whether a program has read its whole input.
-    thread::spawn(move || drop(stdin.write_all(&input)))
-}
-
-fn drain(mut from: impl Read + Send + 'static) -> JoinHandle<Vec<u8>> {
-    thread::spawn(move || {
-        let mut all = Vec::new();
-        drop(from.read_to_end(&mut all));
-        all
-    })
-}
-
-/// A running program. When it ends, all processes that it has started are killed; dropping this
-/// value kills all of them.
+/// If its command has `process_group(0)`, each signal reaches its children too, and they are killed
+/// when it ends. Otherwise it stays in the caller's group, so that Ctrl-C ends both.
 #[derive(Debug)]
 pub struct Process {
-    group: Pid,
+    name: String,
+    pid: Pid,
+    log: Option<PathBuf>,
     end: Arc<ProgramEnd>,
 }
 
@@ -121,34 +57,82 @@ struct ProgramEnd {
 }
 
 impl Process {
-    /// Starts a program whose output goes where `command` says.
-    ///
-    /// # Panics
-    ///
-    /// If it cannot be started.
-    #[track_caller]
-    pub fn start<S: AsRef<OsStr>>(command: &mut Command, arguments: &[S]) -> Self {
-        Self::new(start(command.args(arguments)))
+    /// Starts a program without input. Its output and errors are appended to `log`.
+    pub fn start(command: &mut Command, log: &Path) -> Result<Self> {
+        Self::start_with(command, Stdio::null(), log, log)
     }
 
-    fn new(child: Child) -> Self {
-        let group = Pid::from_child(&child);
+    /// Starts a program whose output is appended to `output`, and its errors to `log`.
+    pub fn start_with(
+        command: &mut Command,
+        input: Stdio,
+        output: &Path,
+        log: &Path,
+    ) -> Result<Self> {
+        command.stdout(append_to(output)?).stderr(append_to(log)?);
+        let mut process = Self::spawn(command.stdin(input))?;
+        process.log = Some(log.to_owned());
+        Ok(process)
+    }
+
+    /// Starts a program with the input and output that `command` has.
+    pub fn spawn(command: &mut Command) -> Result<Self> {
+        Ok(Self::watch(spawn_child(command)?, command))
+    }
+
+    pub(crate) fn watch(child: Child, command: &Command) -> Self {
+        let pid = Pid::from_child(&child);
         let end = Arc::new(ProgramEnd::default());
         let watched = Arc::clone(&end);
-        thread::spawn(move || reap(child, group, &watched));
-        Self { group, end }
+        thread::spawn(move || reap(child, pid, &watched));
+        Self {
+            name: command.get_program().display().to_string(),
+            pid,
+            log: None,
+            end,
+        }
     }
 
-    /// The process ID.
-    pub fn id(&self) -> i32 {
-        self.group.as_raw_nonzero().get()
+    /// The process ID, as a number.
+    pub fn id(&self) -> u32 {
+        self.pid.as_raw_nonzero().get().cast_unsigned()
+    }
+
+    /// The process ID, for system calls.
+    pub fn pid(&self) -> Pid {
+        self.pid
+    }
+
+    /// The log so far; empty if the program was started without one.
+    pub fn log(&self) -> String {
+        self.log.as_deref().map(read_log).unwrap_or_default()
+    }
+
+    /// Waits until the condition is true. Fails at the time limit, or as soon as the program ends.
+    pub fn wait_until(&self, wait: Wait, mut condition: impl FnMut() -> bool) -> Result<()> {
+        let waited = wait.until_ok(|| match self.wait(Duration::ZERO) {
+            _ if condition() => Ok(None),
+            Some(status) => Ok(Some(status)),
+            None => Err(()),
+        });
+        match waited {
+            Ok(None) => Ok(()),
+            Ok(Some(status)) => bail!(self.failure(&format!("ended with {status}"))),
+            Err(()) => bail!(self.failure("was not ready in time")),
+        }
+    }
+
+    /// Waits until the program listens on this port of the loopback.
+    pub fn wait_for_port(&self, port: u16) -> Result<()> {
+        self.wait_until(STARTUP, || listens(port))
+    }
+
+    /// Waits until the log contains these words.
+    pub fn wait_for_log(&self, words: &str) -> Result<()> {
+        self.wait_until(STARTUP, || self.log().contains(words))
     }
 
     /// The exit status, if the program ends within `limit`.
-    ///
-    /// # Panics
-    ///
-    /// If the thread that waits for the end has panicked.
     pub fn wait(&self, limit: Duration) -> Option<ExitStatus> {
         let status = self.end.status.lock().expect(NOT_POISONED);
         let waited = self
@@ -158,27 +142,61 @@ impl Process {
         *waited.expect(NOT_POISONED).0
     }
 
-    /// Asks it to end (SIGTERM).
+    /// Whether the program has ended.
+    pub fn has_ended(&self) -> bool {
+        self.wait(Duration::ZERO).is_some()
+    }
+
+    /// Waits for the exit status; fails at the time limit.
+    pub fn finish(&self, limit: Duration) -> Result<ExitStatus> {
+        let status = self.wait(limit);
+        status.with_context(|| self.failure(&format!("did not end within {limit:?}")))
+    }
+
+    /// Waits for the end; fails at the time limit, or if the program has failed.
+    pub fn succeed(&self, limit: Duration) -> Result<()> {
+        let status = self.finish(limit)?;
+        ensure!(
+            status.success(),
+            self.failure(&format!("ended with {status}"))
+        );
+        Ok(())
+    }
+
+    /// Asks the program to end (SIGTERM), and returns at once.
     pub fn terminate(&self) {
         self.signal(Signal::TERM);
     }
 
-    /// Asks it to reload its configuration (SIGHUP).
-    pub fn hang_up(&self) {
-        self.signal(Signal::HUP);
-    }
-
-    /// Ends it at once (SIGKILL).
+    /// Kills the program (SIGKILL), and waits until it is dead.
     pub fn kill(&self) {
         self.signal(Signal::KILL);
+        self.wait(KILL_TIMEOUT);
     }
 
-    fn signal(&self, signal: Signal) {
+    /// Sends a signal, unless the program has ended.
+    pub fn signal(&self, signal: Signal) {
         let status = self.end.status.lock().expect(NOT_POISONED);
-        if status.is_none() {
-            let _ = kill_process_group(self.group, signal);
+        // A group with this ID exists only if the program leads it.
+        if status.is_none() && kill_process_group(self.pid, signal).is_err() {
+            let _ = kill_process(self.pid, signal);
         }
     }
+
+    fn failure(&self, event: &str) -> String {
+        let tail = self.log.as_deref().map(tail).unwrap_or_default();
+        format!("{} {event}\n{tail}", self.name)
+    }
+}
+
+pub(crate) fn spawn_child(command: &mut Command) -> Result<Child> {
+    let child = command.spawn();
+    child.with_context(|| format!("failed to start {}", command.get_program().display()))
+}
+
+fn append_to(path: &Path) -> Result<File> {
+    let opened = File::options().create(true).append(true).open(path);
+    opened.with_context(|| format!("failed to open {}", path.display()))
 }
 
 const NOT_POISONED: &str = "no thread panics while it holds the lock";
@@ -202,44 +220,29 @@ impl Drop for Process {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read as _;
+
     use super::*;
 
     #[test]
-    fn a_program_gets_its_input_and_gives_its_output() {
-        let ended =
-            run(&mut Command::new("cat"), b"octets", Duration::from_secs(10)).assert_success();
-        assert_eq!(ended.stdout, b"octets");
+    fn a_program_in_the_group_of_the_caller_is_killed_alone() {
+        let sleep = Process::spawn(Command::new("sleep").arg("1000")).unwrap();
+        assert!(sleep.finish(Duration::from_millis(20)).is_err());
+        sleep.kill();
+        let error = sleep.wait_until(STARTUP, || false).unwrap_err();
+        assert!(error.to_string().contains("SIGKILL"), "{error}");
     }
 
     #[test]
     fn child_processes_end_with_their_program() {
         let mut command = Command::new("sh");
-        command.stdout(Stdio::piped());
-        let mut child = start(command.args(["-c", "sleep 1000 & sleep 1000"]));
+        command.stdout(Stdio::piped()).process_group(0);
+        let mut child = spawn_child(command.args(["-c", "sleep 1000 & sleep 1000"])).unwrap();
         let mut stdout = child.stdout.take().unwrap();
-        drop(Process::new(child));
+        drop(Process::watch(child, &command));
         let mut nothing = Vec::new();
         // The pipe ends when the last process that has it open has ended.
         stdout.read_to_end(&mut nothing).unwrap();
         assert_eq!(nothing, b"");
-    }
-
-    #[test]
-    fn background_processes_of_a_program_are_killed() {
-        let mut command = Command::new("sh");
-        // The pipe would stay open as long as the second program has it.
-        let left = "sleep 1000 & exit 3";
-        let ended = run(command.args(["-c", left]), b"", Duration::from_secs(10));
-        assert_eq!(ended.status.code(), Some(3));
-    }
-
-    #[test]
-    #[should_panic(expected = "no end within")]
-    fn a_program_that_does_not_end_in_time_is_a_failure() {
-        run(
-            Command::new("sleep").arg("1000"),
-            b"",
-            Duration::from_millis(50),
-        );
     }
 }

@@ -6,8 +6,6 @@ use std::process::Command;
 
 use tempfile::NamedTempFile;
 
-use crate::installed;
-
 /// The binary under test: `CASSMAIL_BIN`, or the `cassmail` that cargo built with these tests.
 ///
 /// # Panics
@@ -196,23 +194,6 @@ pub fn store_keeps() -> bool {
 /// service of the current user.
 pub fn command() -> Command {
     without_settings(Command::new(binary()))
-}
-
-/// A [`command`] for a server. The server dies with the thread that starts it, even if the tests
-/// are killed and nothing is dropped. Without `setpriv` (util-linux), such a server would go on
-/// running.
-pub fn server_command() -> Command {
-    server_command_of(&binary())
-}
-
-/// A [`server_command`] for this binary.
-pub fn server_command_of(binary: &Path) -> Command {
-    if !installed("setpriv") {
-        return without_settings(Command::new(binary));
-    }
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", "--"]).arg(binary);
-    without_settings(command)
 }
 
 /// The load generator, which is built with the binary.

@@ -171,7 +171,6 @@ impl Conversation {
 }
 
 /// The message with stuffed dots, without the end of data (RFC 5321 4.5.2).
-#[expect(clippy::missing_panics_doc, reason = "reading a slice cannot fail")]
 pub fn stuffed(message: &[u8]) -> Vec<u8> {
     let mut wire = Vec::with_capacity(message.len() + 64);
     let mut rest = message;

@@ -236,7 +236,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
     ),
     ("cassmail-features", &[], &[]),
     ("xtask", &[], &["tokio", "fjall", "scylla", "axum", "rcgen"]),
-    ("lab", &[], &["tokio", "fjall", "scylla", "axum"]),
+    ("lab", &["testbed"], &["tokio", "fjall", "scylla", "axum"]),
 ];
 
 /// External crates that a pure crate must not use: I/O, clocks, a runtime, storage formats,

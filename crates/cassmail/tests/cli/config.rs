@@ -1,7 +1,8 @@
 //! `config`, and errors in configurations, which every command reports in the same way.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
+
+use cassmail_testbed::set_mode;
 
 use crate::run::{ServerFolder, cassmail, run, run_with};
 
@@ -161,7 +162,7 @@ fn with_tls() -> ServerFolder {
 fn write(server: &ServerFolder, name: &str, text: &str, mode: u32) {
     let path = server.path(name);
     fs::write(&path, text).unwrap();
-    fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+    set_mode(path, mode);
 }
 
 /// The error of both the check and the start, without the path of the folder.

@@ -1,7 +1,8 @@
 //! `domain set --old-server`: first logins are checked on another server, and import the mailbox.
 
 use std::net::SocketAddr;
-use std::os::unix::fs::PermissionsExt as _;
+
+use cassmail_testbed::set_mode;
 
 use crate::old_server::{Fault, OLD_PASSWORD, OldServer};
 use crate::run::{ServerFolder, talk};
@@ -157,7 +158,7 @@ fn an_old_server_may_have_a_certificate_of_the_configured_authorities() {
     let [certificate, key] = ["certificate", "key"].map(|name| files.path().join(name));
     std::fs::write(&certificate, made.cert.pem()).unwrap();
     std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
-    std::fs::set_permissions(&key, std::fs::Permissions::from_mode(0o600)).unwrap();
+    set_mode(&key, 0o600);
     let (certificate, key) = (certificate.display(), key.display());
     let with_ann = |settings: &str, password: &str| {
         let server = ServerFolder::running(&format!("{MEMORY}{settings}"));

@@ -2,9 +2,11 @@
 
 use std::net::SocketAddr;
 
+use cassmail_testbed::{Process, STARTUP};
+
 use crate::directory::{CommandTarget, SERVED, on_each_way};
 use crate::old_server::{OLD_PASSWORD, OldServer};
-use crate::run::{ServerFolder, ServerProcess, talk};
+use crate::run::{ServerFolder, talk};
 
 on_each_way!(
     a_quota_is_set_and_shown
@@ -230,9 +232,11 @@ fn an_import_that_was_killed_is_completed_by_the_next_one() {
     ];
     for stored in [1, 50, 100] {
         let mut import = server.command(&words);
-        let mut import = ServerProcess::begin(&mut import, &server.path("import.log"));
+        let import = Process::start(&mut import, &server.path("import.log")).unwrap();
         // On a fast machine it may end before it is killed.
-        import.ended_or(|_| unique_ids(&server).len() >= stored);
+        STARTUP.until("the import", || {
+            import.has_ended() || unique_ids(&server).len() >= stored
+        });
         drop(import);
     }
     server.run(&words).done();

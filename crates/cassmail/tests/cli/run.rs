@@ -2,22 +2,21 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::thread::sleep;
+use std::path::PathBuf;
+use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
+use cassmail_testbed::{Cassmail, Process, Readiness};
 use tempfile::TempDir;
 
-/// Conditions are polled at most this number of times, with this pause: 30 seconds in all.
-const MAX_POLLS: usize = 3000;
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const BINARY: &str = env!("CARGO_BIN_EXE_cassmail");
+
+/// Time limit for the end of a server.
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The binary, without the environment of the tests.
 pub(crate) fn cassmail(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cassmail"));
+    let mut command = Command::new(BINARY);
     command.env_clear().args(arguments);
     command
 }
@@ -32,15 +31,11 @@ pub(crate) struct CommandResult {
 
 /// Runs a command to its end, with this on its standard input.
 pub(crate) fn run_with(command: &mut Command, input: &[u8]) -> CommandResult {
-    let piped = command.stdin(Stdio::piped()).stdout(Stdio::piped());
-    let mut child = piped.stderr(Stdio::piped()).spawn().unwrap();
-    // A command that refuses its arguments does not read its input.
-    let _ = child.stdin.take().unwrap().write_all(input);
-    let result = child.wait_with_output().unwrap();
+    let result = cassmail_testbed::run(command, input, Cassmail::TIMEOUT);
     CommandResult {
         code: result.status.code(),
         stdout: String::from_utf8(result.stdout).unwrap(),
-        stderr: String::from_utf8(result.stderr).unwrap(),
+        stderr: result.stderr,
     }
 }
 
@@ -76,8 +71,10 @@ impl CommandResult {
 
 /// A folder with the configuration of a service, which may be running.
 pub(crate) struct ServerFolder {
+    /// Fields are dropped in their order, so it ends before its folder is removed.
+    process: Option<Process>,
+    pub(crate) cassmail: Cassmail,
     pub(crate) folder: TempDir,
-    process: Option<ServerProcess>,
 }
 
 impl ServerFolder {
@@ -86,10 +83,12 @@ impl ServerFolder {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path().join("data");
         let text = format!("data_dir = '{}'\n{more}", data.display());
-        std::fs::write(folder.path().join("cassmail.toml"), text).unwrap();
+        let mut cassmail = Cassmail::new(BINARY.into(), folder.path(), |_| cassmail(&[]));
+        cassmail.configure(&text).unwrap();
         Self {
-            folder,
             process: None,
+            cassmail,
+            folder,
         }
     }
 
@@ -102,9 +101,15 @@ impl ServerFolder {
 
     /// Starts the service.
     pub(crate) fn start(&mut self) {
-        let mut serve = self.command(&["serve"]);
-        let socket = self.path("data/admin.sock");
-        self.process = Some(ServerProcess::start(&mut serve, &self.path("log"), &socket));
+        self.process = Some(self.serve(&mut self.command(&["serve"]), "data"));
+    }
+
+    /// Starts a server with an empty log, and waits for its admin socket in the folder `run_dir`.
+    pub(crate) fn serve(&self, command: &mut Command, run_dir: &str) -> Process {
+        std::fs::write(self.path("log"), "").unwrap();
+        let socket = self.path(run_dir).join("admin.sock");
+        let readiness = Readiness::AdminSocket(&socket);
+        self.cassmail.serve(command, readiness).unwrap()
     }
 
     /// A path in the folder.
@@ -114,9 +119,7 @@ impl ServerFolder {
 
     /// A command with this configuration.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = cassmail(arguments);
-        command.arg("--config").arg(self.path("cassmail.toml"));
-        command
+        self.cassmail.command(arguments)
     }
 
     /// Runs one.
@@ -131,103 +134,29 @@ impl ServerFolder {
 
     /// The log of the service, once it contains this text.
     pub(crate) fn log_with(&mut self, said: &str) -> String {
-        let process = self.process.as_mut().unwrap();
-        process.wait_for(|log| log.contains(said));
+        let process = self.process.as_ref().unwrap();
+        process.wait_for_log(said).unwrap();
         process.log()
     }
 
     /// Stops the service as systemd does; returns its exit code and its log.
     pub(crate) fn stop(&mut self) -> (Option<i32>, String) {
-        self.process.take().unwrap().stop()
+        let process = self.process.take().unwrap();
+        (stop(&process), process.log())
     }
 }
 
-/// A service that runs until the test ends.
-pub(crate) struct ServerProcess {
-    child: Child,
-    log: PathBuf,
+/// Waits for the end of a server.
+#[track_caller]
+pub(crate) fn exit_status(process: &Process) -> ExitStatus {
+    process.finish(STOP_TIMEOUT).unwrap()
 }
 
-impl ServerProcess {
-    /// Starts a service and waits until its admin socket answers.
-    pub(crate) fn start(command: &mut Command, log: &Path, socket: &Path) -> Self {
-        let mut process = Self::begin(command, log);
-        process.wait_for(|_| UnixStream::connect(socket).is_ok());
-        process
-    }
-
-    /// Starts a service without waiting.
-    pub(crate) fn begin(command: &mut Command, log: &Path) -> Self {
-        Self::begin_with(command, Stdio::null(), log)
-    }
-
-    /// Starts a server without waiting, with `input` as its standard input.
-    pub(crate) fn begin_with(command: &mut Command, input: Stdio, log: &Path) -> Self {
-        let file = std::fs::File::create(log).unwrap();
-        let printed = file.try_clone().unwrap();
-        command.stdin(input).stdout(printed).stderr(file);
-        let child = command.spawn().unwrap();
-        let log = log.to_owned();
-        Self { child, log }
-    }
-
-    /// The log and the output so far.
-    pub(crate) fn log(&self) -> String {
-        std::fs::read_to_string(&self.log).unwrap()
-    }
-
-    /// Waits until a condition is met, which gets the log.
-    pub(crate) fn wait_for(&mut self, condition: impl FnMut(&str) -> bool) {
-        let result = self.ended_or(condition);
-        assert!(result.is_none(), "ended with {result:?}: {}", self.log());
-    }
-
-    /// Waits until a condition is met, which gets the log. Returns the exit status if the server
-    /// ends first.
-    pub(crate) fn ended_or(
-        &mut self,
-        mut condition: impl FnMut(&str) -> bool,
-    ) -> Option<ExitStatus> {
-        for _ in 0..MAX_POLLS {
-            if condition(&self.log()) {
-                return None;
-            }
-            let result = self.child.try_wait().unwrap();
-            if result.is_some() {
-                return result;
-            }
-            sleep(POLL_INTERVAL);
-        }
-        panic!("the time limit has passed: {}", self.log());
-    }
-
-    /// The ID of its process.
-    pub(crate) fn id(&self) -> Pid {
-        Pid::from_child(&self.child)
-    }
-
-    /// Sends a signal, unless the process has ended.
-    pub(crate) fn signal(&mut self, signal: Signal) {
-        if self.child.try_wait().unwrap().is_none() {
-            kill_process(self.id(), signal).unwrap();
-        }
-    }
-
-    /// Stops it with SIGTERM; returns its exit code and its log.
-    pub(crate) fn stop(mut self) -> (Option<i32>, String) {
-        let id = Pid::from_child(&self.child);
-        kill_process(id, Signal::TERM).unwrap();
-        let code = self.child.wait().unwrap().code();
-        (code, self.log())
-    }
-}
-
-impl Drop for ServerProcess {
-    fn drop(&mut self) {
-        // Its process may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+/// Stops a server as systemd does; returns its exit code.
+#[track_caller]
+pub(crate) fn stop(process: &Process) -> Option<i32> {
+    process.terminate();
+    process.finish(Cassmail::TIMEOUT).unwrap().code()
 }
 
 /// Sends lines to a server and returns all its answers; the last line has to end the session.

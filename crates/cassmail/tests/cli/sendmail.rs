@@ -30,7 +30,8 @@ fn mail_waits_while_the_server_is_down_and_is_picked_up_while_it_runs() {
     let mut server = stopped();
     let sent = server.run_with(&["sendmail", "-oi", "-t"], "To: root\n\ntext\n");
     assert_eq!((sent.done(), &*sent.stderr), ("", ""));
-    let listed = server.run(&["sendmail", "-bp"]);
+    let file = server.path("cassmail.toml");
+    let listed = run(&["sendmail", "-bp", "--config", file.to_str().unwrap()]);
     assert!(listed.done().ends_with("\troot\n"), "{listed:?}");
     server.start();
     server.log_with(STORED);

@@ -8,8 +8,10 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
 
+use cassmail_testbed::{Process, set_mode};
+
 use crate::directory::SERVED;
-use crate::run::{OTHER_USER, ServerFolder, ServerProcess, cassmail, is_root, run, run_with, talk};
+use crate::run::{OTHER_USER, ServerFolder, cassmail, is_root, run, run_with, stop, talk};
 
 /// A service with its store in memory, on free ports.
 pub(crate) const MEMORY: &str = "hostname = \"mx.here.example\"\n[store]\nkind = \"memory\"\n\
@@ -116,8 +118,8 @@ fn a_data_folder_without_write_permission_is_refused() {
     let server = ServerFolder::configured(MEMORY);
     let parent = server.path("closed");
     fs::create_dir(&parent).unwrap();
-    fs::set_permissions(&parent, fs::Permissions::from_mode(0o555)).unwrap();
-    fs::set_permissions(server.folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    set_mode(&parent, 0o555);
+    set_mode(server.folder.path(), 0o755);
     let data = parent.join("data");
     let mut serve = server.command(&["serve"]);
     serve.env("CASSMAIL_DATA_DIR", &data);
@@ -170,12 +172,7 @@ fn a_too_long_socket_path_is_avoided_with_run_dir() {
     let run_dir = server.path("run");
     let text = format!("run_dir = {run_dir:?}\n{text}");
     fs::write(server.path("cassmail.toml"), text).unwrap();
-    let socket = run_dir.join("admin.sock");
-    let _service = ServerProcess::start(
-        &mut server.command(&["serve"]),
-        &server.path("log"),
-        &socket,
-    );
+    let _service = server.serve(&mut server.command(&["serve"]), "run");
     server.run(&["domain", "list"]).done();
     let mode = fs::metadata(&run_dir).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o700, "for the service's user alone");
@@ -264,9 +261,9 @@ fn systemd_sockets_without_a_listener_are_reported() {
     command.arg(serve.get_program()).args(serve.get_args());
     let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let log = server.path("log");
-    let mut server_process =
-        ServerProcess::begin_with(&mut command, OwnedFd::from(socket).into(), &log);
-    server_process.wait_for(|log| log.contains("service.started"));
+    let input = OwnedFd::from(socket).into();
+    let server_process = Process::start_with(&mut command, input, &log, &log).unwrap();
+    server_process.wait_for_log("service.started").unwrap();
     let log = server_process.log();
     let said = "socket from systemd matches no listener";
     let line = log.lines().find(|line| line.contains(said)).expect(&log);
@@ -287,17 +284,16 @@ fn free_offset() -> u16 {
 
 #[test]
 fn development_mode_serves_all_protocols_on_the_loopback() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
+    let server = ServerFolder::configured("");
+    let data = server.path("data");
     let data = data.to_str().unwrap();
     let offset = free_offset();
     let text = offset.to_string();
     let mut serve = cassmail(&["serve", "--dev", "--store", "memory", "--dev-plaintext"]);
     serve.args(["--data", data, "--port-offset", &text]);
-    let socket = folder.path().join("data/admin.sock");
-    let mut server_process = ServerProcess::start(&mut serve, &folder.path().join("log"), &socket);
-    server_process.wait_for(|log| log.contains("service.started"));
-    let log = server_process.log();
+    let server_process = server.serve(&mut serve, "data");
+    server_process.wait_for_log("service.started").unwrap();
+    let log = server_process.log() + &server.cassmail.stdout();
     for line in log
         .lines()
         .filter(|line| line.contains("net.listener.ready"))
@@ -329,7 +325,7 @@ fn development_mode_serves_all_protocols_on_the_loopback() {
     run_with(&mut passwd, b"another one\n").done();
     assert!(log_in("cassmail-dev").starts_with("-ERR [AUTH]"));
     assert!(log_in("another one").starts_with("+OK"));
-    assert_eq!(server_process.stop().0, Some(0));
+    assert_eq!(stop(&server_process), Some(0));
 }
 
 #[test]

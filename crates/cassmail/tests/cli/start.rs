@@ -12,11 +12,12 @@ use cassmail_store::{
     Store as _, Timeout,
 };
 use cassmail_store_embedded::{Embedded, Options};
+use cassmail_testbed::{Process, STARTUP};
 use rustix::process::Signal;
 use tokio::task::JoinSet;
 
 use crate::directory::ALONE;
-use crate::run::{ServerFolder, ServerProcess};
+use crate::run::{ServerFolder, exit_status, stop};
 
 /// The number of messages in the killed store, and how many were delivered at the same time.
 const MESSAGE_COUNT: usize = 600;
@@ -50,22 +51,23 @@ async fn add_unreadable_domain(server: &ServerFolder) {
 #[test]
 fn a_reload_at_any_moment_of_the_start_takes_effect() {
     at_many_moments(Signal::HUP, |server, mut server_process| {
-        if let Some(status) = server_process.ended_or(|log| log.contains("service.reloaded")) {
+        if server_process.wait_for_log("service.reloaded").is_err() {
+            let status = exit_status(&server_process);
             // Only before the program has done anything can a signal end it. The unit then starts
             // the service again.
             assert_eq!(status.signal(), Some(Signal::HUP.as_raw()), "{status}");
             assert_eq!(server_process.log(), "");
             server_process = begin(server);
-            server_process.wait_for(|log| log.contains("service.started"));
+            server_process.wait_for_log("service.started").unwrap();
         }
-        assert_eq!(server_process.stop().0, Some(0));
+        assert_eq!(stop(&server_process), Some(0));
     });
 }
 
 #[test]
 fn a_stop_at_any_moment_of_the_start_ends_the_service() {
-    at_many_moments(Signal::TERM, |_, mut server_process| {
-        let status = server_process.ended_or(|_| false).expect("it ends");
+    at_many_moments(Signal::TERM, |_, server_process| {
+        let status = exit_status(&server_process);
         if !status.success() {
             assert_eq!(status.signal(), Some(Signal::TERM.as_raw()), "{status}");
             assert_eq!(server_process.log(), "");
@@ -75,22 +77,22 @@ fn a_stop_at_any_moment_of_the_start_ends_the_service() {
 
 /// Starts copies of a killed store, sends the signal a little later each time, and checks that all
 /// mail is there afterwards.
-fn at_many_moments(signal: Signal, check: impl Fn(&ServerFolder, ServerProcess)) {
+fn at_many_moments(signal: Signal, check: impl Fn(&ServerFolder, Process)) {
     let killed = ALONE.empty();
     fill(&killed);
     let undisturbed = copy(&killed);
     let mut pauses = 0;
-    let mut server_process = begin(&undisturbed);
-    server_process.wait_for(|log| {
+    let server_process = begin(&undisturbed);
+    STARTUP.until("the start", || {
         pauses += 1;
-        log.contains("service.started")
+        server_process.log().contains("service.started")
     });
     drop(server_process);
     for moment in 0..=SIGNAL_TIME_COUNT {
         let server = copy(&killed);
-        let mut server_process = begin(&server);
+        let server_process = begin(&server);
         let mut left = pauses * moment / SIGNAL_TIME_COUNT;
-        server_process.ended_or(|_| {
+        STARTUP.until("the moment", || {
             left = left.saturating_sub(1);
             left == 0
         });
@@ -104,15 +106,16 @@ fn at_many_moments(signal: Signal, check: impl Fn(&ServerFolder, ServerProcess))
 
 /// `nohup` lets SIGHUP be ignored, which child processes inherit. Here it has its usual effect, as
 /// soon as `env` has started the service in its place.
-fn begin(server: &ServerFolder) -> ServerProcess {
+fn begin(server: &ServerFolder) -> Process {
     let serve = server.command(&["serve"]);
     let mut command = Command::new("env");
     command.arg("--default-signal=HUP");
     command.arg(serve.get_program()).args(serve.get_args());
-    let mut process = ServerProcess::begin(&mut command, &server.path("log"));
+    let process = server.cassmail.spawn(&mut command).unwrap();
     let expected = std::fs::canonicalize(serve.get_program()).unwrap();
-    let program = format!("/proc/{}/exe", process.id().as_raw_nonzero());
-    process.wait_for(|_| std::fs::read_link(&program).is_ok_and(|found| found == expected));
+    let program = format!("/proc/{}/exe", process.id());
+    let is_replaced = || std::fs::read_link(&program).is_ok_and(|found| found == expected);
+    process.wait_until(STARTUP, is_replaced).unwrap();
     process
 }
 

@@ -1,9 +1,9 @@
 //! `message trace`: the history of a message, from its acceptance to its removal.
 
 use std::net::SocketAddr;
-use std::thread::sleep;
 use std::time::Duration;
 
+use cassmail_testbed::Wait;
 use serde_json::Value;
 
 use crate::run::{ServerFolder, talk};
@@ -62,17 +62,9 @@ impl TracedServer {
 
     /// The output of the command, once it contains this text: traces are written every second.
     fn trace_with(&self, words: &[&str], expected: &str) -> String {
-        const MAX_POLLS: usize = 300;
-        let mut command = vec!["message", "trace"];
-        command.extend(words);
-        for _ in 0..MAX_POLLS {
-            let result = self.server.run(&command);
-            if result.stdout.contains(expected) {
-                return result.stdout;
-            }
-            sleep(Duration::from_millis(100));
-        }
-        panic!("{expected} is not in {:?}", self.server.run(&command));
+        let command = [&["message", "trace"], words].concat();
+        let wait = Wait::up_to(Duration::from_mins(1));
+        wait.until_contains(expected, || self.server.run(&command).stdout)
     }
 }
 

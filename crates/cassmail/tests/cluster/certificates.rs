@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 
 use cassmail_testbed::{Configuration, Pebble, Port, Record, Server, free_port, serve_names};
 
-use crate::daily_jobs::wait_until;
+use crate::daily_jobs::WAIT;
 
 const HOSTNAME: &str = "mail.here.example";
 
@@ -34,7 +34,7 @@ fn one_node_orders_the_other_answers_the_challenge_and_both_serve_the_certificat
     let mut old = None;
     for _ in ["the first certificate", "its renewal"] {
         ordering.administer(&["certificate", "renew", HOSTNAME], "");
-        wait_until("both nodes serve the new certificate", || {
+        WAIT.until("both nodes serve the new certificate", || {
             let new = served(&ordering);
             new.is_some() && new != old && new == served(&answering)
         });

@@ -1,22 +1,15 @@
 //! What an administrator changes on one node takes effect on another one.
 
-use std::thread;
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Conversation, Deadline, Maildrop, PASSWORD, Port, Server, settings,
+    Configuration, Conversation, Maildrop, PASSWORD, Port, Server, Wait, settings,
 };
 
 const BOB: &str = "bob@here.example";
 
-/// Repeats a check until it succeeds. The other node has caches, and checks logins periodically.
-pub(crate) fn wait_until(what: &str, mut is_true: impl FnMut() -> bool) {
-    let deadline = Deadline::after(Duration::from_mins(3));
-    while !is_true() {
-        assert!(!deadline.passed(), "{what}");
-        thread::sleep(Duration::from_millis(500));
-    }
-}
+/// The other node has caches, and checks logins periodically.
+pub(crate) const WAIT: Wait = Wait::up_to(Duration::from_mins(3)).every(Duration::from_millis(500));
 
 /// The reply to a stranger's message.
 fn offer(node: &Server, recipient: &str) -> String {
@@ -59,9 +52,9 @@ fn settings_and_withdrawn_logins_reach_the_other_node() {
         let mut session = Maildrop::open_under_tls(second.port(Port::Pop3s), BOB).expect("a login");
         assert_eq!(session.sizes().expect("a listing").len(), 1);
         run(command);
-        wait_until(command, || session.sizes().is_err());
+        WAIT.until(command, || session.sizes().is_err());
     }
-    wait_until("mail is rejected", || {
+    WAIT.until("mail is rejected", || {
         offer(&second, BOB).contains("550 5.2.1 ")
     });
     run("domain remove here.example --with-accounts");

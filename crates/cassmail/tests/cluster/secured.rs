@@ -6,9 +6,9 @@
 
 use std::fmt::Write as _;
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use cassmail_testbed::set_mode;
 use tempfile::TempDir;
 
 use crate::run::{CommandResult, run};
@@ -56,7 +56,7 @@ impl SecuredCluster {
         let folder = tempfile::tempdir().unwrap();
         let password = folder.path().join("password");
         fs::write(&password, access.password).unwrap();
-        fs::set_permissions(&password, fs::Permissions::from_mode(0o600)).unwrap();
+        set_mode(&password, 0o600);
         let mut text = format!(
             "[store]\nkind = \"cassandra\"\n[store.cassandra]\ncontact_points = {:?}\n\
              local_datacenter = \"dc1\"\nkeyspace = \"secured_{}\"\nreplication = {{ dc1 = 1 }}\n\

@@ -6,8 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Conversation, Deadline, MailReceiver, PASSWORD, Port, Server, letter, settings,
-    stuffed,
+    Configuration, Conversation, MailReceiver, Port, Server, Wait, letter, settings, stuffed,
 };
 
 use crate::timeouts::TimeoutProxy;
@@ -46,9 +45,7 @@ impl Pair {
         let smarthost =
             format!("[outbound.smarthost]\nhost = \"127.0.0.1:{port}\"\ntls = \"off\"\n");
         let first = Server::configured_with(&configuration, &smarthost);
-        first.administer(&["domain", "add", "here.example"], "");
-        let account = format!("{SENDER},{PASSWORD}\n");
-        first.administer(&["account", "import", "-"], &account);
+        first.add_domain_with(SENDER);
         let second = first.next_to(&configuration, &smarthost);
         let nodes = [second.expect("the store is on a cluster"), first];
         Self { nodes, receiver }
@@ -93,16 +90,19 @@ impl Pair {
     /// Lets the receiver accept mail, and waits until no node has any.
     fn assert_each_arrives_once(&self, messages: usize) {
         self.receiver.defer(false);
-        let deadline = Deadline::after(ARRIVAL_TIMEOUT);
+        let wait = Wait::up_to(ARRIVAL_TIMEOUT).every(Duration::from_secs(2));
         let is_idle = |node: &Server| node.command(&["queue"], "").stderr.trim() == NOTHING_WAITS;
-        while self.receiver.copies().len() < messages || !self.nodes.iter().all(is_idle) {
-            assert!(!deadline.passed(), "arrived: {:?}", self.receiver.copies());
+        let has_arrived = wait.is_met(|| {
+            if self.receiver.copies().len() >= messages && self.nodes.iter().all(is_idle) {
+                return true;
+            }
             for node in &self.nodes {
                 node.administer(&["queue", "retry", "--all"], "");
             }
-            thread::sleep(Duration::from_secs(2));
-        }
+            false
+        });
         let copies = self.receiver.copies();
+        assert!(has_arrived, "arrived: {copies:?}");
         assert!(copies.values().all(|copies| *copies == 1), "{copies:?}");
     }
 }

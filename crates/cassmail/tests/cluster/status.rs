@@ -3,7 +3,7 @@
 use cassmail_testbed::{Configuration, Server};
 use serde_json::Value;
 
-use crate::daily_jobs::wait_until;
+use crate::daily_jobs::WAIT;
 
 #[test]
 fn a_node_shows_the_other_one_and_the_size_of_the_keyspace() {
@@ -16,13 +16,13 @@ fn a_node_shows_the_other_one_and_the_size_of_the_keyspace() {
         let output = first.command(&[command, "--json"], "").assert_success();
         serde_json::from_slice(&output.stdout).expect("JSON")
     };
-    wait_until("the keyspace is measured", || {
+    WAIT.until("the keyspace is measured", || {
         shown("status")["status"]["keyspace_bytes"].is_u64()
     });
     let status = &shown("status")["status"];
     assert!(status["fullest_disk"]["used_bytes"].as_u64() >= status["keyspace_bytes"].as_u64());
     assert_eq!(status["fullest_disk"]["limit_percent"], 80);
-    wait_until("both nodes have reported", || {
+    WAIT.until("both nodes have reported", || {
         let cluster = shown("cluster");
         let centers = cluster["data_centers"].as_array().expect("a list").iter();
         let nodes = centers.flat_map(|center| center["nodes"].as_array().expect("a list"));

@@ -1,4 +1,4 @@
-//! The real binary over real sockets, with the clients of `tools/testbed/src`.
+//! The real binary over real sockets, with the clients of `tools/testbed`.
 
 mod connections;
 mod transcripts;

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
 use cassmail_net::ProcessClock;
@@ -10,8 +11,8 @@ use cassmail_store::Store as _;
 use cassmail_store::sets::sending_stops;
 use cassmail_store_cassandra::{Cassandra, Login, Options};
 use cassmail_testbed::{
-    Configuration, Conversation, Deadline, MailReceiver, Maildrop, PASSWORD, Port, ProgramResult,
-    Record, Server, letter, run, serve_names, settings, stuffed,
+    Configuration, Conversation, MailReceiver, Maildrop, Port, ProgramResult, Record, Server, Wait,
+    letter, run, serve_names, settings, stuffed,
 };
 use tempfile::{NamedTempFile, TempDir};
 
@@ -110,15 +111,14 @@ impl Cluster {
 }
 
 pub(crate) fn add_user(node: &Server) {
-    node.administer(&["domain", "add", "here.example"], "");
-    node.administer(&["account", "import", "-"], &format!("{BOB},{PASSWORD}\n"));
+    node.add_domain_with(BOB);
 }
 
 /// The DKIM records of a domain. The first call creates a key.
 pub(crate) fn signing_keys(node: &Server, domain: &str) -> Vec<String> {
     // The command fails, since no record is published.
     let ended = node.command(&["domain", "records", domain], "");
-    let records = String::from_utf8_lossy(&ended.stdout);
+    let records = ended.text();
     let fields = records.split(['\t', '\n']);
     let keys = fields.filter(|field| field.starts_with("v=DKIM1"));
     let keys: Vec<_> = keys.map(str::to_owned).collect();
@@ -158,15 +158,15 @@ impl OutgoingMail {
     /// Lets the other server accept mail, and waits until it has each message once.
     pub(crate) fn arrives_once(&self, cluster: &Cluster, nodes: [&Server; 2]) {
         cluster.far_server.defer(false);
-        let deadline = Deadline::after(WAIT_TIMEOUT);
-        while cluster.far_server.copies().len() < self.count {
-            assert!(!deadline.passed(), "{:?}", cluster.far_server.copies());
+        let has_arrived = Wait::up_to(WAIT_TIMEOUT).is_met(|| {
             for node in nodes {
                 node.command(&["queue", "retry", "--all", "--yes"], "");
-                node.pause(Duration::from_secs(2));
+                thread::sleep(Duration::from_secs(2));
             }
-        }
+            cluster.far_server.copies().len() >= self.count
+        });
         let copies = cluster.far_server.copies();
+        assert!(has_arrived, "{copies:?}");
         assert!(copies.values().all(|&count| count == 1), "{copies:?}");
     }
 }

@@ -74,7 +74,7 @@ fn mail_continues_through_a_rolling_upgrade() {
         // Each round adds two of at most 50 app passwords.
         for _ in (0..18).take_while(|_| !finish.is_finished()) {
             administrator.change_all([&first, &second]);
-            first.pause(Duration::from_secs(1));
+            std::thread::sleep(Duration::from_secs(1));
         }
         finish.join().expect("a result").assert_success();
     });

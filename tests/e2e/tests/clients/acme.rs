@@ -4,8 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Deadline, NameServer, Pebble, Port, Record, Server, faketime, free_port,
-    settings,
+    Configuration, NameServer, Pebble, Port, Record, Server, Wait, faketime, free_port, settings,
 };
 
 use crate::skip::{keeps, present, present_if};
@@ -13,6 +12,8 @@ use crate::skip::{keeps, present, present_if};
 const HOSTNAME: &str = "mail.here.example";
 const AUTOCONFIG: &str = "autoconfig.here.example";
 const MTA_STS: &str = "mta-sts.here.example";
+
+const WAIT: Wait = Wait::up_to(Duration::from_mins(3)).every(Duration::from_millis(200));
 
 /// A server without any configured certificate, and its authority.
 struct Scene {
@@ -59,15 +60,11 @@ impl Scene {
     /// Waits until the web port has a trusted certificate for this name, other than the old one.
     #[track_caller]
     fn new_certificate(&self, name: &str, old: Option<&str>) -> String {
-        let deadline = Deadline::after(Duration::from_mins(3));
-        loop {
+        let found = WAIT.until_ok(|| {
             let found = self.trusted(self.https, name);
-            if let Some(new) = found.filter(|found| Some(found.as_str()) != old) {
-                return new;
-            }
-            assert!(!deadline.passed(), "{}", self.line(name));
-            self.server.pause(Duration::from_millis(200));
-        }
+            found.filter(|found| Some(found.as_str()) != old).ok_or(())
+        });
+        found.unwrap_or_else(|()| panic!("{}", self.line(name)))
     }
 
     /// The line of a name in the list of certificates.
@@ -79,11 +76,7 @@ impl Scene {
 
     #[track_caller]
     fn wait_for_line(&self, name: &str, words: &str) {
-        let deadline = Deadline::after(Duration::from_mins(3));
-        while !self.line(name).contains(words) {
-            assert!(!deadline.passed(), "{}", self.line(name));
-            self.server.pause(Duration::from_millis(200));
-        }
+        WAIT.until_contains(words, || self.line(name));
     }
 }
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Conversation, Deadline, MailReceiver, Maildrop, PASSWORD, Port, Server, Wire,
-    ask, ask_with,
+    Configuration, Conversation, MailReceiver, Maildrop, PASSWORD, Port, Server, Wait, Wire, ask,
+    ask_with,
 };
 
 use crate::skip::in_two_centers;
@@ -22,8 +22,7 @@ fn settled(more: &str) -> Option<(Server, Server)> {
 /// Starts the servers in both data centers with this configuration, and creates the account bob.
 fn settled_as(configuration: &Configuration, more: &str) -> Option<(Server, Server)> {
     let (near, far) = in_two_centers(configuration, more)?;
-    near.administer(&["domain", "add", "here.example"], "");
-    near.administer(&["account", "import", "-"], &format!("{BOB},{PASSWORD}\n"));
+    near.add_domain_with(BOB);
     Some((near, far))
 }
 
@@ -76,21 +75,19 @@ fn maildrop(server: &Server) -> Maildrop {
 /// The trace of a message, an address or a `Message-ID`; perhaps still empty.
 fn trace(server: &Server, what: &str) -> String {
     let ended = server.command(&["message", "trace", what], "");
-    String::from_utf8_lossy(&ended.stdout).into_owned() + &ended.stderr
+    ended.text() + &ended.stderr
 }
 
 /// Polls until the response is as expected.
 #[track_caller]
-fn in_time(server: &Server, question: impl Fn() -> String, is_wanted: impl Fn(&str) -> bool) {
-    let deadline = Deadline::after(Duration::from_mins(2));
-    loop {
-        let answer = question();
-        if is_wanted(&answer) {
-            return;
-        }
-        assert!(!deadline.passed(), "{answer}");
-        server.pause(POLL_INTERVAL);
-    }
+fn in_time(question: impl Fn() -> String, is_wanted: impl Fn(&str) -> bool) {
+    let mut answer = String::new();
+    let wait = Wait::up_to(Duration::from_mins(2)).every(POLL_INTERVAL);
+    let is_met = wait.is_met(|| {
+        answer = question();
+        is_wanted(&answer)
+    });
+    assert!(is_met, "{answer}");
 }
 
 #[test]
@@ -118,7 +115,7 @@ fn administrative_changes_apply_in_both_data_centers() {
         assert_eq!(changes.count(), 2, "{log}");
         let nodes = || server.answer(&["node", "list"], "");
         let two = |nodes: &str| nodes.contains("\tdc1\t") && nodes.contains("\tdc2\t");
-        in_time(server, nodes, two);
+        in_time(nodes, two);
     }
 }
 
@@ -145,7 +142,7 @@ fn a_message_is_traced_from_each_data_center() {
             && answer.contains("now is not in the mailbox of bob@here.example")
     };
     for server in [&near, &far] {
-        in_time(server, || trace(server, id), story);
+        in_time(|| trace(server, id), story);
         // The search for these must find it where it was accepted, with its ID.
         for known in ["<1@far.example>", BOB] {
             let found = trace(server, known);
@@ -153,7 +150,7 @@ fn a_message_is_traced_from_each_data_center() {
             assert!(found.contains(id), "{found}");
         }
         let refusal = || trace(server, "bib@here.example");
-        in_time(server, refusal, |answer| answer.contains("550 5.1.1"));
+        in_time(refusal, |answer| answer.contains("550 5.1.1"));
     }
 }
 
@@ -172,7 +169,7 @@ fn a_quota_applies_across_data_centers() {
         assert!(is_full(&offer(&near)), "as it knows itself");
     };
     fill();
-    in_time(&far, || offer(&far), is_full);
+    in_time(|| offer(&far), is_full);
     let shown = far.answer(&["account", "quota", "show", BOB], "");
     let count = shown.lines().find(|line| line.starts_with("messages"));
     let count = count.and_then(|line| line.split_whitespace().nth(1)?.parse::<usize>().ok());
@@ -183,7 +180,7 @@ fn a_quota_applies_across_data_centers() {
         "{shown}"
     );
     maildrop(&far).empty().expect("removes");
-    in_time(&near, || offer(&near), |reply| reply.starts_with("250 "));
+    in_time(|| offer(&near), |reply| reply.starts_with("250 "));
 }
 
 #[test]
@@ -209,7 +206,7 @@ fn mail_that_waits_in_one_data_center_is_shown_and_retried_in_the_other() {
     assert!(reply.starts_with("250 "), "{reply}");
 
     let queue = || far.answer(&["queue"], "");
-    in_time(&far, queue, |queue| {
+    in_time(queue, |queue| {
         let row = queue.lines().find(|line| line.contains("451 4.3.2"));
         row.is_some_and(|row| row.split_whitespace().nth(1) == Some("1"))
     });
@@ -224,6 +221,6 @@ fn mail_that_waits_in_one_data_center_is_shown_and_retried_in_the_other() {
     receiver.defer(false);
     far.administer(&["queue", "retry", id], "");
     receiver.wait_for(1, Duration::from_mins(3));
-    in_time(&far, queue, str::is_empty);
+    in_time(queue, str::is_empty);
     assert_eq!(receiver.copies()["waits"], 1);
 }

@@ -63,5 +63,5 @@ fn shell(command: &str) -> String {
     let mut shell = Command::new("sh");
     shell.args(["-c", command]).env("HOME", home.path());
     let ended = run(&mut shell, b"", Duration::from_mins(1)).assert_success();
-    String::from_utf8_lossy(&ended.stdout).into_owned()
+    ended.text()
 }

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Conversation, Maildrop, PASSWORD, Port, Server, faketime, serve_names, settings,
+    Configuration, Conversation, Maildrop, Port, Server, faketime, serve_names, settings,
 };
 
 use crate::skip::{in_two_centers, keeps, present_if};
@@ -50,8 +50,7 @@ fn enforcing() -> String {
 }
 
 fn defers_at_first(server: &Server) {
-    server.administer(&["domain", "add", "here.example"], "");
-    server.administer(&["account", "import", "-"], &format!("{BOB},{PASSWORD}\n"));
+    server.add_domain_with(BOB);
     let reply = send(server, Ipv4Addr::new(198, 51, 100, 7));
     assert!(reply.starts_with("451 4.7.1"), "{reply}");
 }

@@ -13,11 +13,13 @@ fn a_message_of_50_mib_needs_less_than_20_mib_of_memory() {
     let server = Server::plain();
     warm_up(&server);
     let message = large("fifty-mebibytes", MAX_MESSAGE_SIZE, 50);
-    let before = server.memory_now();
+    server.process().forget_peak().expect("it runs");
+    let before = server.process().resident().expect("it runs");
     offer(&server, &message.octets);
     let mut maildrop = Maildrop::open(server.port(Port::Pop3), "bob").expect("logs in");
     let fetched = maildrop.retrieve(1).expect("fetches");
-    let grown = server.memory_peak().saturating_sub(before);
+    let peak = server.process().peak().expect("it runs");
+    let grown = peak.saturating_sub(before) / 1024;
     delivery::unchanged(&message.octets, &fetched).expect("octet for octet");
     let kept = if settings::store_keeps() {
         0

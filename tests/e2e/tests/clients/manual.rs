@@ -49,7 +49,7 @@ fn run_typed(folder: &Path, command: &str, output: &str) {
     // A terminal shows both.
     let both = format!("exec 2>&1\n{command}");
     let ended = run(shell(folder).args(["-c", &both]), b"", COMMAND_TIMEOUT);
-    let printed = String::from_utf8_lossy(&ended.stdout);
+    let printed = ended.text();
     let printed = printed.replace(&folder.display().to_string(), "/var/lib/cassmail");
     let should_fail = output.lines().any(|line| line.starts_with("error: "));
     assert!(

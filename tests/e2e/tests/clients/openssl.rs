@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_testbed::{Configuration, Port, Server, run};
+use cassmail_testbed::{Configuration, Port, Server, run, say};
 
-use crate::skip::{present, say};
+use crate::skip::present;
 
 /// A port, and how its TLS starts.
 const DOORS: [(Port, Option<&str>); 4] = [
@@ -65,7 +65,7 @@ fn shake(
     }
     command.args(options);
     let ended = run(&mut command, b"", Duration::from_mins(1));
-    let words = String::from_utf8_lossy(&ended.stdout).into_owned() + &ended.stderr;
+    let words = ended.text() + &ended.stderr;
     // OpenSSL names a suite even if the handshake failed after it.
     let is_known = words.contains("-----BEGIN CERTIFICATE-----") || words.contains("Reused, ");
     let is_well = is_known && !words.contains("Cipher is (NONE)");
@@ -112,7 +112,7 @@ fn only_suites_with_forward_secrecy_and_authenticated_encryption_are_spoken() {
     let mut list = Command::new("openssl");
     list.args(["ciphers", "-tls1_2", "ALL:COMPLEMENTOFALL:@SECLEVEL=0"]);
     let listed = run(&mut list, b"", Duration::from_mins(1)).assert_success();
-    let listed = String::from_utf8_lossy(&listed.stdout).into_owned();
+    let listed = listed.text();
     let of_12: BTreeSet<&str> = listed
         .trim()
         .split(':')
@@ -173,7 +173,7 @@ fn sessions_are_resumed_in_both_versions() {
             }
             first.args(out);
             let ended = run(&mut first, b"QUIT\r\n", Duration::from_mins(1));
-            let words = String::from_utf8_lossy(&ended.stdout).into_owned();
+            let words = ended.text();
             assert!(words.contains("New, TLSv1."), "{words}");
             let again = shake(&server, endpoint, &[version, "-sess_in", &file]);
             assert!(again.has("Reused, TLSv1."), "{}", again.words);

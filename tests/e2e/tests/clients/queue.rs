@@ -5,10 +5,10 @@ use std::thread;
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Conversation, MailReceiver, PASSWORD, Port, Server, letter, settings, stuffed,
+    Configuration, Conversation, MailReceiver, Port, Server, letter, say, settings, stuffed,
 };
 
-use crate::skip::{keeps, on_a_cluster, say};
+use crate::skip::{keeps, on_a_cluster};
 
 const SENDER: &str = "bob@here.example";
 
@@ -101,9 +101,7 @@ fn settings_for(receiver: &MailReceiver) -> (Configuration, String) {
 fn sending_to(receiver: &MailReceiver) -> Server {
     let (configuration, smarthost) = settings_for(receiver);
     let server = Server::configured_with(&configuration, &smarthost);
-    server.administer(&["domain", "add", "here.example"], "");
-    let account = format!("{SENDER},{PASSWORD}\n");
-    server.administer(&["account", "import", "-"], &account);
+    server.add_domain_with(SENDER);
     server
 }
 

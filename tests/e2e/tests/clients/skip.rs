@@ -1,6 +1,5 @@
 //! Skips tests that cannot run here, with a message.
 
-use std::io::Write;
 use std::path::Path;
 
 use cassmail_skip::{NO_CLUSTER, NO_SECOND_DATA_CENTER, skip};
@@ -66,9 +65,4 @@ pub(crate) fn in_two_centers(
     let near = Server::configured_with(configuration, more);
     let far = near.beside(configuration, more)?;
     Some((near, far))
-}
-
-/// Prints a line directly, since the test runner shows no output of passed tests.
-pub(crate) fn say(line: &str) {
-    drop(writeln!(std::io::stderr(), "{line}"));
 }

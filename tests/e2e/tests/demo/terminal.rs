@@ -1,15 +1,16 @@
 //! Runs a demo without privileges in a network of its own, and types into it.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, PipeWriter, Write as _};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
 use cassmail_skip::skip;
-use cassmail_testbed::{Deadline, Process, installed, run, settings};
-use rustix::process::{Pid, Signal, geteuid, kill_process, kill_process_group};
+use cassmail_testbed::{Process, Wait, installed, run, settings, supervised};
+use rustix::process::{Signal, geteuid, kill_process, kill_process_group};
 use tempfile::TempDir;
 
 const PROMPT: &str = "demo> ";
@@ -17,7 +18,7 @@ const PROMPT: &str = "demo> ";
 /// Time limit for each step, of which downloading Cassandra is the longest.
 const STEP_TIMEOUT: Duration = Duration::from_mins(15);
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const STEP: Wait = Wait::up_to(STEP_TIMEOUT).every(Duration::from_millis(200));
 
 /// Prepares a new network, says so in the file `$0`, and keeps it open.
 const NETWORK: &str = r#"ip link set lo up; touch "$0"; exec sleep infinity"#;
@@ -69,14 +70,13 @@ impl Terminal {
         let network = create_network(&folder.path().join("network"));
         let (typed, input) = io::pipe().expect("a pipe");
         let mut demo = in_network(&network, folder.path());
-        let output = File::create(folder.path().join("output")).expect("a temporary folder");
-        demo.stderr(output.try_clone().expect("files can be shared"));
-        demo.stdout(output).stdin(typed);
+        let output = folder.path().join("output");
         // Tests that a script runs in the background ignore Ctrl-C, which the demo would inherit.
         demo.args(["env", "--default-signal=INT"]);
-        demo.arg(settings::lab());
+        demo.arg(settings::lab()).args(demo_arguments(net));
+        let demo = Process::start_with(demo.process_group(0), typed.into(), &output, &output);
         Some(Self {
-            demo: Process::start(&mut demo, &demo_arguments(net)),
+            demo: demo.expect("the demo starts"),
             network,
             input: Some(input),
             prompts: 0,
@@ -85,25 +85,17 @@ impl Terminal {
         })
     }
 
-    fn output(&self) -> String {
-        fs::read_to_string(self.folder.path().join("output")).expect("text")
-    }
-
     /// Polls until a condition holds while the demo runs.
     pub(crate) fn until(&self, what: &str, holds: impl Fn() -> bool) {
-        let deadline = Deadline::after(STEP_TIMEOUT);
-        while !holds() {
-            let runs = self.demo.wait(POLL_INTERVAL).is_none();
-            assert!(runs && !deadline.passed(), "no {what}:\n{}", self.output());
-        }
+        self.demo.wait_until(STEP, holds).expect(what);
     }
 
     /// Waits for the next prompt; returns what was printed since the last one.
     pub(crate) fn until_prompt(&mut self) -> String {
         let seen = self.prompts;
-        self.until("prompt", || self.output().matches(PROMPT).count() > seen);
+        self.until("prompt", || self.demo.log().matches(PROMPT).count() > seen);
         self.prompts += 1;
-        let output = self.output();
+        let output = self.demo.log();
         output.split(PROMPT).nth(seen).expect("a prompt").to_owned()
     }
 
@@ -138,22 +130,17 @@ impl Terminal {
 
     /// Sends a signal as a terminal does: to the whole process group.
     pub(crate) fn signal_group(&self, signal: Signal) {
-        kill_process_group(self.pid(), signal).expect("the demo runs");
+        kill_process_group(self.demo.pid(), signal).expect("the demo runs");
     }
 
     /// Kills the demo, and no other process.
     pub(crate) fn kill(&self) {
-        kill_process(self.pid(), Signal::KILL).expect("the demo runs");
-    }
-
-    fn pid(&self) -> Pid {
-        Pid::from_raw(self.demo.id()).expect("a process")
+        kill_process(self.demo.pid(), Signal::KILL).expect("the demo runs");
     }
 
     /// Waits for the end of the demo.
     pub(crate) fn wait(&self) -> ExitStatus {
-        let status = self.demo.wait(STEP_TIMEOUT);
-        status.unwrap_or_else(|| panic!("no end:\n{}", self.output()))
+        self.demo.finish(STEP_TIMEOUT).expect("the demo ends")
     }
 
     /// The names of the processes and of the folders that the demo has.
@@ -180,11 +167,9 @@ impl Terminal {
     }
 
     pub(crate) fn until_nothing_is_left(&self) {
-        let deadline = Deadline::after(Duration::from_mins(2));
-        while !self.leftovers().is_empty() {
-            assert!(!deadline.passed(), "{:?}", self.leftovers());
-            assert!(self.network.wait(POLL_INTERVAL).is_none());
-        }
+        let is_clean = Wait::up_to(Duration::from_mins(2)).is_met(|| self.leftovers().is_empty());
+        assert!(is_clean, "{:?}", self.leftovers());
+        assert!(!self.network.has_ended());
     }
 
     /// The network has only the loopback. So the kernel counts each attempt to reach another host,
@@ -203,12 +188,11 @@ impl Terminal {
 
 /// Starts the process that keeps a new network open, and waits until it has written `marker`.
 fn create_network(marker: &Path) -> Process {
-    let mut unshare = Command::new("setpriv");
-    unshare.args(["--pdeathsig", "KILL", "unshare", "--net"]);
-    let network = Process::start(unshare.args(["sh", "-euc", NETWORK]), &[marker]);
-    while !marker.exists() {
-        assert_eq!(network.wait(POLL_INTERVAL), None);
-    }
+    let mut unshare = supervised("unshare");
+    unshare.args(["--net", "sh", "-euc", NETWORK]).arg(marker);
+    let network = Process::spawn(&mut unshare).expect("unshare starts");
+    let created = network.wait_until(STEP, || marker.exists());
+    created.expect("a network");
     network
 }
 

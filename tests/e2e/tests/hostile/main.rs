@@ -24,7 +24,7 @@ fn a_client_is_served_during_attacks_and_all_resources_are_released() {
         .args(["--readings", &address(Port::Admin)])
         .args(["--neighbour", &neighbour, "--victims", &victims.join(",")])
         .args(["--password", PASSWORD])
-        .args(["--pid", &server.id().to_string()])
+        .args(["--pid", &server.process().id().to_string()])
         .args(["--strength", "10", "--seconds", "2"]);
     // The exit code says whether the normal client was served and nothing remained.
     run(&mut attack, b"", ATTACK_TIMEOUT).assert_success();

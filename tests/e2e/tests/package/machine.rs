@@ -3,14 +3,13 @@
 
 use std::fs;
 use std::ops::Deref;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use cassmail_skip::skip;
-use cassmail_testbed::{Enclosure, Machine, installed, layers, run, settings};
+use cassmail_testbed::{Enclosure, Machine, installed, layers, run, set_mode, settings};
 use tempfile::TempDir;
 
 /// The time limit for building the package.
@@ -75,8 +74,7 @@ impl DebianMachine {
             // Not in /usr/local, where apt does not look.
             let path = format!("/usr/bin/{name}");
             enclosure.write(&path, text);
-            let executable = fs::Permissions::from_mode(0o755);
-            fs::set_permissions(enclosure.file(&path), executable).expect("a writable file");
+            set_mode(enclosure.file(&path), 0o755);
         }
         enclosure.write("/etc/sudoers.d/manual", SUDOERS);
         // The presence of this folder means that systemd runs.
@@ -84,7 +82,7 @@ impl DebianMachine {
         // Look-ups fail at once.
         enclosure.write("/etc/resolv.conf", "nameserver 127.0.0.1\n");
 
-        let machine = Machine::start(enclosure);
+        let machine = Machine::start(&enclosure);
         // Containers forbid packages to start services, and the index of manuals takes seconds.
         machine.typed("rm -f /usr/sbin/policy-rc.d /var/lib/man-db/auto-update");
         Some(Self {

@@ -16,7 +16,7 @@ fn lintian_has_no_complaints() {
         sendmail_package().display()
     );
     let said = machine.run(&check);
-    let text = String::from_utf8_lossy(&said.stdout);
+    let text = said.text();
     assert!(said.status.success(), "{text}");
 }
 

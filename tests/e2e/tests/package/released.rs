@@ -32,7 +32,7 @@ fn a_command_names_the_store_in_its_folder_if_it_changes_the_installed_server() 
         assert!(said.contains("add: --data cassmail-data\n"), "{said}");
         assert!(machine.typed("cassmail domain list").contains(&domain));
         let here = run("cassmail --data cassmail-data domain list");
-        let listed = String::from_utf8_lossy(&here.stdout);
+        let listed = here.text();
         assert!(listed.contains("one.example") && !listed.contains(&domain));
         assert_eq!(here.stderr, "");
     }

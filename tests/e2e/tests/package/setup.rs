@@ -25,7 +25,7 @@ fn a_new_server_delivers_mail_over_tls_after_one_command() {
     ] {
         assert!(said.contains(expected), "{said}");
     }
-    let records = String::from_utf8_lossy(&ended.stdout).into_owned();
+    let records = ended.text();
     assert!(records.contains("10 mail.clinic.example."), "{records}");
 
     let fetched = machine.typed(&format!(

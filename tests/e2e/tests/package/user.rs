@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_testbed::{Deadline, ManualStep, ProgramResult, is_alike, manual_steps};
+use cassmail_testbed::{ManualStep, ProgramResult, Wait, is_alike, manual_steps};
 
 use crate::machine::{DebianMachine, until_listening};
 
@@ -66,24 +66,20 @@ impl<'m> User<'m> {
 
     /// A command has to print this, and to fail only if that has an error.
     fn expect(&self, command: &str, output: &str) {
-        let deadline = Deadline::after(Duration::from_mins(1));
         // The trace of a message is written after the replies, at most a second later. The queue
         // waits for other servers, and a certificate for its authority.
         let is_late = command.contains(" message trace ")
             || command.ends_with(" queue")
             || command.ends_with(" certificate list");
         let should_fail = output.lines().any(|line| line.starts_with("error: "));
-        loop {
+        let limit = Duration::from_secs(if is_late { 60 } else { 0 });
+        let result = Wait::up_to(limit).until_ok(|| {
             let ended = self.run(command);
-            let printed = String::from_utf8_lossy(&ended.stdout);
-            if is_alike(output, &printed) && ended.status.success() != should_fail {
-                return;
-            }
-            assert!(
-                is_late && !deadline.passed(),
-                "{command}\nended with {}; printed:\n{printed}\ninstead of:\n{output}",
-                ended.status
-            );
+            let is_right = is_alike(output, &ended.text()) && ended.status.success() != should_fail;
+            is_right.then_some(()).ok_or((ended.status, ended.text()))
+        });
+        if let Err((status, printed)) = result {
+            panic!("{command}\nended with {status}; printed:\n{printed}\ninstead of:\n{output}");
         }
     }
 }

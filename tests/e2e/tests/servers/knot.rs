@@ -1,7 +1,6 @@
 //! knot as the name server of a root zone with all names, at 198.18.0.53.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use cassmail_testbed::{EnclosedProgram, Enclosure};
 
@@ -15,8 +14,6 @@ pub(crate) const ROOT_SERVER: &str = "$TTL 3600\n. NS names.\nnames. A 198.18.0.
 /// Makes `$1` the zone.
 const LOAD: &str = r#"printf %s "$1" > /run/root.zone; knotc --blocking zone-reload"#;
 
-const LOAD_TIMEOUT: Duration = Duration::from_mins(3);
-
 pub(crate) struct Knot {
     program: EnclosedProgram,
     serial: u32,
@@ -28,7 +25,7 @@ impl Knot {
         let enclosure = Enclosure::new(layers, folder.join("knot"));
         enclosure.write("/run/root.zone", &zone(1, ""));
         enclosure.write("/etc/knot/knot.conf", CONFIGURATION);
-        let program = enclosure.serve(&["knotd"], &folder.join("knot.log"), 5301);
+        let program = enclosure.serve(&["knotd"], 5301);
         let mut knot = Self { program, serial: 1 };
         knot.publish(records);
         knot
@@ -38,11 +35,11 @@ impl Knot {
     pub(crate) fn publish(&mut self, records: &str) {
         self.serial += 1;
         let words = ["sh", "-euc", LOAD, "load", &zone(self.serial, records)];
-        self.program.run(&words, LOAD_TIMEOUT).assert_success();
+        self.program.run(&words).assert_success();
     }
 
     pub(crate) fn kill(&self) {
-        self.program.kill();
+        self.program.process.kill();
     }
 }
 

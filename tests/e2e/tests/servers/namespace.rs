@@ -3,9 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_testbed::{run, settings};
-
-use crate::skip::say;
+use cassmail_testbed::{run, say, settings};
 
 const TEST_TIMEOUT: Duration = Duration::from_mins(20);
 
@@ -43,7 +41,7 @@ pub(crate) fn in_own_network(body: impl FnOnce()) {
     command.env_remove("CASSMAIL_STORE");
     command.env(settings::OWN_NETWORK, "1");
     let result = run(&mut command, b"", TEST_TIMEOUT).assert_success();
-    let summary = String::from_utf8_lossy(&result.stdout);
+    let summary = result.text();
     assert!(summary.contains(" 1 passed;"), "{test}: {summary}");
     result.stderr.lines().for_each(say);
 }

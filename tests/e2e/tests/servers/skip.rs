@@ -1,6 +1,5 @@
-//! Skips tests that cannot run here, with a message, and prints figures.
+//! Skips tests that cannot run here, with a message.
 
-use std::io::Write;
 use std::path::PathBuf;
 
 use cassmail_skip::skip;
@@ -13,9 +12,4 @@ pub(crate) fn installed(package: &str) -> Option<PathBuf> {
         skip(&format!("{package} is not installed"));
     }
     found
-}
-
-/// Prints a line directly, since the test runner shows no output of passed tests.
-pub(crate) fn say(line: &str) {
-    drop(writeln!(std::io::stderr(), "{line}"));
 }

@@ -2,23 +2,20 @@
 //! what its unit allows.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use cassmail_skip::skip;
-use cassmail_testbed::{Deadline, Process, ProgramResult, run, settings};
+use cassmail_testbed::{Process, ProgramResult, create_folder, run, settings, supervised};
 use tempfile::TempDir;
 
 use crate::file::Unit;
 use crate::restrictions::{PRIVATE, script};
 
-/// The time limit of each command, and of the start of a service.
+/// The time limit of each command, and of the stop of a service.
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
-
-/// The pause between two polls for something that happens soon.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The folders that the machine replaces. The one with the test's own files is hidden last.
 const FOLDERS: [&str; 8] = [
@@ -55,7 +52,6 @@ pub(crate) struct TestMachine {
 /// A service as systemd starts it.
 pub(crate) struct RunningUnit {
     process: Process,
-    log: PathBuf,
     /// Removed with the service.
     private: PathBuf,
 }
@@ -70,10 +66,10 @@ impl TestMachine {
         }
         let own = tempfile::tempdir().expect("a temporary folder");
         for folder in FOLDERS.iter().chain(&["etc/cassmail", "usr/local/bin"]) {
-            make(&own.path().join(folder), 0o755);
+            create_folder(&own.path().join(folder), 0o755);
         }
         for folder in ["tmp", "var/tmp"] {
-            make(&own.path().join(folder), 0o1777);
+            create_folder(&own.path().join(folder), 0o1777);
         }
         for file in ["etc/passwd", "etc/group", "etc/manpath.config"] {
             // Not every system has all of them.
@@ -88,12 +84,12 @@ impl TestMachine {
         command
             .args(["sh", "-euc", MACHINE, "machine"])
             .args([own.path(), &binary])
-            .stdin(Stdio::null())
-            .stdout(fs::File::create(&said).expect("free disk space"));
-        let keeper = Process::start(&mut command, &FOLDERS);
-        let machine = Self { own, keeper };
-        wait_for(&machine.keeper, || text(&said).contains("ready"));
-        Some(machine)
+            .args(FOLDERS);
+        let keeper = Process::start(&mut command, &said).expect("unshare starts");
+        keeper
+            .wait_for_log("ready\n")
+            .expect("the folders are mounted");
+        Some(Self { own, keeper })
     }
 
     /// The path of one of its files for the test.
@@ -113,24 +109,19 @@ impl TestMachine {
     pub(crate) fn start(&self, unit: &Unit) -> RunningUnit {
         let private = self.file(PRIVATE);
         for folder in ["tmp", "var-tmp"] {
-            make(&private.join(folder), 0o1777);
+            create_folder(&private.join(folder), 0o1777);
         }
         let log = self.file("log");
-        let file = fs::File::create(&log).expect("free disk space");
+        fs::write(&log, "").expect("free disk space");
         let mut command = self.command();
         command
             .args(["unshare", "--mount", "--propagation", "private", "--"])
             .args(["sh", "-euc", &script(unit), "unit"])
-            .stdin(Stdio::null())
-            .stdout(file.try_clone().expect("files can be shared"))
-            .stderr(file);
-        let process = Process::start(&mut command, &unit.words("ExecStart"));
-        wait_for(&process, || text(&log).contains("service.started"));
-        RunningUnit {
-            process,
-            log,
-            private,
-        }
+            .args(unit.words("ExecStart"))
+            .process_group(0);
+        let process = Process::start(&mut command, &log).expect("nsenter starts");
+        process.wait_for_log("service.started").expect("it starts");
+        RunningUnit { process, private }
     }
 
     /// A command that sees the machine's folders.
@@ -150,16 +141,14 @@ impl RunningUnit {
     /// Stops it like `systemctl stop`, and removes its private folders.
     pub(crate) fn stop(self) {
         self.process.terminate();
-        let ended = self.process.wait(COMMAND_TIMEOUT).expect("it ends in time");
-        assert!(ended.success(), "{ended}\n{}", text(&self.log));
+        self.process.succeed(COMMAND_TIMEOUT).expect("it stops");
         fs::remove_dir_all(self.private).expect("they are there");
     }
 }
 
 /// A mount namespace in which a test may mount folders.
 fn enter() -> Command {
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", "--", "unshare"]);
+    let mut command = supervised("unshare");
     if !is_root() {
         command.args(["--user", "--map-root-user"]);
     }
@@ -169,23 +158,4 @@ fn enter() -> Command {
 
 fn is_root() -> bool {
     rustix::process::geteuid().is_root()
-}
-
-fn make(folder: &Path, mode: u32) {
-    fs::create_dir_all(folder).expect("a temporary folder");
-    fs::set_permissions(folder, fs::Permissions::from_mode(mode)).expect("a writable folder");
-}
-
-fn text(path: &Path) -> String {
-    String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned()
-}
-
-#[track_caller]
-fn wait_for(process: &Process, is_so: impl Fn() -> bool) {
-    let deadline = Deadline::after(COMMAND_TIMEOUT);
-    while !is_so() {
-        let ended = process.wait(POLL_INTERVAL);
-        assert!(ended.is_none(), "it ended: {ended:?}");
-        assert!(!deadline.passed(), "it does not get ready");
-    }
 }

@@ -4,6 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use cassmail_testbed::usage::cpu_of;
 use serde::Serialize;
 use serde_json::json;
 use xtask::command::say;
@@ -15,8 +16,7 @@ use super::machine::MachineInfo;
 use super::measure::expect;
 use super::options::Options;
 use super::place::Place;
-use super::process::cpu_of;
-use super::report::{DETAILS, Table, real, write_json, write_section};
+use super::report::{DETAILS, Table, real, save};
 use super::spread::Spread;
 use super::summary::MAX_MEMORY_MIB;
 
@@ -134,11 +134,7 @@ pub(super) fn run(options: &Options, jit: &str) -> Result<()> {
     );
     say(&format!("\n{text}"));
     let json = json!({ "machine": machine.json(), "turns": turns, "peak_mib": peak });
-    let default_file = place.target.join("bench-cassandra.json");
-    write_json(options.json.as_deref().unwrap_or(&default_file), &json)?;
-    if options.write {
-        write_section("cassandra", &text)?;
-    }
+    save(&place, options, "cassandra", &json, &text)?;
     ensure!(peak <= MAX_MEMORY_MIB, "cassmail took {peak:.0} MiB");
     Ok(())
 }

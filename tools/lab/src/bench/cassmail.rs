@@ -1,30 +1,22 @@
 //! Runs cassmail as in production, except for loopback ports and passwords in clear.
 
-use std::fs::{self, DirBuilder, File};
-use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, TcpStream};
+use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::thread;
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::Result;
+use cassmail_testbed::{self as testbed, Process, Readiness};
 
 use super::clock;
 use super::generator::{MeasuredPort, PASSWORD, Target, USERS};
 use super::place::{Place, free_ports};
-use super::process::{Process, complete};
-
-/// Time limit for a start, a stop or a command: tables on six cold nodes take a minute.
-const COMMAND_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// An installation of cassmail, which can be started and stopped repeatedly on the same data.
 #[derive(Debug)]
 pub(super) struct Cassmail {
-    program: PathBuf,
-    configuration: PathBuf,
-    output: PathBuf,
+    binary: testbed::Cassmail,
     store: String,
     accounts: Vec<String>,
     ports: Ports,
@@ -89,17 +81,16 @@ impl Cassmail {
             more,
         } = installation;
         let folder = place.folder(name)?;
-        let configuration = folder.join("cassmail.toml");
         let data = folder.join("data");
         // The embedded store would create the folder; a store in memory does not, but the admin
         // socket needs it.
         DirBuilder::new().mode(0o700).create(&data)?;
-        fs::write(&configuration, configured(&data, ports, more))?;
+        let program = place.program("cassmail");
+        let mut binary = testbed::Cassmail::new(program, &folder, |it| Command::new(&it.program));
+        // The default log level, as in production: one line for each mail and session.
+        binary.configure(&configured(&data, ports, more))?;
         Ok(Self {
-            program: place.program("cassmail"),
-            configuration,
-            // The default log level, as in production: one line for each mail and session.
-            output: folder.join("log"),
+            binary,
             store: store.to_owned(),
             accounts,
             ports,
@@ -108,7 +99,7 @@ impl Cassmail {
 
     /// Uses another build of cassmail from now on.
     pub(super) fn set_program(&mut self, program: &Path) {
-        program.clone_into(&mut self.program);
+        program.clone_into(&mut self.binary.program);
     }
 
     /// Starts the server for the first time, and creates the accounts.
@@ -136,19 +127,8 @@ impl Cassmail {
         let begin = clock::now();
         let mut command = self.command(&["serve", "--store", &self.store]);
         command.envs(environment.iter().copied());
-        let mut process = Process::start("cassmail", command, &self.output)?;
-        while !greets(self.ports.smtp) {
-            if let Some(status) = process.ended()? {
-                bail!(
-                    "cassmail ended with {status}; it said: {}",
-                    self.last_words()
-                );
-            }
-            if clock::now().duration_since(begin) > COMMAND_TIMEOUT {
-                bail!("cassmail did not greet; it said: {}", self.last_words());
-            }
-            thread::sleep(Duration::from_micros(500));
-        }
+        let readiness = Readiness::Greeting(self.ports.smtp);
+        let process = self.binary.serve(&mut command, readiness)?;
         let started_in = clock::now().duration_since(begin);
         let measured_port = |port| MeasuredPort {
             port,
@@ -169,53 +149,27 @@ impl Cassmail {
     fn make_accounts(&self) -> Result<()> {
         self.run(&["domain", "add", "example.org"])?;
         for address in &self.accounts {
-            let mut command = self.command(&["account", "add", address, "--password-stdin"]);
-            let output = File::options()
-                .create(true)
-                .append(true)
-                .open(&self.output)?;
-            command
-                .stdin(Stdio::piped())
-                .stdout(output.try_clone()?)
-                .stderr(output);
-            let mut child = command.spawn().context("failed to start cassmail")?;
-            let input = child.stdin.take().context("there is no input")?;
-            (&input).write_all(format!("{PASSWORD}\n").as_bytes())?;
-            drop(input);
-            if !child.wait()?.success() {
-                bail!("{address} could not be made: {}", self.last_words());
-            }
+            let words = ["account", "add", address, "--password-stdin"];
+            self.binary.administer(&words, &format!("{PASSWORD}\n"))?;
         }
         Ok(())
     }
 
     /// Runs another command of cassmail with this configuration.
     pub(super) fn run(&self, words: &[&str]) -> Result<()> {
-        let name = format!("cassmail {}", words.join(" "));
-        complete(&name, self.command(words), &self.output, COMMAND_TIMEOUT)
+        self.binary.administer(words, "")
     }
 
     pub(super) fn command(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(&self.program);
-        command.arg("--config").arg(&self.configuration).args(words);
-        command
-    }
-
-    fn last_words(&self) -> String {
-        let said = fs::read_to_string(&self.output).unwrap_or_default();
-        said.lines().next_back().unwrap_or("nothing").to_owned()
+        self.binary.command(words)
     }
 }
 
 impl RunningServer {
     /// Stops the server in an orderly way.
-    pub(super) fn stop(mut self) -> Result<()> {
-        self.process.terminate()?;
-        let status = self.process.wait(COMMAND_TIMEOUT)?;
-        if !status.success() {
-            bail!("cassmail ended with {status}");
-        }
-        Ok(())
+    pub(super) fn stop(self) -> Result<()> {
+        self.process.terminate();
+        self.process.succeed(testbed::Cassmail::TIMEOUT)
     }
 }
 
@@ -248,14 +202,4 @@ exempt = ["127.0.0.0/8"]
 {more}"#,
         data = data.display(),
     )
-}
-
-/// Whether a server sends a greeting on this port.
-pub(super) fn greets(port: u16) -> bool {
-    let Ok(mut stream) = TcpStream::connect((Ipv4Addr::LOCALHOST, port)) else {
-        return false;
-    };
-    let mut greeting = [0; 3];
-    let waited = stream.set_read_timeout(Some(Duration::from_secs(10)));
-    waited.is_ok() && stream.read_exact(&mut greeting).is_ok() && &greeting == b"220"
 }

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
+use cassmail_testbed::write_certificate;
 use xtask::command::{command, output};
 
 /// The files of a certificate and its key.
@@ -16,13 +17,10 @@ pub(super) struct Certificate {
 
 impl Certificate {
     /// Creates one with a key of ECDSA P-256 in this folder.
-    pub(super) fn create(folder: &Path) -> Result<Self> {
+    pub(super) fn create(folder: &Path) -> Self {
         let (chain, key) = (folder.join("certificate.pem"), folder.join("key.pem"));
-        let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
-        fs::write(&chain, made.cert.pem())?;
-        fs::write(&key, made.signing_key.serialize_pem())?;
-        fs::set_permissions(&key, Permissions::from_mode(0o600))?;
-        Ok(Self { chain, key })
+        write_certificate(&["localhost"], &chain, &key);
+        Self { chain, key }
     }
 
     /// Creates one with a key of RSA 2048 in this folder. It needs `openssl`: rcgen cannot create

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, TcpStream};
+use std::io::Write as _;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, ensure};
+use cassmail_testbed::monitoring_page;
 use tempfile::NamedTempFile;
 use xtask::command::say;
 
@@ -16,9 +16,6 @@ use super::cassmail::{Cassmail, Installation, Ports, RunningServer};
 use super::place::{Place, free_ports};
 use super::smarthost::Smarthost;
 use crate::cassandra::{self, Node};
-
-/// Time limit for reading the metrics.
-const METRICS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A Cassandra cluster. If it was started here, dropping it stops the cluster and removes the data;
 /// at the latest, the cluster stops with this process.
@@ -293,19 +290,10 @@ fn configured(
 
 /// Requests a page; returns its body.
 fn get(port: u16, path: &str) -> Result<String> {
-    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).context("no readings")?;
-    stream.set_read_timeout(Some(METRICS_TIMEOUT))?;
-    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes())?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    let Some((head, body)) = answer.split_once("\r\n\r\n") else {
-        bail!("{path} has no body");
-    };
-    if !head.starts_with("HTTP/1.1 200 ") {
-        bail!("{path}: {}", head.lines().next().unwrap_or_default());
-    }
-    Ok(body.to_owned())
+    let address = (Ipv4Addr::LOCALHOST, port).into();
+    let (status, body) = monitoring_page(address, path).context("no readings")?;
+    ensure!(status == 200, "{path} has the status {status}");
+    Ok(body)
 }
 
 /// Finds the value of a metric in the text of all metrics.

@@ -7,10 +7,12 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
+use std::process::Stdio;
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use cassmail_testbed::Process;
 use serde_json::json;
 use xtask::command::{cargo, say};
 
@@ -19,8 +21,7 @@ use super::generator::{Generator, Load};
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::Place;
-use super::process::Process;
-use super::report::{Table, write_json, write_section};
+use super::report::{Table, save};
 
 const RUN_TIMEOUT: Duration = Duration::from_mins(5);
 /// Time limit for 10 000 histories, which are more than a normal test run has.
@@ -74,11 +75,7 @@ pub(super) fn run(options: &Options, histories: Option<u32>) -> Result<()> {
         "histories": histories,
         "simulated": simulated,
     });
-    let beside = place.target.join("bench-crash.json");
-    write_json(options.json.as_deref().unwrap_or(&beside), &json)?;
-    if options.write {
-        write_section("crash", &text)?;
-    }
+    save(&place, options, "crash", &json, &text)?;
     Ok(())
 }
 
@@ -116,7 +113,8 @@ impl CrashSetup {
         let service = self.start()?;
         self.verify(&service)?;
         if !number.is_multiple_of(ROUNDS_PER_EPOCH) && !is_last {
-            return self.kill(service);
+            self.kill(service);
+            return Ok(());
         }
         let words = format!(
             "--login user{{n}}@example.org --users 5 --mode drain --pipeline --connections 5 \
@@ -125,7 +123,7 @@ impl CrashSetup {
         );
         let pop3 = [service.target.pop3];
         self.generator.visit(&pop3, &words, RUN_TIMEOUT)?;
-        self.kill(service)?;
+        self.kill(service);
         let service = self.start()?;
         let found = self.verify(&service)?;
         for what in COUNTED {
@@ -141,9 +139,9 @@ impl CrashSetup {
         Ok(service)
     }
 
-    fn kill(&mut self, mut service: RunningServer) -> Result<()> {
+    fn kill(&mut self, service: RunningServer) {
         *self.counts.entry("kills").or_default() += 1;
-        service.process.kill()
+        drop(service);
     }
 
     /// Delivers mails of all sizes to one or several recipients, by DATA and by BDAT, while three
@@ -172,7 +170,7 @@ impl CrashSetup {
         let pop3 = [service.target.pop3];
         let removing = self.generator.start_visits(&pop3, &words)?;
         thread::sleep(Duration::from_millis(self.random.between(50, 1000)));
-        self.kill(service)?;
+        self.kill(service);
         sending.stop(RUN_TIMEOUT)?;
         removing.stop(RUN_TIMEOUT)?;
         Ok(())
@@ -233,8 +231,8 @@ fn simulate(place: &Place, histories: u32) -> Result<String> {
         place.path().join("histories"),
         place.path().join("compiler"),
     );
-    let mut running = Process::start_apart("the histories", command, &output, &complaints)?;
-    let status = running.wait(HISTORIES_TIMEOUT)?;
+    let running = Process::start_with(&mut command, Stdio::null(), &output, &complaints)?;
+    let status = running.finish(HISTORIES_TIMEOUT)?;
     let said = fs::read_to_string(&output).context("the histories said nothing")?;
     if !status.success() {
         let complaints = fs::read_to_string(&complaints).unwrap_or_default();

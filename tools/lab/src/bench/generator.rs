@@ -2,20 +2,18 @@
 
 use std::cell::Cell;
 use std::fs;
-use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use cassmail_testbed::Process;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::clock;
 use super::place::{Place, free_ports};
-use super::process::Process;
+use super::process::start_in_sight;
 
 /// The mailboxes that every server has; all have the same password.
 pub(super) const USERS: [&str; 5] = [
@@ -179,7 +177,6 @@ impl Generator {
 
     /// Starts the floor, whose mailboxes have this number of messages of 10 KiB.
     pub(super) fn start_floor(&self, messages: u32) -> Result<Floor> {
-        const START_TIMEOUT: Duration = Duration::from_secs(30);
         let [port] = free_ports()?;
         let mut command = self.command("floor", &[]);
         command.args([
@@ -188,14 +185,8 @@ impl Generator {
             "--messages",
             &messages.to_string(),
         ]);
-        let mut process = Process::start_in_sight("the floor", command)?;
-        let given_up = clock::now() + START_TIMEOUT;
-        while TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_err() {
-            if process.ended()?.is_some() || clock::now() > given_up {
-                bail!("the floor did not start");
-            }
-            thread::sleep(Duration::from_millis(10));
-        }
+        let process = start_in_sight(command)?;
+        process.wait_for_port(port)?;
         Ok(Floor { process, port })
     }
 
@@ -213,7 +204,7 @@ impl Generator {
         self.runs.set(number + 1);
         let report = self.folder.join(format!("{number}.json"));
         command.arg("--json").arg(&report);
-        let process = Process::start_in_sight("cassmail-bench", command)?;
+        let process = start_in_sight(command)?;
         Ok(RunningLoad { process, report })
     }
 }
@@ -235,13 +226,13 @@ impl Floor {
 }
 
 impl RunningLoad {
-    pub(super) fn has_ended(&mut self) -> Result<bool> {
-        Ok(self.process.ended()?.is_some())
+    pub(super) fn has_ended(&self) -> bool {
+        self.process.has_ended()
     }
 
     /// Waits for the report of a run that has to succeed.
-    pub(super) fn load(mut self, timeout: Duration) -> Result<Load> {
-        let status = self.process.wait(timeout)?;
+    pub(super) fn load(self, timeout: Duration) -> Result<Load> {
+        let status = self.process.finish(timeout)?;
         let load = self.read();
         if !status.success() {
             let errors = load.map(|load| load.0["errors"].to_string());
@@ -251,23 +242,23 @@ impl RunningLoad {
     }
 
     /// Waits for a report, also of a failed run.
-    pub(super) fn report(mut self, timeout: Duration) -> Result<Load> {
-        let status = self.process.wait(timeout)?;
+    pub(super) fn report(self, timeout: Duration) -> Result<Load> {
+        let status = self.process.finish(timeout)?;
         self.read()
             .with_context(|| format!("it ended with {status}"))
     }
 
     /// Stops the run after its current work, and returns its report, also if it failed.
-    pub(super) fn finish(mut self, timeout: Duration) -> Result<Load> {
-        self.process.terminate()?;
+    pub(super) fn finish(self, timeout: Duration) -> Result<Load> {
+        self.process.terminate();
         self.report(timeout)
     }
 
     /// Stops the run after its current work, and ignores its result. On a busy machine the signal
     /// may arrive before the program handles signals; then it has not begun.
-    pub(super) fn stop(mut self, timeout: Duration) -> Result<()> {
-        self.process.terminate()?;
-        let status = self.process.wait(timeout)?;
+    pub(super) fn stop(self, timeout: Duration) -> Result<()> {
+        self.process.terminate();
+        let status = self.process.finish(timeout)?;
         if status.signal() == Some(Signal::TERM.as_raw()) {
             return Ok(());
         }

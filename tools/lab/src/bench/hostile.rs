@@ -8,6 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use cassmail_testbed::Process;
 use serde_json::{Value, json};
 use xtask::command::say;
 
@@ -17,8 +18,7 @@ use super::generator::{PASSWORD, USERS};
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::{Place, free_ports};
-use super::process::Process;
-use super::report::{DETAILS, Table, write_json, write_section};
+use super::report::{DETAILS, Table, save};
 use super::summary::{self, Figure, Quantity};
 
 const HOSTILE_SLOWEST: Quantity = Quantity::new("slowest normal session", "ms", 0);
@@ -53,11 +53,7 @@ pub(super) fn run(options: &Options, seconds: Option<u32>, exempt: Exempt) -> Re
         "summary": main_figures.iter().map(Figure::json).collect::<Vec<_>>(),
         "report": report,
     });
-    let beside = place.target.join("bench-hostile.json");
-    write_json(options.json.as_deref().unwrap_or(&beside), &json)?;
-    if options.write {
-        write_section("hostile", &text)?;
-    }
+    save(&place, options, "hostile", &json, &text)?;
     summary::check(&main_figures)
 }
 
@@ -74,7 +70,7 @@ fn play(place: &Place, exempt: Exempt, seconds: u32, strength: u32) -> Result<Va
     let [readings] = free_ports()?;
     let more = format!(
         "{}[admin]\nmetrics_listen = \"127.0.0.1:{readings}\"\n",
-        Certificate::create(place.path())?.configuration()
+        Certificate::create(place.path()).configuration()
     );
     let cassmail = Cassmail::install(place, "embedded", None, &more)?;
     cassmail.start_first()?.stop()?;
@@ -100,8 +96,8 @@ fn play(place: &Place, exempt: Exempt, seconds: u32, strength: u32) -> Result<Va
         .args(["--strength", &strength.to_string(), "--json"])
         .arg(&report);
     // Failures are in the report, and are evaluated there.
-    let mut playing = Process::start("the attackers", command, &place.path().join("played"))?;
-    playing.wait(ATTACK_TIMEOUT)?;
+    let playing = Process::start(&mut command, &place.path().join("played"))?;
+    playing.finish(ATTACK_TIMEOUT)?;
     let said = fs::read_to_string(&report).context("the attackers left no report")?;
     service.stop()?;
     serde_json::from_str(&said).context("the report of the attackers")

@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
+use cassmail_testbed::usage::cpu_of;
 use serde_json::{Value, json};
 use xtask::command::say;
 
@@ -14,8 +15,7 @@ use super::generator::{Generator, Load, MeasuredPort};
 use super::machine::{self, MachineInfo};
 use super::options::Options;
 use super::place::Place;
-use super::process::cpu_of;
-use super::report::{Table, write_json, write_section};
+use super::report::{Table, save};
 
 const RUN_TIMEOUT: Duration = Duration::from_mins(30);
 const USER_COUNT: u32 = 80;
@@ -62,11 +62,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         "machine": machine.json(),
         "figures": figures.json(),
     });
-    let beside = place.target.join("bench-james.json");
-    write_json(options.json.as_deref().unwrap_or(&beside), &json)?;
-    if options.write {
-        write_section("james", &text)?;
-    }
+    save(&place, options, "james", &json, &text)?;
     match figures.faults() {
         0 => Ok(()),
         faults => bail!("{faults} mails are missing or came back"),

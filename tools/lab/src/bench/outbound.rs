@@ -13,10 +13,10 @@ use super::certificate::Certificate;
 use super::generator::{Generator, Load, MeasuredPort, RunningLoad, USERS};
 use super::machine::MachineInfo;
 use super::options::Options;
-use super::peers::RelayPeer;
+use super::peers::Peer;
 use super::place::{Place, free_ports};
 use super::receiver::{Arrivals, Manners, Receiver};
-use super::report::{DETAILS, Table, median, write_json, write_section};
+use super::report::{DETAILS, Table, median, save};
 use super::smarthost::{self, Smarthost};
 use super::spread::Spread;
 use super::summary::{self, Figure, Quantity};
@@ -121,17 +121,17 @@ pub(super) fn run(options: &Options) -> Result<()> {
     machine.say_doubts();
     let benchmark = RelayBenchmark {
         generator: Generator::new(&place)?,
-        receiver: Receiver::start(Manners::Obliging)?,
+        receiver: Receiver::start(Manners::Obliging),
         place: &place,
         workload,
     };
-    let certificate = Certificate::create(place.path())?;
+    let certificate = Certificate::create(place.path());
     let next = benchmark.receiver.port();
     let relaying = RelayInstallation::create(&place, "relaying", next, &certificate, options)?;
     let server = relaying.cassmail.start_first()?;
     let peer = options
         .peers
-        .then(|| RelayPeer::start(&place, next, &certificate));
+        .then(|| Peer::relay(&place, next, &certificate));
     let peer = peer.flatten();
     let version = peer.as_ref().map(|peer| peer.version.clone());
     let (cassmail, postfix) = benchmark.relay_all(&relaying.relay(&server), peer.as_ref())?;
@@ -158,11 +158,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         "summary": lines.iter().map(Figure::json).collect::<Vec<_>>(),
         "loads": figures.json(),
     });
-    let beside = place.target.join("bench-outbound.json");
-    write_json(options.json.as_deref().unwrap_or(&beside), &json)?;
-    if options.write {
-        write_section("outbound", &text)?;
-    }
+    save(&place, options, "outbound", &json, &text)?;
     summary::check(&lines)
 }
 
@@ -217,7 +213,7 @@ impl RelayBenchmark<'_> {
     fn relay_all(
         &self,
         cassmail: &Relay,
-        peer: Option<&RelayPeer>,
+        peer: Option<&Peer>,
     ) -> Result<(Vec<RelayRound>, Vec<RelayRound>)> {
         let postfix = peer.map(|peer| Relay {
             port: peer.measured_port(),

@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use anyhow::{Result, bail};
+use cassmail_testbed::Instance;
 use xtask::command::{command, output, say};
 use xtask::setup::{is_there, run_apt};
 
 use super::certificate::Certificate;
-use super::dovecot::Dovecot;
 use super::generator::{MeasuredPort, Target};
 use super::place::Place;
-use super::postfix::Postfix;
+use super::{dovecot, postfix};
 
 /// Commands that succeed if a program is installed, and the Debian packages for them.
 const PROGRAMS: [(&str, &str); 3] = [
@@ -22,8 +22,8 @@ const PROGRAMS: [(&str, &str); 3] = [
 /// Both servers while they run; dropping this stops them.
 #[derive(Debug)]
 pub(super) struct Peers {
-    postfix: Postfix,
-    dovecot: Dovecot,
+    postfix: Instance,
+    dovecot: Instance,
     /// Their names and versions.
     pub(super) versions: String,
 }
@@ -36,112 +36,91 @@ impl Peers {
         users: &[String],
         certificate: Option<&Certificate>,
     ) -> Option<Self> {
-        let started = may_start().and_then(|()| {
-            install(&PROGRAMS)?;
+        if_possible("comparisons with Postfix and Dovecot", &PROGRAMS, || {
             let mail = place.folder("mail")?;
             Ok(Self {
-                postfix: Postfix::start(place, &mail, users, certificate)?,
-                dovecot: Dovecot::start(place, &mail, users.iter().cloned(), certificate)?,
-                versions: versions()?,
+                postfix: postfix::start(place, &mail, users, certificate)?,
+                dovecot: dovecot::start(place, &mail, users.iter().cloned(), certificate)?,
+                versions: format!("{}, {}", postfix_version()?, dovecot_version()?),
             })
-        });
-        match started {
-            Ok(peers) => Some(peers),
-            Err(error) => {
-                say(&format!(
-                    "left out: comparisons with Postfix and Dovecot ({error:#})"
-                ));
-                None
-            }
-        }
+        })
     }
 
     pub(super) fn target(&self) -> Target {
         Target {
-            smtp: self.postfix.measured_port(),
-            pop3: self.dovecot.measured_port(),
+            smtp: measured_port(&self.postfix),
+            pop3: measured_port(&self.dovecot),
         }
     }
 }
 
-/// Postfix as a relay, while it runs.
+/// One of the servers, while it runs.
 #[derive(Debug)]
-pub(super) struct RelayPeer {
-    postfix: Postfix,
+pub(super) struct Peer {
+    instance: Instance,
     /// The name and version of the server.
     pub(super) version: String,
 }
 
-impl RelayPeer {
-    /// Starts it, or prints why the comparison is left out. It sends all mail to `next`.
-    pub(super) fn start(place: &Place, next: u16, certificate: &Certificate) -> Option<Self> {
-        let started = may_start().and_then(|()| {
-            install(&PROGRAMS[..1])?;
+impl Peer {
+    /// Starts Postfix as a relay, or prints why it is left out. It sends all mail to `next`.
+    pub(super) fn relay(place: &Place, next: u16, certificate: &Certificate) -> Option<Self> {
+        if_possible("Postfix", &PROGRAMS[..1], || {
             Ok(Self {
-                postfix: Postfix::start_relay(place, next, certificate)?,
+                instance: postfix::start_relay(place, next, certificate)?,
                 version: postfix_version()?,
             })
-        });
-        started
-            .inspect_err(|error| say(&format!("left out: Postfix ({error:#})")))
-            .ok()
+        })
     }
 
-    pub(super) fn measured_port(&self) -> MeasuredPort {
-        self.postfix.measured_port()
-    }
-}
-
-/// Dovecot as the server from which mailboxes move, while it runs.
-#[derive(Debug)]
-pub(super) struct OldServerPeer {
-    dovecot: Dovecot,
-    /// The name and version of the server.
-    pub(super) version: String,
-}
-
-impl OldServerPeer {
-    /// Starts it on these Maildirs, or prints why it is left out.
-    pub(super) fn start(
+    /// Starts Dovecot as the server from which these Maildirs move, or prints why it is left out.
+    pub(super) fn old_server(
         place: &Place,
         mail: &Path,
         users: impl Iterator<Item = String>,
     ) -> Option<Self> {
-        let started = may_start().and_then(|()| {
-            install(&PROGRAMS[1..])?;
+        if_possible("Dovecot", &PROGRAMS[1..], || {
             Ok(Self {
-                dovecot: Dovecot::start(place, mail, users, None)?,
+                instance: dovecot::start(place, mail, users, None)?,
                 version: dovecot_version()?,
             })
-        });
-        started
-            .inspect_err(|error| say(&format!("left out: Dovecot ({error:#})")))
-            .ok()
+        })
     }
 
     pub(super) fn measured_port(&self) -> MeasuredPort {
-        self.dovecot.measured_port()
+        measured_port(&self.instance)
     }
 }
 
-fn may_start() -> Result<()> {
-    if !rustix::process::geteuid().is_root() {
-        bail!("mail servers have to be started by root");
+fn measured_port(instance: &Instance) -> MeasuredPort {
+    MeasuredPort {
+        port: instance.port,
+        process: instance.process.id(),
     }
-    Ok(())
+}
+
+/// Installs the programs and starts them, or prints why `what` is left out.
+fn if_possible<T>(
+    what: &str,
+    programs: &[(&str, &'static str)],
+    start: impl FnOnce() -> Result<T>,
+) -> Option<T> {
+    install(programs)
+        .and_then(|()| start())
+        .inspect_err(|error| say(&format!("left out: {what} ({error:#})")))
+        .ok()
 }
 
 fn install(programs: &[(&str, &'static str)]) -> Result<()> {
+    if !rustix::process::geteuid().is_root() {
+        bail!("mail servers have to be started by root");
+    }
     let missing = programs.iter().filter(|(probe, _)| !is_there(probe));
     let packages: Vec<&str> = missing.map(|(_, package)| *package).collect();
     if packages.is_empty() {
         return Ok(());
     }
     run_apt(&packages)
-}
-
-fn versions() -> Result<String> {
-    Ok(format!("{}, {}", postfix_version()?, dovecot_version()?))
 }
 
 fn dovecot_version() -> Result<String> {

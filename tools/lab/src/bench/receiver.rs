@@ -2,13 +2,13 @@
 //! `cassmail-bench`, and stores nothing.
 
 use std::collections::HashMap;
-use std::io::{self, BufRead, BufReader, Write as _};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow};
+use cassmail_testbed::{SmtpEvent, Wait, field_value, serve_smtp};
 
 use super::clock;
 
@@ -62,20 +62,22 @@ struct State {
     unconfirmed: u64,
 }
 
+#[derive(Debug, Clone, Default)]
+struct Session {
+    /// The time of the last MAIL, in microseconds since 1970.
+    began: u64,
+    /// True from the acceptance of a message until the next command.
+    is_unconfirmed: bool,
+}
+
 impl Receiver {
-    pub(super) fn start(manners: Manners) -> Result<Self> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        let port = listener.local_addr()?.port();
+    pub(super) fn start(manners: Manners) -> Self {
         let state = Mutex::default();
         let shared = Arc::new(Shared { manners, state });
-        let served = Arc::clone(&shared);
-        thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let served = Arc::clone(&served);
-                thread::spawn(move || served.serve(&stream));
-            }
-        });
-        Ok(Self { port, shared })
+        let (served, mut session) = (Arc::clone(&shared), Session::default());
+        let reply = move |event: SmtpEvent<'_>| served.reply(&mut session, event);
+        let port = serve_smtp((Ipv4Addr::LOCALHOST, 0), reply).port();
+        Self { port, shared }
     }
 
     pub(super) fn port(&self) -> u16 {
@@ -95,18 +97,16 @@ impl Receiver {
 
     /// Waits until this number of messages have arrived, and forgets them.
     pub(super) fn take(&self, count: u64, timeout: Duration) -> Result<Arrivals> {
-        let given_up = clock::now() + timeout;
-        loop {
+        let wait = Wait::up_to(timeout).every(Duration::from_millis(10));
+        wait.until_ok(|| {
             let mut state = self.shared.state();
-            if state.arrivals.len() as u64 >= count {
-                return Ok(std::mem::take(&mut state.arrivals));
+            let arrived = state.arrivals.len() as u64;
+            if arrived < count {
+                return Err(arrived);
             }
-            if clock::now() > given_up {
-                bail!("{} of {count} messages were relayed", state.arrivals.len());
-            }
-            drop(state);
-            thread::sleep(Duration::from_millis(10));
-        }
+            Ok(std::mem::take(&mut state.arrivals))
+        })
+        .map_err(|arrived| anyhow!("{arrived} of {count} messages were relayed"))
     }
 }
 
@@ -129,11 +129,11 @@ impl Manners {
 }
 
 impl Verdict {
-    fn reply(self) -> &'static [u8] {
+    fn reply(self) -> &'static str {
         match self {
-            Self::Accepted => b"250 2.0.0 OK\r\n",
-            Self::Deferred => b"451 4.3.0 Not now\r\n",
-            Self::Rejected => b"554 5.6.0 Not wanted\r\n",
+            Self::Accepted => "250 2.0.0 OK",
+            Self::Deferred => "451 4.3.0 Not now",
+            Self::Rejected => "554 5.6.0 Not wanted",
         }
     }
 }
@@ -143,44 +143,25 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn serve(&self, stream: &TcpStream) {
-        let mut is_unconfirmed = false;
-        // A sender that breaks its connection sends again.
-        drop(self.talk(stream, &mut is_unconfirmed));
-        self.state().unconfirmed += u64::from(is_unconfirmed);
-    }
-
-    /// Sets `is_unconfirmed` from the acceptance of a message until the next command.
-    fn talk(&self, stream: &TcpStream, is_unconfirmed: &mut bool) -> io::Result<()> {
-        stream.set_nodelay(true)?;
-        let mut output = stream;
-        let mut input = BufReader::with_capacity(64 * 1024, stream);
-        output.write_all(b"220 next.example ESMTP\r\n")?;
-        let mut line = Vec::new();
-        let mut began = 0;
-        while input.read_until(b'\n', &mut line)? > 0 {
-            *is_unconfirmed = false;
-            let verb = line.get(..4).unwrap_or_default().to_ascii_uppercase();
-            let reply: &[u8] = match verb.as_slice() {
-                b"EHLO" => b"250-next.example\r\n250-8BITMIME\r\n250 PIPELINING\r\n",
-                b"MAIL" => {
-                    began = clock::unix_micros();
-                    b"250 2.1.0 OK\r\n"
+    fn reply(&self, session: &mut Session, event: SmtpEvent<'_>) -> Option<String> {
+        match event {
+            SmtpEvent::Connected => {}
+            SmtpEvent::Command(line) => {
+                session.is_unconfirmed = false;
+                if line.starts_with("MAIL") {
+                    session.began = clock::unix_micros();
                 }
-                b"DATA" => {
-                    output.write_all(b"354 Go on\r\n")?;
-                    let verdict = self.receive(token(&mut input)?, began);
-                    *is_unconfirmed = verdict == Verdict::Accepted;
-                    thread::sleep(self.manners.takes());
-                    verdict.reply()
-                }
-                b"QUIT" => return output.write_all(b"221 2.0.0 Bye\r\n"),
-                _ => b"250 2.0.0 OK\r\n",
-            };
-            output.write_all(reply)?;
-            line.clear();
+            }
+            SmtpEvent::Message(message) => {
+                let token = field_value(message, "X-Bench-Token: ").unwrap_or_default();
+                let verdict = self.receive(token, session.began);
+                session.is_unconfirmed = verdict == Verdict::Accepted;
+                thread::sleep(self.manners.takes());
+                return Some(verdict.reply().to_owned());
+            }
+            SmtpEvent::Closed => self.state().unconfirmed += u64::from(session.is_unconfirmed),
         }
-        Ok(())
+        None
     }
 
     /// Notes a message that has arrived whole.
@@ -203,22 +184,6 @@ fn number_in(token: &str) -> u64 {
     let number = token.rsplit_once('-');
     let number = number.and_then(|(_, number)| u64::from_str_radix(number, 16).ok());
     number.unwrap_or_default()
-}
-
-/// Reads a message to its end, and returns its token.
-fn token(input: &mut impl BufRead) -> io::Result<String> {
-    let mut token = String::new();
-    let mut line = Vec::new();
-    while input.read_until(b'\n', &mut line)? > 0 {
-        if line == b".\r\n" {
-            return Ok(token);
-        }
-        if let Some(text) = line.strip_prefix(b"X-Bench-Token: ") {
-            token = String::from_utf8_lossy(text.trim_ascii_end()).into_owned();
-        }
-        line.clear();
-    }
-    Err(io::ErrorKind::UnexpectedEof.into())
 }
 
 #[cfg(test)]
@@ -244,7 +209,7 @@ mod tests {
 
     #[test]
     fn a_connection_that_ends_after_an_accepted_message_is_unconfirmed() {
-        let receiver = Receiver::start(Manners::Obliging).unwrap();
+        let receiver = Receiver::start(Manners::Obliging);
         for end in ["QUIT\r\n", ""] {
             let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, receiver.port())).unwrap();
             let dialogue = format!("MAIL\r\nDATA\r\nX-Bench-Token: 1-a\r\n\r\n.\r\n{end}");

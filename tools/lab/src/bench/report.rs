@@ -8,6 +8,9 @@ use serde::Serialize;
 use serde_json::Value;
 use xtask::command::{command, output, root, say};
 
+use super::options::Options;
+use super::place::Place;
+
 /// Separates the main figures of a report from those that are printed, but go into no document.
 pub(super) const DETAILS: &str = "\nDetails:\n\n";
 
@@ -83,6 +86,22 @@ pub(super) fn median(figures: impl Iterator<Item = f64>) -> Option<f64> {
 #[expect(clippy::cast_precision_loss, reason = "tables show few digits")]
 pub(super) fn real(count: u64) -> f64 {
     count as f64
+}
+
+/// Writes the figures of a benchmark as JSON and, with `--write`, its text into its section.
+pub(super) fn save(
+    place: &Place,
+    options: &Options,
+    name: &str,
+    figures: &Value,
+    text: &str,
+) -> Result<()> {
+    let default_file = place.target.join(format!("bench-{name}.json"));
+    write_json(options.json.as_deref().unwrap_or(&default_file), figures)?;
+    if options.write {
+        write_section(name, text)?;
+    }
+    Ok(())
 }
 
 /// Writes the figures as JSON.

@@ -2,10 +2,11 @@
 //! worst case for Cassandra.
 
 use std::fs;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use cassmail_testbed::Process;
 use serde_json::{Value, json};
 use xtask::command::say;
 
@@ -13,8 +14,7 @@ use super::cluster::Ring;
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::{Build, Place};
-use super::process::Process;
-use super::report::{DETAILS, Table, write_json, write_section};
+use super::report::{DETAILS, Table, save};
 use super::summary::{self, Figure, Quantity};
 
 const TOMBSTONES_READ: Quantity =
@@ -50,11 +50,7 @@ pub(super) fn run(options: &Options, days: Option<u32>, mails: Option<u32>) -> R
         "days": of_days,
         "end": end,
     });
-    let beside = place.target.join("bench-tombstones.json");
-    write_json(options.json.as_deref().unwrap_or(&beside), &json)?;
-    if options.write {
-        write_section("tombstones", &text)?;
-    }
+    save(&place, options, "tombstones", &json, &text)?;
     summary::check(&main_figures)
 }
 
@@ -69,8 +65,8 @@ fn live(place: &Place, ring: &Ring, days: u32, mails: u32) -> Result<Vec<Value>>
         .arg("bench")
         .args([days.to_string(), mails.to_string()]);
     let (output, complaints) = (place.path().join("days"), place.path().join("complaints"));
-    let mut running = Process::start_apart("tombstones", command, &output, &complaints)?;
-    let status = running.wait(RUN_TIMEOUT)?;
+    let running = Process::start_with(&mut command, Stdio::null(), &output, &complaints)?;
+    let status = running.finish(RUN_TIMEOUT)?;
     if !status.success() {
         let said = fs::read_to_string(&complaints).unwrap_or_default();
         bail!("the days ended with {status}: {said}");

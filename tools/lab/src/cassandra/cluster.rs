@@ -3,11 +3,11 @@
 use std::fs::{self, File, OpenOptions};
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use cassmail_testbed::tail;
 use rustix::process::Signal;
 
 use super::configuration::{self, JoinMode, NodeStart};
@@ -32,9 +32,6 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the ports of an ended process may stay in use.
 const PORT_RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Lines of a log that are shown to explain why a process ended.
-const LOG_TAIL_LINES: usize = 20;
 
 /// A cluster with its settings, running or not.
 pub(super) struct Cluster {
@@ -135,12 +132,7 @@ impl Cluster {
             let outer = self.place.net.outer(*node);
             let jmx = (Ipv4Addr::LOCALHOST, self.place.net.jmx_port(*node)).into();
             for address in [self.place.net.cql(*node), (outer, STORAGE_PORT).into(), jmx] {
-                let free = || {
-                    Ok(match TcpListener::bind(address) {
-                        Ok(_) => Attempt::Done,
-                        Err(error) => Attempt::NotYet(error.to_string()),
-                    })
-                };
+                let free = || Ok(Attempt::of(TcpListener::bind(address)));
                 wait("a free address", PORT_RELEASE_TIMEOUT, free).with_context(|| {
                     format!("{address} is taken; stop the cluster there, or take another --net")
                 })?;
@@ -378,12 +370,4 @@ pub(super) fn wipe(place: &Place) -> Result<usize> {
         }
         _ => Ok(count),
     }
-}
-
-/// The last lines of a log.
-pub(crate) fn tail(log: &Path) -> String {
-    let text = fs::read(log).unwrap_or_default();
-    let text = String::from_utf8_lossy(&text);
-    let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(LOG_TAIL_LINES)..].join("\n")
 }

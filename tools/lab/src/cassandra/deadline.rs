@@ -1,11 +1,10 @@
 //! Waits with a time limit.
 
+use std::fmt::Display;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-
-/// The time between two attempts.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+use cassmail_testbed::Wait;
 
 /// Measures the time since its start.
 pub(super) struct Stopwatch(Instant);
@@ -38,31 +37,38 @@ pub(crate) enum Attempt {
 
 impl Attempt {
     /// Takes an error as a reason to try again.
-    pub(crate) fn of(result: Result<()>) -> Self {
-        result.map_or_else(|error| Self::NotYet(format!("{error:#}")), |()| Self::Done)
+    pub(crate) fn of<T>(result: Result<T, impl Display>) -> Self {
+        result.map_or_else(|error| Self::NotYet(format!("{error:#}")), |_| Self::Done)
+    }
+
+    pub(crate) fn done_if(is_done: bool, reason: impl Display) -> Self {
+        Self::of(is_done.then_some(()).ok_or(reason))
     }
 }
 
-/// Repeats `attempt` until it is done.
-///
-/// # Errors
-/// An error of `attempt`, at once; or the time limit, with the reason of the last attempt.
+/// Repeats `attempt` until it is done, as [`wait_with`] does, ten times a second.
 pub(crate) fn wait(
     what: &str,
     limit: Duration,
+    attempt: impl FnMut() -> Result<Attempt>,
+) -> Result<()> {
+    wait_with(what, Wait::up_to(limit), attempt)
+}
+
+/// Repeats `attempt` until it is done. Fails at once with its error, or at the time limit with the
+/// reason of the last attempt.
+pub(crate) fn wait_with(
+    what: &str,
+    wait: Wait,
     mut attempt: impl FnMut() -> Result<Attempt>,
 ) -> Result<()> {
     let watch = Stopwatch::start();
-    loop {
-        let reason = match attempt()? {
-            Attempt::Done => return Ok(()),
-            Attempt::NotYet(reason) => reason,
-        };
-        if watch.elapsed() > limit {
-            bail!("{what}: not within {} s; {reason}", limit.as_secs());
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
+    let waited = wait.until_ok(|| match attempt() {
+        Ok(Attempt::NotYet(reason)) => Err(reason),
+        result => Ok(result.map(drop)),
+    });
+    let seconds = watch.elapsed().as_secs();
+    waited.unwrap_or_else(|reason| bail!("{what}: not within {seconds} s; {reason}"))
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use cassmail_testbed::tail;
 use xtask::command::{command, run as run_command, say};
 
 use super::cluster::{self, Cluster};
@@ -134,7 +135,7 @@ fn train() -> Result<()> {
     trained?;
     if !staging.exists() {
         let log = place.node(1).log();
-        bail!("java made no archive of classes:\n{}", cluster::tail(&log));
+        bail!("java made no archive of classes:\n{}", tail(&log));
     }
     fs::rename(&staging, place.class_archive())?;
     cluster::wipe(&place)?;

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use cassmail_testbed::tail;
 use serde::{Deserialize, Serialize};
 
 use super::cluster;
@@ -86,15 +87,12 @@ fn look(place: &Place, keeper: Process) -> Result<Attempt> {
     if !keeper.is_alive() {
         bail!("{}", ended(place));
     }
-    Ok(match state(place) {
-        Ok(_) => Attempt::Done,
-        Err(error) => Attempt::NotYet(error.to_string()),
-    })
+    Ok(Attempt::of(state(place)))
 }
 
 fn ended(place: &Place) -> String {
     let log = place.keeper().log();
-    format!("the keeper ended:\n{}", cluster::tail(&log))
+    format!("the keeper ended:\n{}", tail(&log))
 }
 
 /// The running keeper.

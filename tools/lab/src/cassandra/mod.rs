@@ -49,8 +49,7 @@ use place::Place;
 use status::OutputFormat;
 
 pub(crate) use arguments::Arguments;
-pub(crate) use cluster::tail;
-pub(crate) use deadline::{Attempt, wait};
+pub(crate) use deadline::{Attempt, wait, wait_with};
 pub(crate) use java::MissingProgram;
 pub(crate) use resize::RING_DELAY;
 pub(crate) use shaper::Shape;

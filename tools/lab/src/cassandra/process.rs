@@ -7,6 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use cassmail_testbed::usage;
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
 /// One process, and no later one with the same ID.
@@ -54,10 +55,7 @@ impl Process {
 
     /// The resident memory of the process, in MiB.
     pub(super) fn resident_mib(self) -> u64 {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.id)).unwrap_or_default();
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        let kib = line.and_then(|line| line.trim().trim_end_matches("kB").trim().parse().ok());
-        kib.unwrap_or(0_u64) / 1024
+        usage::resident(self.id).unwrap_or(0) / (1024 * 1024)
     }
 
     /// Sends a signal, unless the process has ended.

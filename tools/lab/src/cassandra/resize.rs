@@ -53,10 +53,7 @@ fn check_ring_delay(cluster: &Cluster) -> Result<()> {
 fn wait_until_serving(cluster: &Cluster, node: usize) -> Result<()> {
     wait("the new node", JOIN_TIMEOUT, || {
         cluster.check_running(node)?;
-        Ok(match TcpStream::connect(cluster.place.net.cql(node)) {
-            Ok(_) => Attempt::Done,
-            Err(error) => Attempt::NotYet(error.to_string()),
-        })
+        Ok(Attempt::of(TcpStream::connect(cluster.place.net.cql(node))))
     })
 }
 

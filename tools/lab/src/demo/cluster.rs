@@ -67,7 +67,7 @@ impl Cluster {
             let center = usize::from(server.center);
             let is_hit = [Target::Center(center), Target::Cassmail(center)].contains(&target);
             if is_hit && server.is_running() {
-                server.kill()?;
+                server.kill();
                 killed.push(server.name());
             }
         }

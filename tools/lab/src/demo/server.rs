@@ -1,28 +1,21 @@
 //! The cassmail node of one data center.
 
-use std::fs::{self, File};
-use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::fs;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::path::Path;
+use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
+use cassmail_testbed::{Cassmail, Process, Readiness, monitoring_page};
 
 use super::cleanup;
 use super::options::Options;
-use crate::cassandra::{self, Attempt, Node, ROLE, wait};
+use crate::cassandra::{self, Node, ROLE};
 
 pub(super) const DOMAIN: &str = "example.org";
 pub(super) const USERS: [&str; 2] = ["alice", "bob"];
 pub(super) const PASSWORD: &str = "cassmail-demo";
-
-/// Time limit for a start, next to Cassandra nodes that have just started.
-const START_TIMEOUT: Duration = Duration::from_mins(3);
-
-/// Time limit for an answer of the monitoring port.
-const HTTP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The addresses on which a cassmail node listens.
 #[derive(Clone, Copy, Debug)]
@@ -61,9 +54,8 @@ pub(super) struct Server {
     /// The number of its data center.
     pub(super) center: u8,
     pub(super) addresses: Addresses,
-    program: PathBuf,
-    folder: PathBuf,
-    process: Option<Child>,
+    cassmail: Cassmail,
+    process: Option<Process>,
 }
 
 impl Server {
@@ -74,19 +66,19 @@ impl Server {
         parent: &Path,
         center: u8,
     ) -> Result<Self> {
-        let server = Self {
+        let folder = parent.join(format!("cassmail{center}"));
+        let mut server = Self {
             center,
             addresses: Addresses::of(options.net, center),
-            program: program.to_owned(),
-            folder: parent.join(format!("cassmail{center}")),
+            cassmail: Cassmail::new(program.to_owned(), &folder, launcher),
             process: None,
         };
-        fs::create_dir(&server.folder)?;
-        let password = server.folder.join("cassandra-password");
+        fs::create_dir(&folder)?;
+        let password = folder.join("cassandra-password");
         fs::write(&password, ROLE)?;
         fs::set_permissions(password, fs::Permissions::from_mode(0o600))?;
         let text = server.configuration(&cassandra::nodes(options.net)?, options.replicas());
-        fs::write(server.folder.join("cassmail.toml"), text)?;
+        server.cassmail.configure(&text)?;
         Ok(server)
     }
 
@@ -144,61 +136,25 @@ password_file = "cassandra-password"
 
     /// Starts the node, and waits until it is ready.
     pub(super) fn start(&mut self) -> Result<()> {
-        self.process = Some(self.command(&["serve"])?.stdin(Stdio::null()).spawn()?);
-        wait(&self.name(), START_TIMEOUT, || {
-            ensure!(self.is_running(), self.failure("serve"));
-            let is_ready = |text: String| {
-                ensure!(text.starts_with("ready"), text);
-                Ok(())
-            };
-            Ok(Attempt::of(self.readiness().and_then(is_ready)))
-        })
+        let mut command = self.cassmail.command(&["serve"]);
+        let readiness = Readiness::Monitoring(self.addresses.monitoring);
+        let process = self.cassmail.serve(&mut command, readiness);
+        self.process = Some(process.with_context(|| format!("{} did not start", self.name()))?);
+        Ok(())
     }
 
-    pub(super) fn is_running(&mut self) -> bool {
-        let process = self.process.as_mut();
-        process.is_some_and(|process| matches!(process.try_wait(), Ok(None)))
+    pub(super) fn is_running(&self) -> bool {
+        self.process.as_ref().is_some_and(|it| !it.has_ended())
     }
 
     /// Sends SIGKILL if the node runs, and waits for its end.
-    pub(super) fn kill(&mut self) -> Result<()> {
-        if let Some(mut process) = self.process.take() {
-            process.kill()?;
-            process.wait()?;
-        }
-        Ok(())
+    pub(super) fn kill(&mut self) {
+        self.process = None;
     }
 
     /// Runs a command of cassmail with the configuration of this node, and with this input.
     pub(super) fn run(&self, words: &[&str], input: &str) -> Result<()> {
-        let mut process = self.command(words)?.stdin(Stdio::piped()).spawn()?;
-        let mut pipe = process.stdin.take().context("there is no input")?;
-        // The exit code shows why a command did not read its input.
-        drop(pipe.write_all(input.as_bytes()));
-        drop(pipe);
-        ensure!(process.wait()?.success(), self.failure(&words.join(" ")));
-        Ok(())
-    }
-
-    /// A command that writes to the log of the node. The user's variables for another cassmail
-    /// would override the configuration, so they are removed.
-    fn command(&self, words: &[&str]) -> Result<Command> {
-        let log = File::options().create(true).append(true).open(self.log())?;
-        let mut command = cleanup::command(&self.program);
-        command.arg("--config");
-        command.arg(self.folder.join("cassmail.toml")).args(words);
-        command.current_dir(&self.folder).env_clear();
-        command.stdout(log.try_clone()?).stderr(log);
-        Ok(command)
-    }
-
-    fn log(&self) -> PathBuf {
-        self.folder.join("log")
-    }
-
-    fn failure(&self, command: &str) -> String {
-        let tail = cassandra::tail(&self.log());
-        format!("cassmail {command} failed in dc{}:\n{tail}", self.center)
+        self.cassmail.administer(words, input)
     }
 
     /// What the node tells a load balancer, such as `ready`.
@@ -218,19 +174,13 @@ password_file = "cassandra-password"
 
     /// The body of a page of the monitoring port, whatever its status.
     fn get(&self, path: &str) -> Result<String> {
-        let mut stream = TcpStream::connect(self.addresses.monitoring)?;
-        stream.set_read_timeout(Some(HTTP_TIMEOUT))?;
-        stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes())?;
-        let mut response = String::new();
-        stream.read_to_string(&mut response)?;
-        let (_, body) = response.split_once("\r\n\r\n").context("no response")?;
-        Ok(body.to_owned())
+        Ok(monitoring_page(self.addresses.monitoring, path)?.1)
     }
 }
 
-impl Drop for Server {
-    fn drop(&mut self) {
-        // If this fails, the kernel kills the node when the demo ends.
-        drop(self.kill());
-    }
+/// The user's variables for another cassmail would override the configuration, so they are removed.
+fn launcher(cassmail: &Cassmail) -> Command {
+    let mut command = cleanup::command(&cassmail.program);
+    command.current_dir(&cassmail.folder).env_clear();
+    command
 }

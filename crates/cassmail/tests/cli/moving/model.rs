@@ -5,13 +5,14 @@
 //! test knows it.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use cassmail_mail::Random;
+use cassmail_testbed::Process;
 
 use super::Move;
 use crate::directory::SERVED;
 use crate::old_server::OldServer;
-use crate::run::ServerProcess;
 
 const SEEDS: std::ops::Range<u64> = 0..4;
 const STEP_COUNT: usize = 40;
@@ -215,9 +216,9 @@ impl World {
         let words = self.prepare(source);
         let server = &self.account.server;
         let mut command = server.command(&["mailbox", "import", &self.account.address]);
-        let mut import = ServerProcess::begin(command.args(words), &server.path("import.log"));
-        let mut pauses = 0..self.random.below(8);
-        import.ended_or(|_| pauses.next().is_none());
+        let import = Process::start(command.args(words), &server.path("import.log")).unwrap();
+        let pauses = u64::try_from(self.random.below(8)).unwrap();
+        import.wait(Duration::from_millis(10 * pauses));
         drop(import);
         // Requests that have begun end before the service does.
         self.account.server.stop();

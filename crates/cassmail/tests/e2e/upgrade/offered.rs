@@ -53,7 +53,7 @@ fn missing_commands(released: &Value) -> Vec<String> {
             missing.push(format!("the command {command}"));
             continue;
         }
-        let help = String::from_utf8_lossy(&help.stdout).into_owned();
+        let help = help.text();
         let is_missing = |flag: &&str| !shows(&help, flag) && !takes(&words, flag);
         let flags = texts(flags).into_iter().filter(is_missing);
         missing.extend(flags.map(|flag| format!("{command} {flag}")));
@@ -74,7 +74,7 @@ fn takes(command: &[&str], flag: &str) -> bool {
 /// Each setting can still be set, whatever its value means.
 fn missing_settings(released: &Value) -> Vec<String> {
     let shown = cassmail(&["config", "default"]).assert_success();
-    let shown = String::from_utf8_lossy(&shown.stdout).into_owned();
+    let shown = shown.text();
     let known = settings_in(&shown);
     let is_missing = |name: &&str| !known.contains(*name) && !can_be_set(name);
     let missing = texts(released).into_iter().filter(is_missing);
@@ -105,7 +105,7 @@ fn can_be_set(name: &str) -> bool {
     let mut command = settings::command();
     command.args(["config", "show"]).env(variable, "\"\"");
     let ended = run(&mut command, b"", COMMAND_TIMEOUT);
-    let said = format!("{}{}", String::from_utf8_lossy(&ended.stdout), ended.stderr);
+    let said = format!("{}{}", ended.text(), ended.stderr);
     !said.contains("no such setting") && !said.contains("unknown")
 }
 

@@ -1,12 +1,13 @@
 //! The data of released versions, and the comparison of a server's content with them.
 
 use std::fmt::Write as _;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_testbed::{Configuration, Maildrop, Port, Record, Server, Wire, run, serve_names};
+use cassmail_testbed::{
+    Configuration, Maildrop, Port, Record, Server, Wire, run, serve_names, set_mode,
+};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -74,8 +75,7 @@ pub(crate) fn sending_settings(expected: &Value) -> String {
 pub(crate) fn write_secret(expected: &Value, place: &Path) -> String {
     let file = place.join("secret");
     std::fs::write(&file, text(&expected["secret"])).expect("free disk space");
-    let private = std::fs::Permissions::from_mode(0o600);
-    std::fs::set_permissions(&file, private).expect("a writable file");
+    set_mode(&file, 0o600);
     format!("[store]\nsecret_file = \"{}\"\n", file.display())
 }
 

@@ -1,13 +1,11 @@
 //! The mail server of all other domains. It knows no name with "unknown" in it, and defers mail for
 //! [`BUSY`] with a long reply.
 
-use std::io::{BufRead as _, BufReader, Result, Write as _};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::thread;
 
-use cassmail_testbed::free_address;
+use cassmail_testbed::{SmtpEvent, free_address, serve_smtp};
 
 /// The domain whose mail is deferred.
 pub(super) const BUSY: &str = "busy.example";
@@ -36,19 +34,10 @@ impl NextServer {
     }
 
     pub(super) fn listen(address: (Ipv4Addr, u16)) -> Self {
-        let listener = TcpListener::bind(address).expect("the port is free");
-        let server = Self {
-            address: listener.local_addr().expect("it has an address"),
-            state: Arc::default(),
-        };
-        let state = Arc::clone(&server.state);
-        thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let state = Arc::clone(&state);
-                thread::spawn(move || state.talk(&stream));
-            }
-        });
-        server
+        let state = Arc::new(State::default());
+        let served = Arc::clone(&state);
+        let address = serve_smtp(address, move |event| served.reply(event));
+        Self { address, state }
     }
 
     /// From now on, defers nothing.
@@ -63,24 +52,15 @@ impl NextServer {
 }
 
 impl State {
-    fn talk(&self, mut stream: &TcpStream) -> Result<()> {
-        let mut is_in_data = false;
-        stream.write_all(b"220 mx.far.example ESMTP\r\n")?;
-        for line in BufReader::new(stream).lines() {
-            let line = line?;
-            if is_in_data && line != "." {
-                continue;
+    fn reply(&self, event: SmtpEvent<'_>) -> Option<String> {
+        match event {
+            SmtpEvent::Connected => Some("220 mx.far.example ESMTP".to_owned()),
+            SmtpEvent::Command(line) if line.starts_with("RCPT") => {
+                Some(self.reply_to_recipient(line))
             }
-            is_in_data = line == "DATA";
-            let reply = match line.get(..4) {
-                Some("DATA") => "354 Go on".to_owned(),
-                Some("QUIT") => return stream.write_all(b"221 2.0.0 Bye\r\n"),
-                Some("RCPT") => self.reply_to_recipient(&line),
-                _ => "250 OK".to_owned(),
-            };
-            stream.write_all(format!("{reply}\r\n").as_bytes())?;
+            SmtpEvent::Command("DATA\r\n" | "QUIT\r\n") => None,
+            _ => Some("250 OK".to_owned()),
         }
-        Ok(())
     }
 
     fn reply_to_recipient(&self, line: &str) -> String {

@@ -4,8 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Conversation, Deadline, Maildrop, NameServer, PASSWORD, Port, Record, Server,
-    Wire,
+    Configuration, Conversation, Maildrop, NameServer, PASSWORD, Port, Record, Server, Wait, Wire,
 };
 use serde_json::Value;
 
@@ -158,14 +157,10 @@ impl Site {
         &self,
         limit: Duration,
         what: &str,
-        mut is_true: impl FnMut() -> bool,
+        is_true: impl FnMut() -> bool,
     ) {
-        let deadline = Deadline::after(limit);
-        while !is_true() {
-            let page = || self.browser.text();
-            assert!(!deadline.passed(), "never true: {what}\n{}", page());
-            self.server.pause(POLL_INTERVAL);
-        }
+        let is_met = Wait::up_to(limit).every(POLL_INTERVAL).is_met(is_true);
+        assert!(is_met, "never true: {what}\n{}", self.browser.text());
     }
 
     /// Sends a message of a user to other servers.

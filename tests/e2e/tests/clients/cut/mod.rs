@@ -5,7 +5,7 @@ mod node;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_testbed::{Deadline, run, settings};
+use cassmail_testbed::{Wait, run, settings};
 
 use self::node::{NEW_PASSWORD, Node, OLD_PASSWORD};
 use crate::skip::may_pause_a_center;
@@ -181,15 +181,14 @@ fn no_change_undoes_another_one_at_the_same_time_or_in_a_cut() {
     drop(cut);
 
     // A node reads the domains again a minute after a change, which may arrive after its version.
-    let deadline = Deadline::after(Duration::from_mins(5));
+    let wait = Wait::up_to(Duration::from_mins(5)).every(Duration::from_secs(2));
     let is_open = |domain| {
         far.log_in(&format!("ann@off.{domain}"), OLD_PASSWORD)
             .is_some()
     };
-    while near.is_degraded() || far.is_degraded() || domains.into_iter().any(is_open) {
-        assert!(!deadline.passed(), "not healed");
-        near.server.pause(Duration::from_secs(2));
-    }
+    wait.until("healing", || {
+        !(near.is_degraded() || far.is_degraded() || domains.into_iter().any(is_open))
+    });
     for domain in domains {
         check_healed(&near, domain);
         check_healed(&far, domain);

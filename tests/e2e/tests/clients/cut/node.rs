@@ -1,10 +1,8 @@
 //! A node as administrators, users and senders reach it.
 
-use std::io::{Read as _, Write as _};
-
 use cassmail_testbed::{
     Configuration, Conversation, Maildrop, Port, ProgramResult, Server, Wire, ask_with,
-    free_offset, serve_names,
+    free_offset, http_request, serve_names,
 };
 
 /// Both need no escapes in a form.
@@ -65,7 +63,7 @@ impl Node {
 
     pub(super) fn shown(&self, domain: &str, command: &str) -> String {
         let ended = self.run(domain, command).assert_success();
-        String::from_utf8_lossy(&ended.stdout).into_owned()
+        ended.text()
     }
 
     pub(super) fn add_accounts<const N: usize>(&self, addresses: [String; N]) {
@@ -123,18 +121,9 @@ impl Node {
     }
 
     fn browse(&self, request: &str, cookie: &str, form: &str) -> String {
-        let mut wire = Wire::connect(self.web_port)
-            .and_then(Wire::into_tls)
-            .expect("TLS");
-        let request = format!(
-            "{request} HTTP/1.1\r\nHost: here.example\r\nCookie: {cookie}\r\nConnection: close\r\n\
-             Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n{form}",
-            form.len()
-        );
-        wire.write_all(request.as_bytes()).expect("it listens");
-        let mut answer = Vec::new();
-        // Some connections end without `close_notify`.
-        let _ = wire.read_to_end(&mut answer);
-        String::from_utf8_lossy(&answer).into_owned()
+        let wire = Wire::connect(self.web_port).and_then(Wire::into_tls);
+        let form_type = "Content-Type: application/x-www-form-urlencoded";
+        let header = format!("Host: here.example\r\nCookie: {cookie}\r\n{form_type}\r\n");
+        http_request(wire.expect("TLS"), request, &header, form).expect("a response")
     }
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Conversation, Deadline, Maildrop, Port, ProgramResult, Server, Wire, run,
+    Configuration, Conversation, Maildrop, Port, ProgramResult, Server, Wait, Wire, run, set_mode,
 };
 
 use crate::skip::present;
@@ -75,11 +75,9 @@ impl LoginTest {
 
     /// Writes a file that only its owner may read.
     fn write(&self, name: &str, content: &str) -> String {
-        use std::os::unix::fs::PermissionsExt as _;
         let path = self.home.path().join(name);
         std::fs::write(&path, content).expect("a temporary folder");
-        let private = std::fs::Permissions::from_mode(0o600);
-        std::fs::set_permissions(&path, private).expect("a writable file");
+        set_mode(&path, 0o600);
         path.display().to_string()
     }
 
@@ -136,7 +134,7 @@ impl LoginTest {
         command.args(["-c", include_str!("scram.py"), protocol]);
         command.args([&self.port(port).to_string(), user, password, how]);
         let ended = run(&mut command, b"", CLIENT_TIMEOUT).assert_success();
-        String::from_utf8_lossy(&ended.stdout).trim_end().to_owned()
+        ended.text().trim_end().to_owned()
     }
 
     fn letters(&self) -> usize {
@@ -259,12 +257,7 @@ fn an_imported_hash_supports_scram_after_the_first_password_login() {
     let wire = Wire::connect(test.port(Port::Pop3s)).and_then(Wire::into_tls);
     Maildrop::over(wire.expect("a greeting"), "erin", PASSWORD).expect("logs in");
     // No login waits until the new keys are stored.
-    let deadline = Deadline::after(Duration::from_secs(30));
-    let mut said = by_scram();
-    while !said.starts_with("+OK") && !deadline.passed() {
-        said = by_scram();
-    }
-    assert!(said.starts_with("+OK maildrop has 0"), "{said}");
+    Wait::up_to(Duration::from_secs(30)).until_contains("+OK maildrop has 0", by_scram);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use cassmail_testbed::{Deadline, ManualStep, is_alike, manual_section, settings};
+use cassmail_testbed::{ManualStep, Wait, is_alike, manual_section, settings};
 
 use crate::machine::{DebianMachine, until_listening};
 
@@ -127,21 +127,15 @@ impl Site {
     /// Repeats lines until they print these words; returns all that they have printed then.
     #[track_caller]
     pub(super) fn wait_for(&self, lines: &str, words: &str) -> String {
-        let deadline = Deadline::after(Duration::from_mins(5));
-        loop {
-            let printed = self.run(&format!("exec 2>&1\n{lines}")).stdout;
-            let printed = String::from_utf8_lossy(&printed).into_owned();
-            if printed.contains(words) {
-                return printed;
-            }
-            let log = || self.typed("tail /run/cassmail.log || true");
-            assert!(
-                !deadline.passed(),
-                "{lines}\nlacks {words}:\n{printed}\n{}",
-                log()
-            );
-            self.typed("sleep 2");
-        }
+        let wait = Wait::up_to(Duration::from_mins(5)).every(Duration::from_secs(2));
+        let mut printed = String::new();
+        let is_found = wait.is_met(|| {
+            printed = self.run(&format!("exec 2>&1\n{lines}")).text();
+            printed.contains(words)
+        });
+        let log = || self.typed("tail /run/cassmail.log || true");
+        assert!(is_found, "{lines}\nlacks {words}:\n{printed}\n{}", log());
+        printed
     }
 
     #[track_caller]

@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::AddAssign;
 
-use cassmail_testbed::{delivery, settings};
+use cassmail_testbed::{delivery, say, settings};
 
 use super::reply::Reply;
-use crate::skip::say;
 
 /// The section with the reasons.
 const DOCUMENT_PATH: &str = "../../docs/engineering/differences.md";

@@ -1,10 +1,11 @@
 //! Dovecot as Debian installs it, with mailboxes that the test can write.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use cassmail_testbed::{EnclosedProgram, Enclosure, Port, free_port, write_certificate};
+use cassmail_testbed::{
+    EnclosedProgram, Enclosure, Port, create_folder, free_port, set_mode, write_certificate,
+};
 
 use super::PEOPLE;
 
@@ -28,27 +29,28 @@ pub(crate) const MASTER: [&str; 2] = ["mover", "open sesame"];
 /// The passwords of the transcripts by SMTP and POP3.
 const PASSWORDS: [&str; 2] = ["secret", "sesame"];
 
+/// All tests come from one address, which must not be delayed after wrong passwords.
+const SETTINGS: &str = "hostname = here.example\n\
+    mail_location = maildir:~/Maildir\nfirst_valid_uid = 1\nfirst_valid_gid = 1\n\
+    auth_failure_delay = 0\nauth_mechanisms = plain login\nauth_username_format = %Ln\n\
+    auth_master_user_separator = *\n\
+    mail_max_userip_connections = 100\nrecipient_delimiter = +\n\
+    passdb {\n driver = passwd-file\n args = /etc/dovecot/masters\n \
+    master = yes\n result_success = continue\n}\n\
+    service anvil {\n unix_listener anvil-auth-penalty {\n mode = 0\n }\n}";
+
 impl Dovecot {
     pub(crate) fn start(layers: PathBuf, folder: &Path) -> Self {
         let enclosure = Enclosure::new(layers, folder.to_owned());
-        let known_by = PASSWORDS.map(|password| {
+        for password in PASSWORDS {
             let people = PEOPLE.map(|name| format!("{name}:{{PLAIN}}{password}\n"));
             enclosure.write(&format!("/etc/dovecot/{password}"), &people.concat());
-            format!(
-                "passdb {{\n driver = passwd-file\n args = username_format=%n \
-                 /etc/dovecot/{password}\n}}\n"
-            )
-        });
-        let mailboxes = format!(
-            "userdb {{\n driver = static\n args = uid=mail gid=mail home={PEOPLE_FOLDER}/%n\n}}\n"
-        );
+        }
         let [master, password] = MASTER;
         let masters = format!("{master}:{{PLAIN}}{password}\n");
         enclosure.write("/etc/dovecot/masters", &masters);
-        let masters = "passdb {\n driver = passwd-file\n args = /etc/dovecot/masters\n \
-             master = yes\n result_success = continue\n}\n";
-        let users = masters.to_owned() + &known_by.concat() + &mailboxes;
-        enclosure.write("/etc/dovecot/conf.d/auth-system.conf.ext", &users);
+        // The users of the system cannot log in.
+        enclosure.write("/etc/dovecot/conf.d/auth-system.conf.ext", "");
         let [chain, key] = ["chain", "key"].map(|name| format!("/etc/dovecot/{name}.pem"));
         write_certificate(
             &["here.example"],
@@ -56,24 +58,18 @@ impl Dovecot {
             &enclosure.file(&key),
         );
         let [pop3, pop3s, lmtp, login] = [(); 4].map(|()| free_port());
-        // All tests come from one address, which must not be delayed after wrong passwords.
-        let settings = format!(
-            "listen = 127.0.0.1\nhostname = here.example\nlog_path = /run/dovecot.log\n\
-             mail_location = maildir:~/Maildir\nfirst_valid_uid = 1\nfirst_valid_gid = 1\n\
-             auth_failure_delay = 0\nauth_mechanisms = plain login\nauth_username_format = %Ln\n\
-             auth_master_user_separator = *\n\
-             mail_max_userip_connections = 100\nrecipient_delimiter = +\n\
-             ssl = yes\nssl_cert = <{chain}\nssl_key = <{key}\n\
-             service pop3-login {{\n inet_listener pop3 {{\n port = {pop3}\n }}\n \
-             inet_listener pop3s {{\n port = {pop3s}\n ssl = yes\n }}\n}}\n\
-             service lmtp {{\n inet_listener lmtp {{\n port = {lmtp}\n }}\n}}\n\
-             service auth {{\n inet_listener login {{\n port = {login}\n }}\n}}\n\
-             service anvil {{\n unix_listener anvil-auth-penalty {{\n mode = 0\n }}\n}}\n"
-        );
-        enclosure.write("/etc/dovecot/local.conf", &settings);
         let people = enclosure.file(PEOPLE_FOLDER);
-        make(&people);
-        let home = enclosure.serve(&["dovecot", "-F"], &folder.join("output"), pop3);
+        create_folder(&people, 0o777);
+        let home = cassmail_testbed::Dovecot::new(SETTINGS)
+            .password_file(&format!("username_format=%n /etc/dovecot/{}", PASSWORDS[0]))
+            .password_file(&format!("username_format=%n /etc/dovecot/{}", PASSWORDS[1]))
+            .users("mail", &format!("{PEOPLE_FOLDER}/%n"))
+            .certificate(&chain, &key)
+            .listen("pop3-login", "pop3", pop3)
+            .listen("pop3-login", "pop3s", pop3s)
+            .listen("lmtp", "lmtp", lmtp)
+            .listen("auth", "login", login)
+            .start(&enclosure, "local.conf", pop3);
         Self {
             pop3,
             pop3s,
@@ -124,29 +120,19 @@ pub(crate) fn write_maildir(home: &Path, messages: &[Vec<u8>]) {
     drop(fs::remove_dir_all(home));
     let folders = ["", "Maildir", "Maildir/new", "Maildir/cur", "Maildir/tmp"];
     for folder in folders {
-        make(&home.join(folder));
+        create_folder(&home.join(folder), 0o777);
     }
     for (number, message) in (1..).zip(messages) {
         let path = home.join(format!("Maildir/new/{number}.M{number}.here"));
         fs::write(&path, message).expect("a temporary folder");
-        allow(&path, 0o666);
+        set_mode(&path, 0o666);
     }
-}
-
-/// A folder that every user may write to, including Dovecot.
-fn make(folder: &Path) {
-    fs::create_dir_all(folder).expect("a temporary folder");
-    allow(folder, 0o777);
 }
 
 /// Lets every user write to a folder and to everything in it.
 fn allow_all(path: &Path) {
-    allow(path, 0o777);
+    set_mode(path, 0o777);
     for entry in fs::read_dir(path).into_iter().flatten() {
         allow_all(&entry.expect("the folder is ours").path());
     }
-}
-
-fn allow(path: &Path, mode: u32) {
-    fs::set_permissions(path, fs::Permissions::from_mode(mode)).expect("a writable file");
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Deadline, Maildrop, Message, Port, Server, Wire, delivery, refused, stuffed, written,
+    Maildrop, Message, Port, Server, Wait, Wire, delivery, refused, stuffed, written,
 };
 
 use super::OtherServers;
@@ -48,12 +48,8 @@ pub(super) fn stored(server: &Server, other_servers: &OtherServers) -> Compariso
         let accepted = replied.iter().filter(|replies| is_accepted(&replies[side]));
         accepted.count()
     };
-    let ours = fetch(server.port(Port::Pop3), accepted(0), other_servers);
-    let theirs = fetch(
-        other_servers.dovecot.port(Port::Pop3),
-        accepted(1),
-        other_servers,
-    );
+    let ours = fetch(server.port(Port::Pop3), accepted(0));
+    let theirs = fetch(other_servers.dovecot.port(Port::Pop3), accepted(1));
     let differences = numbered
         .iter()
         .zip(&replied)
@@ -119,22 +115,15 @@ fn is_accepted(replies: &[Reply]) -> bool {
 }
 
 /// Waits for this number of messages; returns each with the number in its address.
-fn fetch(pop3: u16, wanted: usize, other_servers: &OtherServers) -> BTreeMap<usize, Vec<u8>> {
-    let deadline = Deadline::after(DELIVERY_TIMEOUT);
-    loop {
+fn fetch(pop3: u16, wanted: usize) -> BTreeMap<usize, Vec<u8>> {
+    Wait::up_to(DELIVERY_TIMEOUT).until_some(&format!("{wanted} messages"), || {
         let wire = Wire::connect(pop3).expect("the server listens");
         let mut maildrop = Maildrop::over(wire, "bob", "secret").expect("logs in");
         let count = maildrop.sizes().expect("lists").len();
-        if count >= wanted {
-            let numbers = 1..=count;
-            let messages = numbers.map(|number| maildrop.retrieve(number).expect("fetches"));
-            return messages
-                .filter_map(|message| Some((number(&message)?, message)))
-                .collect();
-        }
-        assert!(!deadline.passed(), "{count} of {wanted} messages arrived");
-        other_servers.postfix.pause();
-    }
+        let messages = (1..=count).map(|number| maildrop.retrieve(number).expect("fetches"));
+        let numbered = messages.filter_map(|message| Some((number(&message)?, message)));
+        (count >= wanted).then(|| numbered.collect())
+    })
 }
 
 /// The number in the address of the first `Delivered-To`.

@@ -21,7 +21,7 @@ use cassmail_testbed::{Configuration, Port, Server};
 
 use crate::skip::installed;
 use dovecot::Dovecot;
-use postfix::Postfix;
+use postfix::ReceivingPostfix;
 
 /// The accounts on both sides.
 const PEOPLE: [&str; 13] = [
@@ -37,7 +37,7 @@ fn each_difference_to_postfix_and_dovecot_has_a_reason() {
     };
     let folder = tempfile::tempdir().expect("a temporary folder");
     let dovecot = Dovecot::start(dovecot, &folder.path().join("dovecot"));
-    let postfix = Postfix::start(postfix, &folder.path().join("postfix"), &dovecot);
+    let postfix = ReceivingPostfix::start(postfix, &folder.path().join("postfix"), &dovecot);
     let other_servers = OtherServers { dovecot, postfix };
     let server = populated("secret");
     let mut outcome = sessions::of_mail(&server, &other_servers);
@@ -49,7 +49,7 @@ fn each_difference_to_postfix_and_dovecot_has_a_reason() {
 /// The servers to compare with.
 struct OtherServers {
     dovecot: Dovecot,
-    postfix: Postfix,
+    postfix: ReceivingPostfix,
 }
 
 impl OtherServers {

@@ -9,17 +9,16 @@ mod postfix;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
-use std::thread;
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Conversation, Deadline, PASSWORD, Port, Server, free_address, letter, stuffed,
+    Configuration, Conversation, Enclosure, Port, Postfix, Server, Wait, free_address, free_port,
+    letter, say, stuffed,
 };
 
-use crate::skip::{installed, say};
+use crate::skip::installed;
 use certificates::Certificates;
 use names::NameServer;
-use postfix::Postfix;
 
 /// The time limit for the decisions of a server.
 const DECISION_TIMEOUT: Duration = Duration::from_mins(1);
@@ -41,17 +40,19 @@ fn servers_are_verified_by_signed_records_as_postfix_does() {
     let certificates = Certificates::new(&["mx.authority.example"]);
     let domains = domains(&certificates);
     let names = NameServer::start(unbound, &folder_of("names"), &domains, address);
-    let _receiver = Postfix::receiver(&postfix, &folder_of("receiver"), address, &certificates);
-    let sender = Postfix::sender(&postfix, &folder_of("sender"), names.address);
+    let enclosure = |name| Enclosure::new(postfix.clone(), folder_of(name));
+    let _receiver = postfix::receiver(&enclosure("receiver"), address, &certificates);
+    let port = free_port();
+    let sender = postfix::sender(&enclosure("sender"), port, names.address);
     let server = cassmail(names.port);
 
-    write_to_all(&domains, Conversation::open(sender.port));
+    write_to_all(&domains, Conversation::open(port));
     let submission = server.port(Port::Submissions);
     write_to_all(&domains, Conversation::log_in(submission, SENDER));
     let expected = domains.iter().map(|of| (of.name, Some(of.is_sent)));
     let expected: BTreeMap<_, _> = expected.collect();
-    let by_postfix = decisions(&domains, |to| sender.decision(to));
-    assert_eq!(by_postfix, expected, "Postfix: {}", sender.log());
+    let by_postfix = decisions(&domains, |to| postfix::decision(&sender, to));
+    assert_eq!(by_postfix, expected, "Postfix: {}", Postfix::log(&sender));
     let by_cassmail = decisions(&domains, |to| decision(&server, to));
     assert_eq!(by_cassmail, expected, "cassmail: {}", server.log());
     let count = domains.len();
@@ -127,9 +128,7 @@ fn cassmail(names: u16) -> Server {
     let here = Ipv4Addr::LOCALHOST;
     let more = format!("[dns]\nname_servers = [\"{here}:{names}\"]\n");
     let server = Server::configured_with(&configuration, &more);
-    server.administer(&["domain", "add", "here.example"], "");
-    let account = format!("{SENDER},{PASSWORD}\n");
-    server.administer(&["account", "import", "-"], &account);
+    server.add_domain_with(SENDER);
     server
 }
 
@@ -167,14 +166,11 @@ fn decisions(
     domains: &[Domain],
     decide: impl Fn(&str) -> Decision,
 ) -> BTreeMap<&'static str, Decision> {
-    let deadline = Deadline::after(DECISION_TIMEOUT);
-    loop {
-        let decisions = domains.iter().map(|of| (of.name, decide(&of.recipient())));
-        let decisions: BTreeMap<_, _> = decisions.collect();
-        if deadline.passed() || decisions.values().all(Option::is_some) {
-            return decisions;
-        }
-        // Polls, since nothing tells when mail was sent.
-        thread::sleep(Duration::from_millis(100));
-    }
+    let mut decisions = BTreeMap::new();
+    // The caller shows which decisions are missing.
+    let _ = Wait::up_to(DECISION_TIMEOUT).is_met(|| {
+        decisions.extend(domains.iter().map(|of| (of.name, decide(&of.recipient()))));
+        decisions.values().all(Option::is_some)
+    });
+    decisions
 }

@@ -5,7 +5,6 @@
 use std::fs;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use cassmail_testbed::{EnclosedProgram, Enclosure, free_address, free_port};
 
@@ -18,9 +17,6 @@ key=$(ldns-keygen -a ECDSAP256SHA256 -k .)
 ldns-signzone -o . -f signed.zone root.zone "$key"
 mv "$key.key" trusted.key
 "#;
-
-/// The time limit for signing.
-const SIGNING_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The running name server.
 pub(super) struct NameServer {
@@ -58,12 +54,10 @@ impl NameServer {
         }
         enclosure.write("/run/names/root.zone", &root);
         enclosure.write("/run/names/unbound.conf", &configuration);
-        enclosure
-            .run(&["sh", "-euc", SIGN], SIGNING_TIMEOUT)
-            .assert_success();
+        enclosure.run(&["sh", "-euc", SIGN]).assert_success();
         remove_signatures(&enclosure.file("/run/names/signed.zone"), domains);
         let words = ["unbound", "-d", "-c", "/run/names/unbound.conf"];
-        let program = enclosure.serve(&words, &folder.join("output"), port);
+        let program = enclosure.serve(&words, port);
         Self {
             address,
             port,

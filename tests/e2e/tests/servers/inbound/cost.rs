@@ -6,12 +6,13 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::thread;
 
-use cassmail_testbed::{Conversation, EnclosedProgram, Maildrop, Port, letter, settings, stuffed};
+use cassmail_testbed::{
+    Conversation, EnclosedProgram, Maildrop, Port, letter, say, settings, stuffed,
+};
 
-use super::postfix::Postfix;
+use super::postfix::PostfixHost;
 use super::rspamd::start_for_senders;
-use super::scene::{ANN, BANK, BOB, COMMAND_TIMEOUT, SCHOOL, assert_has, in_scene, wait_for};
-use crate::skip::say;
+use super::scene::{ANN, BANK, BOB, SCHOOL, WAIT, assert_has, in_scene};
 
 /// The clients that send at once while CPU is measured.
 const CLIENTS: u32 = 10;
@@ -36,7 +37,7 @@ fn cpu_for_a_signed_message_is_measured_beside_postfix_with_rspamd() {
         fs::write(file, text.replace("[login]", NO_RATE_LIMITS)).expect("free disk space");
         scene.server.start_again_after(std::time::Duration::ZERO);
         let rspamd = start_for_senders(scene);
-        let postfix = Postfix::start(scene, "school.example", SCHOOL, &WITH_RSPAMD);
+        let postfix = PostfixHost::start(scene, "school.example", SCHOOL, &WITH_RSPAMD);
         let message = scene.signed(&letter(ANN, "cost", 10 * 1024, 1));
         assert_has(&scene.delivered(BANK, ANN, &message), &RESULTS);
         postfix.receive(BANK, [ANN, BOB], &message);
@@ -45,18 +46,12 @@ fn cpu_for_a_signed_message_is_measured_beside_postfix_with_rspamd() {
         let wire = stuffed(&message);
         let each = if settings::is_measuring() { 1000 } else { 10 };
         let own = || {
-            let stat = fs::read_to_string(format!("/proc/{}/stat", scene.server.id()));
+            let stat = fs::read_to_string(format!("/proc/{}/stat", scene.server.process().id()));
             cpu_milliseconds(&stat.expect("the server runs"))
         };
         let peers = || {
-            let is_empty = |queue: Vec<u8>| queue.is_empty().then_some(());
-            let queue = || {
-                postfix
-                    .program
-                    .run(&["postqueue", "-j"], COMMAND_TIMEOUT)
-                    .stdout
-            };
-            wait_for("empty queue", || is_empty(queue()));
+            let queue = || postfix.program.run(&["postqueue", "-j"]).stdout;
+            WAIT.until("empty queue", || queue().is_empty());
             cpu_of(&postfix.program) + cpu_of(&rspamd)
         };
         let cost = |client, port, each: u32, cpu: &dyn Fn() -> f64| {
@@ -95,7 +90,7 @@ fn large_messages_do_not_wait_in_memory() {
         let message = scene.signed(&letter(ANN, "large", 25_000_000, 1));
         let port = scene.server.port(Port::Mx);
         send_at_once(clients, (BANK, port), 1, &stuffed(&message));
-        let peak = scene.server.memory_peak() / 1024;
+        let peak = scene.server.process().peak().expect("it runs") / (1024 * 1024);
         say(&format!("{clients} messages of 25 MB at once: {peak} MiB"));
         assert!(peak <= 200);
         let mut maildrop = Maildrop::open(scene.server.port(Port::Pop3), BOB).expect("a login");
@@ -124,8 +119,8 @@ fn send_at_once(clients: u32, (address, port): (Ipv4Addr, u16), each: u32, wire:
 
 /// Of all programs of an enclosure.
 fn cpu_of(program: &EnclosedProgram) -> f64 {
-    let stats = program.run(&["sh", "-c", "cat /proc/[0-9]*/stat"], COMMAND_TIMEOUT);
-    cpu_milliseconds(&String::from_utf8_lossy(&stats.stdout))
+    let stats = program.run(&["sh", "-c", "cat /proc/[0-9]*/stat"]);
+    cpu_milliseconds(&stats.text())
 }
 
 /// The sum of the times of processes and their ended children, in lines of `/proc/PID/stat`.

@@ -4,7 +4,7 @@ use std::fs;
 
 use cassmail_testbed::{Conversation, Maildrop, Port, letter, stuffed};
 
-use super::scene::{ANN, BANK, BOB, assert_has, in_scene, wait_for};
+use super::scene::{ANN, BANK, BOB, WAIT, assert_has, in_scene};
 
 #[test]
 fn a_kill_leaves_no_buffer_file_and_no_part_of_a_message() {
@@ -27,8 +27,8 @@ fn a_kill_leaves_no_buffer_file_and_no_part_of_a_message() {
             sender.say(line).expect("a reply");
         }
         sender.write(&stuffed(&message)).expect("the server reads");
-        wait_for("buffer file", || {
-            let open = fs::read_dir(format!("/proc/{}/fd", scene.server.id())).ok()?;
+        WAIT.until_some("buffer file", || {
+            let open = fs::read_dir(format!("/proc/{}/fd", scene.server.process().id())).ok()?;
             let mut files = open
                 .flatten()
                 .filter_map(|file| fs::read_link(file.path()).ok());

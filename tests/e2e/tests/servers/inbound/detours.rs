@@ -3,10 +3,10 @@
 use std::fs;
 use std::process::Command;
 
-use super::postfix::Postfix;
+use super::postfix::PostfixHost;
 use super::scene::{
-    ANN, BACKUP, BANK, BOB, ENFORCE, LIST, SCHOOL, Scene, assert_has, assert_unmarked, in_scene,
-    message, output, wait_for,
+    ANN, BACKUP, BANK, BOB, ENFORCE, LIST, SCHOOL, Scene, WAIT, assert_has, assert_unmarked,
+    in_scene, message, output,
 };
 
 /// An alias with an owner is a mailing list. This one changes the subject, as most lists do.
@@ -33,25 +33,25 @@ fn mail_through_a_list_a_forwarder_and_a_backup_arrives_under_enforce() {
 
 /// The bank has `-all` and `p=reject`.
 fn all_detours_arrive(scene: &Scene) {
-    let through = |server: &Postfix, to, message: &[u8]| {
+    let through = |server: &PostfixHost, to, message: &[u8]| {
         server.receive(BANK, [ANN, to], message);
         scene.take_message()
     };
     let signed_for = |to| scene.signed(&message(ANN, to, "Hello", "Text"));
 
-    let forwarder = Postfix::start(scene, "school.example", SCHOOL, &AS_FORWARDER);
+    let forwarder = PostfixHost::start(scene, "school.example", SCHOOL, &AS_FORWARDER);
     let to = "bob@school.example";
     let forwarded = through(&forwarder, to, &signed_for(to));
     assert_has(&forwarded, &["spf=fail", "dkim=pass", "dmarc=pass"]);
     assert_unmarked(&forwarded);
 
     // Even without a signature, and from an address without a name.
-    let backup = Postfix::start(scene, "backup.example", BACKUP, &AS_BACKUP);
+    let backup = PostfixHost::start(scene, "backup.example", BACKUP, &AS_BACKUP);
     let relayed = through(&backup, BOB, &message(ANN, BOB, "Hello", "Text"));
     assert_has(&relayed, &["spf=fail", "dmarc=fail"]);
     assert_unmarked(&relayed);
 
-    let list = Postfix::start(scene, "list.example", LIST, &AS_LIST);
+    let list = PostfixHost::start(scene, "list.example", LIST, &AS_LIST);
     let to = "talk@list.example";
     let marked = through(&list, to, &signed_for(to));
     let subject = "Subject: [Unverified sender] [talk] Hello";
@@ -65,8 +65,8 @@ fn all_detours_arrive(scene: &Scene) {
 #[test]
 fn a_vacation_reply_reaches_postfix_and_dkimpy_verifies_it() {
     in_scene(&["postfix"], "", |scene| {
-        let bank = Postfix::start(scene, "bank.example", BANK, &[]);
-        wait_for("DKIM record", || {
+        let bank = PostfixHost::start(scene, "bank.example", BANK, &[]);
+        WAIT.until_some("DKIM record", || {
             let records = ["domain", "records", "here.example"];
             let records = scene.server.command(&records, "").stdout;
             let is_key = |line: &str| line.starts_with("present") && line.contains("_domainkey");

@@ -1,7 +1,7 @@
 //! Mail arrives while the DNS fails, even under `enforce`.
 
 use super::scene::{
-    ANN, BANK, BOB, ENFORCE, NAMELESS, assert_has, assert_unmarked, in_scene, message, wait_for,
+    ANN, BANK, BOB, ENFORCE, NAMELESS, WAIT, assert_has, assert_unmarked, in_scene, message,
 };
 
 const ALERT: &str = "no name server answers";
@@ -22,7 +22,7 @@ fn mail_arrives_unmarked_while_the_resolver_is_silent() {
         assert_has(&scene.status(), &[ALERT]);
 
         scene.names.signal_resolver("CONT");
-        wait_for("recovery", || {
+        WAIT.until_some("recovery", || {
             (!scene.status().contains(ALERT)).then_some(())
         });
         assert_has(&scene.delivered(BANK, ANN, &honest), &["dmarc=pass"]);

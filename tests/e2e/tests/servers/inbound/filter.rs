@@ -8,7 +8,7 @@ use cassmail_testbed::{Conversation, Port, stuffed};
 use super::names::signal_all;
 use super::rspamd::{VIRUS, from_manual, start_with_scanner};
 use super::scene::{
-    ANN, BANK, BOB, NAMELESS, Scene, assert_has, assert_unmarked, in_scene, message, wait_for,
+    ANN, BANK, BOB, NAMELESS, Scene, WAIT, assert_has, assert_unmarked, in_scene, message,
 };
 
 /// The public pattern that each spam filter rejects.
@@ -24,7 +24,7 @@ fn setting() -> String {
 }
 
 fn wait_for_filter(scene: &Scene) {
-    wait_for("filter", || (!scene.status().contains(ALERT)).then_some(()));
+    WAIT.until("filter", || !scene.status().contains(ALERT));
 }
 
 /// A message with an attachment.

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use cassmail_testbed::{EnclosedProgram, Enclosure};
 
-use super::scene::COMMAND_TIMEOUT;
 use crate::knot::{Knot, ROOT_SERVER};
 
 const UNBOUND: &str = "server:\nusername: \"\"\nchroot: \"\"\nuse-syslog: no\ndo-ip6: no\n\
@@ -19,12 +18,11 @@ pub(super) struct Names {
 impl Names {
     /// Publishes the lines of a zone file.
     pub(super) fn start([knot, unbound]: [PathBuf; 2], folder: &Path, records: &str) -> Self {
-        let output = folder.join("names.log");
         let knot = Knot::start(knot, folder, records);
         let enclosure = Enclosure::new(unbound, folder.join("unbound"));
         enclosure.write("/run/root.hints", ROOT_SERVER);
         enclosure.write("/etc/unbound/unbound.conf", UNBOUND);
-        let unbound = enclosure.serve(&["unbound", "-d"], &output, 53);
+        let unbound = enclosure.serve(&["unbound", "-d"], 53);
         Self { knot, unbound }
     }
 
@@ -43,7 +41,7 @@ impl Names {
 pub(super) fn signal_all(program: &EnclosedProgram, signal: &str) {
     let others = "for id in $(ls /proc | grep -x '[0-9]*' | grep -vx $$)";
     let line = format!("{others}; do kill -{signal} $id; done");
-    program.run(&["sh", "-c", &line], COMMAND_TIMEOUT);
+    program.run(&["sh", "-c", &line]);
 }
 
 /// A line of a zone file with a text of any length.

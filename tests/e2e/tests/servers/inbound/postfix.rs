@@ -2,42 +2,37 @@
 
 use std::net::Ipv4Addr;
 
-use cassmail_testbed::{Conversation, EnclosedProgram, Enclosure, free_port, stuffed};
+use cassmail_testbed::{Conversation, EnclosedProgram, Postfix, free_port, stuffed};
 
-use super::scene::{COMMAND_TIMEOUT, Scene, assert_has, first_file, wait_for};
+use super::scene::{Scene, WAIT, assert_has, first_file};
 
-pub(super) struct Postfix {
+pub(super) struct PostfixHost {
     /// It also listens at this port of the loopback.
     pub(super) port: u16,
     pub(super) program: EnclosedProgram,
-    enclosure: Enclosure,
 }
 
-impl Postfix {
+impl PostfixHost {
     /// Starts `mx.DOMAIN` at this address, with Debian's settings and these. Mail for its local
     /// user `inbox` is kept.
     pub(super) fn start(scene: &Scene, domain: &str, address: Ipv4Addr, settings: &[&str]) -> Self {
         let enclosure = scene.machine("postfix", domain);
         let port = free_port();
-        let set_up = format!(
-            "postconf -e myhostname=mx.{domain} myorigin={domain} mydestination={domain} \
-                 inet_protocols=ipv4 smtp_bind_address={address} proxy_interfaces={address} \
-                 maillog_file=/var/log/postfix.log alias_maps=inline:{{inbox=/var/inbox/}} \"$@\"
-             postconf -F '*/*/chroot=n'
-             postconf -MX smtp/inet
-             for own in {address}:25 127.0.0.1:{port}; do
-                 postconf -M \"$own/inet=$own inet n - n - - smtpd\"
-             done
-             install -d -o nobody /var/inbox"
-        );
-        let words = [&["sh", "-euc", &set_up, "postfix"], settings].concat();
-        enclosure.run(&words, COMMAND_TIMEOUT).assert_success();
-        let program = enclosure.serve(&["postfix", "start-fg"], &scene.path("postfix.log"), port);
-        Self {
-            port,
-            program,
-            enclosure,
-        }
+        let inbox = ["install", "-d", "-o", "nobody", "/var/inbox"];
+        enclosure.run(&inbox).assert_success();
+        let program = Postfix::new(&format!("mx.{domain}"))
+            .set("myorigin", domain)
+            .set("mydestination", domain)
+            .set("inet_protocols", "ipv4")
+            .set("smtp_bind_address", address)
+            .set("proxy_interfaces", address)
+            .set("alias_maps", "inline:{inbox=/var/inbox/}")
+            .set_all(settings)
+            .without_chroot("*/*")
+            .listen_as_mx(address)
+            .listen(port, "")
+            .start(&enclosure, port);
+        Self { port, program }
     }
 
     /// Hands a message over, as the server at this address.
@@ -50,7 +45,7 @@ impl Postfix {
 
     /// Waits for a message in `inbox`.
     pub(super) fn first_message(&self) -> Vec<u8> {
-        let folder = || self.enclosure.file("/var/inbox/new");
-        wait_for("message at Postfix", || first_file(folder()))
+        let folder = || self.program.enclosure.file("/var/inbox/new");
+        WAIT.until_some("message at Postfix", || first_file(folder()))
     }
 }

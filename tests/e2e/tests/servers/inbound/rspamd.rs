@@ -59,5 +59,5 @@ fn launch(scene: &Scene, files: &[(&str, String)], script: &str) -> EnclosedProg
     for (path, text) in files {
         enclosure.write(path, text);
     }
-    enclosure.serve(&["sh", "-euc", script], &scene.path("rspamd.log"), 11333)
+    enclosure.serve(&["sh", "-euc", script], 11333)
 }

@@ -4,12 +4,10 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::Command;
-use std::thread;
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Conversation, Deadline, Enclosure, Maildrop, PASSWORD, Port, Server, run,
-    stuffed,
+    Configuration, Conversation, Enclosure, Maildrop, Port, Server, Wait, run, stuffed,
 };
 use tempfile::TempDir;
 
@@ -19,6 +17,7 @@ use crate::skip::installed;
 
 /// The time limit of each command, and for what a test waits for.
 pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_mins(3);
+pub(crate) const WAIT: Wait = Wait::up_to(COMMAND_TIMEOUT);
 
 pub(super) const BOB: &str = "bob@here.example";
 pub(super) const ANN: &str = "ann@bank.example";
@@ -89,8 +88,7 @@ impl Scene {
             ..Configuration::DEFAULT
         };
         let mut server = Server::configured_with(&configuration, &format!("{NETWORK}{more}"));
-        server.administer(&["domain", "add", "here.example"], "");
-        server.administer(&["account", "import", "-"], &format!("{BOB},{PASSWORD}\n"));
+        server.add_domain_with(BOB);
         let own_key = own_key(&server);
         let folder = tempfile::tempdir().expect("a temporary folder");
         let mut create = Command::new("sh");
@@ -145,7 +143,7 @@ impl Scene {
 
     /// Waits until Bob has a message, and removes it.
     pub(super) fn take_message(&self) -> String {
-        let message = wait_for("message for Bob", || {
+        let message = WAIT.until_some("message for Bob", || {
             let mut maildrop = Maildrop::open(self.server.port(Port::Pop3), BOB).expect("a login");
             let mut messages = maildrop.retrieve_all().expect("messages");
             assert!(messages.len() < 2, "{} messages", messages.len());
@@ -164,13 +162,13 @@ impl Scene {
 
     pub(super) fn status(&self) -> String {
         let ended = self.server.command(&["inbound", "status"], "");
-        String::from_utf8_lossy(&ended.stdout).into_owned() + &ended.stderr
+        ended.text() + &ended.stderr
     }
 }
 
 fn own_key(server: &Server) -> [String; 2] {
     let records = server.command(&["domain", "records", "here.example"], "");
-    let records = String::from_utf8_lossy(&records.stdout);
+    let records = records.text();
     let line = records.lines().find(|line| line.contains("._domainkey."));
     let columns: Vec<_> = line.expect("the domain has a key").split('\t').collect();
     [columns[2], columns[3]].map(str::to_owned)
@@ -203,19 +201,6 @@ pub(crate) fn assert_has(text: &str, parts: &[&str]) {
 #[track_caller]
 pub(super) fn assert_unmarked(message: &str) {
     assert!(!message.contains("X-Spam-Flag"), "{message}");
-}
-
-/// Polls, since nothing tells when another program has done its work.
-#[track_caller]
-pub(crate) fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Deadline::after(COMMAND_TIMEOUT);
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(!deadline.passed(), "no {what}");
-        thread::sleep(Duration::from_millis(100));
-    }
 }
 
 /// The content of the first file in a folder, if there is one.

@@ -40,7 +40,7 @@ impl Courier {
         Self {
             port,
             maildir: home.join("Maildir"),
-            _home: enclosure.serve(&words, &folder.join("output"), port),
+            _home: enclosure.serve(&words, port),
         }
     }
 }

@@ -50,7 +50,7 @@ impl Cyrus {
         );
         enclosure.write("/etc/cyrus.conf", &services);
         let words = ["sh", "-euc", START, "start", master, password];
-        let home = enclosure.serve(&words, &folder.join("output"), port);
+        let home = enclosure.serve(&words, port);
         fill(lmtp);
         Self { port, _home: home }
     }

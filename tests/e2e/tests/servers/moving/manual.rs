@@ -38,7 +38,7 @@ fn mailboxes_move_as_the_manual_describes_and_dovecot_can_take_them_back() {
         return;
     };
     let folder = tempfile::tempdir().expect("there is room for temporary files");
-    let machine = Machine::start(Enclosure::new(layers, folder.path().join("machine")));
+    let machine = Machine::start(&Enclosure::new(layers, folder.path().join("machine")));
     let binary = settings::binary().canonicalize().expect("the binary");
     machine.typed(&format!(
         "ln -s {} /usr/local/bin/cassmail\nmkdir {HOME}",
@@ -71,7 +71,7 @@ fn run_typed(machine: &Machine, command: &str, output: &str) {
     let questions = output.lines().filter(|line| line.ends_with(':'));
     let answers: Vec<_> = questions.map(|_| MASTER_PASSWORD).collect();
     let ended = machine.run_in_terminal(HOME, command, &answers);
-    let printed = String::from_utf8_lossy(&ended.stdout);
+    let printed = ended.text();
     assert!(
         is_alike(output, &printed) && ended.status.success(),
         "{command}\nended with {}; printed:\n{printed}\ninstead of:\n{output}",

@@ -4,10 +4,11 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use cassmail_skip::skip;
-use cassmail_testbed::{Configuration, Conversation, Enclosure, GETMAIL, Port, Server, installed};
+use cassmail_testbed::{
+    Configuration, Conversation, Enclosure, GETMAIL, Port, Server, installed, set_mode,
+};
 
 use super::{FINALLY_BY_POP3, messages_in_files};
 use crate::compared::dovecot::Dovecot;
@@ -19,9 +20,6 @@ const HOST: &str = "mail.here.example";
 
 /// Dovecot listens on the first address, cassmail on the second.
 const ADDRESSES: [&str; 2] = ["127.0.0.1", "127.0.0.2"];
-
-/// The time limit of getmail and fetchmail.
-const FETCH_TIMEOUT: Duration = Duration::from_mins(2);
 
 #[test]
 fn mail_programs_fetch_only_the_new_message_after_a_move() {
@@ -171,10 +169,7 @@ impl MailPrograms {
     fn run(&self, words: &[&str]) {
         let home = ["env", "HOME=/run/fetchmail", "FETCHMAILHOME=/run/fetchmail"];
         let words = [&home, words].concat();
-        self.thunderbird
-            .enclosure
-            .run(&words, FETCH_TIMEOUT)
-            .assert_success();
+        self.thunderbird.enclosure.run(&words).assert_success();
     }
 
     fn count(&self, folder: &str) -> usize {
@@ -187,5 +182,5 @@ impl MailPrograms {
 fn create_open(enclosure: &Enclosure, path: &str) {
     let folder = enclosure.file(path);
     fs::create_dir_all(&folder).expect("a temporary folder");
-    fs::set_permissions(folder, fs::Permissions::from_mode(0o777)).expect("a writable folder");
+    set_mode(folder, 0o777);
 }

@@ -3,9 +3,7 @@
 
 use cassmail_testbed::{EnclosedProgram, Enclosure};
 
-use super::{
-    CHAIN, COMMAND_TIMEOUT, KEY, MAIL, MAILBOXES, NAME, NextServer, PASSWORD, Place, USER,
-};
+use super::{CHAIN, KEY, MAIL, MAILBOXES, NAME, NextServer, PASSWORD, Place, USER};
 
 pub(super) struct Exim;
 
@@ -19,14 +17,13 @@ impl NextServer for Exim {
         enclosure.write("/etc/exim4/exim4.conf", &settings(place));
         // Exim reads the key without root's permissions.
         let words = ["chown", "Debian-exim", KEY];
-        enclosure.run(&words, COMMAND_TIMEOUT).assert_success();
+        enclosure.run(&words).assert_success();
         let words = ["exim4", "-bdf", "-q30m"];
-        vec![enclosure.serve(&words, &place.output(), place.submission)]
+        vec![enclosure.serve(&words, place.submission)]
     }
 
     fn accept_all(home: &EnclosedProgram) {
-        home.run(&["touch", ACCEPTS_ALL], COMMAND_TIMEOUT)
-            .assert_success();
+        home.run(&["touch", ACCEPTS_ALL]).assert_success();
     }
 }
 

@@ -4,21 +4,20 @@
 //! Each is the package of Debian. It has mailboxes in far.example, and refuses some recipients as
 //! real servers do.
 
-mod dovecot;
 mod exim;
 mod opensmtpd;
 mod postfix;
 mod scene;
 
-use std::fs;
 use std::net::Ipv4Addr;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use cassmail_testbed::{EnclosedProgram, Enclosure, free_address, free_port, write_certificate};
+use cassmail_testbed::{
+    EnclosedProgram, Enclosure, Postfix, create_folder, free_address, free_port, say,
+    write_certificate,
+};
 
-use crate::skip::{installed, say};
+use crate::skip::installed;
 use scene::{Route, Scene};
 
 #[test]
@@ -43,17 +42,17 @@ fn opensmtpd_takes_mail_as_mail_host_and_refuses_with_reports() {
 
 #[test]
 fn postfix_takes_mail_as_smarthost_and_refuses_with_reports() {
-    is_sent_to::<postfix::Postfix>(Route::Smarthost);
+    is_sent_to::<Postfix>(Route::Smarthost);
 }
 
 #[test]
 fn postfix_takes_mail_as_mail_host_and_refuses_with_reports() {
-    is_sent_to::<postfix::Postfix>(Route::MailHost);
+    is_sent_to::<Postfix>(Route::MailHost);
 }
 
 #[test]
 fn mail_waits_for_a_smarthost_with_a_wrong_certificate_and_its_sender_is_told() {
-    if let Some(scene) = Scene::start::<postfix::Postfix>(Route::OtherName) {
+    if let Some(scene) = Scene::start::<Postfix>(Route::OtherName) {
         scene.waits_for_a_certificate();
     }
 }
@@ -64,9 +63,6 @@ fn is_sent_to<S: NextServer>(route: Route) {
         say(&format!("{} as {route:?}: all as expected", S::PACKAGE));
     }
 }
-
-/// The time limit of each command of a mail server.
-const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The name of the server, which is in its certificate.
 const NAME: &str = "mx.far.example";
@@ -116,11 +112,6 @@ impl Place {
             folder: folder.to_owned(),
         }
     }
-
-    /// The file for its output.
-    fn output(&self) -> PathBuf {
-        self.folder.join("output")
-    }
 }
 
 /// Starts a server with a certificate and empty mailboxes, if it is installed.
@@ -130,10 +121,7 @@ fn start<S: NextServer>(place: &Place) -> Option<(Enclosure, Vec<EnclosedProgram
     let [chain, key] = [CHAIN, KEY].map(|path| enclosure.file(path));
     enclosure.write(CHAIN, "");
     write_certificate(&[NAME], &chain, &key);
-    let mail = enclosure.file(MAIL);
-    fs::create_dir(&mail).expect("a temporary folder");
-    let open = fs::Permissions::from_mode(0o777);
-    fs::set_permissions(&mail, open).expect("the folder is of this test");
+    create_folder(&enclosure.file(MAIL), 0o777);
     let programs = S::start(&enclosure, place);
     Some((enclosure, programs))
 }

@@ -6,7 +6,7 @@
 
 use cassmail_testbed::{EnclosedProgram, Enclosure};
 
-use super::{CHAIN, COMMAND_TIMEOUT, KEY, MAIL, MAILBOXES, NAME, NextServer, Place};
+use super::{CHAIN, KEY, MAIL, MAILBOXES, NAME, NextServer, Place};
 
 pub(super) struct OpenSmtpd;
 
@@ -27,16 +27,15 @@ impl NextServer for OpenSmtpd {
         enclosure.write("/etc/mailname", NAME);
         enclosure.write("/etc/smtpd.conf", &settings(place));
         let words = ["/usr/sbin/smtpd", "-d"];
-        vec![enclosure.serve(&words, &place.output(), place.submission)]
+        vec![enclosure.serve(&words, place.submission)]
     }
 
     fn accept_all(home: &EnclosedProgram) {
         for name in TABLES {
             let file = format!("/etc/{name}");
-            home.run(&["truncate", "-s", "0", &file], COMMAND_TIMEOUT)
-                .assert_success();
+            home.run(&["truncate", "-s", "0", &file]).assert_success();
             let words = ["smtpctl", "update", "table", name];
-            home.run(&words, COMMAND_TIMEOUT).assert_success();
+            home.run(&words).assert_success();
         }
     }
 }

@@ -2,14 +2,13 @@
 
 use std::fs;
 use std::net::Ipv4Addr;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
 use cassmail_skip::skip;
 use cassmail_testbed::{
-    Configuration, Conversation, Deadline, EnclosedProgram, Enclosure, Maildrop, Port, Record,
-    Server, faketime, letter, serve_names, settings, stuffed,
+    Configuration, Conversation, EnclosedProgram, Enclosure, Maildrop, Port, Postfix, Record,
+    Server, Wait, faketime, letter, read_log, serve_names, set_mode, settings, stuffed,
 };
 use tempfile::TempDir;
 
@@ -55,7 +54,7 @@ impl Scene {
     pub(super) fn start<S: NextServer>(route: Route) -> Option<Self> {
         let folder = tempfile::tempdir().expect("a temporary folder");
         // The users of mail servers have to pass through the folder.
-        allow(folder.path(), 0o755);
+        set_mode(folder.path(), 0o755);
         let place = Place::new(folder.path());
         let (enclosure, programs) = super::start::<S>(&place)?;
         let configuration = Configuration {
@@ -64,9 +63,7 @@ impl Scene {
         };
         let more = tables::<S>(route, &place, &enclosure.file(CHAIN));
         let server = Server::configured_with(&configuration, &more);
-        server.administer(&["domain", "add", "here.example"], "");
-        let account = format!("{SENDER},{}\n", cassmail_testbed::PASSWORD);
-        server.administer(&["account", "import", "-"], &account);
+        server.add_domain_with(SENDER);
         Some(Self {
             server,
             with: match route {
@@ -198,25 +195,14 @@ impl Scene {
     /// Polls, since nothing tells when mail has arrived.
     #[track_caller]
     fn wait_for<T>(&self, what: &str, look: impl Fn() -> Option<T>) -> T {
-        let deadline = Deadline::after(ARRIVAL_TIMEOUT);
-        loop {
-            if let Some(found) = look() {
-                return found;
-            }
-            assert!(!deadline.passed(), "{what} is missing; {}", self.said());
-            self.server.pause(Duration::from_millis(50));
-        }
+        let found = Wait::up_to(ARRIVAL_TIMEOUT).until_ok(|| look().ok_or(()));
+        found.unwrap_or_else(|()| panic!("{what} is missing; {}", self.said()))
     }
 
     /// The log of the next server.
     fn said(&self) -> String {
-        let logs = [
-            "/var/log/postfix.log",
-            "/var/log/exim4/mainlog",
-            "/../output",
-        ];
-        let logs = logs.map(|log| fs::read(self.enclosure.file(log)).unwrap_or_default());
-        String::from_utf8_lossy(&logs.concat()).into_owned()
+        let exim = read_log(&self.enclosure.file("/var/log/exim4/mainlog"));
+        Postfix::log(&self.programs[0]) + &exim + &self.programs[0].process.log()
     }
 }
 
@@ -253,7 +239,7 @@ fn tables<S: NextServer>(route: Route, place: &Place, authorities: &Path) -> Str
     let (host, login) = if S::HAS_TLS {
         let secret = place.folder.join("password");
         fs::write(&secret, PASSWORD).expect("a temporary folder");
-        allow(&secret, 0o600);
+        set_mode(&secret, 0o600);
         let secret = secret.display();
         let login = format!("user = \"{USER}\"\npassword_file = \"{secret}\"");
         (host, login)
@@ -263,11 +249,6 @@ fn tables<S: NextServer>(route: Route, place: &Place, authorities: &Path) -> Str
     };
     let port = place.submission;
     format!("{common}[outbound.smarthost]\nhost = \"{host}:{port}\"\n{login}\n")
-}
-
-fn allow(path: &Path, mode: u32) {
-    let mode = fs::Permissions::from_mode(mode);
-    fs::set_permissions(path, mode).expect("it is of this test");
 }
 
 /// The header and the text of a message, with LF line ends.

@@ -77,7 +77,7 @@ fn sender(scene: &Scene) -> Server {
 /// The hosts to which a server sends mail for Bob, or why there are none.
 fn route(sender: &Server) -> String {
     let ended = sender.command(&["outbound", "check", BOB], "");
-    String::from_utf8_lossy(&ended.stdout).into_owned() + &ended.stderr
+    ended.text() + &ended.stderr
 }
 
 fn send(sender: &Server) {

@@ -2,14 +2,13 @@
 //! the records that cassmail proposes.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
-use cassmail_testbed::{Configuration, Maildrop, PASSWORD, Port, Server};
+use cassmail_testbed::{Configuration, Maildrop, Port, Server, set_mode};
 use tempfile::TempDir;
 
 use crate::dane::certificates::Certificates;
-use crate::inbound::scene::wait_for;
+use crate::inbound::scene::WAIT;
 use crate::knot::Knot;
 use crate::namespace::in_own_network;
 use crate::skip::installed;
@@ -71,7 +70,7 @@ impl Scene {
         let write = |name, text| {
             let file = folder.path().join(name);
             fs::write(&file, text).expect("a temporary folder");
-            fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).expect("a file");
+            set_mode(&file, 0o600);
             file.display().to_string()
         };
         let certificates = Certificates::new(&NAMES);
@@ -88,8 +87,7 @@ impl Scene {
             ..Configuration::DEFAULT
         };
         let server = Server::configured_with(&configuration, &(tls + PUBLIC_PORTS + &dns_table()));
-        server.administer(&["domain", "add", "here.example"], "");
-        server.administer(&["account", "import", "-"], &format!("{BOB},{PASSWORD}\n"));
+        server.add_domain_with(BOB);
         let mut scene = Self {
             server,
             knot,
@@ -127,7 +125,7 @@ impl Scene {
 
     /// Waits until Bob has a message.
     pub(super) fn first_message(&self) -> String {
-        let message = wait_for("message for Bob", || {
+        let message = WAIT.until_some("message for Bob", || {
             let mut maildrop = Maildrop::open(self.server.port(Port::Pop3), BOB).expect("a login");
             let messages = maildrop.retrieve_all().expect("messages");
             maildrop.quit().expect("the session ends");

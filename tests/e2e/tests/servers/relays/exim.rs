@@ -1,11 +1,10 @@
 //! Exim: `queue_only` fills the queue; then four queue runners send it.
 
 use std::thread;
-use std::time::Duration;
 
 use cassmail_testbed::{EnclosedProgram, Enclosure};
 
-use super::{COMMAND_TIMEOUT, Protocol, Relay, Route};
+use super::{Protocol, Relay, Route};
 
 pub(super) struct Exim;
 
@@ -17,11 +16,10 @@ impl Relay for Exim {
     /// The messages that follow on an open connection, besides the runners.
     const MAX_CONNECTIONS: usize = 2 * QUEUE_RUNNERS;
 
-    fn program(route: Route) -> Vec<String> {
+    fn launch(enclosure: &Enclosure, route: Route) -> EnclosedProgram {
         let own = format!("[127.0.0.1]:{}", route.own_port);
-        ["exim4", "-bdf", "-q30m", "-odq", "-oX", &own]
-            .map(str::to_owned)
-            .into()
+        let words = ["exim4", "-bdf", "-q30m", "-odq", "-oX", &own];
+        enclosure.serve(&words, route.own_port)
     }
 
     fn configure(enclosure: &Enclosure, route: Route) {
@@ -40,7 +38,7 @@ impl Relay for Exim {
         let router = "/^hubbed_hosts:/a self = send";
         let template = "/etc/exim4/exim4.conf.template";
         enclosure
-            .run(&["sed", "-i", router, template], COMMAND_TIMEOUT)
+            .run(&["sed", "-i", router, template])
             .assert_success();
         if route.protocol == Protocol::Lmtp {
             // Exim's default is a service name that Debian's list of services does not have.
@@ -49,12 +47,10 @@ impl Relay for Exim {
                 route.next_port
             );
             enclosure
-                .run(&["sed", "-i", &transport, template], COMMAND_TIMEOUT)
+                .run(&["sed", "-i", &transport, template])
                 .assert_success();
         }
-        enclosure
-            .run(&["update-exim4.conf"], COMMAND_TIMEOUT)
-            .assert_success();
+        enclosure.run(&["update-exim4.conf"]).assert_success();
     }
 
     fn release(_home: &EnclosedProgram) {}
@@ -63,13 +59,13 @@ impl Relay for Exim {
         // A runner may be killed with the server at any moment.
         thread::scope(|scope| {
             for _ in 0..QUEUE_RUNNERS {
-                scope.spawn(|| home.run(&["exim4", "-qff"], Duration::from_mins(3)));
+                scope.spawn(|| home.run(&["exim4", "-qff"]));
             }
         });
     }
 
     fn is_empty(home: &EnclosedProgram) -> bool {
-        let count = home.run(&["exim4", "-bpc"], COMMAND_TIMEOUT);
+        let count = home.run(&["exim4", "-bpc"]);
         count.stdout == b"0\n"
     }
 }

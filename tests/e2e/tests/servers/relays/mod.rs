@@ -8,14 +8,9 @@ mod opensmtpd;
 mod postfix;
 mod queue;
 
-use std::marker::PhantomData;
-use std::path::{Path, PathBuf};
-use std::thread;
-use std::time::Duration;
+use cassmail_testbed::{EnclosedProgram, Enclosure, Postfix, say, settings};
 
-use cassmail_testbed::{Deadline, EnclosedProgram, Enclosure, listens, settings};
-
-use crate::skip::{installed, say};
+use crate::skip::installed;
 
 #[test]
 fn exim_brings_a_queue_in_through_a_kill_on_either_side() {
@@ -39,12 +34,12 @@ fn opensmtpd_brings_a_queue_in_by_lmtp() {
 
 #[test]
 fn postfix_brings_a_queue_in_through_a_kill_on_either_side() {
-    a_queue_comes_in::<postfix::Postfix>(Protocol::Smtp);
+    a_queue_comes_in::<Postfix>(Protocol::Smtp);
 }
 
 #[test]
 fn postfix_brings_a_queue_in_by_lmtp() {
-    a_queue_comes_in::<postfix::Postfix>(Protocol::Lmtp);
+    a_queue_comes_in::<Postfix>(Protocol::Lmtp);
 }
 
 fn a_queue_comes_in<R: Relay>(protocol: Protocol) {
@@ -53,9 +48,6 @@ fn a_queue_comes_in<R: Relay>(protocol: Protocol) {
         say(&format!("{} by {protocol:?}: {outcome}", R::PACKAGE));
     }
 }
-
-/// The time limit of each command of a mail server.
-pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The protocol to the next server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,8 +72,8 @@ pub(super) trait Relay {
     /// The default limit of connections to one server. On each of them one reply can be lost.
     const MAX_CONNECTIONS: usize;
 
-    /// The command line of the program that runs as long as the server.
-    fn program(route: Route) -> Vec<String>;
+    /// Starts the configured server, also again after it was killed.
+    fn launch(enclosure: &Enclosure, route: Route) -> EnclosedProgram;
 
     /// Writes the settings that differ from the defaults. The queue waits.
     fn configure(enclosure: &Enclosure, route: Route);
@@ -95,57 +87,4 @@ pub(super) trait Relay {
 
     /// Whether the queue is empty.
     fn is_empty(home: &EnclosedProgram) -> bool;
-}
-
-/// A running mail server. It can be killed and started again with its queue.
-pub(super) struct Running<R> {
-    enclosure: Enclosure,
-    home: EnclosedProgram,
-    route: Route,
-    output: PathBuf,
-    relay: PhantomData<R>,
-}
-
-impl<R: Relay> Running<R> {
-    pub(super) fn start(layers: PathBuf, folder: PathBuf, route: Route) -> Self {
-        let output = folder.join("output");
-        let enclosure = Enclosure::new(layers, folder);
-        R::configure(&enclosure, route);
-        let home = launch::<R>(&enclosure, route, &output);
-        Self {
-            enclosure,
-            home,
-            route,
-            output,
-            relay: PhantomData,
-        }
-    }
-
-    pub(super) fn home(&self) -> &EnclosedProgram {
-        &self.home
-    }
-
-    /// Starts it again after it was killed.
-    pub(super) fn start_again(&mut self) {
-        let deadline = Deadline::after(COMMAND_TIMEOUT);
-        // The system kills the remaining processes of an enclosure after its first one.
-        while listens(self.route.own_port) {
-            assert!(!deadline.passed(), "{} is still there", R::PACKAGE);
-            thread::sleep(Duration::from_millis(10));
-        }
-        self.home = launch::<R>(&self.enclosure, self.route, &self.output);
-        R::release(&self.home);
-    }
-
-    /// The mail server's output to the terminal.
-    pub(super) fn output(&self) -> String {
-        let output = std::fs::read(&self.output).unwrap_or_default();
-        String::from_utf8_lossy(&output).into_owned()
-    }
-}
-
-fn launch<R: Relay>(enclosure: &Enclosure, route: Route, output: &Path) -> EnclosedProgram {
-    let words = R::program(route);
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    enclosure.serve(&words, output, route.own_port)
 }

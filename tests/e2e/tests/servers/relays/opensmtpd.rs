@@ -2,7 +2,7 @@
 
 use cassmail_testbed::{EnclosedProgram, Enclosure};
 
-use super::{COMMAND_TIMEOUT, Protocol, Relay, Route};
+use super::{Protocol, Relay, Route};
 
 pub(super) struct OpenSmtpd;
 
@@ -11,10 +11,9 @@ impl Relay for OpenSmtpd {
     /// The default of max-conn-per-route.
     const MAX_CONNECTIONS: usize = 20;
 
-    fn program(_route: Route) -> Vec<String> {
-        ["/usr/sbin/smtpd", "-d", "-P", "mta"]
-            .map(str::to_owned)
-            .into()
+    fn launch(enclosure: &Enclosure, route: Route) -> EnclosedProgram {
+        let words = ["/usr/sbin/smtpd", "-d", "-P", "mta"];
+        enclosure.serve(&words, route.own_port)
     }
 
     fn configure(enclosure: &Enclosure, route: Route) {
@@ -36,16 +35,15 @@ impl Relay for OpenSmtpd {
     }
 
     fn release(home: &EnclosedProgram) {
-        home.run(&["smtpctl", "resume", "mta"], COMMAND_TIMEOUT)
-            .assert_success();
+        home.run(&["smtpctl", "resume", "mta"]).assert_success();
     }
 
     fn flush(home: &EnclosedProgram) {
-        home.run(&["smtpctl", "schedule", "all"], COMMAND_TIMEOUT);
+        home.run(&["smtpctl", "schedule", "all"]);
     }
 
     fn is_empty(home: &EnclosedProgram) -> bool {
-        let listed = home.run(&["smtpctl", "show", "queue"], COMMAND_TIMEOUT);
+        let listed = home.run(&["smtpctl", "show", "queue"]);
         listed.status.success() && listed.stdout.is_empty()
     }
 }

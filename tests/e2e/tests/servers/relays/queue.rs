@@ -13,11 +13,11 @@ use std::thread;
 use std::time::Duration;
 
 use cassmail_testbed::{
-    Configuration, Conversation, Deadline, Maildrop, Message, PASSWORD, Port, Server, delivery,
-    free_port, large, stuffed,
+    Configuration, Conversation, EnclosedProgram, Enclosure, Maildrop, Message, Port, STARTUP,
+    Server, Wait, delivery, free_port, large, listens, stuffed,
 };
 
-use super::{Protocol, Relay, Route, Running};
+use super::{Protocol, Relay, Route};
 
 /// The time limit for a whole queue.
 const QUEUE_TIMEOUT: Duration = Duration::from_mins(5);
@@ -66,31 +66,29 @@ pub(super) fn comes_in<R: Relay>(
         }),
         protocol,
     };
-    let mut running = Running::<R>::start(layers, folder.path().to_owned(), route);
+    let enclosure = Enclosure::new(layers, folder.path().to_owned());
+    R::configure(&enclosure, route);
+    let relay = R::launch(&enclosure, route);
     let queue: BTreeMap<String, Vec<u8>> = (0..length).map(message).collect();
     fill(route.own_port, &queue);
-    R::release(running.home());
+    R::release(&relay);
 
-    let deadline = Deadline::after(QUEUE_TIMEOUT);
-    let (at_the_first_kill, at_the_second_kill) = pushing(&running, || {
-        let first = wait_for(&server, length / 3, deadline);
+    let (at_the_first_kill, at_the_second_kill) = pushing::<R, _>(&relay, || {
+        let first = wait_for(&server, length / 3);
         server.kill();
         server.start_again();
-        let second = wait_for(&server, length * 2 / 3, deadline);
-        running.home().kill();
+        let second = wait_for(&server, length * 2 / 3);
+        relay.process.kill();
         (first, second)
     });
-    running.start_again();
-    pushing(&running, || {
-        while !R::is_empty(running.home()) {
-            assert!(
-                !deadline.passed(),
-                "the queue is not empty:\n{}",
-                running.output()
-            );
-            // Polls, since nothing tells when a queue is empty.
-            thread::sleep(Duration::from_millis(200));
-        }
+    // The system kills the remaining processes of an enclosure after its first one.
+    STARTUP.until("the end of the relay", || !listens(route.own_port));
+    let relay = R::launch(&enclosure, route);
+    R::release(&relay);
+    pushing::<R, _>(&relay, || {
+        let wait = Wait::up_to(QUEUE_TIMEOUT).every(Duration::from_millis(200));
+        let emptied = relay.process.wait_until(wait, || R::is_empty(&relay));
+        emptied.expect("the queue becomes empty");
     });
     assert!(at_the_second_kill < length, "nothing was left to cut");
     let outcome = QueueResult {
@@ -109,9 +107,7 @@ pub(super) fn comes_in<R: Relay>(
 /// A server with accounts and a configuration.
 fn settled() -> Server {
     let server = Server::configured(&Configuration::default());
-    server.administer(&["domain", "add", "here.example"], "");
-    let people = format!("{RECIPIENT},{PASSWORD}\n");
-    server.administer(&["account", "import", "-"], &people);
+    server.add_domain_with(RECIPIENT);
     server
 }
 
@@ -146,8 +142,7 @@ fn hand_over(port: u16, messages: &[&Vec<u8>]) {
 }
 
 /// Runs an action while the sender is told again and again to send its queue.
-fn pushing<R: Relay, T>(running: &Running<R>, work: impl FnOnce() -> T) -> T {
-    let home = running.home();
+fn pushing<R: Relay, T>(home: &EnclosedProgram, work: impl FnOnce() -> T) -> T {
     let (ended, end) = sync_channel::<()>(1);
     thread::scope(|scope| {
         scope.spawn(move || push::<R>(home, &end));
@@ -157,7 +152,7 @@ fn pushing<R: Relay, T>(running: &Running<R>, work: impl FnOnce() -> T) -> T {
     })
 }
 
-fn push<R: Relay>(home: &cassmail_testbed::EnclosedProgram, end: &Receiver<()>) {
+fn push<R: Relay>(home: &EnclosedProgram, end: &Receiver<()>) {
     loop {
         R::flush(home);
         if end.recv_timeout(Duration::from_millis(500)) == Err(RecvTimeoutError::Disconnected) {
@@ -167,16 +162,12 @@ fn push<R: Relay>(home: &cassmail_testbed::EnclosedProgram, end: &Receiver<()>) 
 }
 
 /// Waits until this number of messages is listed; returns how many are.
-fn wait_for(server: &Server, wanted: usize, deadline: Deadline) -> usize {
-    loop {
+fn wait_for(server: &Server, wanted: usize) -> usize {
+    let wait = Wait::up_to(QUEUE_TIMEOUT).every(Duration::from_millis(5));
+    wait.until_some(&format!("{wanted} messages"), || {
         let listed = open(server).sizes().expect("lists").len();
-        if listed >= wanted {
-            return listed;
-        }
-        assert!(!deadline.passed(), "{listed} of {wanted} came");
-        // Polls, since a mailbox does not tell when a message arrives.
-        thread::sleep(Duration::from_millis(5));
-    }
+        (listed >= wanted).then_some(listed)
+    })
 }
 
 fn open(server: &Server) -> Maildrop {

@@ -6,16 +6,12 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use cassmail_testbed::{
-    Conversation, Enclosure, Maildrop, Message, PASSWORD, Port, Server, Wire, written,
+    Conversation, Enclosure, Maildrop, Message, PASSWORD, Port, Server, Wire, say, written,
 };
 
-use crate::skip::{installed, say};
-
-/// The time limit of one start with its steps.
-const RUN_TIMEOUT: Duration = Duration::from_mins(3);
+use crate::skip::installed;
 
 /// cassmail ends the header of the first two. Thunderbird quotes lines that begin with `From ` in
 /// its mailbox files.
@@ -190,10 +186,9 @@ impl Thunderbird {
             "--no-remote",
             "--profile",
         ];
-        let ended = self.enclosure.run(
-            &[&words, [profile.as_str()].as_slice()].concat(),
-            RUN_TIMEOUT,
-        );
+        let ended = self
+            .enclosure
+            .run(&[&words, [profile.as_str()].as_slice()].concat());
         let answer = fs::read_to_string(&answer).unwrap_or_default();
         let counts = answer.strip_prefix("well ");
         let counts = counts.unwrap_or_else(|| panic!("{fields} {steps:?}: {answer}\n{ended:?}"));

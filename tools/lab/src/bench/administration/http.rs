@@ -1,10 +1,7 @@
 //! Times requests to the admin port.
 
-use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, TcpStream};
-use std::time::Duration;
-
 use anyhow::{Result, bail};
+use cassmail_testbed::{Wire, http_request};
 use serde_json::Value;
 
 use crate::bench::clock;
@@ -54,18 +51,10 @@ impl HttpApi {
         path: &str,
         (kind, body): (&str, &str),
     ) -> Result<String> {
-        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))?;
-        stream.set_read_timeout(Some(Duration::from_mins(1)))?;
-        let request = format!(
-            "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{}\r\n\
-             Content-Type: {kind}\r\nContent-Length: {}\r\n\r\n{body}",
-            self.login,
-            body.len()
-        );
-        stream.write_all(request.as_bytes())?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        Ok(answer)
+        let login = &self.login;
+        let header = format!("Host: localhost\r\n{login}\r\nContent-Type: {kind}\r\n");
+        let request = format!("{method} {path}");
+        http_request(Wire::connect(self.port)?, &request, &header, body)
     }
 
     pub(super) fn time(&self, what: &'static str, path: &str) -> Result<PageTimes> {

@@ -17,7 +17,7 @@ use super::machine::MachineInfo;
 use super::options::Options;
 use super::people::{address, write_import};
 use super::place::{Place, free_ports};
-use super::report::{DETAILS, Table, write_json, write_section};
+use super::report::{DETAILS, Table, save};
 use super::summary::{self, Figure, Quantity};
 use http::{HttpApi, PageTimes};
 
@@ -112,11 +112,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         "pages": pages.collect::<Vec<_>>(),
         "deliveries": [figures.before.0, figures.after.0],
     });
-    let beside = place.target.join("bench-administration.json");
-    write_json(options.json.as_deref().unwrap_or(&beside), &json)?;
-    if options.write {
-        write_section("administration", &text)?;
-    }
+    save(&place, options, "administration", &json, &text)?;
     summary::check(&lines)
 }
 

@@ -98,9 +98,9 @@ fn burst(
     let at_start = centers.megabytes()?;
     let small = streams[1].start(&ports, &format!("{SMALL_MAIL} {client}"))?;
     let words = attachments(&format!("--count 16 --connections 16 {client}"));
-    let mut large = streams[0].start(&ports, &words)?;
+    let large = streams[0].start(&ports, &words)?;
     let mut watch = Watch::default();
-    while !large.has_ended()? {
+    while !large.has_ended() {
         watch.sample(build)?;
     }
     let (large, small) = (large.report(RUN_TIMEOUT)?, small.finish(RUN_TIMEOUT)?);

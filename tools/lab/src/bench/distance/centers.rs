@@ -4,8 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use cassmail_testbed::serve_names;
 
-use super::name_server;
 use super::watch::DEGRADED;
 use crate::bench::certificate::Certificate;
 use crate::bench::clock;
@@ -47,8 +47,8 @@ impl Centers {
     pub(super) fn start(options: &Options, place: &Place, layout: &str) -> Result<Self> {
         let mut ring = Ring::start(options.net, layout, &[])?;
         let smarthost = Smarthost {
-            port: Receiver::start(Manners::Obliging)?.port(),
-            certificate: &Certificate::create(place.path())?,
+            port: Receiver::start(Manners::Obliging).port(),
+            certificate: &Certificate::create(place.path()),
         };
         let site = Site {
             ring: &ring,
@@ -57,14 +57,15 @@ impl Centers {
             users: 1,
             smarthost: Some(smarthost),
         };
-        let (name_server, mut ports) = (name_server::start()?, Vec::new());
+        // The name server knows no name, so that checks of senders ask nobody else.
+        let (name_server, mut ports) = (serve_names(Vec::new()), Vec::new());
         let builds = Contestant::start_all(options, place, site, &mut || {
             let [port] = free_ports()?;
             ports.push(port);
             Ok(format!(
                 "[[listener]]\nname = \"proxied\"\nrole = \"mx\"\n\
                  addresses = [\"127.0.0.1:{port}\"]\nproxy_protocol_from = [\"127.0.0.1\"]\n\
-                 [dns]\nname_servers = [\"{name_server}\"]\n"
+                 [dns]\nname_servers = [\"127.0.0.1:{name_server}\"]\n"
             ))
         })?;
         ring.keep_logs_in(&builds[0].file(""));

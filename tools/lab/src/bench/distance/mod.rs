@@ -3,7 +3,6 @@
 mod burst;
 mod centers;
 mod latency;
-mod name_server;
 mod overload;
 mod stream;
 mod watch;

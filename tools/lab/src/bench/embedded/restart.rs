@@ -28,7 +28,7 @@ pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
     let usual = if bench.options.quick { 100 } else { 10_000 };
     let accounts = Accounts::first(bench.options.accounts.unwrap_or(usual));
     let place = bench.place.another()?;
-    let certificate = Certificate::create(place.path())?;
+    let certificate = Certificate::create(place.path());
     let instance = Instance::start(bench, &place, Side::Cassmail, Setup::Tls(&certificate))?;
     say(&format!("hashing {} passwords", accounts.count));
     instance.create(&place, accounts)?;

@@ -61,7 +61,7 @@ struct Turn<'b> {
 pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
     let mut comparison = Comparison::default();
     let folder = bench.place.another()?;
-    let peers = with_ecdsa(bench, &Certificate::create(folder.path())?, &mut comparison)?;
+    let peers = with_ecdsa(bench, &Certificate::create(folder.path()), &mut comparison)?;
     with_rsa(
         bench,
         &Certificate::create_rsa(folder.path())?,

@@ -19,7 +19,7 @@ use super::cluster::Ring;
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::Place;
-use super::report::{DETAILS, Table, write_json, write_section};
+use super::report::{DETAILS, Table, save};
 use fault::ClusterFault;
 use result::FaultResult;
 use setup::FaultSetup;
@@ -56,11 +56,7 @@ pub(super) fn run(options: &Options, names: &[String]) -> Result<()> {
         "machine": machine.json(),
         "faults": outcomes.iter().map(FaultResult::json).collect::<Vec<_>>(),
     });
-    let beside = place.target.join("bench-faults.json");
-    write_json(options.json.as_deref().unwrap_or(&beside), &json)?;
-    if options.write {
-        write_section("faults", &text)?;
-    }
+    save(&place, options, "faults", &json, &text)?;
     Ok(())
 }
 

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
+use cassmail_testbed::Wait;
 use serde_json::Value;
 use xtask::setup;
 
@@ -25,7 +26,7 @@ use super::super::smarthost::Smarthost;
 use super::fault::ClusterFault;
 use super::monitor::CenterMonitor;
 use super::result::FaultResult;
-use super::seconds;
+use crate::cassandra::{Attempt, wait_with};
 
 const KEYSPACE: &str = "faults";
 
@@ -86,8 +87,8 @@ struct CenterClients {
 
 impl FaultSetup {
     pub(super) fn new(place: &Place, ring: Ring) -> Result<Self> {
-        let receiver = Receiver::start(Manners::Difficult)?;
-        let certificate = Certificate::create(place.path())?;
+        let receiver = Receiver::start(Manners::Difficult);
+        let certificate = Certificate::create(place.path());
         let site = Site {
             ring: &ring,
             keyspace: KEYSPACE,
@@ -213,7 +214,8 @@ impl FaultSetup {
     /// Kills a server while mail for other servers waits there.
     pub(super) fn kill_server_with_queue(&mut self, number: usize) -> Result<()> {
         self.wait_until_deferred(number)?;
-        self.take(number)?.process.kill()
+        self.take(number)?.process.kill();
+        Ok(())
     }
 
     pub(super) fn start_server(&mut self, number: usize) -> Result<()> {
@@ -270,8 +272,8 @@ impl FaultSetup {
 
     /// Waits until every server reports that no data center misses data.
     fn wait_until_healed(&self) -> Result<()> {
-        let end = clock::now() + HEALING_TIMEOUT;
-        loop {
+        let wait = Wait::up_to(HEALING_TIMEOUT).every(Duration::from_millis(500));
+        wait_with("healing", wait, || {
             let mut waiting = 0.0;
             for number in self.running() {
                 waiting += self.nodes.metric(number, "cassmail_store_degraded")?;
@@ -279,17 +281,11 @@ impl FaultSetup {
                     .nodes
                     .metric(number, "cassmail_store_waiting_for_healing")?;
             }
-            if waiting < 0.5 {
-                return Ok(());
-            }
-            if clock::now() > end {
-                bail!(
-                    "not healed within {}: {waiting} partitions wait",
-                    seconds(HEALING_TIMEOUT)
-                );
-            }
-            thread::sleep(Duration::from_millis(500));
-        }
+            Ok(Attempt::done_if(
+                waiting < 0.5,
+                format!("{waiting} partitions wait"),
+            ))
+        })
     }
 
     fn repair(&self) -> Result<()> {

@@ -16,10 +16,10 @@ use super::clock;
 use super::generator::{DELIVERY, Generator, Load, PASSWORD};
 use super::machine::MachineInfo;
 use super::options::Options;
-use super::peers::OldServerPeer;
+use super::peers::Peer;
 use super::people::write_passwords;
 use super::place::Place;
-use super::report::{DETAILS, Table, write_json, write_section};
+use super::report::{DETAILS, Table, save};
 use super::summary::{self, Figure, Quantity};
 use import_run::{COLUMNS, ExpectedMail, ImportRun};
 use old_mailboxes::OldMailboxes;
@@ -129,7 +129,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let users = size.full.addresses(OLD).chain(size.known.addresses(OLD));
     let peer = options
         .peers
-        .then(|| OldServerPeer::start(&place, &mail, users));
+        .then(|| Peer::old_server(&place, &mail, users));
     let peer = peer.flatten();
     let cassmail = Cassmail::install(&place, &options.store, None, "")?;
     let server = cassmail.start_first()?;
@@ -159,11 +159,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         "imports": figures.imports().map(ImportRun::json).collect::<Vec<_>>(),
         "deliveries": figures.deliveries.each_ref().map(|load| load.0.clone()),
     });
-    let beside = place.target.join("bench-moving.json");
-    write_json(options.json.as_deref().unwrap_or(&beside), &json)?;
-    if options.write {
-        write_section("moving", &text)?;
-    }
+    save(&place, options, "moving", &json, &text)?;
     summary::check(&lines)
 }
 
@@ -174,7 +170,7 @@ struct ImportBenchmark<'a> {
     cassmail: &'a Cassmail,
     server: &'a RunningServer,
     /// Dovecot on the Maildirs, if it can run.
-    old_server: Option<&'a OldServerPeer>,
+    old_server: Option<&'a Peer>,
     /// The folder of the Maildirs.
     mail: PathBuf,
     size: MoveSize,
@@ -300,7 +296,7 @@ impl ImportBenchmark<'_> {
         mailboxes: OldMailboxes,
         expected: ExpectedMail,
     ) -> Result<ImportRun> {
-        let old_server = self.old_server.map(OldServerPeer::measured_port);
+        let old_server = self.old_server.map(Peer::measured_port);
         let port = old_server.map_or(0, |old_server| old_server.port);
         let url = format!("pop3://127.0.0.1:{port}");
         let file = self.place.path().join("passwords.csv");
@@ -345,7 +341,7 @@ impl ImportBenchmark<'_> {
     }
 
     /// Opens each mailbox once, since a server in use has an index of its mail.
-    fn warm_up(&self, old_server: &OldServerPeer) -> Result<()> {
+    fn warm_up(&self, old_server: &Peer) -> Result<()> {
         for mailboxes in [self.size.full, self.size.known] {
             let words = format!(
                 "--login {}{{n}}@{OLD} --users {} --mode poll --connections 8",

@@ -176,7 +176,7 @@ impl ControlGroup {
 impl Drop for ControlGroup {
     fn drop(&mut self) {
         let what = format!("the removal of {}", self.path.display());
-        let remove = || Ok(Attempt::of(fs::remove_dir(&self.path).map_err(Into::into)));
+        let remove = || Ok(Attempt::of(fs::remove_dir(&self.path)));
         if let Err(error) = wait(&what, REMOVAL_TIMEOUT, remove) {
             say(&format!("{error:#}"));
         }
@@ -199,7 +199,7 @@ mod tests {
     use std::process::Command;
 
     use super::*;
-    use crate::bench::process::Process;
+    use crate::bench::process::start_in_sight;
 
     #[test]
     fn version_1_is_used_if_it_has_the_cpu_controller() {
@@ -262,7 +262,7 @@ mod tests {
         let hierarchy = Hierarchy::find(folder.path().join("groups")).unwrap();
         let group = hierarchy.create(1).unwrap();
         group.limit().unwrap();
-        let busy = Process::start_in_sight("yes", Command::new("yes")).unwrap();
+        let busy = start_in_sight(Command::new("yes")).unwrap();
         group.add(busy.id()).unwrap();
         let is_throttled = || {
             Ok(match group.throttling()?.throttled {

@@ -1,11 +1,11 @@
 //! Counts what machines use: processor time by process, throttled periods, and requests.
 
 use anyhow::Result;
+use cassmail_testbed::usage::{cpu_of, cpu_of_threads};
 use serde::{Deserialize, Serialize};
 
 use super::cluster::Cluster;
 use super::control_group::{ControlGroup, Throttling};
-use crate::bench::process::{cpu_of, cpu_of_threads};
 use crate::bench::{clock, machine};
 
 /// The names of the JVM's compiler threads, cut to the 15 characters that the kernel keeps.

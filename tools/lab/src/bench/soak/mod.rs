@@ -25,7 +25,7 @@ use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::{Place, free_ports};
 use super::process::complete;
-use super::report::{write_json, write_section};
+use super::report::save;
 use super::summary::{self, Figure};
 use results::{SoakPart, SoakResults, lines, text};
 use watch::watch;
@@ -95,11 +95,7 @@ pub(super) fn run(options: &Options, count: Option<u32>) -> Result<()> {
         "parts": figures.parts().map(SoakPart::json),
         "verified": figures.verified.0,
     });
-    let beside = place.target.join("bench-soak.json");
-    write_json(options.json.as_deref().unwrap_or(&beside), &json)?;
-    if options.write {
-        write_section("soak", &text)?;
-    }
+    save(&place, options, "soak", &json, &text)?;
     summary::check(&lines)
 }
 
@@ -252,7 +248,7 @@ impl SoakSetup {
         beside()?;
         thread::sleep(over.saturating_duration_since(clock::now()));
         if how == LoadEnd::Killed {
-            service.process.kill()?;
+            service.process.kill();
         }
         let sent = sending.finish(RUN_TIMEOUT)?;
         fetching.finish(RUN_TIMEOUT)?;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use crate::bench::process::{cpu_of_threads, resident};
+use cassmail_testbed::usage::{cpu_of_threads, resident};
 
 /// How often memory and journal are measured.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);

@@ -2,10 +2,10 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
+use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
-use cassmail_testbed::{Deadline, Port, Process, free_offset};
+use cassmail_testbed::{Port, Process, free_offset};
 use serde_json::{Value, json};
 
 use super::{REQUEST_TIMEOUT, Verb};
@@ -15,7 +15,7 @@ use super::{REQUEST_TIMEOUT, Verb};
 pub(super) struct Chromium {
     port: u16,
     session: String,
-    driver: Process,
+    _driver: Process,
     /// The profile and cache of the browser; removed with it.
     _profile: tempfile::TempDir,
 }
@@ -29,15 +29,11 @@ impl Chromium {
             .env("HOME", profile.path())
             // A browser that is killed does not remove its folders.
             .env("TMPDIR", profile.path())
+            .arg(format!("--port={port}"))
+            .process_group(0)
             .stdout(Stdio::null());
-        let driver = Process::start(&mut command, &[format!("--port={port}")]);
-        let deadline = Deadline::after(REQUEST_TIMEOUT);
-        while TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_err() {
-            // Polls, since chromedriver does not notify its parent when it listens.
-            let ended = driver.wait(Duration::from_millis(10));
-            assert!(ended.is_none(), "chromedriver ended: {ended:?}");
-            assert!(!deadline.passed(), "chromedriver does not listen");
-        }
+        let driver = Process::spawn(&mut command).expect("chromedriver starts");
+        driver.wait_for_port(port).expect("chromedriver listens");
         let arguments = [
             "--headless=new",
             // The tests of CI run as root, for whom the browser has no sandbox.
@@ -67,7 +63,7 @@ impl Chromium {
         Self {
             port,
             session,
-            driver,
+            _driver: driver,
             _profile: profile,
         }
     }
@@ -101,10 +97,6 @@ impl Chromium {
         lines.map(|line| line["message"].to_string()).collect()
     }
 
-    pub(super) fn has_ended(&self, within: Duration) -> bool {
-        self.driver.wait(within).is_some()
-    }
-
     fn post(&self, command: &str, body: &Value) -> Result<Value, String> {
         let path = format!("/session/{}/{command}", self.session);
         request(self.port, &path, body)
@@ -128,6 +120,7 @@ fn request(port: u16, path: &str, body: &Value) -> Result<Value, String> {
     }
 }
 
+/// Reads the response by its length, without waiting for the end of the connection.
 fn exchange(port: u16, method: &str, path: &str, body: &Value) -> std::io::Result<Value> {
     let body = body.to_string();
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;

@@ -3,7 +3,6 @@
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
-use std::time::Duration;
 
 use cassmail_testbed::{EnclosedProgram, Enclosure, Port, free_offset};
 use serde_json::{Value, json};
@@ -14,7 +13,7 @@ use super::{REQUEST_TIMEOUT, Verb};
 #[derive(Debug)]
 pub(super) struct Firefox {
     stream: TcpStream,
-    program: EnclosedProgram,
+    _program: EnclosedProgram,
     /// Its profile and its layer; removed with it.
     _folder: tempfile::TempDir,
 }
@@ -36,13 +35,13 @@ impl Firefox {
         let words = "env HOME=/run TMPDIR=/run firefox-esr --headless --marionette --no-remote \
                      --profile /run/profile";
         let words: Vec<_> = words.split(' ').collect();
-        let program = enclosure.serve(&words, &folder.path().join("output"), port);
+        let program = enclosure.serve(&words, port);
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("it listens");
         let limited = stream.set_read_timeout(Some(REQUEST_TIMEOUT));
         limited.expect("the connection is open");
         let firefox = Self {
             stream,
-            program,
+            _program: program,
             _folder: folder,
         };
         assert_eq!(firefox.read()["marionetteProtocol"], 3);
@@ -61,10 +60,6 @@ impl Firefox {
         let size = json!({ "width": width, "height": height });
         let resized = self.command("SetWindowRect", &size);
         resized.expect("the window can be resized");
-    }
-
-    pub(super) fn has_ended(&self, within: Duration) -> bool {
-        self.program.wait(within).is_some()
     }
 
     fn command(&self, name: &str, parameters: &Value) -> Result<Value, String> {

@@ -6,7 +6,7 @@ mod firefox;
 
 use std::time::Duration;
 
-use cassmail_testbed::{Deadline, layers};
+use cassmail_testbed::{Wait, layers};
 use serde_json::{Value, json};
 
 pub(super) use emulation::Scheme;
@@ -228,16 +228,10 @@ impl Browser {
     #[track_caller]
     pub(super) fn wait_for(&self, condition: &str) {
         let call = json!({ "script": format!("return {condition}"), "args": [] });
-        let deadline = Deadline::after(REQUEST_TIMEOUT);
         // A script fails if its page is replaced meanwhile.
-        while self.try_send(Verb::ExecuteScript, &call) != Ok(Value::Bool(true)) {
-            assert!(!deadline.passed(), "not {condition}:\n{}", self.text());
-            let has_ended = match &self.engine {
-                Engine::Chromium(chromium) => chromium.has_ended(POLL_INTERVAL),
-                Engine::Firefox(firefox) => firefox.has_ended(POLL_INTERVAL),
-            };
-            assert!(!has_ended, "the browser has ended");
-        }
+        let is_true = || self.try_send(Verb::ExecuteScript, &call) == Ok(Value::Bool(true));
+        let wait = Wait::up_to(REQUEST_TIMEOUT).every(POLL_INTERVAL);
+        assert!(wait.is_met(is_true), "not {condition}:\n{}", self.text());
     }
 
     #[track_caller]

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tempfile::NamedTempFile;
 
 use super::internet::{DNS_PORT, Internet};
-use super::{SMTP_TIMEOUT, wait_for};
+use super::{SMTP_TIMEOUT, WAIT};
 
 /// An entry that is due in more than this number of seconds has had its attempt.
 const MIN_RETRY_DELAY_SECONDS: u64 = 5;
@@ -63,7 +63,7 @@ impl Cassmail {
     pub(super) fn publish_key(&self, internet: &Internet) -> PublicKey {
         let columns = || -> Vec<String> {
             let records = self.server.command(&["domain", "records", DOMAIN], "");
-            let records = String::from_utf8_lossy(&records.stdout);
+            let records = records.text();
             let line = records.lines().find(|line| line.contains("._domainkey."));
             let line = line.expect("the domain needs a key");
             line.split('\t').map(str::to_owned).collect()
@@ -71,7 +71,7 @@ impl Cassmail {
         let wanted = columns().leak();
         let (name, record) = (&wanted[2], &wanted[3]);
         internet.names.add(name, Record::Text(record));
-        wait_for("DKIM record", || (columns()[0] == "present").then_some(()));
+        WAIT.until("DKIM record", || columns()[0] == "present");
         PublicKey { name, record }
     }
 
@@ -100,7 +100,7 @@ impl Cassmail {
 
     fn observe_attempt(&self, refused: &[&Case], servers: &Servers, observer: &mut Observer) {
         // A listing can miss a report that replaces its entry meanwhile, but the next one has it.
-        let queue = wait_for("end of the attempts of cassmail", || {
+        let queue = WAIT.until_some("end of the attempts of cassmail", || {
             self.idle_queue().and_then(|_| self.idle_queue())
         });
         let mut state = SenderState::new(refused, servers);

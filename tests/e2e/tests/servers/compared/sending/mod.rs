@@ -9,17 +9,16 @@ mod internet;
 mod postfix;
 mod signatures;
 
-use std::thread;
 use std::time::Duration;
 
 use cassmail_sending_cases::{Case, Comparison, Observer, Verdicts, cases};
-use cassmail_testbed::{Conversation, Deadline, settings, stuffed};
+use cassmail_testbed::{Conversation, Wait, say, settings, stuffed};
 
 use crate::namespace::in_own_network;
-use crate::skip::{installed, say};
+use crate::skip::installed;
 use cassmail::Cassmail;
 use internet::Internet;
-use postfix::Postfix;
+use postfix::SendingPostfix;
 
 /// How long both senders wait for a silent server. A working one answers sooner also on a busy
 /// machine.
@@ -28,6 +27,9 @@ const SMTP_TIMEOUT: &str = "10s";
 /// The time limit for one attempt for all cases, and for each command.
 const STEP_TIMEOUT: Duration = Duration::from_mins(5);
 
+/// Neither sender tells when it has tried all of its mail.
+const WAIT: Wait = Wait::up_to(STEP_TIMEOUT).every(Duration::from_secs(1));
+
 #[test]
 fn postfix_sends_as_the_table_of_its_verdicts_says() {
     let Some(layers) = installed("postfix") else {
@@ -35,9 +37,9 @@ fn postfix_sends_as_the_table_of_its_verdicts_says() {
     };
     in_own_network(|| {
         let internet = Internet::start();
-        let postfix = Postfix::start(layers, &internet);
+        let postfix = SendingPostfix::start(layers, &internet);
         for case in cases() {
-            assert!(submit(Postfix::connect(), case), "{}", case.name);
+            assert!(submit(SendingPostfix::connect(), case), "{}", case.name);
         }
         let mut observer = Observer::new(internet.servers.clone());
         postfix.observe_attempts(&mut observer);
@@ -84,17 +86,4 @@ fn submit(mut conversation: Conversation, case: &Case) -> bool {
     let (from, to) = (case.mail_argument(), case.rcpt_arguments());
     let reply = conversation.hand_over_to_all(&from, &to, &stuffed(&case.text()));
     reply.is_ok_and(|reply| reply.starts_with("250"))
-}
-
-/// Polls until there is a result, since neither sender tells when it has tried all of its mail.
-#[track_caller]
-fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Deadline::after(STEP_TIMEOUT);
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(!deadline.passed(), "no {what} within {STEP_TIMEOUT:?}");
-        thread::sleep(Duration::from_secs(1));
-    }
 }

@@ -1,7 +1,6 @@
 //! Postfix as a sender, with Debian's settings except where the comparison needs others.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
@@ -9,11 +8,11 @@ use std::time::Duration;
 use cassmail_sending_cases::{
     Case, DOMAIN, Observer, SMARTHOST_PASSWORD, SMARTHOST_USER, Status, cases, recipient_key,
 };
-use cassmail_testbed::{Conversation, Deadline, EnclosedProgram, Enclosure};
+use cassmail_testbed::{Conversation, EnclosedProgram, Enclosure, Postfix};
 use tempfile::TempDir;
 
 use super::internet::Internet;
-use super::{SMTP_TIMEOUT, STEP_TIMEOUT, wait_for};
+use super::{SMTP_TIMEOUT, WAIT};
 
 /// Postfix relays all mail that it gets at this port of the loopback.
 const PORT: u16 = 2525;
@@ -35,9 +34,8 @@ const TIMEOUTS: [&str; 10] = [
     "quit",
 ];
 
-const SETTINGS: [&str; 14] = [
+const SETTINGS: &[&str] = &[
     "mydestination=",
-    "maillog_file=/var/log/postfix.log",
     "smtp_tls_security_level=may",
     // By default, chance decides between the families.
     "smtp_address_preference=ipv4",
@@ -56,39 +54,29 @@ const SETTINGS: [&str; 14] = [
 ];
 
 /// A running Postfix. Fields are dropped in their order.
-pub(super) struct Postfix {
+pub(super) struct SendingPostfix {
     program: EnclosedProgram,
-    enclosure: Enclosure,
     _folder: TempDir,
 }
 
-impl Postfix {
+impl SendingPostfix {
     pub(super) fn start(layers: PathBuf, internet: &Internet) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let enclosure = Enclosure::new(layers, folder.path().join("enclosure"));
         enclosure.write("/etc/resolv.conf", "nameserver 127.0.0.1\n");
         enclosure.write("/etc/postfix/trusted.pem", &internet.certificate);
         write_tables(&enclosure);
-        let timeouts = TIMEOUTS.map(|name| format!("smtp_{name}_timeout={SMTP_TIMEOUT}"));
-        let more = [
-            format!("myhostname={DOMAIN}"),
-            format!("minimal_backoff_time={}s", MIN_BACKOFF.as_secs()),
-        ];
-        let more: Vec<_> = timeouts.iter().chain(&more).map(String::as_str).collect();
-        let postconf = |words: &[&str]| {
-            let words = [&["postconf"], words].concat();
-            enclosure.run(&words, STEP_TIMEOUT).assert_success();
-        };
-        postconf(&[&["-e"], &SETTINGS[..], &more].concat());
-        postconf(&["-MX", "smtp/inet"]);
-        // The folder of Postfix has no copy of resolv.conf.
-        postconf(&["-F", "*/*/chroot=n"]);
-        let own = format!("127.0.0.1:{PORT}");
-        postconf(&["-M", &format!("{own}/inet={own} inet n - n - - smtpd")]);
-        let output = folder.path().join("output");
+        let backoff = format!("{}s", MIN_BACKOFF.as_secs());
+        let mut postfix = Postfix::new(DOMAIN)
+            .set_all(SETTINGS)
+            .set("minimal_backoff_time", backoff)
+            .without_chroot("*/*")
+            .listen(PORT, "");
+        for name in TIMEOUTS {
+            postfix = postfix.set(&format!("smtp_{name}_timeout"), SMTP_TIMEOUT);
+        }
         Self {
-            program: enclosure.serve(&["postfix", "start-fg"], &output, PORT),
-            enclosure,
+            program: postfix.start(&enclosure, PORT),
             _folder: folder,
         }
     }
@@ -101,18 +89,16 @@ impl Postfix {
     /// Observes the first attempt for the submitted cases, and a second one after the backoff.
     pub(super) fn observe_attempts(&self, observer: &mut Observer) {
         // Postfix counts whole seconds.
-        let backoff = Deadline::after(MIN_BACKOFF + Duration::from_secs(1));
+        let backoff = thread::spawn(|| thread::sleep(MIN_BACKOFF + Duration::from_secs(1)));
         self.observe_attempt(1, observer);
-        thread::sleep(backoff.left());
-        self.program
-            .run(&["postqueue", "-f"], STEP_TIMEOUT)
-            .assert_success();
+        backoff.join().expect("the time passes");
+        self.program.run(&["postqueue", "-f"]).assert_success();
         self.observe_attempt(2, observer);
     }
 
     fn observe_attempt(&self, number: usize, observer: &mut Observer) {
         let recipients: Vec<_> = cases().iter().flat_map(Case::recipients).collect();
-        let statuses = wait_for("end of the attempts of Postfix", || {
+        let statuses = WAIT.until_some("end of the attempts of Postfix", || {
             let statuses = self.statuses();
             let is_tried = |to: &String| {
                 let logged = statuses.get(&recipient_key(to));
@@ -125,20 +111,16 @@ impl Postfix {
 
     /// Whether all mail is in the deferred queue, which is all that `postqueue -f` looks at.
     fn is_idle(&self) -> bool {
-        let queue = self
-            .program
-            .run(&["postqueue", "-j"], STEP_TIMEOUT)
-            .assert_success();
-        let queue = String::from_utf8_lossy(&queue.stdout);
+        let queue = self.program.run(&["postqueue", "-j"]).assert_success();
+        let queue = queue.text();
         let mut messages = queue.lines();
         messages.all(|message| message.contains(r#""queue_name": "deferred""#))
     }
 
     /// The status after each attempt in the log, by the key of the recipient.
     fn statuses(&self) -> BTreeMap<String, Vec<Status>> {
-        let log = fs::read(self.enclosure.file("/var/log/postfix.log")).unwrap_or_default();
         let mut statuses = BTreeMap::<_, Vec<_>>::new();
-        for (to, status) in String::from_utf8_lossy(&log).lines().filter_map(attempt) {
+        for (to, status) in Postfix::log(&self.program).lines().filter_map(attempt) {
             statuses.entry(recipient_key(to)).or_default().push(status);
         }
         statuses

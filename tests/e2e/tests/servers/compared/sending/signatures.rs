@@ -7,13 +7,12 @@ use std::process::Command;
 use std::sync::Arc;
 
 use cassmail_sending_cases::{DOMAIN, OTHER_DOMAIN, ReceivedMessage, cases};
-use cassmail_testbed::{run, stuffed};
+use cassmail_testbed::{run, say, stuffed};
 
 use super::cassmail::PublicKey;
 use super::internet::Internet;
-use super::postfix::Postfix;
-use super::{STEP_TIMEOUT, wait_for};
-use crate::skip::say;
+use super::postfix::SendingPostfix;
+use super::{STEP_TIMEOUT, WAIT};
 
 /// Prints the names of the files in a folder whose signature is valid.
 const VERIFY: &str = "../../crates/dkim/tests/signatures/verify.py";
@@ -50,15 +49,15 @@ fn name(message: &ReceivedMessage) -> Option<String> {
 
 /// Lets Postfix relay each message, and returns them as the next server has got them.
 fn relay(messages: &[NamedMessage], internet: &Internet, layers: PathBuf) -> Vec<NamedMessage> {
-    let _postfix = Postfix::start(layers, internet);
+    let _postfix = SendingPostfix::start(layers, internet);
     let recipient = |number: usize| format!("relayed{number}@{OTHER_DOMAIN}");
-    let mut conversation = Postfix::connect();
+    let mut conversation = SendingPostfix::connect();
     for (number, (name, message)) in messages.iter().enumerate() {
         let (to, text) = (format!("<{}>", recipient(number)), stuffed(&message.text));
         let reply = conversation.hand_over(&message.mail_argument, &to, &text);
         assert!(reply.is_ok_and(|reply| reply.starts_with("250")), "{name}");
     }
-    wait_for("relayed mail", || {
+    WAIT.until_some("relayed mail", || {
         let received = internet.servers.received();
         let relayed = |(number, (name, _)): (usize, &NamedMessage)| {
             let to = [recipient(number)];
@@ -81,7 +80,7 @@ fn invalid(messages: &[NamedMessage], key: &PublicKey) -> Vec<String> {
     // Debian's Python, which has Debian's packages.
     let mut python = Command::new("/usr/bin/python3");
     let valid = run(python.arg(VERIFY).args([texts, keys]), b"", STEP_TIMEOUT).assert_success();
-    let valid = String::from_utf8_lossy(&valid.stdout);
+    let valid = valid.text();
     let names = messages.iter().map(|(name, _)| name.clone());
     let is_invalid = |name: &String| !valid.lines().any(|line| line == name);
     names.filter(is_invalid).collect()

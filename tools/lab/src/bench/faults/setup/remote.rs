@@ -5,6 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
+use cassmail_testbed::Wait;
 use xtask::command::output;
 
 use super::super::super::clock;
@@ -14,6 +15,7 @@ use super::super::super::process::complete;
 use super::super::super::smarthost;
 use super::super::remote_ledger::{self, RemoteLedger, RemoteMail};
 use super::{FaultSetup, LOCAL_USER_COUNT, RUN_TIMEOUT, USER_COUNT};
+use crate::cassandra::{Attempt, wait_with};
 
 /// One user of each side sends to other servers. The last user gets some of that mail.
 const SENDERS: [u32; 2] = [LOCAL_USER_COUNT + 1, LOCAL_USER_COUNT + 2];
@@ -51,17 +53,12 @@ impl FaultSetup {
 
     /// Waits until a server has mail that another server wants later.
     pub(super) fn wait_until_deferred(&self, number: usize) -> Result<()> {
-        let end = clock::now() + DELIVERY_TIMEOUT;
-        loop {
+        let wait = Wait::up_to(DELIVERY_TIMEOUT).every(KILL_POLL_INTERVAL);
+        wait_with("mail for other servers", wait, || {
             let entries = output(self.nodes.command(number, &["queue", "list", "--json"])?)?;
-            if remote_ledger::has_deferred(&entries) {
-                return Ok(());
-            }
-            if clock::now() > end {
-                bail!("no mail for other servers was deferred");
-            }
-            thread::sleep(KILL_POLL_INTERVAL);
-        }
+            let has_deferred = remote_ledger::has_deferred(&entries);
+            Ok(Attempt::done_if(has_deferred, "none was deferred"))
+        })
     }
 
     /// Lets each server send now what other servers have wanted later.
