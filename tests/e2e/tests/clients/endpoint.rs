@@ -6,7 +6,9 @@ use std::process::Command;
 use std::thread::{self, ScopedJoinHandle};
 use std::time::Duration;
 
-use cassmail_testbed::{PASSWORD, Port, ProgramResult, Server, run};
+use cassmail_testbed::{
+    Maildrop, PASSWORD, Port, ProgramResult, Server, field_value, run, set_mode,
+};
 
 /// How a connection starts TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,53 +31,38 @@ pub(crate) struct Endpoint {
 
 /// The ports for sending. Each fills a mailbox of its own.
 pub(crate) const DELIVERY: [Endpoint; 4] = [
-    Endpoint {
-        port: Port::Mx,
-        tls: TlsMode::Clear,
-        account: "bob",
-    },
-    Endpoint {
-        port: Port::Mx,
-        tls: TlsMode::Upgrade,
-        account: "carol",
-    },
-    Endpoint {
-        port: Port::Submission,
-        tls: TlsMode::Upgrade,
-        account: "dave",
-    },
-    Endpoint {
-        port: Port::Submissions,
-        tls: TlsMode::Implicit,
-        account: "erin",
-    },
+    Endpoint::new(Port::Mx, TlsMode::Clear, "bob"),
+    Endpoint::new(Port::Mx, TlsMode::Upgrade, "carol"),
+    Endpoint::new(Port::Submission, TlsMode::Upgrade, "dave"),
+    Endpoint::new(Port::Submissions, TlsMode::Implicit, "erin"),
 ];
 
 /// The port for passwords in clear.
-pub(crate) const POP3_WITHOUT_TLS: [Endpoint; 1] = [Endpoint {
-    port: Port::Pop3,
-    tls: TlsMode::Clear,
-    account: "bob",
-}];
+pub(crate) const POP3_WITHOUT_TLS: [Endpoint; 1] =
+    [Endpoint::new(Port::Pop3, TlsMode::Clear, "bob")];
 
 /// The ports for fetching under TLS. Each empties a mailbox of its own.
 pub(crate) const POP3_WITH_TLS: [Endpoint; 2] = [
-    Endpoint {
-        port: Port::Pop3,
-        tls: TlsMode::Upgrade,
-        account: "bob",
-    },
-    Endpoint {
-        port: Port::Pop3s,
-        tls: TlsMode::Implicit,
-        account: "carol",
-    },
+    Endpoint::new(Port::Pop3, TlsMode::Upgrade, "bob"),
+    Endpoint::new(Port::Pop3s, TlsMode::Implicit, "carol"),
 ];
 
 impl Endpoint {
+    const fn new(port: Port, tls: TlsMode, account: &'static str) -> Self {
+        Self { port, tls, account }
+    }
+
     /// Whether sending needs a login.
     pub(crate) fn is_submission(self) -> bool {
         matches!(self.port, Port::Submission | Port::Submissions)
+    }
+
+    /// The scheme of a URL for this protocol: with an s if TLS begins with the first octet.
+    pub(crate) fn scheme(self, protocol: &str) -> String {
+        match self.tls {
+            TlsMode::Implicit => format!("{protocol}s"),
+            TlsMode::Clear | TlsMode::Upgrade => protocol.to_owned(),
+        }
     }
 
     /// The address of its mailbox.
@@ -135,11 +122,9 @@ impl ClientRun<'_> {
 
     /// Writes a file that only its owner may read, as clients require for passwords.
     pub(crate) fn write(&self, name: &str, content: &[u8]) -> PathBuf {
-        use std::os::unix::fs::PermissionsExt;
         let path = self.home.join(name);
         std::fs::write(&path, content).expect("a temporary folder");
-        let private = std::fs::Permissions::from_mode(0o600);
-        std::fs::set_permissions(&path, private).expect("a writable file");
+        set_mode(&path, 0o600);
         path
     }
 
@@ -156,18 +141,6 @@ impl ClientRun<'_> {
         (folder, format!("/bin/sh {}", path.display()))
     }
 
-    /// Runs mutt with a configuration that ends with the keys to press.
-    pub(crate) fn press(&self, config: &str) {
-        let config = self.write("muttrc", config.as_bytes());
-        // The terminal stays open without input, since mutt would take the end of its input for a
-        // key.
-        let terminal = format!(
-            "mkfifo keys && exec script -qec 'mutt -F {}' /dev/null <> keys",
-            config.display()
-        );
-        run_successfully(self.command("sh").args(["-c", &terminal]), b"");
-    }
-
     /// The certificate of the server, for clients that always check it.
     pub(crate) fn certificate(&self) -> PathBuf {
         let ask = "import ssl, sys\n\
@@ -182,6 +155,14 @@ impl ClientRun<'_> {
 #[track_caller]
 pub(crate) fn run_successfully(command: &mut Command, input: &[u8]) -> ProgramResult {
     run(command, input, CLIENT_TIMEOUT).assert_success()
+}
+
+/// The subjects of the messages of an account.
+pub(crate) fn subjects(server: &Server, account: &str) -> Vec<String> {
+    let maildrop = Maildrop::open(server.port(Port::Pop3), account);
+    let messages = maildrop.and_then(|mut maildrop| maildrop.retrieve_all());
+    let subject = |message: &Vec<u8>| field_value(message, "Subject: ").expect("a subject");
+    messages.expect("fetches").iter().map(subject).collect()
 }
 
 /// The login of an account.

@@ -21,6 +21,7 @@ mod manual;
 mod mechanisms;
 mod multidrop;
 mod openssl;
+mod programs;
 mod queue;
 mod refusals;
 mod senders;

@@ -4,14 +4,13 @@
 //! `senders` and `fetchers` test how mail is sent and fetched; here one letter is enough.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::process::Command;
 
-use cassmail_testbed::{Conversation, Maildrop, PASSWORD, Port, Server};
+use cassmail_testbed::{Conversation, Port, Server};
 
 use crate::endpoint::{
     ClientRun, DELIVERY, Endpoint, POP3_WITH_TLS, POP3_WITHOUT_TLS, TlsMode, login,
-    run_successfully,
+    run_successfully, subjects,
 };
 use crate::skip::present;
 
@@ -116,18 +115,6 @@ fn through(server: &Server, endpoint: Endpoint, work: impl FnOnce(&ClientRun<'_>
     });
 }
 
-fn subjects(server: &Server, account: &str) -> Vec<String> {
-    let maildrop = Maildrop::open(server.port(Port::Pop3), account);
-    let messages = maildrop.and_then(|mut maildrop| maildrop.retrieve_all());
-    let subject = |message: &Vec<u8>| {
-        let text = String::from_utf8_lossy(message).into_owned();
-        let mut lines = text.lines();
-        let subject = lines.find_map(|line| line.strip_prefix("Subject: ").map(str::to_owned));
-        subject.expect("every message has a subject")
-    };
-    messages.expect("fetches").iter().map(subject).collect()
-}
-
 fn letter(subject: &str) -> String {
     format!(
         "From: alice@example.org\r\nSubject: {subject}\r\n\
@@ -138,12 +125,8 @@ fn letter(subject: &str) -> String {
 /// The options of curl for a server with a self-signed certificate.
 fn curl(client: &ClientRun<'_>, protocol: &str, account: &str, mechanism: &str) -> Command {
     let mut command = client.command("curl");
-    let secure = if client.endpoint.tls == TlsMode::Implicit {
-        "s"
-    } else {
-        ""
-    };
-    let url = format!("{protocol}{secure}://127.0.0.1:{}", client.port());
+    let scheme = client.endpoint.scheme(protocol);
+    let url = format!("{scheme}://127.0.0.1:{}", client.port());
     command.args([
         "--disable",
         "--silent",
@@ -185,78 +168,20 @@ fn curl_fetches(client: &ClientRun<'_>, mechanism: &str, file: &str) {
 }
 
 fn swaks_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
-    let mut command = client.command("swaks");
-    command.args([
-        "--server",
-        "127.0.0.1",
-        "--port",
-        &client.port().to_string(),
-    ]);
-    command.args([
-        "--from",
-        "alice@example.org",
-        "--to",
-        &client.endpoint.address(),
-    ]);
-    command.args([
-        "--ehlo",
-        "client.example",
-        "--header",
-        &format!("Subject: {subject}"),
-    ]);
-    command.args(["--auth", mechanism, "--auth-user", "alice@example.org"]);
-    command.args(["--auth-password", PASSWORD, "--timeout", "60"]);
-    let tls = if client.endpoint.tls == TlsMode::Upgrade {
-        "--tls"
-    } else {
-        "--tls-on-connect"
-    };
-    run_successfully(command.arg(tls), b"");
-}
-
-/// The common lines of msmtp and mpop.
-fn marlam(client: &ClientRun<'_>, user: &str, mechanism: &str) -> String {
-    let on = |yes: bool| if yes { "on" } else { "off" };
-    format!(
-        "account default\nhost 127.0.0.1\nport {}\ntimeout 60\nauth {mechanism}\nuser {user}\n\
-         password {PASSWORD}\ntls {}\ntls_starttls {}\ntls_certcheck off\n",
-        client.port(),
-        on(client.endpoint.tls != TlsMode::Clear),
-        on(client.endpoint.tls == TlsMode::Upgrade),
-    )
+    let header = format!("Subject: {subject}");
+    run_successfully(client.swaks(mechanism).args(["--header", &header]), b"");
 }
 
 fn msmtp_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
-    let config = marlam(client, "alice@example.org", mechanism) + "from alice@example.org\n";
-    let config = client.write("msmtprc", config.as_bytes());
-    let mut command = client.command("msmtp");
-    command.arg(format!("--file={}", config.display()));
     let letter = letter(subject).replace("\r\n", "\n");
-    run_successfully(
-        command.args(["--", &client.endpoint.address()]),
-        letter.as_bytes(),
-    );
+    run_successfully(&mut client.msmtp(mechanism, ""), letter.as_bytes());
 }
 
 fn mpop_fetches(client: &ClientRun<'_>, mechanism: &str, file: &str) {
-    let user = client.endpoint.address();
-    let mut config = marlam(client, &user, mechanism);
     let file = client.home.join(file);
     let collect = client.write("collect", format!("cat > {}\n", file.display()).as_bytes());
-    let _ = write!(
-        config,
-        "keep on\ndelivery mda /bin/sh {}\nuidls_file {}\n",
-        collect.display(),
-        client.home.join("uidls").display()
-    );
-    let config = client.write("mpoprc", config.as_bytes());
-    let mut command = client.command("mpop");
-    run_successfully(
-        command
-            .arg(format!("--file={}", config.display()))
-            .arg("--quiet"),
-        b"",
-    );
+    let delivery = format!("delivery mda /bin/sh {}\n", collect.display());
+    client.mpop(mechanism, &delivery);
 }
 
 fn smtplib_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
@@ -285,60 +210,18 @@ fn smtplib_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
     );
 }
 
-/// The settings of mutt for sending and fetching.
-fn mutt_settings(client: &ClientRun<'_>) -> String {
-    let starttls = if client.endpoint.tls == TlsMode::Upgrade {
-        "yes"
-    } else {
-        "no"
-    };
-    let home = client.home.display();
-    format!(
-        "set ssl_starttls = {starttls}\nset ssl_force_tls = {starttls}\n\
-         set ssl_verify_host = no\nset ssl_verify_dates = no\nset certificate_file = \"{}\"\n\
-         set folder = \"{home}\"\nset quit = yes\nset wait_key = no\nset sleep_time = 0\n\
-         set hostname = client.example\n",
-        client.certificate().display()
-    )
-}
-
 fn mutt_sends(client: &ClientRun<'_>, mechanism: &str, subject: &str) {
-    let scheme = if client.endpoint.tls == TlsMode::Implicit {
-        "smtps"
-    } else {
-        "smtp"
-    };
     let mailbox = format!("From a Tue Nov 24 10:00:00 2026\n{}", letter(subject));
     client.write("mailbox", mailbox.replace("\r\n", "\n").as_bytes());
-    let config = format!(
-        "{}set smtp_url = \"{scheme}://alice%40example.org@127.0.0.1:{}/\"\n\
-         set smtp_pass = \"{PASSWORD}\"\nset smtp_authenticators = \"{mechanism}\"\n\
-         set from = \"alice@example.org\"\nset envelope_from_address = \"alice@example.org\"\n\
-         set use_envelope_from = yes\nset spoolfile = \"{}/mailbox\"\nset bounce = yes\n\
-         push \"<bounce-message>{}<enter><exit>\"\n",
-        mutt_settings(client),
-        client.port(),
-        client.home.display(),
-        client.endpoint.address(),
-    );
-    client.press(&config);
+    client.mutt_sending(&format!(
+        "set smtp_authenticators = \"{mechanism}\"\npush \"<bounce-message>{}<enter><exit>\"\n",
+        client.endpoint.address()
+    ));
 }
 
 fn mutt_fetches(client: &ClientRun<'_>, mechanism: &str, file: &str) {
-    let scheme = if client.endpoint.tls == TlsMode::Implicit {
-        "pops"
-    } else {
-        "pop"
-    };
-    let config = format!(
-        "{}set spoolfile = \"{scheme}://{}%40example.org@127.0.0.1:{}/\"\n\
-         set pop_pass = \"{PASSWORD}\"\nset pop_authenticators = \"{mechanism}\"\n\
-         set pop_delete = no\nset delete = no\nset pipe_decode = no\n\
-         push \"<pipe-message>cat > {}<enter><exit>\"\n",
-        mutt_settings(client),
-        client.endpoint.account,
-        client.port(),
-        client.home.join(file).display(),
-    );
-    client.press(&config);
+    client.mutt_fetching(&format!(
+        "set pop_authenticators = \"{mechanism}\"\npush \"<pipe-message>cat > {}<enter><exit>\"\n",
+        client.home.join(file).display()
+    ));
 }

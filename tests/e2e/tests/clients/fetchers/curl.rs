@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{Fetcher, count};
-use crate::endpoint::{ClientRun, TlsMode, files, login, run_successfully};
+use crate::endpoint::{ClientRun, TlsMode, files, login};
 
 /// curl unstuffs dots and changes nothing else.
 pub(super) struct Curl;
@@ -13,11 +13,7 @@ impl Fetcher for Curl {
 
     fn fetch(client: &ClientRun<'_>) -> Vec<Vec<u8>> {
         let (folder, _) = client.collector();
-        let scheme = if client.endpoint.tls == TlsMode::Implicit {
-            "pop3s"
-        } else {
-            "pop3"
-        };
+        let scheme = client.endpoint.scheme("pop3");
         let url = format!("{scheme}://127.0.0.1:{}", client.port());
         let mut config = format!("insecure\nuser = \"{}\"\n", login(client.endpoint.account));
         if client.endpoint.tls == TlsMode::Upgrade {
@@ -28,16 +24,7 @@ impl Fetcher for Curl {
             let file = file.display();
             let _ = writeln!(config, "url = \"{url}/{number}\"\noutput = \"{file}\"");
         }
-        let config = client.write("curlrc", config.as_bytes());
-        let mut command = client.command("curl");
-        command.args([
-            "--disable",
-            "--silent",
-            "--show-error",
-            "--fail-early",
-            "--config",
-        ]);
-        run_successfully(command.arg(config), b"");
+        client.curl(&config);
         files(&folder)
     }
 }

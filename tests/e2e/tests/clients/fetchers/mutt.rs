@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use cassmail_testbed::{Maildrop, PASSWORD, Port};
+use cassmail_testbed::{Maildrop, Port};
 
 use super::Fetcher;
-use crate::endpoint::{ClientRun, TlsMode, with_crlf};
+use crate::endpoint::{ClientRun, with_crlf};
 
 /// mutt stores each message that it opens in its cache, unchanged but for line ends. A pipe to
 /// `/dev/null` makes it open all of them.
@@ -17,7 +17,11 @@ impl Fetcher for Mutt {
     fn fetch(client: &ClientRun<'_>) -> Vec<Vec<u8>> {
         let cache = client.home.join("cache");
         std::fs::create_dir(&cache).expect("a temporary folder");
-        client.press(&config(client));
+        let keys = "<tag-pattern>~A<enter><tag-prefix><pipe-message>cat > /dev/null<enter><exit>";
+        client.mutt_fetching(&format!(
+            "set message_cachedir = \"{}\"\nset pipe_split = yes\npush \"{keys}\"\n",
+            cache.display()
+        ));
         let cached = cached(&cache);
         identifiers(client)
             .iter()
@@ -43,32 +47,4 @@ fn identifiers(client: &ClientRun<'_>) -> Vec<String> {
     maildrop
         .and_then(|mut maildrop| maildrop.identifiers())
         .expect("lists")
-}
-
-fn config(client: &ClientRun<'_>) -> String {
-    let scheme = if client.endpoint.tls == TlsMode::Implicit {
-        "pops"
-    } else {
-        "pop"
-    };
-    let starttls = if client.endpoint.tls == TlsMode::Upgrade {
-        "yes"
-    } else {
-        "no"
-    };
-    let home = client.home.display();
-    format!(
-        "set spoolfile = \"{scheme}://{}%40example.org@127.0.0.1:{}/\"\n\
-         set pop_pass = \"{PASSWORD}\"\n\
-         set message_cachedir = \"{home}/cache\"\nset ssl_starttls = {starttls}\n\
-         set ssl_force_tls = {starttls}\nset ssl_verify_host = no\nset ssl_verify_dates = no\n\
-         set certificate_file = \"{}\"\nset folder = \"{home}\"\n\
-         set sort = mailbox-order\nset pop_delete = no\nset quit = yes\nset delete = no\n\
-         set sleep_time = 0\n\
-         set pipe_split = yes\nset pipe_decode = no\nset wait_key = no\n\
-         push \"<tag-pattern>~A<enter><tag-prefix><pipe-message>cat > /dev/null<enter><exit>\"\n",
-        client.endpoint.account,
-        client.port(),
-        client.certificate().display(),
-    )
 }

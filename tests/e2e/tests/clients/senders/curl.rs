@@ -3,7 +3,7 @@
 use cassmail_testbed::Message;
 
 use super::Sender;
-use crate::endpoint::{ClientRun, TlsMode, login, run_successfully};
+use crate::endpoint::{ClientRun, TlsMode, login};
 
 /// curl stuffs dots itself and changes nothing else.
 pub(super) struct Curl;
@@ -16,26 +16,13 @@ impl Sender for Curl {
             .iter()
             .map(|message| transfer(client, message))
             .collect();
-        let config = client.write("curlrc", transfers.join("next\n").as_bytes());
-        let mut command = client.command("curl");
-        command.args([
-            "--disable",
-            "--silent",
-            "--show-error",
-            "--fail-early",
-            "--config",
-        ]);
-        run_successfully(command.arg(config), b"");
+        client.curl(&transfers.join("next\n"));
     }
 }
 
 fn transfer(client: &ClientRun<'_>, message: &Message) -> String {
     let file = client.write(&format!("{}.eml", message.name), &message.octets);
-    let scheme = if client.endpoint.tls == TlsMode::Implicit {
-        "smtps"
-    } else {
-        "smtp"
-    };
+    let scheme = client.endpoint.scheme("smtp");
     let mut lines = vec![
         format!(
             "url = \"{scheme}://127.0.0.1:{}/client.example\"",

@@ -1,10 +1,10 @@
 //! mutt, which resends messages ("bounce"), since it changes everything that it composes. One
 //! process sends all of them, controlled by keys in its own terminal.
 
-use cassmail_testbed::{Message, PASSWORD, delivery};
+use cassmail_testbed::{Message, delivery};
 
 use super::Sender;
-use crate::endpoint::{ClientRun, TlsMode, with_lf};
+use crate::endpoint::{ClientRun, with_lf};
 
 /// mutt adds `Resent-` fields in front (RFC 5322 3.6.6). It ends a header at the first line that is
 /// no field, and writes an empty line there. It removes `From ` lines and the fields of mail
@@ -31,7 +31,9 @@ impl Sender for Mutt {
 
     fn send(client: &ClientRun<'_>, messages: &[Message]) {
         client.write("mailbox", &mailbox(messages));
-        client.press(&config(client));
+        let to = client.endpoint.address();
+        let keys = format!("<tag-pattern>~A<enter><tag-prefix><bounce-message>{to}<enter><exit>");
+        client.mutt_sending(&format!("set bounce_delivered = yes\npush \"{keys}\"\n"));
     }
 
     fn sent(message: &[u8]) -> Vec<u8> {
@@ -104,38 +106,4 @@ fn kept<'a>(header: &[&'a [u8]]) -> Vec<&'a [u8]> {
         }
     }
     kept
-}
-
-fn config(client: &ClientRun<'_>) -> String {
-    let scheme = if client.endpoint.tls == TlsMode::Implicit {
-        "smtps"
-    } else {
-        "smtp"
-    };
-    let user = if client.endpoint.is_submission() {
-        "alice%40example.org@"
-    } else {
-        ""
-    };
-    let starttls = if client.endpoint.tls == TlsMode::Upgrade {
-        "yes"
-    } else {
-        "no"
-    };
-    let home = client.home.display();
-    format!(
-        "set smtp_url = \"{scheme}://{user}127.0.0.1:{}/\"\nset smtp_pass = \"{PASSWORD}\"\n\
-         set from = \"alice@example.org\"\nset envelope_from_address = \"alice@example.org\"\n\
-         set use_envelope_from = yes\nset hostname = client.example\n\
-         set ssl_starttls = {starttls}\nset ssl_force_tls = {starttls}\n\
-         set ssl_verify_host = no\nset ssl_verify_dates = no\n\
-         set certificate_file = \"{}\"\n\
-         set folder = \"{home}\"\nset spoolfile = \"{home}/mailbox\"\nset sort = mailbox-order\n\
-         set bounce = yes\nset bounce_delivered = yes\nset quit = yes\nset wait_key = no\n\
-         set sleep_time = 0\n\
-         push \"<tag-pattern>~A<enter><tag-prefix><bounce-message>{}<enter><exit>\"\n",
-        client.port(),
-        client.certificate().display(),
-        client.endpoint.address(),
-    )
 }

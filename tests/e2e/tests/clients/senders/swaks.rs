@@ -1,9 +1,9 @@
 //! swaks: one process for each message.
 
-use cassmail_testbed::{Message, PASSWORD, stuffed};
+use cassmail_testbed::{Message, stuffed};
 
 use super::Sender;
-use crate::endpoint::{ClientRun, TlsMode, run_successfully};
+use crate::endpoint::{ClientRun, run_successfully};
 
 /// swaks sends its data unchanged, so the test stuffs dots and adds the end of data.
 pub(super) struct Swaks;
@@ -17,36 +17,10 @@ impl Sender for Swaks {
         for message in messages {
             let wire = [stuffed(&message.octets).as_slice(), b".\r\n"].concat();
             let file = client.write("wire", &wire);
-            let mut command = client.command("swaks");
+            let mut command = client.swaks("PLAIN");
             command.env("SSL_CERT_FILE", &authority);
-            command.args([
-                "--server",
-                "127.0.0.1",
-                "--port",
-                &client.port().to_string(),
-            ]);
-            command.args(["--ehlo", "client.example", "--from", "alice@example.org"]);
-            command.args([
-                "--to",
-                &client.endpoint.address(),
-                "--timeout",
-                "60",
-                "--silent",
-                "2",
-            ]);
-            command
-                .args(["--no-data-fixup", "--data"])
-                .arg(format!("@{}", file.display()));
-            match client.endpoint.tls {
-                TlsMode::Clear => &mut command,
-                TlsMode::Upgrade => command.arg("--tls"),
-                TlsMode::Implicit => command.arg("--tls-on-connect"),
-            };
-            if client.endpoint.is_submission() {
-                command.args(["--auth", "PLAIN", "--auth-user", "alice@example.org"]);
-                command.args(["--auth-password", PASSWORD]);
-            }
-            run_successfully(&mut command, b"");
+            command.args(["--silent", "2", "--no-data-fixup", "--data"]);
+            run_successfully(command.arg(format!("@{}", file.display())), b"");
         }
     }
 }

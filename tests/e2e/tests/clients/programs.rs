@@ -1,0 +1,124 @@
+//! The settings with which each client reaches an endpoint.
+
+use std::process::Command;
+
+use cassmail_testbed::PASSWORD;
+
+use crate::endpoint::{ClientRun, TlsMode, run_successfully};
+
+impl ClientRun<'_> {
+    /// Runs curl with this configuration.
+    pub(crate) fn curl(&self, config: &str) {
+        let config = self.write("curlrc", config.as_bytes());
+        let mut command = self.command("curl");
+        command.args(["--disable", "--silent", "--show-error", "--fail-early"]);
+        run_successfully(command.arg("--config").arg(config), b"");
+    }
+
+    /// A command for swaks that sends as alice. Submission ports get a login with this mechanism.
+    pub(crate) fn swaks(&self, mechanism: &str) -> Command {
+        let mut command = self.command("swaks");
+        command.args(["--server", "127.0.0.1", "--port", &self.port().to_string()]);
+        command.args(["--ehlo", "client.example", "--from", "alice@example.org"]);
+        command.args(["--to", &self.endpoint.address(), "--timeout", "60"]);
+        command.args(match self.endpoint.tls {
+            TlsMode::Clear => None,
+            TlsMode::Upgrade => Some("--tls"),
+            TlsMode::Implicit => Some("--tls-on-connect"),
+        });
+        if self.endpoint.is_submission() {
+            command.args(["--auth", mechanism, "--auth-user", "alice@example.org"]);
+            command.args(["--auth-password", PASSWORD]);
+        }
+        command
+    }
+
+    /// A command for msmtp that sends its input as alice, with more settings. Submission ports get
+    /// a login with this mechanism.
+    pub(crate) fn msmtp(&self, mechanism: &str, more: &str) -> Command {
+        let mut config = format!("from alice@example.org\n{more}");
+        if self.endpoint.is_submission() {
+            config += &login_lines("alice@example.org", mechanism);
+        }
+        let mut command = self.msmtp_or_mpop("msmtp", &config);
+        command.args(["--", &self.endpoint.address()]);
+        command
+    }
+
+    /// Runs mpop with more settings. It leaves the mail on the server.
+    pub(crate) fn mpop(&self, mechanism: &str, more: &str) {
+        let login = login_lines(&self.endpoint.address(), mechanism);
+        let home = self.home.display();
+        let config = format!("{login}keep on\nuidls_file {home}/uidls\n{more}");
+        run_successfully(self.msmtp_or_mpop("mpop", &config).arg("--quiet"), b"");
+    }
+
+    fn msmtp_or_mpop(&self, program: &str, more: &str) -> Command {
+        let on = |yes: bool| if yes { "on" } else { "off" };
+        let config = format!(
+            "account default\nhost 127.0.0.1\nport {}\ntimeout 60\n\
+             tls {}\ntls_starttls {}\ntls_certcheck off\n{more}",
+            self.port(),
+            on(self.endpoint.tls != TlsMode::Clear),
+            on(self.endpoint.tls == TlsMode::Upgrade)
+        );
+        let config = self.write(&format!("{program}rc"), config.as_bytes());
+        let mut command = self.command(program);
+        command.arg(format!("--file={}", config.display()));
+        command
+    }
+
+    /// Runs mutt as alice on the file `mailbox`. `more` ends with the keys to press.
+    pub(crate) fn mutt_sending(&self, more: &str) {
+        let (scheme, port) = (self.endpoint.scheme("smtp"), self.port());
+        let user = if self.endpoint.is_submission() {
+            "alice%40example.org@"
+        } else {
+            ""
+        };
+        let home = self.home.display();
+        self.mutt(&format!(
+            "set smtp_url = \"{scheme}://{user}127.0.0.1:{port}/\"\n\
+             set smtp_pass = \"{PASSWORD}\"\nset from = \"alice@example.org\"\n\
+             set envelope_from_address = \"alice@example.org\"\nset use_envelope_from = yes\n\
+             set spoolfile = \"{home}/mailbox\"\nset bounce = yes\n{more}"
+        ));
+    }
+
+    /// Runs mutt on the mailbox of the endpoint. `more` ends with the keys to press.
+    pub(crate) fn mutt_fetching(&self, more: &str) {
+        let (scheme, port) = (self.endpoint.scheme("pop"), self.port());
+        let account = self.endpoint.account;
+        self.mutt(&format!(
+            "set spoolfile = \"{scheme}://{account}%40example.org@127.0.0.1:{port}/\"\n\
+             set pop_pass = \"{PASSWORD}\"\n\
+             set pop_delete = no\nset delete = no\nset pipe_decode = no\n{more}"
+        ));
+    }
+
+    fn mutt(&self, more: &str) {
+        let is_upgraded = self.endpoint.tls == TlsMode::Upgrade;
+        let starttls = if is_upgraded { "yes" } else { "no" };
+        let config = format!(
+            "set ssl_starttls = {starttls}\nset ssl_force_tls = {starttls}\n\
+             set ssl_verify_host = no\nset ssl_verify_dates = no\nset certificate_file = \"{}\"\n\
+             set folder = \"{}\"\nset quit = yes\nset wait_key = no\nset sleep_time = 0\n\
+             set hostname = client.example\nset sort = mailbox-order\n{more}",
+            self.certificate().display(),
+            self.home.display()
+        );
+        let config = self.write("muttrc", config.as_bytes());
+        // The terminal stays open without input, since mutt would take the end of its input for a
+        // key.
+        let terminal = format!(
+            "mkfifo keys && exec script -qec 'mutt -F {}' /dev/null <> keys",
+            config.display()
+        );
+        run_successfully(self.command("sh").args(["-c", &terminal]), b"");
+    }
+}
+
+/// A login in the configuration of msmtp and mpop.
+fn login_lines(user: &str, mechanism: &str) -> String {
+    format!("auth {mechanism}\nuser {user}\npassword {PASSWORD}\n")
+}
