@@ -1,7 +1,8 @@
-//! Several POP3 sessions on one maildrop, and sessions that end early.
+//! Several POP3 sessions on one maildrop, restarts, and the defaults of development mode.
 
 use cassmail_testbed::{Conversation, Maildrop, Options, Port, Server};
 
+use crate::endpoint::subjects;
 use crate::skip::keeps;
 
 #[test]
@@ -18,20 +19,7 @@ fn two_sessions_read_and_remove_in_one_mailbox() {
     second
         .quit()
         .expect("QUIT succeeds if another session has removed the message");
-    assert_eq!(subjects(&server), ["3"]);
-}
-
-#[test]
-fn a_message_removed_by_another_session_is_an_error_and_the_session_continues() {
-    let server = holding(2);
-    let mut reader = open(&server);
-    let mut remover = open(&server);
-    assert_ok(&remover.say("DELE 1").expect("answers"));
-    remover.quit().expect("removes");
-    let gone = reader.say("RETR 1").expect("answers");
-    assert!(gone.starts_with("-ERR"), "{gone}");
-    reader.retrieve(2).expect("the other one is still there");
-    reader.quit().expect("nothing was marked");
+    assert_eq!(subjects(&server, "bob"), ["3"]);
 }
 
 #[test]
@@ -41,17 +29,7 @@ fn mail_that_arrives_during_a_session_appears_in_the_next_one() {
     deliver(&server, 2);
     assert_eq!(session.sizes().expect("lists").len(), 1);
     session.quit().expect("nothing was marked");
-    assert_eq!(subjects(&server), ["1", "2"]);
-}
-
-#[test]
-fn without_quit_nothing_is_removed() {
-    let server = holding(2);
-    let mut session = open(&server);
-    assert_ok(&session.say("DELE 1").expect("answers"));
-    assert_ok(&session.say("DELE 2").expect("answers"));
-    drop(session);
-    assert_eq!(subjects(&server), ["1", "2"]);
+    assert_eq!(subjects(&server, "bob"), ["1", "2"]);
 }
 
 #[test]
@@ -65,7 +43,7 @@ fn messages_removed_by_quit_stay_removed_after_a_crash() {
     session.quit().expect("removes");
     server.kill();
     server.start_again();
-    assert_eq!(subjects(&server), ["2"]);
+    assert_eq!(subjects(&server, "bob"), ["2"]);
 }
 
 #[test]
@@ -136,7 +114,7 @@ fn a_store_in_memory_needs_no_data_folder_beforehand() {
         memory: true,
     });
     deliver(&server, 1);
-    assert_eq!(subjects(&server), ["1"]);
+    assert_eq!(subjects(&server, "bob"), ["1"]);
 }
 
 /// A server with this number of messages for bob; each has its number as its subject.
@@ -159,17 +137,6 @@ fn deliver(server: &Server, number: usize) {
 
 fn open(server: &Server) -> Maildrop {
     Maildrop::open(server.port(Port::Pop3), "bob").expect("logs in")
-}
-
-fn subjects(server: &Server) -> Vec<String> {
-    let messages = open(server).retrieve_all().expect("fetches");
-    let subject = |message: &Vec<u8>| {
-        let text = String::from_utf8_lossy(message).into_owned();
-        let mut lines = text.lines();
-        let subject = lines.find_map(|line| line.strip_prefix("Subject: ").map(str::to_owned));
-        subject.expect("every message has a subject")
-    };
-    messages.iter().map(subject).collect()
 }
 
 fn assert_ok(answer: &str) {

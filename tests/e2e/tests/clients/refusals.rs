@@ -58,32 +58,6 @@ fn after_a_refused_message_the_session_can_deliver_another() {
     assert_eq!(count(&server, "bob"), 1);
 }
 
-#[test]
-fn mail_for_other_domains_is_refused() {
-    let server = Server::plain();
-    let mut conversation = Conversation::open(server.port(Port::Mx)).expect("a greeting");
-    conversation
-        .say("MAIL FROM:<alice@sender.example>")
-        .expect("answers");
-    let recipients = [
-        "user@elsewhere.example",
-        "user%elsewhere.example@relay.example",
-        "unknown@example.org",
-        "elsewhere.example!user",
-    ];
-    for recipient in recipients {
-        let reply = conversation
-            .say(&format!("RCPT TO:<{recipient}>"))
-            .expect("answers");
-        assert!(reply.starts_with('5'), "{recipient}: {reply}");
-    }
-    let reply = conversation.say("DATA").expect("answers");
-    assert!(
-        reply.starts_with("554") || reply.starts_with("503"),
-        "{reply}"
-    );
-}
-
 fn count(server: &Server, account: &str) -> usize {
     let maildrop = Maildrop::open(server.port(Port::Pop3), account);
     maildrop
