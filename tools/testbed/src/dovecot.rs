@@ -7,7 +7,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::{EnclosedProgram, Enclosure, Instance, Process, create_folder};
+use crate::{EnclosedProgram, Enclosure, Instance, Machine, Process, create_folder, wait_until};
 
 /// The configuration of a Dovecot.
 #[derive(Debug)]
@@ -60,6 +60,20 @@ impl Dovecot {
         let Self(text) = self.set("log_path", "/run/dovecot.log");
         enclosure.write(&format!("/etc/dovecot/{file}"), &text);
         enclosure.serve(&["dovecot", "-F"], port)
+    }
+
+    /// Starts it on a machine, in addition to the configuration of Debian, and waits until
+    /// `doveadm` finds it.
+    pub fn start_on(self, machine: &Machine) {
+        let Self(text) = self.set("log_path", "/run/dovecot.log");
+        fs::write(machine.file("/etc/dovecot/conf.d/99-test.conf"), text).expect("free disk space");
+        machine.typed("dovecot > /dev/null 2>&1");
+        wait_until("Dovecot runs", || {
+            machine
+                .run("test -s /run/dovecot/master.pid")
+                .status
+                .success()
+        });
     }
 
     /// Starts it with nothing but this configuration, and waits until it listens on `port`.

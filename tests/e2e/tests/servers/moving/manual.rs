@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cassmail_testbed::{Enclosure, Machine, ManualStep, is_alike, manual_steps, settings};
+use cassmail_testbed::{Dovecot, Enclosure, Machine, ManualStep, is_alike, manual_steps, settings};
 
 use crate::skip::installed;
 
@@ -45,6 +45,16 @@ fn mailboxes_move_as_the_manual_describes_and_dovecot_can_take_them_back() {
         binary.display()
     ));
     machine.typed(OLD_SERVER);
+    Dovecot::new("listen = 192.0.2.7\nmail_location = maildir:~/Maildir\nfirst_valid_uid = 1")
+        .password_file("/etc/dovecot/people")
+        .users("mail", "/var/vmail/%d/%n")
+        // No delays after wrong passwords.
+        .set("auth_failure_delay", 0)
+        .section(
+            "service anvil",
+            "unix_listener anvil-auth-penalty {\nmode = 0\n}",
+        )
+        .start_on(&machine);
 
     let mut printed = 0;
     for step in manual_steps("manual/moving.md") {
