@@ -222,7 +222,8 @@ impl Administration {
                 None => Ok(Some(Quota::default())),
             }
         };
-        let (counts, quotas) = AccountWalk::new(domain).finish(&*real.store, read).await?;
+        let (counts, quotas) =
+            Box::pin(AccountWalk::new(domain).finish(&*real.store, read)).await?;
         let used = CapUse {
             aliases: counts.aliases.into(),
             ..CapUse::default()
