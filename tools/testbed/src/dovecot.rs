@@ -7,7 +7,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::{EnclosedProgram, Enclosure, Instance, Machine, Process, create_folder, wait_until};
+use crate::{EnclosedProgram, Enclosure, Instance, Machine, Process, Wait, create_folder};
 
 /// The configuration of a Dovecot.
 #[derive(Debug)]
@@ -66,14 +66,16 @@ impl Dovecot {
     /// `doveadm` finds it.
     pub fn start_on(self, machine: &Machine) {
         let Self(text) = self.set("log_path", "/run/dovecot.log");
-        fs::write(machine.file("/etc/dovecot/conf.d/99-test.conf"), text).expect("free disk space");
-        machine.typed("dovecot > /dev/null 2>&1");
-        wait_until("Dovecot runs", || {
+        machine.typed(&format!(
+            "cat > /etc/dovecot/conf.d/99-test.conf << 'END'\n{text}END\ndovecot > /dev/null 2>&1"
+        ));
+        let runs = || {
             machine
                 .run("test -s /run/dovecot/master.pid")
                 .status
                 .success()
-        });
+        };
+        Wait::up_to(std::time::Duration::from_mins(1)).until("Dovecot runs", runs);
     }
 
     /// Starts it with nothing but this configuration, and waits until it listens on `port`.
