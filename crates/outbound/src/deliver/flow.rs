@@ -17,7 +17,9 @@ const MAX_AGE: Duration = Duration::from_hours(1);
 impl Outbound {
     /// Notes the results of an attempt for the status.
     pub(super) fn note_flow(&self, entry: &QueueEntry, results: &Results, facts: &AttemptFacts) {
-        if facts.is_local || entry.state != EntryState::Active {
+        // The report of a failure must not count as the success that ends it.
+        let is_report = entry.account.is_none() && entry.reverse_path == ReversePath::Null;
+        if is_report || facts.is_local || entry.state != EntryState::Active {
             return;
         }
         let (flow, now) = (&self.events.metrics.sending, self.clock.wall().as_secs());
@@ -55,7 +57,7 @@ impl Outbound {
             .zip(self.options.smarthost.as_ref());
         let is_smarthost = servers.is_some_and(|(used, all)| std::ptr::eq(used, all));
         let is_general = is_of_session && is_smarthost;
-        // Strangers decide what is forwarded, and who gets reports.
+        // Strangers decide what is forwarded.
         let is_ours = entry.account.is_some()
             || (is_smarthost && facts.blame(to) == Blame::None && forbids_forwards(entry, reply));
         let may_be_greylisted = entry.attempts == 0 && matches!(reply.code(), Some(400..500));
