@@ -266,7 +266,7 @@ const LICENCES: [&str; 13] = [
 ];
 
 /// Crates that may occur in two versions, each with its reason.
-const TWICE: [(&str, &str); 7] = [
+const TWICE: [(&str, &str); 8] = [
     ("base64", "instant-acme has the older one"),
     ("getrandom", "scylla's rand has the older one"),
     (
@@ -279,6 +279,7 @@ const TWICE: [(&str, &str); 7] = [
     ),
     ("rand", "scylla, the driver of Cassandra, has the older one"),
     ("rand_core", "below that rand"),
+    ("synstructure", "only at build time, below scylla"),
     ("untrusted", "aws-lc-rs has the older one"),
 ];
 

@@ -245,7 +245,7 @@ mod tests {
         for part in parts {
             assert!(matches(part), "{part}");
         }
-        for other in ["schnieder", "schnei@", "@example", "%", ""] {
+        for other in ["schnieder", "schnei@", "@example", "%", "@@"] {
             assert!(!matches(other), "{other}");
         }
     }
