@@ -6,6 +6,7 @@ use cassmail_mail::MessageId;
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
+use crate::mail::trash_row::TrashRow;
 use crate::mail::{envelope, frames, listing};
 use crate::queue::encoding;
 
@@ -21,11 +22,19 @@ pub enum StoredFormat {
     ListingRow,
     /// A row in the log of a message for other servers.
     QueueRow,
+    /// An entry of the trash.
+    TrashRow,
 }
 
 impl StoredFormat {
     /// All formats.
-    pub const ALL: [Self; 4] = [Self::Spool, Self::Chunk, Self::ListingRow, Self::QueueRow];
+    pub const ALL: [Self; 5] = [
+        Self::Spool,
+        Self::Chunk,
+        Self::ListingRow,
+        Self::QueueRow,
+        Self::TrashRow,
+    ];
 }
 
 /// The content of decoded bytes, and how it is encoded today.
@@ -44,6 +53,7 @@ pub fn describe(format: StoredFormat, octets: &[u8]) -> Option<Decoded> {
         StoredFormat::Chunk => chunk(octets),
         StoredFormat::ListingRow => listing_row(octets),
         StoredFormat::QueueRow => queue(octets),
+        StoredFormat::TrashRow => trash_row(octets),
     }
 }
 
@@ -58,6 +68,13 @@ fn queue(octets: &[u8]) -> Option<Decoded> {
     let step = encoding::decode(octets)?;
     let encoded = Some(encoding::encode(&step));
     let text = format!("{step:?}");
+    Some(Decoded { text, encoded })
+}
+
+fn trash_row(octets: &[u8]) -> Option<Decoded> {
+    let id = MessageId::from_key([0; 16]);
+    let row = TrashRow::decode(id, id, octets)?;
+    let (text, encoded) = (format!("{row:?}"), Some(row.encode()));
     Some(Decoded { text, encoded })
 }
 

@@ -22,6 +22,7 @@
 //! | in which partition is a message? | `mail/buckets.rs`, `mail/bucket_rotation.rs` |
 //! | when is a bucket closed permanently? | `mail/bucket_retirement.rs` |
 //! | how is a body stored? | `mail/frames.rs`, `mail/body_writer.rs`, `mail/bodies.rs` |
+//! | where is removed mail kept? | `mail/trash.rs` |
 //! | when is new mail deferred? | `mail/deferral.rs` |
 //! | what if the link between data centers is full? | `link/` |
 //! | what if a data center is away? | `heal/` |

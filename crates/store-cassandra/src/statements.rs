@@ -176,6 +176,26 @@ statements! {
     DropInline: Write =
         "DELETE FROM mbox_body USING TIMESTAMP ? WHERE uid = ? AND bucket = ? AND id = ?";
 
+    /// In one batch with the deletion of its row, and at that time: the later expiry wins.
+    PutTrashed: Write =
+        "INSERT INTO mbox_trash (uid, bucket, id, entry) VALUES (?, ?, ?, ?) USING TIMESTAMP ?";
+    /// The trash of one bucket.
+    ListTrashed: Read = "SELECT id, entry FROM mbox_trash WHERE uid = ? AND bucket = ?";
+    /// One entry, before its body is read.
+    ReadTrashed: Read = "SELECT id, entry FROM mbox_trash WHERE uid = ? AND bucket = ? AND id = ?";
+    /// Two microseconds after the time of the ID: no replay of the entry can win.
+    DropTrashed: Write =
+        "DELETE FROM mbox_trash USING TIMESTAMP ? WHERE uid = ? AND bucket = ? AND id = ?";
+    /// Before the entries, so that each can be found.
+    PutTrashDay: Write =
+        "INSERT INTO trash_dir (uid, day, bucket, used) VALUES (?, ?, ?, ?) USING TIMESTAMP ?";
+    /// The buckets that may have trash.
+    ReadTrashDays: Read = "SELECT day, bucket, used, WRITETIME(used) FROM trash_dir WHERE uid = ?";
+    /// Whether a bucket is listed under a day.
+    ReadTrashDay: Read = "SELECT used FROM trash_dir WHERE uid = ? AND day = ? AND bucket = ?";
+    /// At the time that was read, so that a later removal lists the bucket again.
+    DropTrashDay: Write =
+        "DELETE FROM trash_dir USING TIMESTAMP ? WHERE uid = ? AND day = ? AND bucket = ?";
     /// While the message comes in.
     PutChunk: Write = "INSERT INTO blob (id, n, d) VALUES (?, ?, ?) USING TIMESTAMP ?";
     /// The first chunk is written last and describes the body and its owners.
@@ -273,6 +293,9 @@ statements! {
     /// A scrub reads the listing rows in the order of tokens. All columns: such a read may repair.
     WalkRows: Walk = "SELECT token(uid, bucket), uid, bucket, id, size, nchunks, codec, blob, \
         shared, rcpt, uidl, surrogate FROM mbox \
+        WHERE token(uid, bucket) > ? AND token(uid, bucket) <= ? LIMIT ?";
+    /// As above, for the trash.
+    WalkTrash: Walk = "SELECT token(uid, bucket), uid, bucket, id, entry FROM mbox_trash \
         WHERE token(uid, bucket) > ? AND token(uid, bucket) <= ? LIMIT ?";
     /// Without the body, so from one replica: a partial read must not repair. For keys alone, a
     /// node would send all columns, so one more is named, here and below.
@@ -400,6 +423,12 @@ statements! {
         shared, rcpt, uidl, surrogate FROM mbox \
         WHERE token(uid, bucket) > ? AND token(uid, bucket) <= ? LIMIT ?";
     /// As above.
+    HealTrash: Heal = "SELECT token(uid, bucket), uid, bucket, id, entry FROM mbox_trash \
+        WHERE token(uid, bucket) > ? AND token(uid, bucket) <= ? LIMIT ?";
+    /// As above.
+    HealTrashDays: Heal = "SELECT token(uid), uid, day, bucket, used FROM trash_dir \
+        WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
+    /// As above.
     HealBodies: Heal = "SELECT token(uid, bucket), uid, bucket, id, d, hash, rcpt FROM mbox_body \
         WHERE token(uid, bucket) > ? AND token(uid, bucket) <= ? LIMIT ?";
     /// As above.
@@ -501,6 +530,9 @@ impl Cql {
             Self::DropRow => (Self::ListBucket, &[1, 2]),
             Self::PutInline => (Self::HealInlines, &[0, 1]),
             Self::DropInline => (Self::HealInlines, &[1, 2]),
+            Self::PutTrashed => (Self::ListTrashed, &[0, 1]),
+            Self::DropTrashed => (Self::ListTrashed, &[1, 2]),
+            Self::PutTrashDay => (Self::ReadTrashDays, &[0]),
             Self::PutChunk | Self::PutHead => (Self::ReadChunk, &[0, 1]),
             Self::PutRef => (Self::ReadRefs, &[0]),
             Self::DropRef => (Self::ReadRefs, &[1]),
@@ -735,7 +767,7 @@ mod tests {
             assert_eq!(key, bound(read.text()), "{cql:?}");
             healed += 1;
         }
-        assert_eq!(healed, 44);
+        assert_eq!(healed, 47);
     }
 
     #[test]

@@ -5,6 +5,7 @@
 //! | 1 | the beginning |
 //! | 2 | the first message was queued for another server |
 //! | 3 | the first message was compressed with zstd |
+//! | 4 | the trash was turned on |
 //!
 //! A program opens all formats up to its own. The number rises late, just before the first row that
 //! an older program would misread: until then, an older program can be installed again.
@@ -27,11 +28,13 @@ pub(crate) enum Format {
     Queue,
     /// There may be bodies in zstd. An older program would take them for damaged.
     Zstd,
+    /// There may be a trash. An older program would remove mail permanently.
+    Trash,
 }
 
 impl Format {
     /// The last one that this version supports.
-    pub(crate) const NEWEST: Self = Self::Zstd;
+    pub(crate) const NEWEST: Self = Self::Trash;
 
     /// The format's number in the file `FORMAT`.
     pub(crate) fn number(self) -> u32 {
@@ -39,6 +42,7 @@ impl Format {
             Self::Mailboxes => 1,
             Self::Queue => 2,
             Self::Zstd => 3,
+            Self::Trash => 4,
         }
     }
 
@@ -47,13 +51,13 @@ impl Format {
         match self {
             Self::Mailboxes => "every version",
             Self::Queue => "versions from 0.2.0 on",
-            Self::Zstd => "versions from 0.4.0 on",
+            Self::Zstd | Self::Trash => "versions from 0.4.0 on",
         }
     }
 
     /// The format with this number; none if only a later version knows it.
     pub(crate) fn numbered(number: u32) -> Option<Self> {
-        let mut all = [Self::Mailboxes, Self::Queue, Self::Zstd].into_iter();
+        let mut all = [Self::Mailboxes, Self::Queue, Self::Zstd, Self::Trash].into_iter();
         all.find(|format| format.number() == number)
     }
 }

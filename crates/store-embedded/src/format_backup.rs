@@ -20,6 +20,7 @@ use cassmail_mail::UnixTime;
 use crate::background::in_background;
 use crate::backup::copy;
 use crate::disk::create_private_folder;
+use crate::folder::Folder;
 use crate::shared::Shared;
 use crate::writer::Checkpoint;
 use crate::{Embedded, OpenError};
@@ -46,6 +47,11 @@ pub(crate) fn back_up(shared: &Shared, checkpoint: Checkpoint) -> Result<(), Ope
         return Ok(());
     };
     let folder = backups.join(format!("{NAME_PREFIX}{}", env!("CARGO_PKG_VERSION")));
+    // This version has raised the format before, and only that backup leads to an older one.
+    let earlier = Folder::new(&folder).read_format().ok().flatten();
+    if earlier.is_some_and(|(_, format)| format < shared.format_file.format()) {
+        return Ok(());
+    }
     let copied =
         reserve(&backups, &folder).and_then(|()| copy(shared, checkpoint, &*shared.disk, &folder));
     let path = folder.display();

@@ -10,6 +10,7 @@ use cassmail_store::{
 };
 
 use crate::Embedded;
+use crate::format::Format;
 use crate::index::RowKey;
 use crate::rows::record_key;
 use crate::shared::unreadable;
@@ -90,6 +91,11 @@ impl Embedded {
     }
 
     async fn change_items(&self, set: &ItemSet, changes: Items) -> StoreResult<()> {
+        if *set == ItemSet::Trash {
+            self.shared
+                .raise_format(set.change_verb(), Format::Trash)
+                .await?;
+        }
         let mut changes = changes.into_iter();
         while changes.len() > 0 {
             let mut rows = Vec::new();

@@ -59,6 +59,7 @@ mod small_records;
 #[cfg(test)]
 mod testing;
 mod traces;
+mod trash;
 mod usages;
 mod watchdog;
 mod write_queue;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, MaildropEntry, MessageId, Removed};
+use cassmail_store::trash::TrashTimes;
 use cassmail_store::{
     BodyReader, ErrorKind, Maildrops, MessageWriter, Reason, StoreError, StoreFuture, StoreResult,
     Timeout,
@@ -18,7 +19,7 @@ use crate::shared::{Verb, damaged_row, engine, unreadable};
 use crate::writer::Group;
 
 pub(crate) const LIST: Verb = "list the mailbox";
-const REMOVE: Verb = "remove messages";
+pub(crate) const REMOVE: Verb = "remove messages";
 
 /// Entries up to which a maildrop is listed directly, which takes a fraction of a millisecond.
 /// Longer listings run in a thread that may block, so that they do not delay other sessions.
@@ -26,7 +27,7 @@ pub(crate) const MAX_DIRECTLY_LISTED: usize = 1000;
 
 /// Messages that are removed in one step. Deliveries wait for a step, and it reads the rows of each
 /// message from the index: emptying a mailbox of 100,000 messages at once would take seconds.
-const MAX_REMOVALS_PER_STEP: usize = 500;
+pub(crate) const MAX_REMOVALS_PER_STEP: usize = 500;
 
 impl Maildrops for Embedded {
     fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
@@ -69,30 +70,38 @@ impl Maildrops for Embedded {
         ids: Vec<MessageId>,
         _timeout: Timeout,
     ) -> StoreFuture<'_, Removed> {
-        Box::pin(async move {
-            for (n, portion) in ids.chunks(MAX_REMOVALS_PER_STEP).enumerate() {
-                let removed = self.remove_in_one_step(account, portion.to_vec()).await;
-                removed.map_err(|error| match n {
-                    0 => error,
-                    _ => StoreError::caused(ErrorKind::Indeterminate, REMOVE, error),
-                })?;
-            }
-            Ok(Removed::asserted_removed(ids.len()))
-        })
+        Box::pin(self.remove_listed(account, ids, None))
     }
 }
 
 impl Embedded {
-    async fn remove_in_one_step(&self, account: AccountId, ids: Vec<MessageId>) -> StoreResult<()> {
-        let octets = size_of_val(ids.as_slice());
-        let step = move |group: &mut Group<'_>| {
-            group.prefetch_listed(account, &ids)?;
-            for id in ids {
-                group.remove_listed(account, id)?;
-            }
-            Ok(())
-        };
-        self.shared.change(REMOVE, octets, step).await
+    /// Removes messages: with times into the trash, else permanently.
+    pub(crate) async fn remove_listed(
+        &self,
+        account: AccountId,
+        ids: Vec<MessageId>,
+        trash: Option<TrashTimes>,
+    ) -> StoreResult<Removed> {
+        for (n, portion) in ids.chunks(MAX_REMOVALS_PER_STEP).enumerate() {
+            let (octets, portion) = (size_of_val(portion), portion.to_vec());
+            let step = move |group: &mut Group<'_>| {
+                // The cleaner may just have passed the trash of a removed account.
+                let profile = account_key(Space::Profile, account);
+                if trash.is_some() && group.batch.get(&profile)?.is_none() {
+                    return Ok(());
+                }
+                group.prefetch_listed(account, &portion)?;
+                portion
+                    .into_iter()
+                    .try_for_each(|id| group.remove_listed(account, id, trash))
+            };
+            let removed = self.shared.change(REMOVE, octets, step).await;
+            removed.map_err(|error| match n {
+                0 => error,
+                _ => StoreError::caused(ErrorKind::Indeterminate, REMOVE, error),
+            })?;
+        }
+        Ok(Removed::asserted_removed(ids.len()))
     }
 
     /// The newest message of all maildrops.

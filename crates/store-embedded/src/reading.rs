@@ -11,7 +11,9 @@ use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreFutu
 use crate::disk::SegmentFile;
 use crate::index::{RowKey, Snapshot, Space};
 use crate::queue::{QueuedMessage, queued_key};
-use crate::rows::{MaildropRow, MessageRow, account_key, maildrop_key, message_key};
+use crate::rows::{
+    MaildropRow, MessageRow, account_key, decode_trashed, maildrop_key, message_key, trash_key,
+};
 use crate::segment::{
     CHUNK_SIZE, Chunk, Damage, Extent, Head, Kind, ReadError, StoreId, decode_piece,
     read_cached_record, read_record,
@@ -47,6 +49,20 @@ async fn open_read_ahead(
     let listed = shared.read_ahead.row(account, id, snapshot)?;
     let ((), stored) = open_stored(shared, id, |_| Ok(())).await.ok()?;
     Some((listed, stored))
+}
+
+/// Opens the body of a message in the trash.
+pub(crate) async fn open_trashed(
+    shared: &Arc<Shared>,
+    account: AccountId,
+    id: MessageId,
+) -> StoreResult<Box<dyn BodyReader>> {
+    let find = |snapshot: &dyn Snapshot| {
+        let row = get(snapshot, trash_key(account, id))?.ok_or_else(missing)?;
+        decode_trashed(&row).ok_or_else(|| damaged_row(OPEN))
+    };
+    let ((_, row), stored) = open_stored(shared, id, find).await?;
+    Ok(Box::new(DeliveredBody::new(stored, row.recipient.as_ref())))
 }
 
 /// Opens the body of a queued message.

@@ -29,7 +29,7 @@ use crate::index::{Index, Snapshot, Space};
 use crate::queue;
 use crate::rows::{
     AddedMessage, MessageOwner, decode_added, decode_number, maildrop_key, message_key, meta,
-    meta_key, segment_key,
+    meta_key, segment_key, trash_key,
 };
 use crate::segment::{Extent, PREAMBLE_SIZE, Position, ReadError, Record, StoreId, read_record};
 use crate::writer::{Bodies, FatalError, Group, StepError};
@@ -270,6 +270,11 @@ fn drop_message(
         match owner {
             MessageOwner::Mailbox(account) => {
                 group.batch.remove(maildrop_key(account, message.id));
+                // Older programs do not know this space, so nothing is written to it without need.
+                let trashed = trash_key(account, message.id);
+                if group.batch.get(&trashed)?.is_some() {
+                    group.batch.remove(trashed);
+                }
             }
             MessageOwner::Queue => queue::forget(group, message.id)?,
         }

@@ -15,6 +15,7 @@
 //! | leaving | an account whose mail is still to be removed | nothing |
 //! | admin | `a` and the name of an administrator, `t` and the id of a token | as domains |
 //! | audit | the id of a record, each bit turned, so that the latest stands first | as domains |
+//! | trash | account, message as in audit | kept until, removed at; then as in maildrop |
 //! | queue, due | see `queue/rows.rs` | the same |
 //!
 //! The keys of all other spaces sort by their meaning: ids by their time, numbers by their value.
@@ -22,6 +23,7 @@
 use cassmail_mail::{
     AccountId, Address, Domain, LocalPart, MaildropEntry, MessageId, SurrogateSize, Uidl,
 };
+use cassmail_store::trash::TrashTimes;
 use cassmail_store::{ListedKind, RecordKind};
 
 use crate::decode::{Decoder, octets, put_text, put_varint};
@@ -126,6 +128,27 @@ pub(crate) fn audit_key(id: MessageId) -> RowKey {
 pub(crate) fn audited_id(key: &[u8]) -> Option<MessageId> {
     let turned: [u8; 16] = key.try_into().ok()?;
     Some(MessageId::from_key(turned.map(|octet| !octet)))
+}
+
+/// The newest message of an account sorts first.
+pub(crate) fn trash_key(account: AccountId, id: MessageId) -> RowKey {
+    (
+        Space::Trash,
+        [&account.to_key()[..], &audit_key(id).1].concat(),
+    )
+}
+
+/// The message of a key of the space trash.
+pub(crate) fn trashed_id(key: &[u8]) -> Option<MessageId> {
+    audited_id(key.last_chunk::<16>()?)
+}
+
+pub(crate) fn decode_trashed(value: &[u8]) -> Option<(TrashTimes, MaildropRow)> {
+    let mut decoder = Decoder(value);
+    Some((
+        TrashTimes::decode(&mut decoder)?,
+        MaildropRow::decode(decoder.0)?,
+    ))
 }
 
 impl Position {

@@ -1,8 +1,8 @@
 //! The interface of a mail store: a few operations in terms of mail, each with exact promises.
 //!
 //! A back-end implements [`Accounts`], [`RecordRows`], [`ItemSets`], [`Maildrops`], [`Audit`],
-//! [`Seen`], [`traces::Traces`], [`Usages`], [`Store`] and, if it can, [`queue::Queue`]; the
-//! service uses it as `Arc<dyn Store>`.
+//! [`Seen`], [`traces::Traces`], [`trash::Trash`], [`Usages`], [`Store`] and, if it can,
+//! [`queue::Queue`]; the service uses it as `Arc<dyn Store>`.
 //!
 //! Each operation's comment has five parts: *Promise*, *Retry* (what a second call with the same
 //! ids does), *Crash* (what may be found afterwards), *Errors* (beside `Unavailable` and `Corrupt`,
@@ -12,6 +12,7 @@
 //! | question | file |
 //! |---|---|
 //! | what waits for other servers? | `queue/` |
+//! | what is kept of removed mail? | `trash.rs` |
 //! | how is a setting changed? | `directory/changes/` |
 //! | where is data that several nodes change? | `traits/item_sets.rs`, `sets/set_kinds.rs` |
 //! | where are DKIM keys, and how are they encrypted? | `sets/signing_keys.rs`, `sealing.rs` |
@@ -41,6 +42,7 @@ pub mod sets;
 mod shared_secrets;
 pub mod traces;
 mod traits;
+pub mod trash;
 pub mod zstd;
 
 pub use delivered::{DeliveredBody, delivered_size, delivered_surrogate_size};

@@ -24,6 +24,7 @@ use cassmail_store::directory::{
 use cassmail_store::queue::Queue;
 use cassmail_store::sets::ItemSet;
 use cassmail_store::traces::{TraceEvent, TraceQuery, Traces};
+use cassmail_store::trash::{Purge, Trash, TrashEntry, TrashKey, TrashTimes};
 use cassmail_store::{
     Accounts, Audit, AuditRecord, AuditSpan, BodyReader, ErrorKind, Feature, Health, ItemSets,
     Items, ListedKind, MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, ReadScope,
@@ -146,6 +147,10 @@ pub enum Verb {
     Open,
     Next,
     Remove,
+    Trash,
+    ListTrash,
+    OpenTrashed,
+    Purge,
     Due,
     Entry,
     OpenQueued,
@@ -340,9 +345,11 @@ impl Verb {
             Self::Write => "write a part of the message",
             Self::Commit => "commit the message",
             Self::List => "list the mailbox",
-            Self::Open => "open the message",
+            Self::Open | Self::OpenTrashed => "open the message",
             Self::Next => "read a part of the message",
-            Self::Remove => "remove messages",
+            Self::Remove | Self::Trash => "remove messages",
+            Self::ListTrash => "list the trash",
+            Self::Purge => "purge the trash",
             Self::Due => "list the queue",
             Self::Entry => "read the queue entry",
             Self::OpenQueued => "open the queued message",
@@ -640,6 +647,43 @@ impl Maildrops for FaultyStore {
     ) -> StoreFuture<'_, Removed> {
         let remove = self.inner.remove(account, ids, timeout);
         self.run(Verb::Remove, remove)
+    }
+}
+
+impl Trash for FaultyStore {
+    fn trash(
+        &self,
+        account: AccountId,
+        ids: Vec<MessageId>,
+        times: TrashTimes,
+        timeout: Timeout,
+    ) -> StoreFuture<'_, Removed> {
+        self.run(Verb::Trash, self.inner.trash(account, ids, times, timeout))
+    }
+
+    fn list_trash(
+        &self,
+        account: AccountId,
+        before: Option<TrashKey>,
+        limit: usize,
+    ) -> StoreFuture<'_, Vec<TrashEntry>> {
+        self.run(
+            Verb::ListTrash,
+            self.inner.list_trash(account, before, limit),
+        )
+    }
+
+    fn open_trashed(
+        &self,
+        account: AccountId,
+        key: TrashKey,
+    ) -> StoreFuture<'_, Box<dyn BodyReader>> {
+        let open = self.run(Verb::OpenTrashed, self.inner.open_trashed(account, key));
+        FaultyReader::wrap(open, &self.script)
+    }
+
+    fn purge<'a>(&'a self, account: AccountId, which: Purge<'a>) -> StoreFuture<'a, Usage> {
+        self.run(Verb::Purge, self.inner.purge(account, which))
     }
 }
 

@@ -53,6 +53,7 @@ pub mod seen;
 pub mod small_records;
 mod subject;
 pub mod traces;
+pub mod trash;
 pub mod usages;
 
 pub use back_end::BackEnd;

@@ -79,6 +79,14 @@ macro_rules! for_all_tests {
             what_was_seen_survives_a_restart,
             of_times_that_are_put_at_once_one_stays,
         ]);
+        $crate::$each!(run, trash: [
+            a_trashed_message_is_not_listed_and_survives_a_crash_whole,
+            after_an_interruption_a_message_is_listed_or_in_the_trash,
+            pages_of_the_trash_have_each_entry_once,
+            a_purge_deletes_only_what_it_selects_and_for_good,
+            each_owner_of_a_message_has_a_trash_of_their_own,
+            the_trash_of_a_full_store_is_filled_and_emptied,
+        ]);
         $crate::$each!(run, usages: [
             the_exact_usage_is_that_of_the_listing,
             the_exact_usage_has_all_changes_made_at_once,
@@ -395,6 +403,7 @@ mod tests {
             include_str!("model.rs"),
             include_str!("adoption.rs"),
             include_str!("seen.rs"),
+            include_str!("trash.rs"),
             include_str!("usages.rs"),
             include_str!("lookup.rs"),
             include_str!("small_records.rs"),

@@ -14,7 +14,7 @@ struct Proof {
 
 const STORES: &[&str] = &[
     "crates/mail/src/receipt.rs",
-    "crates/store/src/memory/mod.rs",
+    "crates/store/src/memory/",
     "crates/store-embedded/src/",
     "crates/store-cassandra/src/",
 ];

@@ -53,7 +53,11 @@ impl ItemSets for Cassandra {
     fn items(&self, set: ItemSet, scope: ReadScope) -> StoreFuture<'_, Items> {
         Box::pin(async move {
             let verb = set.read_verb();
-            let guard = self.core.session.enter_limited(verb)?;
+            let guard = match set {
+                // Removals go on in a crowded store, and have to know of new days.
+                ItemSet::Trash => self.core.session.enter(verb)?,
+                _ => self.core.session.enter_limited(verb)?,
+            };
             let profile = match scope {
                 ReadScope::Local => Profile::Read,
                 ReadScope::Everywhere => Profile::Heal,

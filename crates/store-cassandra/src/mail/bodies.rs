@@ -18,7 +18,7 @@ use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::concurrency::try_run_all;
 use crate::error::{Verb, closing, corrupt};
 use crate::mail::frames;
-use crate::mail::listing::{Body, MessageLocation};
+use crate::mail::listing::{Body, ListedMessage, MessageLocation};
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
 
@@ -172,6 +172,29 @@ impl Core {
         let read_for = ReadFor::Mailbox(account, location);
         let reader = FrameReader::of_chunks(self, read_for, head, (pin, count));
         Ok(as_delivered(reader, listed.recipient.as_ref()))
+    }
+
+    /// Opens the body of an entry of the trash.
+    pub(super) async fn open_unlisted(
+        self: &Arc<Self>,
+        account: AccountId,
+        row: ListedMessage,
+    ) -> StoreResult<Box<dyn BodyReader>> {
+        let read_for = ReadFor::Mailbox(account, row.location);
+        if let Body::Chunks { blob, count, .. } = row.location.body {
+            let pin = self.pins.pin(blob);
+            let head = self.head(OPEN, blob).await?.ok_or_else(|| missing(OPEN))?;
+            let reader = FrameReader::of_chunks(self, read_for, head, (pin, count));
+            return Ok(as_delivered(reader, row.recipient.as_ref()));
+        }
+        for level in LEVELS {
+            if let Some(inline) = self.inline(level, OPEN, account, row.location).await? {
+                let reader =
+                    FrameReader::new(self, read_for, inline.octets.into(), inline.hash, None);
+                return Ok(as_delivered(reader, inline.recipient.as_ref()));
+            }
+        }
+        Err(missing(OPEN))
     }
 
     /// Reads a queued body whose frames are here.

@@ -115,7 +115,7 @@ impl Core {
         Ok(listed)
     }
 
-    async fn list_bucket_rows(
+    pub(super) async fn list_bucket_rows(
         &self,
         verb: Verb,
         account: AccountId,

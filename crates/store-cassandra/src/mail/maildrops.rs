@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, MaildropEntry, MessageId, Removed};
+use cassmail_store::trash::TrashTimes;
 use cassmail_store::{
     BodyReader, ErrorKind, MailboxView, Maildrops, MessageWriter, Reason, StoreError, StoreFuture,
     StoreResult, Timeout,
@@ -23,8 +24,8 @@ use crate::statements::Cql;
 
 const BEGIN: Verb = "receive a message";
 const LIST: Verb = "list the mailbox";
-const OPEN: Verb = "open the message";
-const REMOVE: Verb = "remove messages";
+pub(super) const OPEN: Verb = "open the message";
+pub(super) const REMOVE: Verb = "remove messages";
 const BODIES: Verb = "delete bodies";
 
 /// At most this many messages are removed by one request.
@@ -32,7 +33,7 @@ pub(crate) const MAX_REMOVALS_PER_BATCH: usize = 100;
 
 /// At most this many batches of removals run at once: one round trip for 1,000 messages, even if
 /// they lie in several buckets.
-const MAX_CONCURRENT_REMOVALS: usize = 16;
+pub(super) const MAX_CONCURRENT_REMOVALS: usize = 16;
 
 /// At most this many bodies of one mailbox are deleted at once.
 const MAX_CONCURRENT_BODY_DELETIONS: usize = 4;
@@ -82,10 +83,7 @@ impl Maildrops for Cassandra {
         timeout: Timeout,
     ) -> StoreFuture<'_, Removed> {
         self.core.carry_out(REMOVE, move |core| async move {
-            let deadline = core.session.deadline(timeout);
-            let count = ids.len();
-            core.remove(account, ids, deadline).await?;
-            Ok(Removed::asserted_removed(count))
+            core.remove(account, ids, None, timeout).await
         })
     }
 }
@@ -99,21 +97,32 @@ impl Core {
         Ok(())
     }
 
-    async fn remove(
+    /// Removes messages: with times into the trash, else permanently.
+    pub(super) async fn remove(
         self: &Arc<Self>,
         account: AccountId,
         mut ids: Vec<MessageId>,
-        deadline: Deadline,
-    ) -> StoreResult<()> {
+        trash: Option<TrashTimes>,
+        timeout: Timeout,
+    ) -> StoreResult<Removed> {
+        let (deadline, count) = (self.session.deadline(timeout), ids.len());
         ids.sort_unstable();
         ids.dedup();
         let locations = self.locations_of(account, &ids).await?;
         let buckets = by_bucket(&locations);
-        self.drop_rows(account, &buckets, deadline).await?;
+        match trash {
+            Some(times) => {
+                let moved = self.move_rows(account, (&ids, &locations), times, deadline);
+                Box::pin(moved).await?;
+            }
+            None => self.drop_rows(account, &buckets, deadline).await?,
+        }
         let others = self.locations.drop_all(account, &locations);
-        self.drop_bodies(account, locations);
+        if trash.is_none() {
+            self.drop_bodies(account, locations);
+        }
         self.retire_emptied(account, &buckets, others);
-        Ok(())
+        Ok(Removed::asserted_removed(count))
     }
 
     /// Handles buckets from which rows were removed: listings read their tombstones until the
@@ -170,12 +179,21 @@ impl Core {
         buckets: &BTreeMap<MessageId, Vec<MessageLocation>>,
         deadline: Deadline,
     ) -> StoreResult<()> {
+        let portions = buckets
+            .values()
+            .flat_map(|all| all.chunks(MAX_REMOVALS_PER_BATCH));
+        let changes = portions.map(|some| drops(account, some)).collect();
+        self.send_removals(changes, deadline).await
+    }
+
+    pub(super) async fn send_removals(
+        &self,
+        changes: Vec<CqlChange>,
+        deadline: Deadline,
+    ) -> StoreResult<()> {
         let mut batches = Vec::new();
-        for locations in buckets.values() {
-            for some in locations.chunks(MAX_REMOVALS_PER_BATCH) {
-                let change = drops(account, some);
-                batches.push(self.session.change(REMOVE, deadline, change));
-            }
+        for change in changes {
+            batches.push(self.session.change(REMOVE, deadline, change));
         }
         let mut failed = None;
         let mut has_removed = false;
@@ -204,16 +222,22 @@ impl Core {
         if chunked.is_empty() {
             return;
         }
-        self.in_background(move |core| async move {
-            let mut drops = Vec::new();
-            for location in chunked {
-                drops.push(core.drop_body(account, location));
-            }
-            for dropped in run_each(MAX_CONCURRENT_BODY_DELETIONS, drops).await {
-                dropped?;
-            }
-            Ok(())
-        });
+        self.in_background(
+            move |core| async move { core.drop_bodies_now(account, &chunked).await },
+        );
+    }
+
+    pub(super) async fn drop_bodies_now(
+        &self,
+        account: AccountId,
+        locations: &[MessageLocation],
+    ) -> StoreResult<()> {
+        let mut drops = Vec::new();
+        for &location in locations {
+            drops.push(self.drop_body(account, location));
+        }
+        let dropped = run_each(MAX_CONCURRENT_BODY_DELETIONS, drops).await;
+        dropped.into_iter().collect()
     }
 
     pub(crate) async fn drop_body(
@@ -274,7 +298,7 @@ impl Core {
             let change = vec![(Cql::DropBucket, row![at, account, bucket.id])];
             self.session.change(EMPTY, deadline, change).await?;
         }
-        Ok(())
+        self.drop_trash(account).await
     }
 
     /// Drops what is remembered of an account's mailbox.
@@ -284,7 +308,9 @@ impl Core {
     }
 }
 
-fn by_bucket(locations: &[MessageLocation]) -> BTreeMap<MessageId, Vec<MessageLocation>> {
+pub(super) fn by_bucket(
+    locations: &[MessageLocation],
+) -> BTreeMap<MessageId, Vec<MessageLocation>> {
     let mut buckets: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for &location in locations {
         buckets.entry(location.bucket).or_default().push(location);

@@ -20,3 +20,5 @@ pub(crate) mod row_time;
 mod spool;
 pub(crate) mod spool_mark;
 pub(crate) mod spool_sweep;
+pub(crate) mod trash;
+pub(crate) mod trash_row;

@@ -43,7 +43,7 @@ pub(crate) struct SchemaFile {
 }
 
 /// All files, in the order in which they are applied; their number is the version.
-pub(crate) const FILES: [SchemaFile; 18] = [
+pub(crate) const FILES: [SchemaFile; 19] = [
     SchemaFile {
         name: "0001_accounts.cql",
         text: include_str!("0001_accounts.cql"),
@@ -115,6 +115,10 @@ pub(crate) const FILES: [SchemaFile; 18] = [
     SchemaFile {
         name: "0018_zstd.cql",
         text: include_str!("0018_zstd.cql"),
+    },
+    SchemaFile {
+        name: "0019_trash.cql",
+        text: include_str!("0019_trash.cql"),
     },
 ];
 
@@ -414,7 +418,7 @@ mod tests {
             }
         }
         assert_eq!(ids.len(), tables);
-        assert_eq!(tables, 28);
+        assert_eq!(tables, 30);
     }
 
     #[test]

@@ -187,12 +187,21 @@ impl Checker<'_> {
             return Ok(ChunkState::Ownerless);
         };
         for &(account, bucket) in &owners {
-            if self.owns(account, bucket, chunk).await? {
+            if self.owns(account, bucket, chunk).await?
+                || self
+                    .has_trashed(Profile::Read, account, bucket, chunk.blob)
+                    .await?
+            {
                 return Ok(ChunkState::Owned);
             }
         }
         for &(account, bucket) in &owners {
-            if self.owns_at_all(account, bucket, chunk.blob).await? {
+            // In the order in which a row moves.
+            if self.owns_at_all(account, bucket, chunk.blob).await?
+                || self
+                    .has_trashed(Profile::Proof, account, bucket, chunk.blob)
+                    .await?
+            {
                 return Ok(ChunkState::Owned);
             }
         }
@@ -275,6 +284,18 @@ impl Checker<'_> {
             session.read_at::<listing::ListingCells>(Profile::Proof, SCRUB, Cql::ListBucket, key);
         let rows = read.await?;
         Ok(rows.into_iter().any(|cells| speaks_of(bucket, cells, blob)))
+    }
+
+    async fn has_trashed(
+        &self,
+        level: Profile,
+        account: AccountId,
+        bucket: MessageId,
+        wanted: MessageId,
+    ) -> StoreResult<bool> {
+        let rows = self.core.trashed(level, account, bucket).await?;
+        let mut bodies = rows.values().map(|row| row.listed.location.body);
+        Ok(bodies.any(|body| matches!(body, Body::Chunks { blob, .. } if blob == wanted)))
     }
 
     async fn check_further(&self, chunk: Chunk) -> StoreResult<ChunkState> {

@@ -1,4 +1,4 @@
-//! Checks listing rows and the bodies beside them, which have the same partition keys.
+//! Checks listing rows, the trash and the bodies beside them, which have the same partition keys.
 //!
 //! The rows are read whole, of the bodies only the keys; both in the order of the tokens, so that
 //! they can be compared bucket by bucket. Only what does not match is read again.
@@ -24,6 +24,7 @@ use crate::mail::bodies::ChunkCells;
 use crate::mail::frames;
 use crate::mail::listing::{self, Body, ListedMessage, MessageLocation};
 use crate::mail::maildrops::{MAX_REMOVALS_PER_BATCH, drops};
+use crate::mail::trash::{self, TrashCells};
 use crate::rows::{Micros, id_of, row};
 use crate::statements::Cql;
 
@@ -46,14 +47,18 @@ type RowCells = (
 /// The key of a body with its token, and the write time of its hash.
 type InlineCells = (i64, Uuid, CqlTimeuuid, CqlTimeuuid, Option<i64>);
 
+/// An entry of the trash with its token and partition key.
+type EntryCells = (i64, Uuid, CqlTimeuuid, CqlTimeuuid, Option<Vec<u8>>);
+
 /// The content of a chunk or an inline body, and its hash.
 type Octets = (Option<Vec<u8>>, Option<Vec<u8>>);
 
-/// A partition of both tables.
+/// A partition of the three tables.
 struct ScannedBucket {
     account: AccountId,
     id: MessageId,
     rows: Vec<listing::ListingCells>,
+    trash: Vec<TrashCells>,
     inlines: BTreeSet<MessageId>,
 }
 
@@ -69,6 +74,10 @@ struct BucketResult {
 enum BucketFix {
     /// List a bucket again.
     List(AccountId, MessageId),
+    /// List a bucket in the directory of the trash, under a day.
+    ListTrash(AccountId, MessageId, i64),
+    /// Delete the trash of a removed account, of which a bucket has this many entries.
+    DropTrash(AccountId, u64),
     /// Write into a directory that its account exists.
     Revive(AccountId),
     /// Delete bodies without rows.
@@ -91,11 +100,14 @@ impl Run<'_> {
     pub(super) async fn maildrops(&mut self, from: i64, to: i64) -> Result<i64, ScrubError> {
         let token = |row: &RowCells| row.0;
         let mut rows = self.slice(Cql::WalkRows, (from, to), token).await?;
+        let token = |row: &EntryCells| row.0;
+        let mut trash = self.slice(Cql::WalkTrash, (from, rows.end), token).await?;
         let token = |row: &InlineCells| row.0;
-        let range = (from, rows.end);
+        let range = (from, trash.end);
         let inlines = self.slice(Cql::WalkInlines, range, token).await?;
         rows.cut(inlines.end, |row| row.0);
-        let buckets = side_by_side(rows.rows, inlines.rows);
+        trash.cut(inlines.end, |row| row.0);
+        let buckets = side_by_side(rows.rows, trash.rows, inlines.rows);
         let checker = self.checker();
         let mut checks = Vec::with_capacity(buckets.len());
         for bucket in &buckets {
@@ -118,8 +130,12 @@ impl Run<'_> {
             }
             for fix in result.fixes {
                 match fix {
-                    BucketFix::List(..) | BucketFix::Revive(_) => additions.push(fix),
-                    BucketFix::DropInlines(..) | BucketFix::Empty(..) => deletions.push(fix),
+                    BucketFix::List(..) | BucketFix::ListTrash(..) | BucketFix::Revive(_) => {
+                        additions.push(fix);
+                    }
+                    BucketFix::DropInlines(..)
+                    | BucketFix::Empty(..)
+                    | BucketFix::DropTrash(..) => deletions.push(fix),
                 }
             }
         }
@@ -139,6 +155,20 @@ impl Run<'_> {
     async fn fix(&mut self, fix: BucketFix) -> Result<(), ScrubError> {
         match fix {
             BucketFix::List(account, bucket) => self.list_again(account, bucket).await,
+            BucketFix::ListTrash(account, bucket, day) => {
+                let change = trash::list_day(account, bucket, day, self.core.clock().wall());
+                if self.change(change).await {
+                    self.report.add(Count::ListedAgain, 1);
+                }
+                Ok(())
+            }
+            BucketFix::DropTrash(account, entries) => {
+                let dropped = self.core.drop_trash(account).await;
+                if self.done(&dropped) {
+                    self.report.add(Count::RemovedLeftovers, entries);
+                }
+                Ok(())
+            }
             BucketFix::Revive(account) => {
                 let at = Micros(i64::from(Lifecycle::Settled.number()));
                 let row = row![account, Lifecycle::Settled.number(), at];
@@ -218,6 +248,7 @@ fn bucket_of(
         account,
         id: bucket,
         rows: Vec::new(),
+        trash: Vec::new(),
         inlines: BTreeSet::new(),
     };
     let entry = buckets.entry((token, account, bucket));
@@ -225,12 +256,21 @@ fn bucket_of(
 }
 
 /// Groups rows and bodies by their partitions.
-fn side_by_side(rows: Vec<RowCells>, inlines: Vec<InlineCells>) -> Vec<ScannedBucket> {
+fn side_by_side(
+    rows: Vec<RowCells>,
+    trash: Vec<EntryCells>,
+    inlines: Vec<InlineCells>,
+) -> Vec<ScannedBucket> {
     let mut buckets = ScannedBuckets::new();
     for (token, uid, bucket, id, size, count, codec, blob, shared, rcpt, uidl, surrogate) in rows {
         let cells = (id, size, count, codec, blob, shared, rcpt, uidl, surrogate);
         if let Some(bucket) = bucket_of(&mut buckets, token, uid, bucket) {
             bucket.rows.push(cells);
+        }
+    }
+    for (token, uid, bucket, id, entry) in trash {
+        if let Some(bucket) = bucket_of(&mut buckets, token, uid, bucket) {
+            bucket.trash.push((id, entry));
         }
     }
     for (token, uid, bucket, id, _) in inlines {
@@ -246,6 +286,9 @@ impl Checker<'_> {
         let mut result = BucketResult::default();
         let rows = crate::rows::octets(bucket.rows.len());
         result.count(Count::Inlines, crate::rows::octets(bucket.inlines.len()));
+        if !bucket.trash.is_empty() {
+            self.check_trash(bucket, &mut result).await?;
+        }
         if rows > 0 {
             result.count(Count::Buckets, 1);
             result.count(Count::Rows, rows);
@@ -266,6 +309,41 @@ impl Checker<'_> {
         }
         self.check_inlines(bucket, &mut result).await?;
         Ok(result)
+    }
+
+    /// Checks that a purge will find each entry.
+    async fn check_trash(
+        &self,
+        bucket: &ScannedBucket,
+        result: &mut BucketResult,
+    ) -> StoreResult<()> {
+        let (account, entries) = (bucket.account, crate::rows::octets(bucket.trash.len()));
+        result.count(Count::Trashed, entries);
+        let mut days = BTreeSet::new();
+        for cells in &bucket.trash {
+            match trash::decode(bucket.id, cells.clone()) {
+                Ok(row) => drop(days.insert(trash::day_of(row.times.kept_until))),
+                Err(_) => result.find_in(Count::Unreadable, bucket),
+            }
+        }
+        for day in days {
+            let key = row![account, day, bucket.id];
+            let read = self
+                .core
+                .session
+                .read::<(Option<bool>,)>(SCRUB, Cql::ReadTrashDay, key);
+            if read.await?.is_empty() {
+                result.find_in(Count::Unlisted, bucket);
+                result
+                    .fixes
+                    .push(BucketFix::ListTrash(account, bucket.id, day));
+            }
+        }
+        if let BucketOwner::Removed = self.owner_of(bucket).await? {
+            result.count(Count::Leftovers, entries);
+            result.fixes.push(BucketFix::DropTrash(account, entries));
+        }
+        Ok(())
     }
 
     /// A removal is written into the directory, so it is not inferred from absence.
@@ -540,10 +618,13 @@ impl Checker<'_> {
         bucket: &ScannedBucket,
         result: &mut BucketResult,
     ) -> StoreResult<()> {
-        let rows: BTreeSet<_> = bucket.rows.iter().filter_map(|row| id_of(row.0)).collect();
+        let mut rows: BTreeSet<_> = bucket.rows.iter().filter_map(|row| id_of(row.0)).collect();
+        rows.extend(bucket.trash.iter().filter_map(|entry| id_of(entry.0)));
         let mut orphans = Vec::new();
         for &id in bucket.inlines.difference(&rows) {
-            if self.row_at_all(bucket, id).await?.is_some() {
+            // In the order in which a row moves.
+            let trashed = self.core.trashed(Profile::Proof, bucket.account, bucket.id);
+            if self.row_at_all(bucket, id).await?.is_some() || trashed.await?.contains_key(&id) {
                 continue;
             }
             let location = MessageLocation {

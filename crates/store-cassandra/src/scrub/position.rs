@@ -60,8 +60,8 @@ fn plan(options: Options) -> &'static str {
     match (options.bodies, options.heal) {
         (Bodies::Present, Heal::Nothing) => "present+queue",
         (Bodies::Verified, Heal::Nothing) => "verified+queue",
-        (Bodies::Present, Heal::AllTables) => "present+queue+heal4",
-        (Bodies::Verified, Heal::AllTables) => "verified+queue+heal4",
+        (Bodies::Present, Heal::AllTables) => "present+queue+heal5",
+        (Bodies::Verified, Heal::AllTables) => "verified+queue+heal5",
     }
 }
 

@@ -54,6 +54,8 @@ macro_rules! counts {
 counts! {
     /// Rows of listings.
     Rows: Size, "rows", "messages listed";
+    /// Entries of the trash.
+    Trashed: Size, "trashed", "messages in the trash";
     /// Partitions that hold them.
     Buckets: Size, "buckets", "buckets with mail";
     /// Most rows in one bucket.

@@ -87,7 +87,7 @@ pub(crate) struct Keyspace {
 static IDLE_KEYSPACES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 static KEYSPACE_COUNT: AtomicU32 = AtomicU32::new(0);
 
-pub(crate) const TABLES: [&str; 27] = [
+pub(crate) const TABLES: [&str; 29] = [
     "address",
     "address_by_domain",
     "account",
@@ -95,6 +95,8 @@ pub(crate) const TABLES: [&str; 27] = [
     "mbox_dir",
     "mbox",
     "mbox_body",
+    "mbox_trash",
+    "trash_dir",
     "blob",
     "blob_ref",
     "spool",
@@ -118,10 +120,15 @@ pub(crate) const TABLES: [&str; 27] = [
 ];
 
 /// Tables in which a tombstone may be later than the next test's clock.
-const DELETED_BY_THE_CLOCK: [&str; 3] = ["address_by_domain", "scrub_run", "scrub_suspect"];
+const DELETED_BY_THE_CLOCK: [&str; 4] = [
+    "address_by_domain",
+    "trash_dir",
+    "scrub_run",
+    "scrub_suspect",
+];
 
 /// The version of the schema.
-pub(crate) const SCHEMA: usize = 18;
+pub(crate) const SCHEMA: usize = 19;
 
 pub(crate) fn version_row(key: &str, version: usize) -> String {
     format!("INSERT INTO meta (k, v) VALUES ('{key}', '{version}') USING TIMESTAMP {version}")

@@ -1,5 +1,6 @@
 //! Compares two counts that the index also stores: how many owners a message has, and how many
-//! bytes of a segment belong to messages. The owners are the maildrops that list it, and the queue.
+//! bytes of a segment belong to messages. The owners are the maildrops that list it or have it in
+//! their trash, and the queue.
 //!
 //! One walk over the rows of one snapshot is enough, in memory that does not grow with the store:
 //! the ids are divided into parts, and each part has a sum. The row of an owner adds the hash of
@@ -16,7 +17,7 @@ use crate::OpenError;
 use crate::disk::SegmentNumber;
 use crate::index::Space;
 use crate::queue::entry_of;
-use crate::rows::{decode_number, listed_id};
+use crate::rows::{decode_number, decode_trashed, listed_id, trashed_id};
 use crate::segment::Extent;
 use crate::shared::Shared;
 
@@ -45,6 +46,10 @@ pub(super) fn compare(
                 None => checked.report(CheckFault::Row("a mailbox")),
             }
         }
+        Space::Trash => match trashed_id(key).zip(decode_trashed(value)) {
+            Some((id, _)) => sums.add(id),
+            None => checked.report(CheckFault::Row("the trash")),
+        },
         Space::Message => match message(key, value) {
             Some((id, row)) => {
                 messages += 1;
@@ -119,6 +124,7 @@ fn count_owners(
         let owned = match space {
             Space::Maildrop => listed_id(key),
             Space::Queue => queued_id(key),
+            Space::Trash => trashed_id(key),
             _ => None,
         };
         if let Some(id) = owned.filter(is_counted) {

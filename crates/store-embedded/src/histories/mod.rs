@@ -12,6 +12,7 @@ mod history;
 mod ledger;
 mod listings;
 mod machine;
+mod trash;
 mod zeros;
 
 use std::sync::Arc;

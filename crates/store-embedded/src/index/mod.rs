@@ -30,10 +30,11 @@ pub(crate) enum Space {
     Audit,
     Queue,
     Due,
+    Trash,
 }
 
 impl Space {
-    pub(crate) const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 15] = [
         Self::Meta,
         Self::Maildrop,
         Self::Message,
@@ -48,6 +49,7 @@ impl Space {
         Self::Audit,
         Self::Queue,
         Self::Due,
+        Self::Trash,
     ];
 
     /// The first byte of its keys on disk. Never changed, since that would change the format.
@@ -67,6 +69,7 @@ impl Space {
             Self::Audit => 11,
             Self::Queue => 12,
             Self::Due => 13,
+            Self::Trash => 14,
         }
     }
 }

@@ -19,7 +19,7 @@ use super::fatal_error::{FatalError, StepError};
 use super::group::Group;
 use crate::disk::{SegmentFile, SegmentNumber};
 use crate::index::{IndexError, RowChange, Snapshot, Space, go_on_while};
-use crate::rows::{account_of, listed_id, message_key, segment_key};
+use crate::rows::{account_of, listed_id, message_key, segment_key, trashed_id};
 use crate::segment::{
     Extent, PREAMBLE_SIZE, Position, ReadError, Record, read_header, read_record,
 };
@@ -282,11 +282,16 @@ fn empty_a_leaving_maildrop(group: &mut Group<'_>) -> Result<MoreWork, StepError
         ids.extend(listed_id(key));
         go_on_while(ids.len() < MAX_REMOVALS_PER_STEP)
     })?;
+    base.scan(Space::Trash, &key, None, &mut |key, _| {
+        ids.extend(trashed_id(key));
+        go_on_while(ids.len() < MAX_REMOVALS_PER_STEP)
+    })?;
     if ids.len() < MAX_REMOVALS_PER_STEP {
         group.batch.remove((Space::Leaving, key));
     }
     for id in ids {
-        group.remove_listed(account, id)?;
+        group.remove_listed(account, id, None)?;
+        group.purge(account, id)?;
     }
     Ok(MoreWork::Yes)
 }

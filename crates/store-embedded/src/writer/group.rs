@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, MessageId};
+use cassmail_store::trash::TrashTimes;
 use cassmail_store::{ErrorKind, StoreError, StoreResult};
 use tokio::sync::oneshot;
 
@@ -14,7 +15,7 @@ use crate::disk::SegmentNumber;
 use crate::index::Snapshot;
 use crate::rows::{
     AddedMessage, MaildropRow, MessageOwner, MessageRow, decode_number, maildrop_key, message_key,
-    segment_key,
+    segment_key, trash_key,
 };
 use crate::segment::{Extent, Record};
 use crate::shared::Verb;
@@ -114,11 +115,12 @@ impl<'w> Group<'w> {
         Ok(self.batch.prefetch(&prefix, &first, &last, max_rows)?)
     }
 
-    /// Removes a message from one mailbox.
+    /// Removes a message from one mailbox: with times into its trash, else permanently.
     pub(crate) fn remove_listed(
         &mut self,
         account: AccountId,
         id: MessageId,
+        trash: Option<TrashTimes>,
     ) -> Result<(), StepError> {
         let key = maildrop_key(account, id);
         let Some(row) = self.batch.get(&key)? else {
@@ -128,7 +130,23 @@ impl<'w> Group<'w> {
         let removed = MaildropRow::decode_size(&row).map(|size| ListingChange::removal(id, size));
         let change = removed.unwrap_or(ListingChange::Unknown);
         self.listings.push(account, change);
-        self.release(id)
+        let Some(times) = trash else {
+            return self.release(id);
+        };
+        self.batch
+            .put(trash_key(account, id), [times.encode(), row].concat());
+        Ok(())
+    }
+
+    /// Deletes a message from one trash; returns whether it was there.
+    pub(crate) fn purge(&mut self, account: AccountId, id: MessageId) -> Result<bool, StepError> {
+        let key = trash_key(account, id);
+        let is_there = self.batch.get(&key)?.is_some();
+        if is_there {
+            self.batch.remove(key);
+            self.release(id)?;
+        }
+        Ok(is_there)
     }
 
     /// Counts one owner less. With its last owner, the message becomes dead in the same group.

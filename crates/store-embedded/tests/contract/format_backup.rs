@@ -130,3 +130,24 @@ async fn a_backup_that_fails_delays_no_mail() {
     assert_eq!(test.store.format().0, 2);
     test.store.close().await.unwrap();
 }
+
+#[tokio::test]
+async fn a_second_new_format_keeps_the_backup_from_before_the_first() {
+    let folder = tempfile::tempdir().unwrap();
+    let test = TestStore::open(folder.path());
+    queue(&test, Vec::new(), 100).await;
+    cassmail_store::trash::put_trash_days(&*test.store, 1)
+        .await
+        .unwrap();
+    for (folder, format) in [
+        (folder.path(), "format 4"),
+        (&backup_in(folder.path()), "format 1"),
+    ] {
+        assert!(
+            fs::read_to_string(folder.join("FORMAT"))
+                .unwrap()
+                .contains(format)
+        );
+    }
+    test.store.close().await.unwrap();
+}

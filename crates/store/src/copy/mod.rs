@@ -39,7 +39,8 @@ pub use self::progress::{Progress, ProgressSnapshot};
 pub use self::report::{CopyError, CopyFault, CopyReport, MessageFault, PassRefusal};
 pub use self::transfer::return_path;
 use crate::sets::SetOwner;
-use crate::{Store, Timeout};
+use crate::trash::{Purge, trash_usage};
+use crate::{ErrorKind, Store, Timeout};
 
 /// Address records and queue entries that are read at once.
 const PAGE_SIZE: usize = 500;
@@ -111,6 +112,7 @@ impl Copier<'_> {
         self.copy_administration().await?;
         self.copy_domains().await?;
         self.copy_sets(&SetOwner::Server, &SetOwner::Server).await?;
+        self.copy_trash_days().await?;
         let accounts = self.copy_addresses().await?;
         self.for_each(accounts, |(address, id)| self.copy_account(address, id))
             .await?;
@@ -121,6 +123,12 @@ impl Copier<'_> {
     async fn copy_account(&self, address: Address, id: AccountId) -> Result<(), CopyError> {
         self.copy_settings_of(id).await?;
         self.copy_maildrop(&address, id).await?;
+        match trash_usage(&**self.source, id, Purge::All).await {
+            Ok(trash) => self.report.lock().trashed += trash.messages,
+            // A damaged trash must not keep the mail from leaving its store.
+            Err(error) if error.kind() == ErrorKind::Corrupt => {}
+            Err(error) => return Err(CopyError::Source(error)),
+        }
         self.progress.account_is_done();
         Ok(())
     }

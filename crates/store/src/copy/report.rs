@@ -28,6 +28,8 @@ pub struct CopyReport {
     pub removed: u64,
     /// Entries in the queue of the source. Only a last pass copies them.
     pub queued: u64,
+    /// Messages in the trash of the source, which is not copied.
+    pub trashed: u64,
     /// Everything that differs in the target.
     pub faults: Vec<CopyFault>,
 }
@@ -47,6 +49,8 @@ pub enum CopyFault {
     NoAccount(Address),
     /// The message of a queue entry is damaged in the source, or differs in the target.
     Queued(EntryId),
+    /// Nodes of the target may not know the trash, which stays off.
+    TrashDays,
     /// A message could not be copied correctly.
     Message {
         /// The address of its owner.
@@ -95,6 +99,9 @@ impl fmt::Display for CopyFault {
                     "{address}: skipped, the source has no account for this address"
                 )
             }
+            Self::TrashDays => f.write_str(
+                "the days of the trash: skipped, the target needs: cassmail store migrate --finish",
+            ),
             Self::Queued(id) => write!(f, "queue entry {id}: its message is damaged"),
             Self::Message {
                 address,

@@ -7,9 +7,28 @@ use cassmail_mail::AccountId;
 use super::{Copier, CopyError, CopyFault};
 use crate::directory::{Administrator, DomainEntry, LoginRecord, Token};
 use crate::sets::{ItemSet, SetOwner, further_senders, put_further_senders};
-use crate::{ReadScope, Record, Records as _, item_changes};
+use crate::trash::{put_trash_days, trash_days};
+use crate::{Feature, ReadScope, Record, Records as _, item_changes};
 
 impl Copier<'_> {
+    /// A trash that is off leaves the format of the target as it is.
+    pub(super) async fn copy_trash_days(&self) -> Result<(), CopyError> {
+        let days = trash_days(&**self.source).await;
+        let days = days.map_err(CopyError::Source)?.unwrap_or_default();
+        let copied = async {
+            let there = trash_days(&**self.target).await?;
+            if there.unwrap_or_default() == days || (there.is_some() && self.mirror.is_none()) {
+                return Ok(());
+            }
+            if !self.target.all_nodes_know(Feature::Trash).await? {
+                self.add_fault(CopyFault::TrashDays);
+                return Ok(());
+            }
+            put_trash_days(&**self.target, days).await
+        };
+        copied.await.map_err(CopyError::Target)
+    }
+
     pub(super) async fn copy_administration(&self) -> Result<(), CopyError> {
         let (administrators, removed) = self.listed_records::<Administrator>().await?;
         for one in administrators.iter().chain(&removed) {

@@ -6,6 +6,7 @@
 
 mod queue;
 mod statuses;
+mod trash;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -28,6 +29,7 @@ use crate::directory::{
 use crate::queue::{Queue, QueueEntry};
 use crate::sets::ItemSet;
 use crate::traces::{EventId, Search, TraceEvent, TraceQuery, Traces};
+use crate::trash::TrashEntry;
 use crate::{
     Accounts, Audit, AuditRecord, AuditSpan, BodyReader, DeliveredBody, ErrorKind, Health,
     ItemSets, Items, ListedKind, MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias,
@@ -80,6 +82,8 @@ struct StoredData {
     accounts: BTreeMap<AccountId, (Profile, Credentials)>,
     /// Ordered by account, then id: a listing is a part of it.
     listed: BTreeMap<(AccountId, MessageId), ListedMessage>,
+    /// With the recipient of each message.
+    trash: BTreeMap<(AccountId, MessageId), (TrashEntry, Option<Address>)>,
     queue: BTreeMap<EntryId, QueueEntry>,
     /// How the messages of the queue are sent.
     remote: BTreeMap<MessageId, RemoteDelivery>,
@@ -392,6 +396,7 @@ impl StoredData {
         self.accounts.remove(&id);
         self.usage.remove(&id);
         self.listed.retain(|(account, _), _| *account != id);
+        self.trash.retain(|(account, _), _| *account != id);
         self.drop_unowned_bodies();
         Ok(())
     }
@@ -521,6 +526,7 @@ impl StoredData {
         self.remote.retain(|id, _| queued.contains(id));
         let mut owned: BTreeSet<_> = self.listed.keys().map(|&(_, id)| id).collect();
         owned.extend(queued);
+        owned.extend(self.trash.keys().map(|&(_, id)| id));
         self.bodies.retain(|id, _| owned.contains(id));
         self.surrogate_sizes.retain(|id, _| owned.contains(id));
         self.damaged.retain(|id| owned.contains(id));

@@ -158,6 +158,8 @@ item_sets! {
     LastLogins(shard: u8) = "last-logins/{shard}", "the last logins" { is_rewritten: false }
     /// An item for each network and local user that sends as an account.
     Relays = "relays", "the relays" {}
+    /// For how many days removed messages are kept. `copy` has a step of its own for that.
+    Trash = "trash", "the days of the trash" { is_copied: false }
     /// An item for each rule of the server about incoming mail.
     ServerRules = "server-rules", "the rules for incoming mail" {}
     /// An item for each day and process that has received mail from other servers.

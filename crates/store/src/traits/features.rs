@@ -19,6 +19,8 @@ pub enum Feature {
     SettingChanges = 17,
     /// Bodies that are compressed with zstd.
     Zstd = 18,
+    /// The trash, whose bodies an older scrub would delete.
+    Trash = 19,
 }
 
 impl Feature {

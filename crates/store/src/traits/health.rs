@@ -8,6 +8,7 @@ use cassmail_mail::{Address, UnixTime};
 
 use crate::queue::Queue;
 use crate::traces::Traces;
+use crate::trash::Trash;
 use crate::{
     Accounts, Audit, Feature, ItemSets, Maildrops, RecordRows, Seen, StoreError, StoreFuture,
     Usages,
@@ -30,7 +31,7 @@ pub enum Health {
 
 /// The whole interface of a back-end.
 pub trait Store:
-    Accounts + Audit + ItemSets + Maildrops + RecordRows + Seen + Traces + Usages + Send + Sync
+    Accounts + Audit + ItemSets + Maildrops + RecordRows + Seen + Traces + Trash + Usages
 {
     /// The current health; cheap enough to read for each connection.
     fn health(&self) -> Health;

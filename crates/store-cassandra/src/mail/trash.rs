@@ -1,0 +1,327 @@
+//! The trash: moves rows out of mailboxes, lists them, and purges them with their bodies.
+//!
+//! A removal takes two round trips between data centers, for all of its buckets at once:
+//!
+//! 1. The bucket is listed in the directory of the trash, under the day of expiry.
+//! 2. One mutation deletes the rows and writes the entries. The bodies stay where they are.
+//!
+//! A permanent removal knows nothing of the trash, which a cut may hide from it anyway. If it meets
+//! the owner's removal on another node, it leaves an entry without a body, which expires as usual.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cassmail_mail::{AccountId, MessageId, Removed, UnixTime};
+use cassmail_store::trash::{Purge, Trash, TrashEntry, TrashKey, TrashTimes};
+use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreFuture, StoreResult, Timeout, Usage};
+use scylla::value::CqlTimeuuid;
+
+use crate::Cassandra;
+use crate::cassandra::Core;
+use crate::cluster::profiles::Profile;
+use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange, Deadline};
+use crate::concurrency::try_run_all;
+use crate::error::{Verb, corrupt};
+use crate::mail::listing::{ListedMessage, MessageLocation};
+use crate::mail::maildrops::{
+    MAX_CONCURRENT_REMOVALS, MAX_REMOVALS_PER_BATCH, OPEN, REMOVE, by_bucket, drops,
+};
+use crate::mail::trash_row::TrashRow;
+use crate::rows::{Micros, bigint, id_of, row};
+use crate::statements::Cql;
+
+const READ: Verb = "read the trash";
+const PURGE: Verb = "purge the trash";
+
+/// An older heartbeat of a living node shows a wrong clock.
+const MAX_BEAT_AGE: Duration = Duration::from_mins(2);
+
+/// The rows of the messages of a removal, by bucket and ID.
+type MovingRows = BTreeMap<(MessageId, MessageId), ListedMessage>;
+
+/// The ID and the entry.
+pub(crate) type TrashCells = (CqlTimeuuid, Option<Vec<u8>>);
+
+/// The buckets that may have trash, each with its days and the write times of their rows.
+type TrashDirectory = BTreeMap<MessageId, BTreeMap<i64, Micros>>;
+
+impl Trash for Cassandra {
+    fn trash(
+        &self,
+        account: AccountId,
+        ids: Vec<MessageId>,
+        times: TrashTimes,
+        timeout: Timeout,
+    ) -> StoreFuture<'_, Removed> {
+        self.core.carry_out(REMOVE, move |core| async move {
+            core.remove(account, ids, Some(times), timeout).await
+        })
+    }
+
+    fn list_trash(
+        &self,
+        account: AccountId,
+        before: Option<TrashKey>,
+        limit: usize,
+    ) -> StoreFuture<'_, Vec<TrashEntry>> {
+        Box::pin(async move {
+            let _guard = self.core.session.enter_limited(READ)?;
+            let mut directory = self.core.trash_directory(account).await?;
+            directory.retain(|&bucket, _| before.is_none_or(|key| bucket <= key.bucket));
+            let mut entries = Vec::new();
+            while entries.len() < limit
+                && let Some((bucket, _)) = directory.pop_last()
+            {
+                let rows = self.core.trashed(Profile::Read, account, bucket).await?;
+                let all = rows.into_values().rev().map(TrashEntry::from);
+                entries.extend(all.filter(|entry| before.is_none_or(|key| entry.key < key)));
+            }
+            entries.truncate(limit);
+            Ok(entries)
+        })
+    }
+
+    fn open_trashed(
+        &self,
+        account: AccountId,
+        key: TrashKey,
+    ) -> StoreFuture<'_, Box<dyn BodyReader>> {
+        Box::pin(async move {
+            let session = &self.core.session;
+            let _guard = session.enter_limited(OPEN)?;
+            let read = session.read(OPEN, Cql::ReadTrashed, row![account, key.bucket, key.id]);
+            let found = read.await?.pop();
+            let cells = found.ok_or_else(|| StoreError::new(ErrorKind::Missing, OPEN))?;
+            self.core
+                .open_unlisted(account, decode(key.bucket, cells)?.listed)
+                .await
+        })
+    }
+
+    fn purge<'a>(&'a self, account: AccountId, which: Purge<'a>) -> StoreFuture<'a, Usage> {
+        Box::pin(async move {
+            let _guard = self.core.session.enter(PURGE)?;
+            let which = match which {
+                Purge::Expired(now, is_proven) => {
+                    Purge::Expired(now.before(self.core.clock_lead()), is_proven)
+                }
+                other => other,
+            };
+            self.core.purge(account, which).await
+        })
+    }
+}
+
+impl Core {
+    /// Moves messages into the trash. `ids` are sorted, and `locations` are those that are known.
+    pub(super) async fn move_rows(
+        &self,
+        account: AccountId,
+        (ids, locations): (&[MessageId], &[MessageLocation]),
+        times: TrashTimes,
+        deadline: Deadline,
+    ) -> StoreResult<()> {
+        let mut reads = Vec::new();
+        for bucket in by_bucket(locations).into_keys() {
+            reads.push(self.list_bucket_rows(REMOVE, account, bucket));
+        }
+        let mut rows = MovingRows::new();
+        for row in try_run_all(MAX_CONCURRENT_REMOVALS, reads).await?.concat() {
+            if ids.binary_search(&row.location.id).is_ok() {
+                rows.insert((row.location.bucket, row.location.id), row);
+            }
+        }
+        let searched = self.add_moved(account, ids, times, &mut rows).await;
+        let known = locations.iter().map(|one| (one.bucket, one.id));
+        let keys = Vec::from_iter(known.chain(rows.keys().copied()).collect::<BTreeSet<_>>());
+        let (mut days, mut moves) = (CqlChange::new(), Vec::new());
+        let (day, now) = (day_of(times.kept_until), self.clock().wall());
+        for of_bucket in keys.chunk_by(|one, other| one.0 == other.0) {
+            days.extend(list_day(account, of_bucket[0].0, day, now));
+            for some in of_bucket.chunks(MAX_REMOVALS_PER_BATCH) {
+                let mut change = CqlChange::new();
+                for &(bucket, id) in some {
+                    let at = Micros::of(id).plus(1);
+                    change.push((Cql::DropRow, row![at, account, bucket, id]));
+                    if let Some(listed) = rows.remove(&(bucket, id)) {
+                        let entry = TrashRow { listed, times }.encode();
+                        change.push((Cql::PutTrashed, row![account, bucket, id, entry, at]));
+                    }
+                }
+                moves.push(change);
+            }
+        }
+        self.session.change(REMOVE, deadline, days).await?;
+        self.send_removals(moves, deadline).await?;
+        searched.map_err(|error| StoreError::caused(ErrorKind::Indeterminate, REMOVE, error))
+    }
+
+    /// Adds the rows that another session has just moved, so that they are written again. It may
+    /// have reached only one replica; a listing spreads the tombstone from there, but not the
+    /// entry.
+    async fn add_moved(
+        &self,
+        account: AccountId,
+        ids: &[MessageId],
+        times: TrashTimes,
+        rows: &mut MovingRows,
+    ) -> StoreResult<()> {
+        let mut missing: BTreeSet<_> = ids.iter().collect();
+        for (_, id) in rows.keys() {
+            missing.remove(id);
+        }
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let mut directory = self.trash_directory(account).await?;
+        directory.retain(|_, days| days.keys().any(|day| day + 1 >= day_of(times.kept_until)));
+        for level in [Profile::Read, Profile::Proof] {
+            let mut buckets = directory.keys().rev();
+            while !missing.is_empty()
+                && let Some(&bucket) = buckets.next()
+            {
+                let mut moved = self.trashed(level, account, bucket).await?;
+                moved.retain(|id, _| missing.remove(id));
+                rows.extend(
+                    moved
+                        .into_iter()
+                        .map(|(id, row)| ((bucket, id), row.listed)),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// How far this node's clock is ahead of the slowest one that dates entries.
+    fn clock_lead(&self) -> Duration {
+        let slowest = self
+            .membership
+            .of_others(|others| others.living().map(|last| last.beat).min());
+        let slowest = slowest.map(|millis| UnixTime::from_secs(millis.unsigned_abs() / 1000));
+        let lead = slowest.map(|beat| self.clock().wall().since(beat));
+        lead.filter(|lead| *lead > MAX_BEAT_AGE).unwrap_or_default()
+    }
+
+    async fn purge(&self, account: AccountId, which: Purge<'_>) -> StoreResult<Usage> {
+        // An administrator can make room also while a data center is away.
+        let (level, today) = match which {
+            Purge::Expired(now, _) => (Profile::Heal, Some(day_of(now))),
+            Purge::RemovedBefore(_) | Purge::Message(_) | Purge::All => (Profile::Read, None),
+        };
+        let mut sum = Usage::default();
+        for (bucket, days) in self.trash_directory(account).await? {
+            if today.is_some_and(|today| days.keys().all(|&day| day > today)) {
+                continue;
+            }
+            let (mut purged, mut needed) = (Vec::new(), BTreeSet::new());
+            for row in self.trashed(level, account, bucket).await?.into_values() {
+                if which.selects(row.listed.location.id, row.times) {
+                    sum = sum.plus(Usage::of_one(row.listed.size));
+                    purged.push(row.listed.location);
+                } else {
+                    needed.insert(day_of(row.times.kept_until));
+                }
+            }
+            for some in purged.chunks(MAX_REMOVALS_PER_BATCH) {
+                self.send_purge(purges(account, some)).await?;
+                // Awaited, so that a large purge leaves room for mail.
+                if let Err(error) = self.drop_bodies_now(account, some).await {
+                    tracing::warn!(?error, "could not delete a body, a scrub will");
+                }
+            }
+            // Until a day is over, a removal may be between its two steps.
+            let done = days
+                .into_iter()
+                .filter(|(day, _)| Some(*day) < today && !needed.contains(day));
+            let change = unlist_days(account, bucket, done);
+            self.send_purge(change).await?;
+        }
+        Ok(sum)
+    }
+
+    /// Deletes the trash of a removed account, with its directory.
+    pub(crate) async fn drop_trash(&self, account: AccountId) -> StoreResult<()> {
+        self.purge(account, Purge::All).await?;
+        for (bucket, days) in self.trash_directory(account).await? {
+            self.send_purge(unlist_days(account, bucket, days.into_iter()))
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn send_purge(&self, change: CqlChange) -> StoreResult<()> {
+        let deadline = self.session.deadline(CHANGE_TIMEOUT);
+        self.session.change(PURGE, deadline, change).await
+    }
+
+    async fn trash_directory(&self, account: AccountId) -> StoreResult<TrashDirectory> {
+        type DayCells = (i64, CqlTimeuuid, Option<bool>, Option<i64>);
+        let read = self
+            .session
+            .read::<DayCells>(READ, Cql::ReadTrashDays, row![account]);
+        let mut directory = TrashDirectory::new();
+        for (day, bucket, _, written_at) in read.await? {
+            let bucket = id_of(bucket).ok_or_else(|| corrupt(READ, "a bucket is damaged"))?;
+            directory
+                .entry(bucket)
+                .or_default()
+                .insert(day, Micros(written_at.unwrap_or(0)));
+        }
+        Ok(directory)
+    }
+
+    /// The entries of one bucket, at the level of a profile.
+    pub(crate) async fn trashed(
+        &self,
+        level: Profile,
+        account: AccountId,
+        bucket: MessageId,
+    ) -> StoreResult<BTreeMap<MessageId, TrashRow>> {
+        let read = self
+            .session
+            .read_at(level, READ, Cql::ListTrashed, row![account, bucket]);
+        let entry = |cells| decode(bucket, cells).map(|row| (row.listed.location.id, row));
+        read.await?.into_iter().map(entry).collect()
+    }
+}
+
+pub(crate) fn decode(bucket: MessageId, (id, cell): TrashCells) -> StoreResult<TrashRow> {
+    let row = id_of(id).and_then(|id| TrashRow::decode(bucket, id, &cell?));
+    row.ok_or_else(|| corrupt(READ, "an entry of the trash is damaged"))
+}
+
+/// Days since 1970.
+pub(crate) fn day_of(time: UnixTime) -> i64 {
+    bigint(time.as_secs() / 86_400)
+}
+
+/// The change that lists a bucket in the directory of the trash.
+pub(crate) fn list_day(
+    account: AccountId,
+    bucket: MessageId,
+    day: i64,
+    now: UnixTime,
+) -> CqlChange {
+    let at = Micros(bigint(now.as_micros()));
+    vec![(Cql::PutTrashDay, row![account, day, bucket, true, at])]
+}
+
+fn unlist_days(
+    account: AccountId,
+    bucket: MessageId,
+    days: impl Iterator<Item = (i64, Micros)>,
+) -> CqlChange {
+    days.map(|(day, at)| (Cql::DropTrashDay, row![at, account, day, bucket]))
+        .collect()
+}
+
+/// The mutation that deletes entries of one bucket. It deletes their rows once more: a repair may
+/// have brought a replica the entry without the tombstone.
+fn purges(account: AccountId, locations: &[MessageLocation]) -> CqlChange {
+    let mut change = drops(account, locations);
+    for &MessageLocation { id, bucket, .. } in locations {
+        let at = Micros::of(id).plus(2);
+        change.push((Cql::DropTrashed, row![at, account, bucket, id]));
+    }
+    change
+}

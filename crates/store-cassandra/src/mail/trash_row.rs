@@ -1,0 +1,84 @@
+//! An entry of the trash, in one cell.
+//!
+//! Both sides of a cut may remove a message. They write at the same time, so Cassandra keeps the
+//! greater cell: the one with the later expiry, whole.
+
+use std::str::FromStr;
+
+use cassmail_mail::{MessageId, SurrogateSize};
+use cassmail_store::encoding::{Decoder, put_text, put_varint};
+use cassmail_store::trash::{TrashEntry, TrashKey, TrashTimes};
+
+use crate::mail::listing::{Body, ListedMessage, MessageLocation};
+
+/// The row that a message had in its mailbox, with its times.
+#[derive(Debug, Clone)]
+pub(crate) struct TrashRow {
+    pub(crate) listed: ListedMessage,
+    pub(crate) times: TrashTimes,
+}
+
+impl TrashRow {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let (listed, mut cell) = (&self.listed, self.times.encode());
+        cell.push(u8::from(listed.location.body != Body::Inline));
+        if let Body::Chunks {
+            blob,
+            count,
+            shared,
+        } = listed.location.body
+        {
+            cell.extend(blob.to_key());
+            cell.extend(count.to_be_bytes());
+            cell.push(shared.into());
+        }
+        put_varint(&mut cell, listed.size);
+        put_optional(&mut cell, listed.surrogate_size.map(SurrogateSize::octets));
+        put_optional(&mut cell, listed.recipient.as_ref());
+        put_optional(&mut cell, listed.uidl.as_ref());
+        cell
+    }
+
+    pub(crate) fn decode(bucket: MessageId, id: MessageId, cell: &[u8]) -> Option<Self> {
+        let cell = &mut Decoder(cell);
+        let times = TrashTimes::decode(cell)?;
+        let chunks = cell.option(|cell| {
+            Some(Body::Chunks {
+                blob: MessageId::from_key(cell.array()?),
+                count: i16::from_be_bytes(cell.array()?),
+                shared: cell.u8()? != 0,
+            })
+        });
+        let body = chunks?.unwrap_or(Body::Inline);
+        let listed = ListedMessage {
+            location: MessageLocation { id, bucket, body },
+            size: cell.varint()?,
+            surrogate_size: cell.option(parse)?.map(SurrogateSize::new),
+            recipient: cell.option(parse)?,
+            uidl: cell.option(parse)?,
+        };
+        Some(Self { listed, times })
+    }
+}
+
+fn put_optional(cell: &mut Vec<u8>, value: Option<impl ToString>) {
+    cell.push(value.is_some().into());
+    if let Some(value) = value {
+        put_text(cell, &value.to_string());
+    }
+}
+
+fn parse<T: FromStr>(cell: &mut Decoder<'_>) -> Option<T> {
+    cell.text()?.parse().ok()
+}
+
+impl From<TrashRow> for TrashEntry {
+    fn from(TrashRow { listed, times }: TrashRow) -> Self {
+        let MessageLocation { id, bucket, .. } = listed.location;
+        Self {
+            key: TrashKey { bucket, id },
+            message: listed.into(),
+            times,
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! The trash: its rows own their messages as those of mailboxes do, so the cleaner keeps the
+//! bodies.
+
+use cassmail_mail::{AccountId, MessageId, Removed};
+use cassmail_store::trash::{Purge, Trash, TrashEntry, TrashKey, TrashTimes, trash_pages};
+use cassmail_store::{BodyReader, StoreFuture, Timeout, Usage};
+use futures_util::TryStreamExt as _;
+
+use crate::format::Format;
+use crate::index::Space;
+use crate::maildrops::{MAX_REMOVALS_PER_STEP, REMOVE};
+use crate::rows::{decode_trashed, trash_key, trashed_id};
+use crate::{Embedded, reading};
+
+impl Trash for Embedded {
+    fn trash(
+        &self,
+        account: AccountId,
+        ids: Vec<MessageId>,
+        times: TrashTimes,
+        _timeout: Timeout,
+    ) -> StoreFuture<'_, Removed> {
+        Box::pin(async move {
+            self.shared.raise_format(REMOVE, Format::Trash).await?;
+            self.remove_listed(account, ids, Some(times)).await
+        })
+    }
+
+    fn list_trash(
+        &self,
+        account: AccountId,
+        before: Option<TrashKey>,
+        limit: usize,
+    ) -> StoreFuture<'_, Vec<TrashEntry>> {
+        Box::pin(async move {
+            // Other sessions run between the pages of a large trash.
+            tokio::task::yield_now().await;
+            let entry = |key: &[u8], value: &[u8]| {
+                let (id, (times, row)) = trashed_id(key).zip(decode_trashed(value))?;
+                let (key, message) = (TrashKey { bucket: id, id }, row.entry(id));
+                Some(Some(TrashEntry {
+                    key,
+                    message,
+                    times,
+                }))
+            };
+            let after = before.map(|key| trash_key(account, key.id).1);
+            let place = (Space::Trash, &account.to_key()[..]);
+            self.read_all("list the trash", place, after.as_deref(), entry, limit)
+        })
+    }
+
+    fn open_trashed(
+        &self,
+        account: AccountId,
+        key: TrashKey,
+    ) -> StoreFuture<'_, Box<dyn BodyReader>> {
+        Box::pin(reading::open_trashed(&self.shared, account, key.id))
+    }
+
+    fn purge<'a>(&'a self, account: AccountId, which: Purge<'a>) -> StoreFuture<'a, Usage> {
+        Box::pin(async move {
+            let (mut pages, mut sum) = (trash_pages(self, account), Usage::default());
+            while let Some(mut page) = pages.try_next().await? {
+                page.retain(|entry| which.selects(entry.key.id, entry.times));
+                for portion in page.chunks(MAX_REMOVALS_PER_STEP) {
+                    let (octets, portion) = (size_of_val(portion), portion.to_vec());
+                    let purged = self.shared.change("purge the trash", octets, move |group| {
+                        let mut sum = sum;
+                        for entry in portion {
+                            if group.purge(account, entry.key.id)? {
+                                sum = sum.plus(Usage::of_one(entry.message.size));
+                            }
+                        }
+                        Ok(sum)
+                    });
+                    sum = purged.await?;
+                }
+            }
+            Ok(sum)
+        })
+    }
+}

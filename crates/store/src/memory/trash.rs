@@ -1,0 +1,76 @@
+//! The trash of the store in memory.
+
+use cassmail_mail::{AccountId, MessageId, Removed};
+
+use super::MemoryStore;
+use crate::trash::{Purge, Trash, TrashEntry, TrashKey, TrashTimes};
+use crate::{BodyReader, DeliveredBody, ErrorKind, StoreFuture, Timeout, Usage};
+
+impl Trash for MemoryStore {
+    fn trash(
+        &self,
+        account: AccountId,
+        ids: Vec<MessageId>,
+        times: TrashTimes,
+        _timeout: Timeout,
+    ) -> StoreFuture<'_, Removed> {
+        self.verb("remove messages", move |data| {
+            for message in data.list(account) {
+                let id = message.id;
+                if ids.contains(&id)
+                    && let Some(listed) = data.listed.remove(&(account, id))
+                {
+                    let key = TrashKey { bucket: id, id };
+                    let entry = TrashEntry {
+                        key,
+                        message,
+                        times,
+                    };
+                    data.trash.insert((account, id), (entry, listed.recipient));
+                }
+            }
+            Ok(Removed::asserted_removed(ids.len()))
+        })
+    }
+
+    fn list_trash(
+        &self,
+        account: AccountId,
+        before: Option<TrashKey>,
+        limit: usize,
+    ) -> StoreFuture<'_, Vec<TrashEntry>> {
+        self.verb("list the trash", move |data| {
+            let own = data
+                .trash
+                .iter()
+                .filter(|((owner, _), _)| *owner == account);
+            let own = own.rev().map(|(_, (entry, _))| entry);
+            let older = own.filter(|entry| before.is_none_or(|key| entry.key < key));
+            Ok(older.take(limit).cloned().collect())
+        })
+    }
+
+    fn open_trashed(
+        &self,
+        account: AccountId,
+        key: TrashKey,
+    ) -> StoreFuture<'_, Box<dyn BodyReader>> {
+        self.verb("open the message", move |data| {
+            let found = data.trash.get(&(account, key.id));
+            let (_, recipient) = found.ok_or(ErrorKind::Missing)?;
+            let body = DeliveredBody::new(data.stored_body(key.id)?, recipient.as_ref());
+            Ok(Box::new(body) as Box<dyn BodyReader>)
+        })
+    }
+
+    fn purge<'a>(&'a self, account: AccountId, which: Purge<'a>) -> StoreFuture<'a, Usage> {
+        self.verb("purge the trash", move |data| {
+            let purged = data.trash.extract_if(.., |(owner, _), (entry, _)| {
+                *owner == account && which.selects(entry.key.id, entry.times)
+            });
+            let purged: Vec<_> = purged.map(|(_, (entry, _))| entry.message).collect();
+            data.drop_unowned_bodies();
+            Ok(Usage::of(&purged))
+        })
+    }
+}

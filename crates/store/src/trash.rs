@@ -1,0 +1,187 @@
+//! The trash: messages that their owners have removed, kept for some days.
+//!
+//! No body is copied. The row of a message moves, and remains an owner of the body.
+
+use cassmail_mail::{AccountId, MaildropEntry, MessageId, Removed, UnixTime};
+use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
+
+use crate::encoding::Decoder;
+use crate::sets::ItemSet;
+use crate::{
+    BodyReader, ErrorKind, ItemSets, Items, ReadScope, StoreError, StoreFuture, StoreResult,
+    Timeout, Usage,
+};
+
+/// Entries that [`trash_pages`] reads at once.
+const PAGE_SIZE: usize = 1000;
+
+/// The only key of [`ItemSet::Trash`].
+const DAYS: &str = "days";
+
+/// When a message was removed, and how long it is kept.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TrashTimes {
+    /// When its owner removed it.
+    pub removed_at: UnixTime,
+    /// It is not purged before, unless an administrator empties the trash.
+    pub kept_until: UnixTime,
+}
+
+impl TrashTimes {
+    /// The beginning of a stored entry. Of two entries, the one that is kept longer sorts last.
+    pub fn encode(self) -> Vec<u8> {
+        [self.kept_until, self.removed_at]
+            .map(|time| time.as_micros().to_be_bytes())
+            .concat()
+    }
+
+    /// None if the input is too short.
+    pub fn decode(decoder: &mut Decoder<'_>) -> Option<Self> {
+        Some(Self {
+            kept_until: UnixTime::from_micros(decoder.u64()?),
+            removed_at: UnixTime::from_micros(decoder.u64()?),
+        })
+    }
+}
+
+/// The place of an entry in the trash of an account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TrashKey {
+    /// The part of the mailbox that had the message; its own ID in a store without such parts.
+    pub bucket: MessageId,
+    /// The message.
+    pub id: MessageId,
+}
+
+/// A message in the trash.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TrashEntry {
+    /// Where it is.
+    pub key: TrashKey,
+    /// The message as its mailbox listed it.
+    pub message: MaildropEntry,
+    /// When it was removed, and how long it is kept.
+    pub times: TrashTimes,
+}
+
+/// Which entries are deleted.
+#[derive(Clone, Copy)]
+pub enum Purge<'a> {
+    /// Those that have expired by this time, if the function confirms it: the clock may be wrong.
+    Expired(UnixTime, &'a (dyn Fn(TrashTimes) -> bool + Sync)),
+    /// Those that were removed before this time.
+    RemovedBefore(UnixTime),
+    /// That of one message.
+    Message(MessageId),
+    /// All.
+    All,
+}
+
+impl Purge<'_> {
+    /// Whether an entry is deleted.
+    pub fn selects(self, id: MessageId, times: TrashTimes) -> bool {
+        match self {
+            Self::Expired(now, is_proven) => times.kept_until <= now && is_proven(times),
+            Self::RemovedBefore(time) => times.removed_at < time,
+            Self::Message(wanted) => id == wanted,
+            Self::All => true,
+        }
+    }
+}
+
+/// The trash of all accounts. That of an account goes with the account.
+pub trait Trash: Send + Sync {
+    /// Moves messages of one account into its trash.
+    ///
+    /// *Promise*: with the receipt they are never listed again, count for no usage, and are in the
+    /// trash, whatever crashes afterwards. It works in a full store. Ids that are not listed are no
+    /// error. *Retry*: harmless; an entry may get the later times. *Crash*: each message is listed
+    /// or in the trash. *Errors*: `Indeterminate`, as a crash. *Cancel*: as a crash.
+    fn trash(
+        &self,
+        account: AccountId,
+        ids: Vec<MessageId>,
+        times: TrashTimes,
+        timeout: Timeout,
+    ) -> StoreFuture<'_, Removed>;
+
+    /// Lists at most `limit` entries with keys below `before`, fewer only at the end. The highest
+    /// key is first, so new mail comes before old mail.
+    ///
+    /// *Promise*: every entry is seen that was acknowledged before the call, and whose purge has
+    /// not begun. *Cancel*: harmless.
+    fn list_trash(
+        &self,
+        account: AccountId,
+        before: Option<TrashKey>,
+        limit: usize,
+    ) -> StoreFuture<'_, Vec<TrashEntry>>;
+
+    /// Opens the body of an entry.
+    ///
+    /// *Promise*: the bytes are those that its owner got. *Errors*: `Missing` after a purge, or if
+    /// another node has removed the message permanently at the same time. *Cancel*: harmless.
+    fn open_trashed(
+        &self,
+        account: AccountId,
+        key: TrashKey,
+    ) -> StoreFuture<'_, Box<dyn BodyReader>>;
+
+    /// Deletes entries permanently, and returns their number and size.
+    ///
+    /// *Promise*: no crash restores them; other owners keep theirs; space is freed later. It works
+    /// in a full store. *Retry*: harmless. *Crash*: some may be deleted. *Errors*: as a crash.
+    /// Nothing expires unless all data centers answer, since one may know a later date. *Cancel*:
+    /// as a crash.
+    fn purge<'a>(&'a self, account: AccountId, which: Purge<'a>) -> StoreFuture<'a, Usage>;
+}
+
+/// The whole trash of an account, page by page.
+pub fn trash_pages(
+    store: &dyn Trash,
+    account: AccountId,
+) -> BoxStream<'_, StoreResult<Vec<TrashEntry>>> {
+    let read = move |next: Option<Option<TrashKey>>| async move {
+        let Some(before) = next else { return Ok(None) };
+        let page = store.list_trash(account, before, PAGE_SIZE).await?;
+        let next = page.get(PAGE_SIZE - 1).map(|last| Some(last.key));
+        Ok(Some((page, next)))
+    };
+    stream::try_unfold(Some(None), read).boxed()
+}
+
+/// Number and size of the entries that a purge would delete.
+pub async fn trash_usage(
+    store: &dyn Trash,
+    account: AccountId,
+    which: Purge<'_>,
+) -> StoreResult<Usage> {
+    let (mut pages, mut sum) = (trash_pages(store, account), Usage::default());
+    while let Some(page) = pages.try_next().await? {
+        for entry in page
+            .iter()
+            .filter(|entry| which.selects(entry.key.id, entry.times))
+        {
+            sum = sum.plus(Usage::of_one(entry.message.size));
+        }
+    }
+    Ok(sum)
+}
+
+/// For how many days removed messages are kept; none if the trash was never on, and so is empty.
+///
+/// This is no setting of the configuration, where one forgotten node would destroy mail.
+pub async fn trash_days(store: &dyn ItemSets) -> StoreResult<Option<u16>> {
+    let mut items = store.items(ItemSet::Trash, ReadScope::Local).await?;
+    let days = items
+        .remove(DAYS)
+        .map(|days| days.try_into().map(u16::from_be_bytes));
+    days.transpose()
+        .map_err(|_| StoreError::new(ErrorKind::Corrupt, ItemSet::Trash.read_verb()))
+}
+
+/// Sets the days. Durable with the answer, and harmless to repeat.
+pub async fn put_trash_days(store: &dyn ItemSets, days: u16) -> StoreResult<()> {
+    let change = Items::from([(DAYS.to_owned(), days.to_be_bytes().to_vec())]);
+    ItemSet::Trash.write(store, change).await
+}
