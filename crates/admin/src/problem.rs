@@ -147,6 +147,7 @@ impl From<AdministrationError> for Problem {
             | E::NoSuchAccount(_)
             | E::NoSuchAlias(_)
             | E::NoSuchMessage(..)
+            | E::NotInTrash(..)
             | E::NotInBackup(_)
             | E::NoSuchEntry(_)
             | E::NoHeldSender(_)

@@ -95,6 +95,7 @@ fn run(cli: Cli) -> Outcome {
             administrators::check(&command)?;
             call(target, administrators::admin, command)
         }
+        Command::Trash(command) => call(target, commands::trash::run, command),
         Command::Token(command) => call(target, administrators::token, command),
         Command::Audit(args) => call(target, administrators::audit, args),
         Command::Retention {

@@ -59,6 +59,7 @@ impl Services {
     /// of the store are reported later, by the tasks.
     pub async fn prepare(&self) {
         let _ = self.retention_worker.trusted_clock().check().await;
+        let _ = self.administration.trash.read_days().await;
         check_domains(&self.administration).await;
     }
 
@@ -84,6 +85,7 @@ impl Services {
         let mut periodic = vec![
             tokio::spawn(check_logins),
             tokio::spawn(watch_domains),
+            tokio::spawn(Arc::clone(&self.administration.trash).run()),
             tokio::spawn(Arc::clone(&self.administration.last_logins).run()),
             tokio::spawn(async move { retention_worker.run().await }),
             tokio::spawn(Arc::clone(&self.quotas).run()),

@@ -16,6 +16,7 @@
 //! | what ends a session whose login was revoked? | `login/open_logins.rs` |
 //! | how full may a mailbox be? | `policy/quota/` |
 //! | what removes old mail? | `policy/retention/` |
+//! | what is kept of removed mail? | `policy/trash.rs`, `administration/mail/trash.rs` |
 //! | where is an event counted, logged and traced? | `events.rs`, `trace_recorder.rs` |
 //! | what changes domains, accounts and aliases? | `administration/` |
 //! | what happens in a rename? | `administration/domains/renaming.rs` |
@@ -58,7 +59,8 @@ pub use downtime::Downtime;
 pub use import::{
     BackupMessage, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter,
     Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ReusedIds,
-    ServerDigests, ServerImport, Vanished, Verification, may_be_counter, server_source, unique_ids,
+    ServerDigests, ServerImport, TrashRestore, TrashRestoreReport, Vanished, Verification,
+    may_be_counter, server_source, unique_ids,
 };
 pub use inbound::{
     COUNTED_DAYS, FilterAnswer, InboundMode, InboundOptions, RspamdOptions, VacationReply,
@@ -86,6 +88,7 @@ pub use policy::retention::{
     RetentionLimits, RetentionMode, RetentionOptions, RetentionRule, RetentionWorker, Today,
     TrustedClock,
 };
+pub use policy::trash::MAX_TRASH_DAYS;
 pub use pop3::{MaildropLock, Pop3Handler, Pop3Options, Pop3Service};
 pub use relays::{LocalUser, Proxies, RelayClient, RelayClientError, RelayNetwork};
 pub use services::{ServiceOptions, Services};

@@ -34,6 +34,7 @@ use crate::policy::account_policy::AccountPolicies;
 use crate::policy::quota::{ListedSizes, QuotaLimits, Quotas};
 use crate::policy::retention::RetentionOptions;
 use crate::policy::session_count::{SessionCounter, SessionGuard};
+use crate::policy::trash::TrashPolicy;
 use crate::surrogate::{SurrogateReader, names_in};
 
 /// Options of the POP3 service.
@@ -65,6 +66,7 @@ pub struct Pop3Service {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) logins: Arc<Logins>,
     pub(crate) quotas: Arc<Quotas>,
+    pub(crate) trash: Arc<TrashPolicy>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) events: Events,
     pub(crate) session_counter: Arc<SessionCounter>,
@@ -219,7 +221,13 @@ impl Pop3Handler {
         let expire = self.expire().await?;
         let limits = self.limits().await;
         let basis = service.quotas.before_listing(account);
-        let listed = list_mailbox(&*service.store, account, self.take_view()).await;
+        let listed = list_mailbox(
+            &*service.store,
+            Some(&service.trash),
+            account,
+            self.take_view(),
+        )
+        .await;
         let entries = listed.map_err(|error| {
             self.store_failed(&error);
             MaildropRefusal::TryLater
@@ -386,7 +394,12 @@ impl Pop3Handler {
         let timeout = Timeout(self.service.options.reply_timeout);
         let store = &*self.service.store;
         let removed = match self.listed_imports.note_removal(store, user.id, &ids).await {
-            Ok(()) => store.remove(user.id, ids.clone(), timeout).await,
+            Ok(()) => {
+                self.service
+                    .trash
+                    .remove(user.id, ids.clone(), timeout)
+                    .await
+            }
             Err(error) => Err(error),
         };
         if let Some(listed_sizes) = &mut self.listed_sizes {

@@ -35,6 +35,7 @@ use crate::policy::rate_limits::{RateLimits, RateOptions};
 use crate::policy::retention::{
     Days, RetentionLimits, RetentionMode, RetentionOptions, RetentionWorker,
 };
+use crate::policy::trash::TrashPolicy;
 use crate::pop3::{MaildropLock, Pop3Options, Pop3Service};
 use crate::relays::{Proxies, Relays};
 use crate::smtp::{SmtpOptions, SmtpService};
@@ -174,7 +175,14 @@ impl Services {
                 own,
             )));
         }
+        let trusted_clock = retention_worker.trusted_clock().clone();
+        let trash = Arc::new(TrashPolicy::new(
+            store.clone(),
+            clock.clone(),
+            trusted_clock,
+        ));
         let administration = Administration {
+            trash: trash.clone(),
             acting_user: None,
             inbound: inbound.clone(),
             store: store.clone(),
@@ -270,6 +278,7 @@ impl Services {
             old_mailboxes: old_mailboxes.clone(),
             session_counter: Arc::default(),
             options: options.pop3,
+            trash,
         });
         let admin_logins = AdminLogins::new(
             store.clone(),

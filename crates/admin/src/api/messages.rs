@@ -153,6 +153,8 @@ pub struct MessageMailbox {
     pub address: Option<String>,
     #[serde(rename = "listed")]
     pub is_there: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub in_trash: bool,
 }
 
 /// An event of the message trace; `event` is its type.

@@ -46,6 +46,7 @@ pub mod status;
 pub mod store;
 pub mod tokens;
 pub mod traffic;
+pub mod trash;
 pub mod vacation;
 
 pub(crate) mod bound;

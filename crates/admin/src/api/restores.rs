@@ -37,6 +37,9 @@ pub struct RestoreRequestInfo {
     /// Whether the mail of a removed account with the same address is wanted.
     #[serde(default)]
     pub from_removed_account: bool,
+    /// Whether the messages in the trash of the backup count, too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub with_trash: bool,
     /// Whether nothing is changed.
     #[serde(default)]
     pub dry_run: bool,

@@ -7,6 +7,7 @@ use utoipa::ToSchema;
 
 use super::cluster::DiskInfo;
 use super::jobs::JobRun;
+use super::trash::TrashSize;
 use super::{Endpoint, List, Verb};
 
 pub const SHOW: Endpoint<(), (), Json<StatusInfo>> =
@@ -38,6 +39,9 @@ pub struct StatusInfo {
     pub counts: Option<ServerCounts>,
     /// Free bytes on the disk of the data folder; null if the mail is not stored there.
     pub free_disk_bytes: Option<u64>,
+    /// For how long removed messages are kept; absent if the trash was never on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trash_days: Option<u16>,
     /// Bytes that the keyspace takes on all Cassandra nodes that have answered, with all replicas;
     /// null on one machine.
     #[serde(default)]
@@ -102,6 +106,9 @@ pub struct ServerCounts {
     pub messages: Option<u64>,
     /// The size of these messages.
     pub bytes: Option<u64>,
+    /// What is in the trash; absent if that was never on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trash: Option<TrashSize>,
 }
 
 /// Something that needs an administrator.

@@ -1,11 +1,13 @@
 //! The pages for a mailbox: its messages, the text and header of one, its source, and removal.
 
+use std::collections::BTreeMap;
+
 use axum::extract::{Path, Query};
 use axum::http::{HeaderValue, header};
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Json, Router};
-use maud::html;
+use maud::{Markup, html};
 
 use super::frame::{Failure, Outcome, Page, PageUser, Submission, Tab, go_to, path, query};
 use super::parts::{
@@ -24,11 +26,11 @@ pub(super) fn routes() -> Router<PageState> {
         .route("/mailboxes/{address}/{id}/raw", get(raw))
 }
 
-fn at(address: &str) -> String {
+pub(super) fn at(address: &str) -> String {
     path(&["mailboxes", address])
 }
 
-fn page_of(address: &str, title: impl Into<String>) -> Page {
+pub(super) fn page_of(address: &str, title: impl Into<String>) -> Page {
     Page::new(Tab::Accounts, title).below(
         at(address),
         format!("Mailbox of {}", readable_name(address)),
@@ -61,18 +63,9 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
     ];
     let mut table = Table::new("Messages, the newest first", columns);
     for message in &messages {
-        let header = |name| {
-            message
-                .headers
-                .get(name)
-                .filter(|text| !text.trim().is_empty())
-        };
-        let subject =
-            header("subject").map_or_else(|| "(no subject)".to_owned(), |text| shortened(text));
+        let (subject, from) = subject_and_author(&message.headers);
         let link =
             html! { a href=(path(&["mailboxes", &address, &message.id])) { bdi { (subject) } } };
-        let from =
-            html! { bdi { (header("from").map(|text| shortened(text)).unwrap_or_default()) } };
         table.selectable_row(
             selection
                 .tick("id", &message.id)
@@ -99,7 +92,11 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
     let restore = user.offer(&restores::RESTORE, at(&address) + "/restore");
     let store = user.get(&store::SHOW, [], &()).await;
     let restore = restore.filter(|_| store.is_ok_and(|store| store.kind == "embedded"));
-    page.aside(button_link(restore, "Restore from a backup"))
+    let buttons = html! {
+        (button_link(Some(at(&address) + "/trash"), "Trash"))
+        (button_link(restore, "Restore from a backup"))
+    };
+    page.aside(buttons)
         .state(format!(
             "{}, {}{of}.",
             count(mailbox.messages, "message"),
@@ -109,6 +106,14 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
             (selection.around(&table.or(empty("No messages.", ""))))
             (list.paging_of(&messages, |message| &message.id))
         })
+}
+
+/// What a list shows of the header of a message.
+pub(super) fn subject_and_author(headers: &BTreeMap<String, String>) -> (String, Markup) {
+    let field = |name| headers.get(name).filter(|text| !text.trim().is_empty());
+    let [subject, from] = ["subject", "from"].map(|name| field(name).map(|text| shortened(text)));
+    let subject = subject.unwrap_or_else(|| "(no subject)".to_owned());
+    (subject, html! { bdi { (from.unwrap_or_default()) } })
 }
 
 async fn one(user: PageUser, Path((address, id)): Path<(String, String)>) -> Outcome {

@@ -28,6 +28,7 @@ mod rules;
 mod search;
 mod sessions;
 mod system;
+mod trash;
 pub(crate) mod users;
 
 use std::net::IpAddr;
@@ -111,6 +112,7 @@ pub(crate) fn with_pages(api: Router, state: PageState) -> Router {
         .merge(rules::routes())
         .merge(imports::routes())
         .merge(mailboxes::routes())
+        .merge(trash::routes())
         .merge(messages::routes())
         .merge(queue::routes())
         .merge(system::routes())

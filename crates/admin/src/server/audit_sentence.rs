@@ -54,6 +54,9 @@ pub(super) fn described(mut entry: AuditEntry) -> AuditEntry {
         None => " (result unknown)",
         Some(400..) => " (failed)",
         Some(_) if entry.problem.is_some() => " (with failures)",
+        Some(_) if entry.new.as_ref().is_some_and(|new| new["dry_run"] == true) => {
+            " (nothing changed)"
+        }
         Some(_) => "",
     };
     entry.sentence = format!("{}{comma} {phrase}{values}{outcome}", entry.actor);
@@ -207,6 +210,10 @@ fn text(name: &str, value: &Value) -> String {
         }
         (Value::Null, _) if is_grant(name) => "all".to_owned(),
         (_, Some(bytes)) if name == "octets" => Size(bytes).to_string(),
+        (_, Some(time)) if ["since", "before"].contains(&name) => {
+            let read = jiff::Timestamp::from_second(time.cast_signed());
+            read.map_or_else(|_| time.to_string(), |time| time.to_string())
+        }
         (Value::Bool(is), _) => if *is { "yes" } else { "no" }.to_owned(),
         (Value::String(text), _) => shortened(text),
         (Value::Array(all), _) if !all.is_empty() => {

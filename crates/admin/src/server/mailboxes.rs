@@ -72,20 +72,7 @@ async fn show(api: Api, call: Call<Address, ()>) -> ApiResult<Json<MailboxInfo>>
 
 async fn list(api: Api, call: Call<Address, Query<MailboxPage>>) -> ApiResult<List<MessageInfo>> {
     let after = optional("after", call.input.after.as_deref())?;
-    let names = call
-        .input
-        .headers
-        .as_deref()
-        .map(header_names)
-        .transpose()?;
-    let limit = match (&names, call.input.limit) {
-        (None, limit) => limit.unwrap_or(1000).clamp(1, MAX_PAGE_SIZE),
-        (Some(_), Some(limit)) if limit > MAX_PAGE_SIZE_WITH_HEADERS => {
-            let text = format!("expected at most {MAX_PAGE_SIZE_WITH_HEADERS} with headers");
-            return Err(Problem::invalid("limit", text));
-        }
-        (Some(_), limit) => limit.unwrap_or(100).max(1),
-    };
+    let (names, limit) = page_size(call.input.headers.as_deref(), call.input.limit)?;
     let (mailboxes, address) = (&api.administration, &call.at);
     let summaries = match call.input.order {
         Some(MessageOrder::Newest) => mailboxes.newest_messages(address, after, limit).await?,
@@ -100,6 +87,23 @@ async fn list(api: Api, call: Call<Address, Query<MailboxPage>>) -> ApiResult<Li
         }
     }
     Ok(List(messages))
+}
+
+/// The requested header fields, and the number of messages on a page with them.
+pub(super) fn page_size(
+    headers: Option<&str>,
+    limit: Option<usize>,
+) -> ApiResult<(Option<Vec<String>>, usize)> {
+    let names = headers.map(header_names).transpose()?;
+    let limit = match (&names, limit) {
+        (None, limit) => limit.unwrap_or(1000).clamp(1, MAX_PAGE_SIZE),
+        (Some(_), Some(limit)) if limit > MAX_PAGE_SIZE_WITH_HEADERS => {
+            let text = format!("expected at most {MAX_PAGE_SIZE_WITH_HEADERS} with headers");
+            return Err(Problem::invalid("limit", text));
+        }
+        (Some(_), limit) => limit.unwrap_or(100).max(1),
+    };
+    Ok((names, limit))
 }
 
 /// Reads names of header fields (RFC 5322 2.2), and returns them in lower case.

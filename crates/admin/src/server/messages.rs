@@ -148,6 +148,7 @@ impl From<MessageLocation> for MessageMailbox {
             account: location.account.to_string(),
             address: location.address.map(|address| address.to_string()),
             is_there: location.is_listed,
+            in_trash: location.is_in_trash,
         }
     }
 }

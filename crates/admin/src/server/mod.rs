@@ -44,6 +44,7 @@ mod sending_limits;
 mod status;
 mod store;
 mod tokens;
+mod trash;
 mod vacation;
 mod zone_file;
 
@@ -99,6 +100,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         caps::serve,
         retention::serve,
         mailboxes::serve,
+        trash::serve,
         imports::serve,
         exports::serve,
         messages::serve,

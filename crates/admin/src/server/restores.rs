@@ -19,9 +19,9 @@ impl From<BackupMessage> for BackupMessageInfo {
             message: saved.summary.into(),
             outcome: match saved.outcome {
                 RestoreOutcome::Restored => RestoreOutcomeInfo::Restored,
-                RestoreOutcome::Present => RestoreOutcomeInfo::Present,
+                RestoreOutcome::Present | RestoreOutcome::Repeated => RestoreOutcomeInfo::Present,
                 RestoreOutcome::RemovedAgain => RestoreOutcomeInfo::RemovedAgain,
-                RestoreOutcome::Damaged => RestoreOutcomeInfo::Damaged,
+                RestoreOutcome::Damaged | RestoreOutcome::Gone => RestoreOutcomeInfo::Damaged,
             },
         }
     }
@@ -41,6 +41,7 @@ async fn restore(
         ids: ids.collect::<ApiResult<_>>()?,
         again: sent.again,
         from_removed_account: sent.from_removed_account,
+        with_trash: sent.with_trash,
         is_dry_run: sent.dry_run,
     };
     let opening = if !sent.is_keyspace {

@@ -20,12 +20,14 @@ pub(super) fn serve(routes: Routes) -> Routes {
 /// Answers also while the store is away, without the figures that it has.
 async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
     let (mut jobs, mut view, mut reports) = (Vec::new(), None, Vec::new());
+    let mut trash_days = None;
     if !matches!(
         api.monitoring.store.health(),
         Health::Unreachable(_) | Health::Poisoned(_)
     ) {
         survey::refresh(&api).await;
         reports = node_reports::of_other_nodes(&api).await.unwrap_or_default();
+        trash_days = api.administration.trash_days().await.unwrap_or_default();
         jobs = all_jobs(&api).await.unwrap_or_default();
         if let Some(queue) = &api.queue {
             view = queue.recent_view().await.ok();
@@ -45,6 +47,7 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
         started_at: api.monitoring.status.started_at.get().copied(),
         counts: survey::counts(&api),
         free_disk_bytes: machine.free_disk_bytes,
+        trash_days,
         fullest_disk: condition.fullest_disk(),
         keyspace_bytes: condition
             .keyspace_bytes

@@ -98,6 +98,7 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
     if is_of_server && may(Scope::ServiceRead) {
         list.items.extend(mail_flow::items(api, &flow));
         list.process();
+        name_trash(api, &mut list.items);
     }
     for (what, checked) in checks {
         if let Err(problem) = checked {
@@ -115,6 +116,23 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
     }
     list.items.sort_by_key(|item| (item.urgency, item.kind));
     list.items
+}
+
+/// Names the trash where disks fill: with it, fetching mail frees no space.
+fn name_trash(api: &Api, items: &mut [AttentionItem]) {
+    let trash = survey::counts(api).and_then(|counts| counts.trash);
+    let Some(trash) = trash.filter(|trash| trash.messages > 0) else {
+        return;
+    };
+    let messages = counted(trash.messages, "message", "messages");
+    for item in items {
+        if matches!(item.kind, Kind::StorageFull | Kind::FillingDisks) {
+            let usual = item.remedy.as_deref().unwrap_or("Free some disk space.");
+            item.remedy = Some(format!(
+                "{usual} The trash keeps {messages}; to delete them: cassmail trash empty --all"
+            ));
+        }
+    }
 }
 
 /// The entries of a queue that are not held, from this class of age on.

@@ -24,6 +24,9 @@ const MAX_COST_OF_CALL: usize = 200;
 /// network one after the other.
 const SERIAL_COST_IN_CLUSTER: usize = 20;
 
+/// This many messages in the trash cost as much as an account.
+const TRASHED_PER_ACCOUNT: usize = 50;
+
 /// Maximum number of queue entries that a call lists for its own survey.
 const MAX_LISTED_BY_CALL: usize = 1000;
 
@@ -106,7 +109,7 @@ pub(super) fn is_due(api: &Api) -> bool {
 }
 
 /// Starts a survey in the background, however recent the last one is.
-pub(super) fn recount_now(api: &Api) {
+pub(crate) fn recount_now(api: &Api) {
     api.monitoring.status.survey.lock().rests_until = None;
     api.monitoring.status.survey_wanted.notify_one();
 }
@@ -200,6 +203,7 @@ async fn make(api: &Api, max_cost: Option<usize>) -> ApiResult<Option<Survey>> {
         api,
         max_cost,
         survey: Survey::default(),
+        trash: None,
         usage: (!api.is_in_cluster()).then(Usage::default),
     };
     walk.survey.counts.counted_at = api.now();
@@ -213,6 +217,7 @@ async fn make(api: &Api, max_cost: Option<usize>) -> ApiResult<Option<Survey>> {
     walk.survey.counts.domains = domains.len() as u64;
     walk.survey.counts.messages = walk.usage.map(|usage| usage.messages);
     walk.survey.counts.bytes = walk.usage.map(|usage| usage.octets);
+    walk.survey.counts.trash = walk.trash.map(Into::into);
     Ok(walk.is_affordable().then_some(walk.survey))
 }
 
@@ -222,6 +227,7 @@ struct Walk<'a> {
     max_cost: Option<usize>,
     survey: Survey,
     usage: Option<Usage>,
+    trash: Option<Usage>,
 }
 
 impl Walk<'_> {
@@ -272,7 +278,10 @@ impl Walk<'_> {
             );
         }
         while self.is_affordable() && !walk.is_done() {
-            for (address, found) in administration.survey_accounts(domain, &mut walk).await? {
+            // A trash that reaches this limit makes the survey too costly.
+            let limit = self.max_cost.map(|max| max * TRASHED_PER_ACCOUNT);
+            let next = administration.survey_accounts(domain, &mut walk, limit);
+            for (address, found) in next.await? {
                 self.account(address, found);
             }
             tokio::task::yield_now().await;
@@ -287,6 +296,11 @@ impl Walk<'_> {
             .usage
             .zip(found.usage)
             .map(|(sum, more)| sum.plus(more));
+        if let Some(trash) = found.trash {
+            self.trash = Some(self.trash.unwrap_or_default().plus(trash));
+            self.survey.cost +=
+                usize::try_from(trash.messages).unwrap_or(usize::MAX) / TRASHED_PER_ACCOUNT;
+        }
         if found.is_full {
             self.add(Kind::FullMailboxes, Finding::IsFull(address.clone()));
         }

@@ -83,6 +83,14 @@ domain  mail:read       GET    /v1/mailboxes/BOB/messages/ID/headers
 domain  mail:read       GET    /v1/mailboxes/BOB/messages/ID/raw
 domain  mail:write      DELETE /v1/mailboxes/BOB/messages/ID
 domain  mail:write      POST   /v1/mailboxes/BOB/remove {"ids":[]}
+domain  mail:read       GET    /v1/mailboxes/BOB/trash
+domain  mail:read       GET    /v1/mailboxes/BOB/trash/size
+domain  mail:write      POST   /v1/mailboxes/BOB/trash/restore {"since":0}
+domain  mail:write      POST   /v1/mailboxes/BOB/trash/empty {}
+service mail:read       GET    /v1/trash/size
+service mail:write      POST   /v1/trash/empty {}
+service service:read    GET    /v1/trash
+service service:write   PUT    /v1/trash {"days":14}
 domain  accounts:write  DELETE /v1/accounts/BOB
 service service:write   POST   /v1/store/backup {"folder":"/b"}
 service service:write   POST   /v1/store/check

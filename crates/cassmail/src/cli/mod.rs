@@ -20,6 +20,7 @@ mod search;
 mod server;
 mod status;
 mod store_name;
+mod trash;
 
 use std::num::NonZeroU32;
 use std::path::PathBuf;
@@ -49,6 +50,7 @@ pub(crate) use search::{AccountFilterArgs, AccountOrder, BulkCommand, SearchArgs
 pub(crate) use server::{BanCommand, CertificateCommand, NodeCommand, SessionCommand, Shell};
 pub(crate) use status::{StatusArgs, TrafficArgs, TrafficPeriod};
 pub(crate) use store_name::StoreName;
+pub(crate) use trash::TrashCommand;
 
 /// The hidden command that runs `commands/owner_process.rs`. Completion scripts list it, so its
 /// name begins like that of no other command.
@@ -91,6 +93,9 @@ pub(crate) enum Command {
     /// List, show and remove messages of a mailbox
     #[command(subcommand)]
     Mailbox(MailboxCommand),
+    /// Keep mail for some days after its owner has removed it, and give it back
+    #[command(subcommand)]
+    Trash(TrashCommand),
     /// Manage administrators of the HTTP API and the web pages
     #[command(subcommand)]
     Admin(AdminCommand),

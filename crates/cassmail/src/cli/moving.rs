@@ -111,6 +111,7 @@ pub(crate) enum ReusedIds {
 
 /// Messages of a backup.
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "switches of a command")]
 pub(crate) struct RestoreArgs {
     /// Address of the account
     pub(crate) address: String,
@@ -130,6 +131,9 @@ pub(crate) struct RestoreArgs {
     /// Restore the mail of a removed account that had this address
     #[arg(long)]
     pub(crate) from_removed_account: bool,
+    /// Also restore the messages in the trash of the backup
+    #[arg(long)]
+    pub(crate) with_trash: bool,
 }
 
 /// A comparison with the old server.

@@ -217,6 +217,12 @@ fn print_report(copied: &CopyReport, pass: Option<Pass>) -> Outcome {
         )),
         None => {}
     }
+    if copied.trashed > 0 {
+        print::remark(format!(
+            "the trash stays in the source, with {}; keep that store for as long as you need them",
+            print::count(copied.trashed, "message", "messages")
+        ));
+    }
     match copied.faults.len() {
         0 if pass == Some(Pass::First) => {
             print::data(

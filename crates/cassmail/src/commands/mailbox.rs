@@ -38,10 +38,10 @@ use super::quota::print_bars;
 use crate::cli::MailboxCommand;
 
 /// Number of messages in one request of a listing.
-const PAGE_SIZE: usize = 10_000;
+pub(super) const PAGE_SIZE: usize = 10_000;
 
 /// Number of messages in one request of a listing with header fields.
-const PAGE_SIZE_WITH_HEADERS: usize = 200;
+pub(super) const PAGE_SIZE_WITH_HEADERS: usize = 200;
 
 /// Runs a `mailbox` command.
 pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCommand) -> Outcome {

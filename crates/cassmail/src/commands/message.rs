@@ -130,7 +130,12 @@ async fn show_message(client: &Client, id: MessageId, asked: &TraceArgs) -> Outc
     for place in &message.places {
         let whose = place.address.as_ref().unwrap_or(&place.account);
         let is = if place.is_there { "is" } else { "is not" };
-        print::data(format!("now {is} in the mailbox of {whose}"));
+        let trash = if place.in_trash {
+            ", but in its trash"
+        } else {
+            ""
+        };
+        print::data(format!("now {is} in the mailbox of {whose}{trash}"));
     }
     Ok(())
 }

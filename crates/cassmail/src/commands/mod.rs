@@ -36,3 +36,4 @@ pub(crate) mod setup;
 mod sizes;
 pub(crate) mod status;
 pub(crate) mod store;
+pub(crate) mod trash;

@@ -36,6 +36,11 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
         ("accounts", counts.map(|it| number(it.accounts))),
         ("messages", counts.and_then(|it| it.messages).map(number)),
         ("stored mail", counts.and_then(|it| it.bytes).map(size)),
+        (
+            "trash",
+            counts.and_then(|it| it.trash).map(super::trash::amount),
+        ),
+        ("trash days", status.trash_days.map(|days| days.to_string())),
         ("counted", counts.map(|it| moment(it.counted_at))),
         ("free disk", status.free_disk_bytes.map(size)),
         ("keyspace", status.keyspace_bytes.map(size)),

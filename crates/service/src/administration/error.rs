@@ -63,6 +63,9 @@ pub enum AdministrationError {
         "message {1} does not exist in the mailbox of {0}; list all with: cassmail mailbox list {0}"
     )]
     NoSuchMessage(Address, MessageId),
+    /// The trash of this account has no such message.
+    #[error("message {1} is not in the trash of {0}, or no longer")]
+    NotInTrash(Address, MessageId),
     /// A message with the same unique ID and time was imported before, and has another text.
     #[error(
         "the mailbox of {0} has another message with the unique ID {1} already; nothing was changed"

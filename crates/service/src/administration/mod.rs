@@ -34,6 +34,7 @@ use crate::login::password::Passwords;
 use crate::old_server::OldServerTable;
 use crate::policy::quota::Quotas;
 use crate::policy::rate_limits::RateOptions;
+use crate::policy::trash::TrashPolicy;
 use crate::relays::Relays;
 use crate::trace_recorder::TraceRecorder;
 
@@ -49,6 +50,7 @@ pub struct Administration {
     pub(crate) directory: Directory,
     pub(crate) passwords: Arc<Passwords>,
     pub(crate) quotas: Arc<Quotas>,
+    pub(crate) trash: Arc<TrashPolicy>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) recorder: Option<Arc<TraceRecorder>>,
     pub(crate) relays: Arc<Relays>,

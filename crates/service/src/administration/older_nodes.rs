@@ -27,6 +27,7 @@ pub(super) enum NewerSetting {
     Caps,
     SelfService,
     MtaSts,
+    Trash,
 }
 
 impl NewerSetting {
@@ -49,6 +50,7 @@ impl NewerSetting {
             Self::Caps => "the caps of a domain",
             Self::SelfService => "the self-service setting of a domain",
             Self::MtaSts => "the MTA-STS policy of a domain",
+            Self::Trash => "the trash",
         }
     }
 
@@ -71,6 +73,7 @@ impl NewerSetting {
             Self::InboundRules => Some(Feature::InboundRules),
             Self::Caps => Some(Feature::CapsAndSecondFactors),
             Self::SelfService | Self::MtaSts => Some(Feature::PublicPort),
+            Self::Trash => Some(Feature::Trash),
         }
     }
 }

@@ -9,6 +9,7 @@
 
 mod collisions;
 mod from_server;
+mod from_trash;
 mod inventory;
 mod matching;
 mod order;
@@ -38,6 +39,7 @@ use crate::policy::quota::QuotaUsage;
 use crate::policy::retention::RetentionWorker;
 
 pub use from_server::{ImportSink, ServerImport, unique_ids};
+pub use from_trash::{TrashRestore, TrashRestoreReport};
 use inventory::{Inventory, stored_header};
 pub use order::ImportOrder;
 pub(crate) use removals::{ListedImports, list_mailbox};

@@ -13,6 +13,8 @@ use cassmail_store::sets::{
 };
 use cassmail_store::{ErrorKind, MailboxView, Reason, Store, StoreResult, Timeout};
 
+use crate::policy::trash::TrashPolicy;
+
 /// How long a listing waits for the removal of messages that have come back.
 const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_secs(5));
 
@@ -51,6 +53,7 @@ impl ListedImports {
 /// before. The additional cost is in proportion to the imported messages that it has.
 pub(crate) async fn list_mailbox(
     store: &dyn Store,
+    trash: Option<&TrashPolicy>,
     account: AccountId,
     view: MailboxView,
 ) -> StoreResult<Vec<MaildropEntry>> {
@@ -65,8 +68,11 @@ pub(crate) async fn list_mailbox(
     let returned = entries.extract_if(.., was_removed);
     let returned: Vec<_> = returned.map(|entry| entry.id).collect();
     if !returned.is_empty() {
-        // If this fails, the next listing tries again.
-        let _ = store.remove(account, returned, REMOVAL_TIMEOUT).await;
+        // Their owner may be removing them right now. If this fails, the next listing tries again.
+        let _ = match trash {
+            Some(trash) => trash.remove(account, returned, REMOVAL_TIMEOUT).await,
+            None => store.remove(account, returned, REMOVAL_TIMEOUT).await,
+        };
     }
     hide_second_copies(&mut entries);
     Ok(entries)

@@ -3,14 +3,17 @@
 //! A restored message is imported as new mail. Its unique ID is a new one, so that mail programs
 //! fetch it, and is derived from the previous one, so that a restore from any backup finds it.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl, UnixTime};
 use cassmail_store::directory::AddressEntry;
 use cassmail_store::sets::{ImportDigest, ImportedMessages};
-use cassmail_store::{ErrorKind, MailboxView, Store};
+use cassmail_store::trash::trash_pages;
+use cassmail_store::{BodyReader, ErrorKind, MailboxView, Store, StoreFuture};
+use futures_util::TryStreamExt as _;
 use futures_util::future::try_join_all;
 
+use super::removals::digest;
 use super::{Importer, list_mailbox};
 use crate::administration::mail::MessageSummary;
 use crate::administration::{AdminResult, AdministrationError};
@@ -20,6 +23,7 @@ const MAX_CONCURRENT_COMMITS: usize = 16;
 
 /// Which messages of a backup are restored.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "switches of a command")]
 pub struct RestoreRequest {
     /// Their IDs; without any, all that the mailbox does not have.
     pub ids: Vec<MessageId>,
@@ -27,6 +31,8 @@ pub struct RestoreRequest {
     pub again: bool,
     /// Whether the mail of a removed account with the same address is wanted.
     pub from_removed_account: bool,
+    /// Whether the messages in the trash of the backup count, too.
+    pub with_trash: bool,
     /// Whether nothing is changed.
     pub is_dry_run: bool,
 }
@@ -51,6 +57,10 @@ pub enum RestoreOutcome {
     RemovedAgain,
     /// The backup cannot read it.
     Damaged,
+    /// It was deleted from the source meanwhile.
+    Gone,
+    /// The source has an earlier copy of it, which decides.
+    Repeated,
 }
 
 impl Importer {
@@ -63,21 +73,53 @@ impl Importer {
         request: &RestoreRequest,
     ) -> AdminResult<Vec<BackupMessage>> {
         let account = self.account_in(backup, address, request).await?;
-        let saved = selected(
-            list_mailbox(backup, account, MailboxView::default()).await?,
-            &request.ids,
-        )?;
+        let mut saved = list_mailbox(backup, None, account, MailboxView::default()).await?;
+        let mut trashed = HashMap::new();
+        if request.with_trash {
+            for entry in trash_pages(backup, account).try_concat().await? {
+                trashed.insert(entry.key.id, entry.key);
+                saved.push(entry.message);
+            }
+            saved.sort_by_key(|entry| entry.id);
+        }
+        let saved = selected(saved, &request.ids)?;
+        let open = |place: usize| match trashed.get(&saved[place].id) {
+            Some(&key) => backup.open_trashed(account, key),
+            None => backup.open(account, saved[place].id),
+        };
+        let outcomes = self.restore_from(address, &saved, &open, request).await?;
+        let message = |(entry, outcome)| BackupMessage {
+            summary: MessageSummary::of(entry),
+            outcome,
+        };
+        Ok(saved.iter().zip(outcomes).map(message).collect())
+    }
+
+    /// Restores those of these messages that the mailbox does not have. `open` takes their places.
+    pub(super) async fn restore_from<'a>(
+        &self,
+        address: &Address,
+        saved: &[MaildropEntry],
+        open: &(dyn Fn(usize) -> StoreFuture<'a, Box<dyn BodyReader>> + Sync),
+        request: &RestoreRequest,
+    ) -> AdminResult<Vec<RestoreOutcome>> {
+        // In this order, a copy that another restore makes meanwhile does not look like a removed
+        // one.
+        let (mut imported, _) = self.record_imported(address, &[]).await?;
         let (_, entries) = self.administration.contents(address).await?;
-        let (imported, _) = self.record_imported(address, &entries).await?;
+        imported.extend(entries.iter().chain(saved).filter_map(digest));
         let listed: HashSet<_> = entries.iter().map(MaildropEntry::uidl).collect();
-        let (mut messages, mut missing) = (Vec::new(), Vec::new());
+        let (mut outcomes, mut missing, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
         for (place, entry) in saved.iter().enumerate() {
-            let (outcome, unique_id) = decide(entry, &listed, &imported, request.again);
+            let (mut outcome, unique_id) = decide(entry, &listed, &imported, request.again);
+            // A message and its earlier copies all lead to the same unique ID.
+            if !seen.insert(unique_id.clone()) {
+                outcome = RestoreOutcome::Repeated;
+            }
             if outcome == RestoreOutcome::Restored && !request.is_dry_run {
                 missing.push((place, unique_id));
             }
-            let summary = MessageSummary::of(entry);
-            messages.push(BackupMessage { summary, outcome });
+            outcomes.push(outcome);
         }
         let now = self.administration.clock.wall().as_micros();
         for group in missing.chunks(MAX_CONCURRENT_COMMITS) {
@@ -85,16 +127,16 @@ impl Importer {
             for (place, unique_id) in group {
                 // Each has a time of its own, so that they keep their order.
                 let received_at = UnixTime::from_micros(now + *place as u64);
-                let saved = (backup, account, &saved[*place]);
+                let saved = (open(*place), &saved[*place]);
                 copies.push(self.copy(saved, address, unique_id.clone(), received_at));
             }
             for ((place, _), outcome) in group.iter().zip(try_join_all(copies).await?) {
-                messages[*place].outcome = outcome;
+                outcomes[*place] = outcome;
             }
         }
         let (_, entries) = self.administration.contents(address).await?;
         self.record_imported(address, &entries).await?;
-        Ok(messages)
+        Ok(outcomes)
     }
 
     /// The account in the backup: the same one under any address, or else, on request, a
@@ -126,13 +168,13 @@ impl Importer {
 
     async fn copy(
         &self,
-        (backup, account, entry): (&dyn Store, AccountId, &MaildropEntry),
+        (open, entry): (StoreFuture<'_, Box<dyn BodyReader>>, &MaildropEntry),
         address: &Address,
         unique_id: Uidl,
         received_at: UnixTime,
     ) -> AdminResult<RestoreOutcome> {
         let copied: AdminResult<()> = async {
-            let mut body = backup.open(account, entry.id).await?;
+            let mut body = open.await?;
             let mut message = self.message(address, unique_id, received_at).await?;
             message.surrogate_size = entry.surrogate_size.map(SurrogateSize::octets);
             while let Some(piece) = body.next().await? {
@@ -144,6 +186,9 @@ impl Importer {
         match copied {
             Err(AdministrationError::Store(error)) if error.kind() == ErrorKind::Corrupt => {
                 Ok(RestoreOutcome::Damaged)
+            }
+            Err(AdministrationError::Store(error)) if error.kind() == ErrorKind::Missing => {
+                Ok(RestoreOutcome::Gone)
             }
             copied => copied.map(|()| RestoreOutcome::Restored),
         }

@@ -8,3 +8,4 @@ pub(crate) mod quota;
 pub(crate) mod rate_limits;
 pub(crate) mod retention;
 pub(crate) mod session_count;
+pub(crate) mod trash;

@@ -214,6 +214,8 @@ fn letters() -> [String; 2] {
 
 /// Puts messages into bob's mailbox without SMTP, whose faults have their own test.
 async fn fill(node: &TestNode, letters: &[String]) {
+    // A server reads this before its first session.
+    node.administration.trash_days().await.unwrap();
     let account = node.directory.account(&address("bob@here.example")).await;
     let account = account.unwrap().unwrap();
     let minter = IdMinter::new(NodeId::from_random(9));

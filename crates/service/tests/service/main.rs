@@ -41,3 +41,4 @@ mod smtp;
 mod spellings;
 mod submission;
 mod test_dns;
+mod trash;

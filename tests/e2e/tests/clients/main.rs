@@ -26,3 +26,4 @@ mod queue;
 mod refusals;
 mod senders;
 mod skip;
+mod trash;

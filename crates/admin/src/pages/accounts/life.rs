@@ -1,7 +1,7 @@
 //! Creates, disables, renames and removes an account.
 
 use axum::Json;
-use axum::extract::Path;
+use axum::extract::{Path, Query};
 use cassmail_store::directory::AccountState;
 use maud::html;
 
@@ -10,6 +10,7 @@ use super::{page_of, read};
 use crate::api::accounts::{self, LoginsChange, NewAccount, NewState, Renaming};
 use crate::api::imports::{self, ImportEnd};
 use crate::api::overviews;
+use crate::api::trash::{self, TrashFilter};
 use crate::pages::domains::no_domain;
 use crate::pages::frame::{Outcome, Page, PageUser, Submission, Tab, go_to, query};
 use crate::pages::parts::{
@@ -146,6 +147,8 @@ pub(super) async fn remove_form(user: PageUser, Path(address): Path<String>) -> 
         .iter()
         .filter(|one| one.is_only_target)
         .collect();
+    let all = Query(TrashFilter::default());
+    let trashed = user.get(&trash::SIZE, [&address], &all).await;
     let lost = html! {
         @match &shown.row.account.used {
             Some(used) if used.messages == 0 => "Its mailbox is empty.",
@@ -153,6 +156,11 @@ pub(super) async fn remove_form(user: PageUser, Path(address): Path<String>) -> 
                 "This removes " (count(used.messages, "message")) ", " (size(used.octets)) "."
             }
             None => "This removes all its mail.",
+        }
+        @match trashed.map(|trash| trash.messages) {
+            Ok(0) => {}
+            Ok(messages) => { " Its trash goes, too, with " (count(messages, "message")) "." }
+            Err(_) => " Any mail in its trash goes, too.",
         }
         @if !lone.is_empty() {
             " Mail for " (count(lone.len(), "alias")) " will reach nobody: "

@@ -146,7 +146,7 @@ pub(super) async fn remove_form(user: PageUser, Path(name): Path<String>) -> Out
                 count(usage.used.messages, "message"),
                 size(usage.used.octets)
             );
-            lost = format!("This removes {content}, with {mail}. {lost}");
+            lost = format!("This removes {content}, with {mail}. Any trash goes, too. {lost}");
             confirmation.push_str(" with all its accounts and their mail for good");
             form = form.hidden(WITH_CONTENT, &content);
         }

@@ -181,6 +181,12 @@ fn places(user: &PageUser, trace: &MessageTrace) -> Markup {
                 &path(&["mailboxes", address, &trace.id]),
                 "stored",
             )
+        } else if place.in_trash {
+            link_if(
+                user.may(&mailboxes::LIST),
+                &path(&["mailboxes", address, "trash"]),
+                "in the trash",
+            )
         } else {
             html! { "removed" }
         };

@@ -98,6 +98,10 @@ fn numbers(status: &StatusInfo) -> Markup {
             "Stored mail",
             counts.and_then(|counts| counts.bytes).map(size),
         ),
+        (
+            "In the trash",
+            counts.and_then(|counts| Some(size(counts.trash?.octets))),
+        ),
         ("In Cassandra", status.keyspace_bytes.map(size)),
         ("Disk free", status.free_disk_bytes.map(size)),
         ("In the queue", status.queued.map(number)),

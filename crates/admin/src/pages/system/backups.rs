@@ -74,6 +74,7 @@ pub(super) async fn restore(Path(address): Path<String>, sent: Submission) -> Ou
         ids: Vec::new(),
         again: false,
         from_removed_account: false,
+        with_trash: false,
         dry_run: sent.form.is_set("check"),
     });
     let restored = sent.change(&restores::RESTORE, [], &request).await;

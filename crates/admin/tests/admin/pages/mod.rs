@@ -24,6 +24,7 @@ mod second_steps;
 mod sessions;
 mod sizes;
 mod system;
+mod trash;
 mod users;
 mod wrong_fields;
 

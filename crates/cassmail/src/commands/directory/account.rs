@@ -23,6 +23,7 @@ use crate::commands::import::secret::{PasswordValue, typed};
 use crate::commands::inbound;
 use crate::commands::output::{only_if, prefixed, print_json, print_list};
 use crate::commands::password::PasswordSource;
+use crate::commands::trash::trash_clause;
 use crate::commands::{account_export, import, quota, retention};
 
 /// Prints an account after a change. Errors are ignored, since the change has been made.
@@ -125,7 +126,8 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
             if !yes && can_ask() {
                 let mailbox = call(client, &mailboxes::SHOW, [&address], &()).await?;
                 let messages = print::count(mailbox.messages, "message", "messages");
-                confirm_removal(&format!("{address} and {messages}"))?;
+                let trash = trash_clause(client, Some(&address)).await;
+                confirm_removal(&format!("{address} and {messages}{trash}"))?;
             }
             call(client, &accounts::REMOVE, [&address], &()).await?;
             warnings::of_removed(client, &address).await;

@@ -16,6 +16,7 @@ use crate::cli;
 use crate::commands::api::{all_domains, call, refused};
 use crate::commands::confirm::{can_ask, confirm_effects, confirm_removal};
 use crate::commands::output::{only_if, prefixed, print_json};
+use crate::commands::trash::trash_clause;
 use crate::commands::{dns, inbound, quota, retention};
 
 /// Runs a `domain` command.
@@ -145,7 +146,8 @@ async fn purge_domain(client: &Client, name: &str, yes: bool) -> Outcome {
         let usage = call(client, &domains::SHOW_USAGE, [name], &()).await?;
         let addresses = address_counts(usage.accounts, usage.aliases);
         let mail = quota::used(&usage.used);
-        confirm_removal(&format!("{name} with {addresses} ({mail})"))?;
+        let trash = trash_clause(client, None).await;
+        confirm_removal(&format!("{name} with {addresses} ({mail}){trash}"))?;
     }
     let removed = call(client, &domains::PURGE, [name], &()).await?;
     let addresses = address_counts(removed.accounts, removed.aliases);

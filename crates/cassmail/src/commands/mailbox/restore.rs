@@ -27,6 +27,7 @@ pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
         ids: args.ids,
         again: args.again,
         from_removed_account: args.from_removed_account,
+        with_trash: args.with_trash,
         dry_run: args.dry_run,
     });
     let List(saved) = client.ask(&RESTORE, [], request).await.map_err(refused)?;

@@ -397,11 +397,12 @@ impl Setup<'_> {
         }
     }
 
-    /// Prints what the administrator has to add to the DNS. The server runs without it.
+    /// Prints the next steps, above all the records for the DNS. The server runs without them.
     fn show_records(&self) -> Outcome {
         let NewServer {
             domain, hostname, ..
         } = &self.server;
+        print::remark("to keep fetched mail for two weeks: cassmail trash set --days 14");
         print::remark(format!(
             "the DNS needs the address of this machine as {hostname}, and these records; to see \
              what is still missing: cassmail outbound check"

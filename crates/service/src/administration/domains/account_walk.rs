@@ -63,7 +63,7 @@ impl AccountWalk {
     }
 
     /// Reads all accounts.
-    pub(super) async fn finish<T, F: Future<Output = AdminResult<T>>>(
+    pub(crate) async fn finish<T, F: Future<Output = AdminResult<T>>>(
         mut self,
         store: &dyn Store,
         read: impl Fn((Address, AccountId)) -> F + Copy,

@@ -3,7 +3,8 @@
 use cassmail_directory::{Receiver, Resolution};
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_store::directory::{AddressEntry, DomainEntry};
-use cassmail_store::{Records as _, Usage};
+use cassmail_store::trash::{Purge, trash_usage};
+use cassmail_store::{ErrorKind, Records as _, StoreResult, Usage};
 
 use super::AccountWalk;
 use crate::administration::{AdminResult, Administration};
@@ -17,16 +18,30 @@ pub struct AccountSurvey {
     pub awaits_import: bool,
     /// The mail in its mailbox; none if the store does not know that without listing it.
     pub usage: Option<Usage>,
+    /// The mail in its trash. Only a walk counts it, and only if the trash was ever on.
+    pub trash: Option<Usage>,
 }
 
 impl Administration {
-    /// The states of the next accounts of a walk.
+    /// The states of the next accounts of a walk. Of each trash, up to `max_trashed` entries count.
     pub async fn survey_accounts(
         &self,
         domain: &DomainEntry,
         walk: &mut AccountWalk,
+        max_trashed: Option<usize>,
     ) -> AdminResult<Vec<(Address, AccountSurvey)>> {
-        let read = |(address, id)| async move { Ok((address, self.survey(id, domain).await?)) };
+        let has_trash = self.trash.days().await?.is_some();
+        let read = |(address, id)| async move {
+            let mut found = self.survey(id, domain).await?;
+            if has_trash {
+                // One damaged trash must not hide the state of all accounts.
+                found.trash = match self.count_trash(id, max_trashed).await {
+                    Err(error) if error.kind() == ErrorKind::Corrupt => None,
+                    counted => Some(counted?),
+                };
+            }
+            Ok((address, found))
+        };
         walk.step(&*self.store, read).await
     }
 
@@ -57,6 +72,15 @@ impl Administration {
         inbound.map(|on| on.alerts.texts()).unwrap_or_default()
     }
 
+    async fn count_trash(&self, id: AccountId, limit: Option<usize>) -> StoreResult<Usage> {
+        let Some(limit) = limit else {
+            return trash_usage(&*self.store, id, Purge::All).await;
+        };
+        let entries = self.store.list_trash(id, None, limit).await?;
+        let sizes = entries.iter().map(|one| Usage::of_one(one.message.size));
+        Ok(sizes.fold(Usage::default(), Usage::plus))
+    }
+
     async fn survey(&self, id: AccountId, domain: &DomainEntry) -> AdminResult<AccountSurvey> {
         let Some((profile, _)) = self.store.account(id).await? else {
             return Ok(AccountSurvey::default());
@@ -68,6 +92,7 @@ impl Administration {
         };
         Ok(AccountSurvey {
             usage,
+            trash: None,
             is_full: self.quotas.is_full(receiver).await?,
             awaits_import: profile.awaits_import,
         })

@@ -160,12 +160,7 @@ impl Administration {
         tracing::info!(event = event::MAILBOX_READ, user = %address, messages = ids.len());
         let mut found = Vec::new();
         for &id in ids {
-            let read = async { read_header(self.store.open(account, id).await?).await };
-            found.push(match read.await {
-                Ok(header) => decoded_fields(&header.octets, names),
-                Err(error) if error.kind() == ErrorKind::Missing => BTreeMap::new(),
-                Err(error) => return Err(error.into()),
-            });
+            found.push(read_fields(self.store.open(account, id), names).await?);
         }
         Ok(found)
     }
@@ -280,7 +275,13 @@ impl Administration {
     async fn listing(&self, receiver: Receiver) -> AdminResult<Vec<MaildropEntry>> {
         let Receiver { account, quota, .. } = receiver;
         let basis = self.quotas.before_listing(account);
-        let entries = list_mailbox(&*self.store, account, MailboxView::default()).await?;
+        let entries = list_mailbox(
+            &*self.store,
+            Some(&self.trash),
+            account,
+            MailboxView::default(),
+        )
+        .await?;
         let limits = self.quotas.limits(quota);
         self.quotas.listed(account, limits, basis, &entries);
         Ok(entries)
@@ -295,6 +296,18 @@ impl Administration {
         let account: AccountId = id;
         let quota = profile.quota.over(of_domain);
         Ok((profile.address, Receiver::new(account, quota)))
+    }
+}
+
+/// The decoded fields with these names; none if the message is gone.
+pub(super) async fn read_fields(
+    open: StoreFuture<'_, Box<dyn BodyReader>>,
+    names: &[String],
+) -> AdminResult<BTreeMap<String, String>> {
+    match async { read_header(open.await?).await }.await {
+        Ok(header) => Ok(decoded_fields(&header.octets, names)),
+        Err(error) if error.kind() == ErrorKind::Missing => Ok(BTreeMap::new()),
+        Err(error) => Err(error.into()),
     }
 }
 

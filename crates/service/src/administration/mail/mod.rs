@@ -5,6 +5,7 @@ mod live_status;
 mod mailboxes;
 mod queue;
 mod stuck_mail;
+mod trash;
 
 pub use inbound::{
     InboundEntry, InboundStatus, MarkSetting, Marked, RuleAuthor, RulesScope, VacationPeriod,

@@ -16,8 +16,10 @@ use cassmail_store::directory::{AddressEntry, DomainEntry};
 use cassmail_store::traces::{
     EventId, EventKind, ResolvedRecipient, Search, TraceEvent, TraceKey, TraceQuery,
 };
+use cassmail_store::trash::trash_pages;
 use cassmail_store::{Records as _, Store, StoreResult};
 use cassmail_telemetry::{InboundAction, Label as _};
+use futures_util::TryStreamExt as _;
 
 use super::trace_view::TraceView;
 
@@ -92,6 +94,8 @@ pub struct MessageLocation {
     pub address: Option<Address>,
     /// Whether the message is listed there now.
     pub is_listed: bool,
+    /// Whether it is in the trash of the account.
+    pub is_in_trash: bool,
 }
 
 /// A network that is small enough to be searched.
@@ -374,10 +378,18 @@ impl TraceSearch {
     ) -> StoreResult<MessageLocation> {
         let found = self.store.account(account).await?;
         let listed = self.store.list(account).await?;
+        let is_listed = listed.iter().any(|entry| ids.contains(&entry.id));
+        let (mut pages, mut is_in_trash) = (trash_pages(&*self.store, account), false);
+        while !(is_listed || is_in_trash)
+            && let Some(page) = pages.try_next().await?
+        {
+            is_in_trash = page.iter().any(|entry| ids.contains(&entry.key.id));
+        }
         Ok(MessageLocation {
             account,
             address: found.map(|(profile, _)| profile.address),
-            is_listed: listed.iter().any(|entry| ids.contains(&entry.id)),
+            is_listed,
+            is_in_trash,
         })
     }
 

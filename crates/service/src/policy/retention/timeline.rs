@@ -39,6 +39,8 @@ struct Jump {
 pub(super) struct ClockTrust {
     /// No mail that is younger is removed.
     pub(super) min_age: Duration,
+    /// Jumps are remembered for this long, which is at least `min_age`.
+    pub(super) memory: Duration,
     /// How far the clock may be ahead; any time if no mail is removed.
     pub(super) farthest: Option<Duration>,
 }
@@ -111,7 +113,7 @@ impl Timeline {
             None => self.take_back(clock, self.time.saturating_sub(clock)),
         }
         self.time = clock;
-        let (forgotten, _) = self.look_back(trust);
+        let (forgotten, _) = self.look_back(trust.memory);
         self.jumps.drain(..forgotten);
     }
 
@@ -122,17 +124,31 @@ impl Timeline {
         }
     }
 
+    /// The time that has passed since the wall clock showed `then`, without its later jumps.
+    pub(super) fn proven_since(&self, then: UnixTime, trust: &ClockTrust) -> Duration {
+        let mut start = then.as_micros();
+        for jump in self.jumps.iter().filter(|jump| jump.to > then.as_micros()) {
+            let is_unproven_beginning = jump.to.saturating_sub(jump.by) < micros(trust.memory);
+            start = if is_unproven_beginning {
+                jump.to
+            } else {
+                start.saturating_add(jump.by)
+            };
+        }
+        self.time().since(UnixTime::from_micros(start))
+    }
+
     fn proven(&self, trust: &ClockTrust) -> UnixTime {
-        let (_, proven) = self.look_back(trust);
+        let (_, proven) = self.look_back(trust.min_age);
         UnixTime::from_micros(proven)
     }
 
     /// How many jumps do not matter any more, and the time without the others. A jump does not
-    /// matter when the shortest time has passed since, measured without later jumps.
-    fn look_back(&self, trust: &ClockTrust) -> (usize, u64) {
+    /// matter when `age` has passed since, measured without later jumps.
+    fn look_back(&self, age: Duration) -> (usize, u64) {
         let mut proven = self.time;
         for (index, jump) in self.jumps.iter().enumerate().rev() {
-            if proven.saturating_sub(jump.to) >= micros(trust.min_age) {
+            if proven.saturating_sub(jump.to) >= micros(age) {
                 return (index.saturating_add(1), proven);
             }
             proven = proven.saturating_sub(jump.by);
@@ -177,6 +193,7 @@ mod tests {
 
     const CLOCK_TRUST: ClockTrust = ClockTrust {
         min_age: MONTH,
+        memory: MONTH,
         farthest: Some(MONTH),
     };
 

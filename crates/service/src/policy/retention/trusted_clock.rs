@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::lease;
 use super::rule::{RetentionMode, RetentionOptions};
 use super::timeline::{ClockDoubt, ClockTrust, Timeline, Today};
+use crate::policy::trash::{MAX_TRASH_DAYS, duration_of};
 
 /// The name of the record in the store.
 const RECORD_NAME: &str = "clock";
@@ -85,6 +86,7 @@ impl TrustedClock {
             metrics,
             trust: ClockTrust {
                 min_age,
+                memory: min_age.max(duration_of(MAX_TRASH_DAYS)),
                 farthest: removes.then_some(min_age),
             },
             known: Mutex::default(),
@@ -106,6 +108,12 @@ impl TrustedClock {
             }
             None => self.clock.wall(),
         }
+    }
+
+    /// The time that is proven to have passed since the clock showed `then`.
+    pub(super) fn proven_since(&self, then: UnixTime) -> Duration {
+        let since = |known: &ClockState| known.record.timeline.proven_since(then, &self.trust);
+        self.known.lock().as_ref().map(since).unwrap_or_default()
     }
 
     /// Compares the clock with the store, and records the time if that is due.

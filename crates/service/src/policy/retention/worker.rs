@@ -1,4 +1,4 @@
-//! The worker that removes old mail by the retention rules.
+//! The worker that removes old mail by the retention rules, and purges the trash.
 //!
 //! A pass reads all address records page by page. It can end after any page and continue behind it,
 //! on this node or another one. Messages are removed as by QUIT: this can be repeated, and does no
@@ -14,6 +14,7 @@ use cassmail_store::directory::{
     AccountState, AddressEntry, DomainEntry, Profile, Quota, Retention,
 };
 use cassmail_store::traces::RemovedBy;
+use cassmail_store::trash::{Purge, TrashTimes, trash_days};
 use cassmail_store::{Records as _, Store, StoreError, Timeout};
 use cassmail_telemetry::{Metrics, Outcome, chain, event};
 
@@ -73,6 +74,17 @@ pub struct PassReport {
     pub removed: u64,
     /// Accounts for which something failed.
     pub failed: u64,
+}
+
+impl PassReport {
+    /// A failure is logged and left for a later pass.
+    fn count_account(&mut self, user: &Address, done: Result<(), StoreError>) {
+        self.accounts += 1;
+        if let Err(error) = done {
+            self.failed += 1;
+            tracing::warn!(event = event::RETENTION_FAILED, %user, error = %chain(&error));
+        }
+    }
 }
 
 /// How far the latest pass of any node is.
@@ -179,9 +191,9 @@ impl RetentionWorker {
         &self.trusted_clock
     }
 
-    /// The latest pass; none if retention is off, or before the first pass.
+    /// The latest pass; none without retention and trash, or before the first pass.
     pub async fn progress(&self) -> Result<Option<PassProgress>, StoreError> {
-        if self.options.mode == RetentionMode::Off {
+        if self.options.mode == RetentionMode::Off && trash_days(&*self.store).await?.is_none() {
             return Ok(None);
         }
         let lease = RetentionLease::read(&*self.store).await?;
@@ -217,7 +229,8 @@ impl RetentionWorker {
     /// Handles one page. Returns how long to wait before the next step.
     pub async fn step(&self, total: &mut PassReport) -> Result<Duration, StoreError> {
         let checked = self.trusted_clock.check().await?;
-        if self.options.mode == RetentionMode::Off {
+        let has_trash = trash_days(&*self.store).await?.is_some();
+        if self.options.mode == RetentionMode::Off && !has_trash {
             return Ok(CLOCK_CHECK_INTERVAL);
         }
         let lease = RetentionLease::read(&*self.store).await?;
@@ -231,7 +244,8 @@ impl RetentionWorker {
         match lease.next_step(self.node, today.time, self.options.pass_interval) {
             NextStep::Rest(rest) => Ok(rest),
             NextStep::Work(after) => {
-                self.do_page(after, last_pass, today, total).await?;
+                self.do_page(after, last_pass, today, has_trash, total)
+                    .await?;
                 Ok(Duration::ZERO)
             }
         }
@@ -242,6 +256,7 @@ impl RetentionWorker {
         after: Option<Address>,
         last_pass: UnixTime,
         today: Today,
+        has_trash: bool,
         total: &mut PassReport,
     ) -> Result<(), StoreError> {
         let at_work = RetentionLease {
@@ -258,8 +273,11 @@ impl RetentionWorker {
         let last = page.last().map(|(address, _)| address.to_string());
         for (address, entry) in page {
             if let AddressEntry::Account { id, .. } = entry {
-                self.check_account(id, &address, &mut domains, today, total)
-                    .await;
+                let mut done = self.apply_rule(id, &mut domains, today, total).await;
+                if has_trash {
+                    done = done.and(self.purge_trash(id, today).await);
+                }
+                total.count_account(&address, done);
                 self.pause().await;
             }
         }
@@ -320,22 +338,15 @@ impl RetentionWorker {
         Ok(policy)
     }
 
-    /// Handles one account. A failure is logged and left for a later pass.
-    async fn check_account(
-        &self,
-        id: AccountId,
-        address: &Address,
-        domains: &mut DomainPolicies,
-        today: Today,
-        total: &mut PassReport,
-    ) {
-        total.accounts += 1;
-        if let Err(error) = self.apply_rule(id, domains, today, total).await {
-            total.failed += 1;
-            tracing::warn!(
-                event = event::RETENTION_FAILED, user = %address, error = %chain(&error)
-            );
-        }
+    async fn purge_trash(&self, id: AccountId, today: Today) -> Result<(), StoreError> {
+        let is_proven = |times: TrashTimes| {
+            self.trusted_clock.proven_since(times.removed_at)
+                >= times.kept_until.since(times.removed_at)
+        };
+        self.store
+            .purge(id, Purge::Expired(today.time, &is_proven))
+            .await
+            .map(drop)
     }
 
     async fn apply_rule(
@@ -345,6 +356,9 @@ impl RetentionWorker {
         today: Today,
         total: &mut PassReport,
     ) -> Result<(), StoreError> {
+        if self.options.mode == RetentionMode::Off {
+            return Ok(());
+        }
         let Some(found) = self.find(id, domains, ProposedRule::default()).await? else {
             return Ok(());
         };

@@ -154,7 +154,13 @@ mod tests {
         "DELETE mailboxes/*/messages/*",
         "POST mailboxes/*/remove",
         "POST store/restore",
+        "POST mailboxes/*/trash/restore",
+        "POST mailboxes/*/trash/empty",
+        "POST trash/empty",
         "POST queue/actions",
+        // A single item, like a relay. A run sets it once, so that each removal has a known
+        // promise.
+        "PUT trash",
         // They reset what cassmail has found by itself, and finds again while it is true.
         "DELETE limits/accounts/*",
         "DELETE limits/administrators/*",

@@ -1,0 +1,151 @@
+//! `/v1/trash` and the trash of each mailbox: messages that their owners have removed.
+
+use std::collections::BTreeMap;
+
+use axum::Json;
+use axum::extract::Query;
+use cassmail_mail::Address;
+use cassmail_store::Usage;
+use cassmail_store::directory::Scope;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::{Endpoint, List};
+
+pub const SHOW: Endpoint<(), (), Json<TrashSetting>> =
+    Endpoint::get("/v1/trash", Scope::ServiceRead)
+        .summary("Shows for how long messages are kept after their owners have removed them.");
+
+pub const SET: Endpoint<(), Json<NewTrashSetting>, ()> =
+    Endpoint::put("/v1/trash", Scope::ServiceWrite)
+        .summary("Sets for how long messages are kept that are removed from now on.")
+        .audited("set the days of the trash")
+        .changes(&SHOW);
+
+pub const LIST: Endpoint<Address, Query<TrashPage>, List<TrashedMessage>> =
+    Endpoint::get("/v1/mailboxes/{address}/trash", Scope::MailRead)
+        .summary("Lists the trash of a mailbox, the newest messages first.")
+        .audited("listed the trash of {0}")
+        .domain_in_path()
+        .records_reader();
+
+pub const RESTORE: Endpoint<Address, Json<TrashRestoreRequest>, Json<TrashRestored>> =
+    Endpoint::post("/v1/mailboxes/{address}/trash/restore", Scope::MailWrite)
+        .summary("Restores messages of the trash as new mail, unless the mailbox has them.")
+        .audited("restored messages of the trash of {0}")
+        .domain_in_path();
+
+pub const EMPTY: Endpoint<Address, Json<TrashFilter>, Json<TrashSize>> =
+    Endpoint::post("/v1/mailboxes/{address}/trash/empty", Scope::MailWrite)
+        .summary("Deletes messages of the trash of a mailbox permanently.")
+        .audited("emptied the trash of {0}")
+        .domain_in_path();
+
+pub const EMPTY_ALL: Endpoint<(), Json<TrashFilter>, Json<TrashSize>> =
+    Endpoint::post("/v1/trash/empty", Scope::MailWrite)
+        .summary("Deletes messages of the trash of all mailboxes permanently.")
+        .audited("emptied the trash of all mailboxes");
+
+pub const SIZE: Endpoint<Address, Query<TrashFilter>, Json<TrashSize>> =
+    Endpoint::get("/v1/mailboxes/{address}/trash/size", Scope::MailRead)
+        .summary("Counts the trash of a mailbox.")
+        .domain_in_path();
+
+pub const SIZE_OF_ALL: Endpoint<(), Query<TrashFilter>, Json<TrashSize>> =
+    Endpoint::get("/v1/trash/size", Scope::MailRead)
+        .summary("Counts the trash of all mailboxes now, however long that takes.");
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct TrashSetting {
+    /// 0 if the trash is off.
+    pub days: u16,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewTrashSetting {
+    /// Up to 365; 0 turns the trash off.
+    pub days: u16,
+}
+
+/// Which page of a trash.
+#[derive(Default, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct TrashPage {
+    /// The `position` of the last message on the previous page.
+    pub after: Option<String>,
+    /// Default: 1000; with `headers` 100.
+    pub limit: Option<usize>,
+    /// Names of header fields to show, separated by commas, such as `from,subject`. A page then has
+    /// at most 200 messages.
+    pub headers: Option<String>,
+}
+
+/// Times are in seconds since 1970.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct TrashedMessage {
+    pub id: String,
+    pub octets: u64,
+    pub came_at: u64,
+    pub removed_at: u64,
+    pub kept_until: u64,
+    /// The requested header fields that it has, as in the list of a mailbox.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<String, String>,
+    /// For the next page.
+    pub position: String,
+}
+
+/// It needs either `ids` or `since`.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TrashRestoreRequest {
+    /// If one of them is not in the trash, none is restored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ids: Vec<String>,
+    /// All that were removed at this time or later, in seconds since 1970.
+    pub since: Option<u64>,
+    /// Whether nothing is changed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
+}
+
+/// Each message counts once, however often it was restored and removed.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct TrashRestored {
+    /// How many were restored now, or would be without a dry run.
+    pub restored: u64,
+    /// Their size, which the store needs once more.
+    pub octets: u64,
+    /// How many the mailbox has from an earlier restore.
+    pub present: u64,
+    /// The IDs of those whose text is no longer in the trash.
+    pub gone: Vec<String>,
+    /// The IDs of those that cannot be read.
+    pub damaged: Vec<String>,
+}
+
+/// Which messages of a trash.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct TrashFilter {
+    /// Only those that were removed before this time, in seconds since 1970.
+    pub before: Option<u64>,
+    /// Only the message with this ID.
+    pub id: Option<String>,
+}
+
+/// A message of several mailboxes counts for each.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct TrashSize {
+    pub messages: u64,
+    pub octets: u64,
+}
+
+impl From<Usage> for TrashSize {
+    fn from(Usage { messages, octets }: Usage) -> Self {
+        Self { messages, octets }
+    }
+}

@@ -1,0 +1,89 @@
+//! The trash of a mailbox, and the pages that have to name it.
+
+use std::time::Duration;
+
+use cassmail_mail::{AccountId, Clock as _};
+use cassmail_store::trash::TrashTimes;
+use cassmail_store::{Health, Timeout};
+use serde_json::json;
+
+use super::with_accounts;
+use crate::mailboxes::deliver;
+use crate::test_api::TestApi;
+
+const MAILBOX: &str = "/mailboxes/bob%40here.example";
+
+/// Bob has removed two messages; returns the ID of the second.
+async fn with_trash() -> (TestApi, String) {
+    let api = with_accounts().await;
+    api.put("/v1/trash", &json!({ "days": 366 }))
+        .await
+        .problem(422);
+    assert_eq!(
+        api.put("/v1/trash", &json!({ "days": 14 })).await.status,
+        204
+    );
+    deliver(&api, 1, "Subject: first\r\n\r\n").await;
+    let second = deliver(&api, 2, "Subject: <b>second</b>\r\n\r\n").await;
+    let bob = AccountId::of(&"bob@here.example".parse().unwrap(), 1);
+    let ids = api
+        .store
+        .list(bob)
+        .await
+        .unwrap()
+        .iter()
+        .map(|it| it.id)
+        .collect();
+    let (removed_at, days) = (api.clock.wall(), Duration::from_hours(14 * 24));
+    let times = TrashTimes {
+        removed_at,
+        kept_until: removed_at.after(days),
+    };
+    assert_eq!(
+        api.store
+            .trash(bob, ids, times, Timeout(days))
+            .await
+            .unwrap()
+            .count(),
+        2
+    );
+    (api, second.to_string())
+}
+
+#[tokio::test]
+async fn one_message_is_restored_and_then_the_rest() {
+    let (api, second) = with_trash().await;
+    let mut browser = api.alice().await;
+    let mailbox = browser.open(MAILBOX).await;
+    let trash = browser.follow(&mailbox, "Trash").await;
+    trash.shows("<b>second</b>");
+    trash.shows("kept for 14 days");
+    let question = browser
+        .open(&format!("{MAILBOX}/trash/restore?id={second}"))
+        .await;
+    browser.press(&question, "Restore 1", &[]).await.done();
+    browser.open(MAILBOX).await.shows("1 message,");
+    let question = browser.follow(&trash, "Restore all").await;
+    browser
+        .press(&question, "Restore the whole", &[])
+        .await
+        .done();
+    browser.open(MAILBOX).await.shows("2 messages,");
+    let foreign = json!({ "ids": [second] });
+    api.account("eve@here.example").await;
+    api.post("/v1/mailboxes/eve%40here.example/trash/restore", &foreign)
+        .await
+        .problem(404);
+}
+
+#[tokio::test]
+async fn a_full_disk_and_the_removal_of_the_account_name_the_trash() {
+    let (api, _) = with_trash().await;
+    let mut browser = api.alice().await;
+    browser
+        .open("/accounts/bob%40here.example/remove")
+        .await
+        .shows("Its trash goes, too, with 2 messages.");
+    api.script.set_health(Some(Health::Full));
+    browser.open("/").await.shows("The trash keeps 2 messages");
+}

@@ -1,0 +1,59 @@
+//! The arguments of `cassmail trash`.
+
+use clap::{ArgGroup, Subcommand};
+
+/// Commands for the trash.
+#[derive(Debug, Subcommand)]
+pub(crate) enum TrashCommand {
+    /// Set for how long messages are kept that are removed from now on
+    Set {
+        /// Up to 365; 0 turns the trash off
+        #[arg(long, value_name = "N")]
+        days: u16,
+    },
+    /// List the trash of a mailbox, the newest messages first
+    List {
+        /// The address of the account
+        address: String,
+        /// Also show these header fields, such as from,subject
+        #[arg(long, value_name = "NAMES")]
+        headers: Option<String>,
+        /// Print a line of JSON for each message
+        #[arg(long)]
+        json: bool,
+    },
+    /// Restore messages as new mail, unless the mailbox has them from an earlier restore
+    Restore {
+        /// The address of the account
+        address: String,
+        /// The IDs of the messages
+        #[arg(value_name = "ID", required_unless_present = "since")]
+        ids: Vec<String>,
+        /// All that were removed since TIME: a date in UTC (2026-11-27), a time
+        /// (2026-11-27T08:00:00Z) or an age (2h, 3d)
+        #[arg(long, value_name = "TIME", conflicts_with = "ids")]
+        since: Option<String>,
+        /// Only count them
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Delete the messages in the trash permanently
+    #[command(group = ArgGroup::new("whose").required(true))]
+    Empty {
+        /// The address of the account
+        #[arg(group = "whose")]
+        address: Option<String>,
+        /// Of all accounts
+        #[arg(long, group = "whose")]
+        all: bool,
+        /// Only those that were removed before TIME: a date in UTC, a time or an age
+        #[arg(long, value_name = "TIME")]
+        before: Option<String>,
+        /// Only the message with this ID
+        #[arg(long, conflicts_with = "before")]
+        id: Option<String>,
+        /// Do not ask
+        #[arg(long)]
+        yes: bool,
+    },
+}
