@@ -19,7 +19,7 @@ use crate::plan::Plan;
 use crate::server::Server;
 use crate::work::poll::{PollStyle, poll};
 use crate::work::settings::{Subject, observe};
-use crate::work::{MOVING_MAILBOX, queue, records, scrub};
+use crate::work::{MOVING_MAILBOX, queue, records, scrub, trash};
 use crate::world::{World, command_failed};
 
 /// The promise: after this time without faults, waiting mail has a sender again.
@@ -41,6 +41,12 @@ const MAX_GOSSIP_DELAY: Duration = Duration::from_secs(35);
 /// The promise: waiting mail survives this time without any node.
 const MAX_DOWNTIME: Duration = Duration::from_hours(6 * 24);
 
+/// The time after which a scrub deletes the small bodies that the last one has found without a row.
+const SECOND_SCRUB_DELAY: Duration = Duration::from_hours(3);
+
+/// The greatest difference between two wrong clocks.
+const MAX_CLOCK_DIFFERENCE: Duration = Duration::from_hours(2);
+
 /// Cassandra warns of a read that passes more tombstones.
 const MAX_TOMBSTONES: u64 = 1000;
 
@@ -60,6 +66,13 @@ pub(crate) fn check_recovery(world: &mut World, plan: &Plan) -> Verdict {
     world.run.checker().mailboxes.phase = Phase::Healed;
     check_each_data_center_alone(world, plan)?;
     complete_scrub(world, Heal::Nothing)?;
+    if plan.settings.trash_days > 0 {
+        world.suspend_all(SECOND_SCRUB_DELAY);
+        complete_scrub(world, Heal::Nothing)?;
+        world.run.cluster.repair();
+        world.run.checker().mailboxes.phase = Phase::Repaired;
+        check_trash(world, plan, &world.servers()[0])?;
+    }
     let tombstones = world.run.cluster.counters().max_tombstones;
     require(
         tombstones <= MAX_TOMBSTONES,
@@ -258,6 +271,9 @@ fn check_each_data_center_alone(world: &mut World, plan: &Plan) -> Verdict {
             })?;
         }
         check_settings(world, plan, server)?;
+        if plan.settings.trash_days > 0 {
+            check_trash(world, plan, server)?;
+        }
         let stored = world.call(server, async |server| records::read(&server).await)?;
         let stored = stored.map_err(|error| command_failed(&error))?;
         world
@@ -272,6 +288,23 @@ fn check_each_data_center_alone(world: &mut World, plan: &Plan) -> Verdict {
     } else {
         MAX_GOSSIP_DELAY
     })
+}
+
+fn check_trash(world: &mut World, plan: &Plan, server: &Arc<Server>) -> Verdict {
+    let kept_for = Duration::from_hours(24) * u32::from(plan.settings.trash_days);
+    for &mailbox in world.run.mailboxes().iter().chain([&MOVING_MAILBOX]) {
+        let texts = world.call(server, async move |it| {
+            trash::kept_texts(&it, mailbox).await
+        })?;
+        let texts = texts.map_err(|error| command_failed(&error))?;
+        let since = (world.run.now() + MAX_CLOCK_DIFFERENCE).saturating_sub(kept_for);
+        world
+            .run
+            .checker()
+            .mailboxes
+            .check_kept(mailbox, since, &texts)?;
+    }
+    Ok(())
 }
 
 fn check_settings(world: &mut World, plan: &Plan, server: &Arc<Server>) -> Verdict {

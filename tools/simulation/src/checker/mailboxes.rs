@@ -27,6 +27,8 @@ pub(crate) enum Phase {
     Calm,
     /// Also, each data center has everything.
     Healed,
+    /// Also, all replicas have the writes that were never acknowledged.
+    Repaired,
 }
 
 /// What is known of all messages for mailboxes.
@@ -72,7 +74,7 @@ impl Listing {
     /// Whether the listing has to show a change.
     fn follows(&self, change: &Acknowledgement, phase: Phase) -> bool {
         let has_reached = change.is_everywhere || change.data_center == self.data_center;
-        change.at < self.began_at && (has_reached || phase == Phase::Healed)
+        change.at < self.began_at && (has_reached || phase >= Phase::Healed)
     }
 }
 
@@ -86,7 +88,7 @@ impl Entry {
             return false;
         };
         // Another data center may have written the delayed rows, perhaps alone.
-        let is_listed = !may_be_delayed || phase == Phase::Healed;
+        let is_listed = !may_be_delayed || phase >= Phase::Healed;
         let is_kept = self.removal_begun_at.is_none_or(|at| at > listing.ended_at);
         is_listed && is_kept && listing.follows(&reply, phase)
     }
@@ -272,6 +274,32 @@ impl MailboxLedger {
                 )?;
                 unknown -= 1;
             }
+        }
+        Ok(())
+    }
+
+    /// Checks the texts of a mailbox and its trash against the removals from `since` on.
+    pub(crate) fn check_kept(
+        &mut self,
+        name: &str,
+        since: Duration,
+        texts: &BTreeMap<String, String>,
+    ) -> Verdict {
+        let is_repaired = self.phase == Phase::Repaired;
+        for (subject, entry) in &self.mailbox(name).by_subject {
+            let is_due = match entry.acceptance {
+                Acceptance::Accepted { .. } => is_repaired || !entry.removals.is_empty(),
+                Acceptance::ToImport => is_repaired,
+                // Without a 250 the sender still has the message, and the server withdraws it.
+                Acceptance::Unknown | Acceptance::NotStored => false,
+            };
+            let is_promised = is_due && entry.removal_begun_at >= Some(since);
+            let text = entry.unique_id.as_ref().and_then(|id| texts.get(id));
+            require(
+                !is_promised || text.is_some_and(|text| has_text(text, &entry.text)),
+                "until its day, a message is listed or in the trash",
+                || format!("{subject} of {name}"),
+            )?;
         }
         Ok(())
     }

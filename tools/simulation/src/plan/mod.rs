@@ -49,6 +49,7 @@ pub(crate) struct Settings {
     pub(crate) finds_stranded: bool,
     pub(crate) has_retention: bool,
     pub(crate) has_trace: bool,
+    pub(crate) trash_days: u16,
 }
 
 /// Everything about a run that is decided before it begins.
@@ -99,6 +100,7 @@ impl Plan {
                 finds_stranded: is_days || random.percent(50),
                 has_retention: random.percent(30),
                 has_trace: length == Length::Minutes && random.percent(25),
+                trash_days: random.clone().fork().pick(&[0, 0, 1, 30]),
             },
             mailboxes: random.between(2, if length == Length::Hours { 2 } else { 4 }),
             retries_queue: length != Length::Minutes || random.percent(80),
@@ -161,6 +163,7 @@ impl Plan {
                 finds_stranded: true,
                 has_retention: false,
                 has_trace: true,
+                trash_days: 0,
             },
             mailboxes: 0,
             retries_queue: false,

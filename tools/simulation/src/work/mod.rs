@@ -10,6 +10,7 @@ pub(crate) mod queue;
 pub(crate) mod records;
 pub(crate) mod scrub;
 pub(crate) mod settings;
+pub(crate) mod trash;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -160,7 +160,7 @@ impl World {
         }
     }
 
-    fn suspend_all(&mut self, lasting: Duration) {
+    pub(crate) fn suspend_all(&mut self, lasting: Duration) {
         let period = self.run.now()..=self.run.now() + lasting;
         let disturbances = &mut self.run.checker().disturbances;
         disturbances.suspended(&period);

@@ -81,6 +81,8 @@ impl World {
         self.wait_for_servers()?;
         let (server, has_imports) = (self.servers().remove(0), plan.has_imports());
         let created = self.call(&server, async move |server| {
+            let days = server.launch.settings.trash_days;
+            server.services.administration.set_trash_days(days).await?;
             if has_imports {
                 accounts::set_up_move(&server).await?;
             }

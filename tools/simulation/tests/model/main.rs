@@ -43,5 +43,6 @@ mod support;
 mod time;
 mod topology;
 mod traces;
+mod trash;
 mod two_texts;
 mod upgrade;

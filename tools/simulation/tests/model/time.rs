@@ -48,6 +48,11 @@ impl VirtualClock {
         Self { timers, ahead }
     }
 
+    /// Lets time pass as if all machines were suspended, which costs nothing.
+    pub(crate) fn skip(&self, duration: Duration) {
+        self.timers.lock().elapsed += duration;
+    }
+
     async fn run(timers: Weak<Mutex<Timers>>) {
         loop {
             for _ in 0..MAX_YIELDS {
@@ -59,7 +64,7 @@ impl VirtualClock {
             let mut timers = timers.lock();
             while let Some(((end, _), sleeper)) = timers.sleepers.pop_first() {
                 if sleeper.send(()).is_ok() {
-                    timers.elapsed = end;
+                    timers.elapsed = timers.elapsed.max(end);
                     break;
                 }
             }

@@ -1,0 +1,40 @@
+//! Reads what an administrator could give back to the owner of a mailbox.
+
+use std::collections::BTreeMap;
+
+use cassmail_store::directory::AddressEntry;
+use cassmail_store::trash::Trash as _;
+use cassmail_store::{Accounts as _, BodyReader, Maildrops as _, StoreFuture, StoreResult};
+
+use crate::server::Server;
+
+/// The texts that can be read in a mailbox or in its trash, by their unique IDs.
+pub(crate) async fn kept_texts(
+    server: &Server,
+    mailbox: &str,
+) -> StoreResult<BTreeMap<String, String>> {
+    let (store, mut texts) = (&server.store, BTreeMap::new());
+    let entry = store.resolve(mailbox.parse().expect("an address")).await?;
+    let Some(AddressEntry::Account { id, .. }) = entry else {
+        return Ok(texts);
+    };
+    let mut bodies = Vec::new();
+    for message in store.list(id).await? {
+        bodies.push((message.uidl(), store.open(id, message.id)));
+    }
+    for entry in store.list_trash(id, None, usize::MAX).await? {
+        bodies.push((entry.message.uidl(), store.open_trashed(id, entry.key)));
+    }
+    for (unique_id, body) in bodies {
+        texts.extend(read(body).await.map(|text| (unique_id.to_string(), text)));
+    }
+    Ok(texts)
+}
+
+async fn read(open: StoreFuture<'_, Box<dyn BodyReader>>) -> StoreResult<String> {
+    let (mut body, mut text) = (open.await?, Vec::new());
+    while let Some(piece) = body.next().await? {
+        text.extend_from_slice(&piece);
+    }
+    Ok(String::from_utf8_lossy(&text).into_owned())
+}
