@@ -98,8 +98,10 @@ fn backups_have_the_trash_and_copies_its_days(client: &ClientRun<'_>) {
     let [backup, copy] =
         ["backup", "copy"].map(|name| client.home.join(name).display().to_string());
     client.server.administer(&["store", "backup", &backup], "");
-    let run =
-        |line: String| run_successfully(settings::command().args(line.split(' ')), b"").text();
+    let run = |line: String| {
+        let ended = run_successfully(settings::command().args(line.split(' ')), b"");
+        ended.text() + &ended.stderr
+    };
     let copied = run(format!(
         "copy --from embedded:{backup} --to embedded:{copy}"
     ));
