@@ -23,16 +23,18 @@ async fn a_scrub_does_not_read_the_content_of_bodies() {
     let server = TestServer::fresh().await;
     let alice = server.account("alice").await;
     let owners = [alice];
-    let deliveries = (0..MAILS).map(|_| server.deliver(&owners, noise(1_000_000)));
-    let delivered = stream::iter(deliveries).buffer_unordered(4).count().await;
-    assert_eq!(delivered, MAILS);
     let session = server.keyspace.session().await;
-    let octets = "SELECT id, WRITETIME(d) FROM blob";
-    let refused = session.query_unpaged(octets, ()).await;
-    assert!(refused.is_err(), "the nodes measure nothing");
+    let (octets, mut delivered) = ("SELECT id, WRITETIME(d) FROM blob", 0);
+    // How much mail it takes until a node refuses this depends on what the node has done before.
+    while session.query_unpaged(octets, ()).await.is_ok() {
+        assert!(delivered < 10 * MAILS, "the nodes measure nothing");
+        let deliveries = (0..MAILS).map(|_| server.deliver(&owners, noise(1_000_000)));
+        delivered += stream::iter(deliveries).buffer_unordered(4).count().await;
+    }
+    assert!(delivered >= MAILS);
     let report = scrub(&server).await;
     assert!(report.is_empty(), "{}", said(&report));
-    let chunks = u64::try_from(MAILS * 8).expect("fits");
+    let chunks = u64::try_from(delivered * 8).expect("fits");
     assert_eq!(report.get(Count::Chunks), chunks);
 }
 
