@@ -24,7 +24,7 @@ const MAX_COST_OF_CALL: usize = 200;
 /// network one after the other.
 const SERIAL_COST_IN_CLUSTER: usize = 20;
 
-/// This many messages in the trash cost as much as an account.
+/// The number of trash entries that count as one account toward [`MAX_COST_OF_CALL`].
 const TRASHED_PER_ACCOUNT: usize = 50;
 
 /// Maximum number of queue entries that a call lists for its own survey.
