@@ -199,6 +199,20 @@ groups:
           summary: "{{ $labels.instance }} gets no new certificate for {{ $value }} of its names"
           runbook: docs/manual/alerts.md#cassmailcertificateorders
 
+      - alert: CassmailClientCertificateEnds
+        expr: (cassmail_tls_client_not_after_seconds{setting!="client_crl"} > 0) - time() < 14 * 86400
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.setting }} of {{ $labels.instance }} expires within 14 days"
+          runbook: docs/manual/alerts.md#cassmailclientcertificateends
+
+      - alert: CassmailRevocationListOverdue
+        expr: (cassmail_tls_client_not_after_seconds{setting="client_crl"} > 0) < time()
+        labels: {severity: ticket}
+        annotations:
+          summary: "a revocation list of {{ $labels.instance }} is overdue"
+          runbook: docs/manual/alerts.md#cassmailrevocationlistoverdue
+
       - alert: CassmailMemory
         expr: min_over_time(process_resident_memory_bytes{job="cassmail"}[1h]) > 1e9
         labels: {severity: ticket}

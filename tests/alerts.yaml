@@ -97,6 +97,37 @@ tests:
               summary: "closed gets no new certificate for 3 of its names"
               runbook: docs/manual/alerts.md#cassmailcertificateorders
 
+  # A certificate warns 14 days before its end, a list only after it, and an unused setting never.
+  - interval: 1m
+    input_series:
+      - series: cassmail_tls_client_not_after_seconds{setting="client_certificate",instance="mx"}
+        values: 1213200x130
+      - series: cassmail_tls_client_not_after_seconds{setting="client_crl",instance="mx"}
+        values: 3600x130
+      - series: cassmail_tls_client_not_after_seconds{setting="client_ca",instance="plain"}
+        values: 0x130
+      - series: cassmail_tls_client_not_after_seconds{setting="client_crl",instance="plain"}
+        values: 0x130
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: CassmailClientCertificateEnds
+      - eval_time: 30m
+        alertname: CassmailRevocationListOverdue
+      - eval_time: 120m
+        alertname: CassmailClientCertificateEnds
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: mx, setting: client_certificate}
+            exp_annotations:
+              summary: "client_certificate of mx expires within 14 days"
+              runbook: docs/manual/alerts.md#cassmailclientcertificateends
+      - eval_time: 120m
+        alertname: CassmailRevocationListOverdue
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: mx, setting: client_crl}
+            exp_annotations:
+              summary: "a revocation list of mx is overdue"
+              runbook: docs/manual/alerts.md#cassmailrevocationlistoverdue
+
   # A few dead servers are usual; when most mail waits, somebody should look.
   - interval: 1m
     input_series:

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::pin::Pin;
 
 use cassmail_mail::Domain;
+use cassmail_outbound::CertificateProbe;
 use cassmail_store::Store;
 use cassmail_telemetry::Metrics;
 
@@ -30,6 +31,11 @@ pub trait ServerControl: Send + Sync {
     /// is from an authority that this machine trusts.
     fn has_valid_certificate(&self, _name: &str) -> bool {
         false
+    }
+
+    /// Connects to a smarthost; returns whether it has asked for the client certificate.
+    fn probe(&self, _probe: CertificateProbe) -> ControlFuture<'_, bool> {
+        Box::pin(async { Err("this process opens no connections".to_owned()) })
     }
 
     /// The first name of each certificate in use that is self-signed.

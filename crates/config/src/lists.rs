@@ -35,6 +35,8 @@ pub(crate) const LISTENERS: TableList = TableList {
         "max_connections_per_minute",
         "bare_newline",
         "starttls",
+        "client_ca",
+        "client_crl",
     ],
     needed: "name, role and addresses",
 };
@@ -48,6 +50,8 @@ pub(crate) const ROUTES: TableList = TableList {
         "password_file",
         "token_file",
         "tls",
+        "client_certificate",
+        "client_key",
         "dkim",
     ],
     needed: "domains and host",

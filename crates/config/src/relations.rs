@@ -197,7 +197,21 @@ fn route_faults(route: &Route) -> impl Iterator<Item = RelationError> {
 /// Errors in the settings of the server at `path`.
 fn server_faults(path: &str, server: &Smarthost) -> impl Iterator<Item = RelationError> {
     let login = has_a_login_or_none(path, server);
-    login.into_iter().chain(sends_no_clear_text(server))
+    let certificate = client_certificate_can_be_sent(server);
+    [login, sends_no_clear_text(server), certificate]
+        .into_iter()
+        .flatten()
+}
+
+fn client_certificate_can_be_sent(server: &Smarthost) -> Option<RelationError> {
+    let (key, expected) = match (&server.client_certificate, &server.client_key) {
+        (Some(_), None) => ("client_key", "the key of client_certificate"),
+        (None, Some(_)) => ("client_certificate", "the certificate of client_key"),
+        (Some(_), _) if server.host.is_none() => ("host", "the server for client_certificate"),
+        (Some(_), _) if server.tls == SmarthostTls::Off => ("tls", "TLS for client_certificate"),
+        _ => return None,
+    };
+    Some(fault(key, format!("expected {expected}, got none")))
 }
 
 fn has_a_login_or_none(path: &str, server: &Smarthost) -> Option<RelationError> {
@@ -476,6 +490,7 @@ fn listeners(loaded: &Loaded) -> Vec<Problem> {
             sockets_are_for_lmtp(listener),
             socket_is_unique(listener, &others),
             proxies_are_networks(listener),
+            clients_can_be_verified(listener),
         ];
         let faults = faults.into_iter().flatten();
         problems.extend(faults.map(|fault| problem_in(loaded, &LISTENERS, index, fault)));
@@ -517,6 +532,20 @@ fn somebody_can_log_in(listener: &Listener, settings: &Settings) -> Option<Relat
         let text = "expected true, since logins on this listener need TLS";
         fault("starttls", text)
     })
+}
+
+fn clients_can_be_verified(listener: &Listener) -> Option<RelationError> {
+    let (key, text) = match (&listener.client_ca, listener.role) {
+        (None, _) if listener.client_crl.is_some() => {
+            ("client_ca", "expected the issuers of client_crl, got none")
+        }
+        (Some(_), Role::Lmtp) => ("client_ca", "expected \"\" for the role lmtp"),
+        (Some(_), Role::Mx | Role::Pop3) if !listener.starttls => {
+            ("starttls", "expected true, since client_ca needs TLS")
+        }
+        _ => return None,
+    };
+    Some(fault(key, text))
 }
 
 fn bare_newlines_are_for_smtp(listener: &Listener) -> Option<RelationError> {
@@ -646,5 +675,29 @@ fn advice(settings: &Settings) -> Vec<Advice> {
         ),
     ];
     let true_ones = facts.into_iter().filter(|(holds, _)| *holds);
-    true_ones.map(|(_, text)| text.to_owned()).collect()
+    let advice = true_ones.map(|(_, text)| text.to_owned());
+    advice.chain(client_ca_advice(settings)).collect()
+}
+
+fn client_ca_advice(settings: &Settings) -> Vec<Advice> {
+    let (mut advice, mut open, mut protects_logins) = (Vec::new(), Vec::new(), false);
+    for listener in &settings.listeners {
+        let name = listener.name.as_str();
+        match (listener.role, &listener.client_ca) {
+            (Role::Mx, Some(_)) => advice.push(format!(
+                "listener {name} refuses the mail of all servers without a client certificate; \
+                 remove its client_ca unless the network is closed"
+            )),
+            (Role::Mx | Role::Lmtp, _) => {}
+            (_, Some(_)) => protects_logins = true,
+            (_, None) => open.push(name),
+        }
+    }
+    if protects_logins && !open.is_empty() {
+        advice.push(format!(
+            "these listeners accept logins without a client certificate: {}; set client_ca there",
+            open.join(", ")
+        ));
+    }
+    advice
 }

@@ -375,6 +375,10 @@ pub struct Listener {
     pub bare_newline: Option<BareNewline>,
     /// Whether STARTTLS or STLS is offered, if there is a certificate.
     pub starttls: bool,
+    /// The authorities of which each client needs a certificate.
+    pub client_ca: Option<PathBuf>,
+    /// The revocation lists of the authorities in `client_ca`.
+    pub client_crl: Option<PathBuf>,
 }
 
 impl Listener {
@@ -390,6 +394,8 @@ impl Listener {
         let per_minute = reader.value("max_connections_per_minute", Some(60_000));
         let bare_newline = reader.value("bare_newline", Some(None));
         let starttls = reader.value("starttls", Some(true));
+        let client_ca = reader.value("client_ca", Some(None));
+        let client_crl = reader.value("client_crl", Some(None));
         Some(Self {
             name: name?,
             role: role?,
@@ -402,6 +408,8 @@ impl Listener {
             max_connections_per_minute: per_minute?,
             bare_newline: bare_newline?,
             starttls: starttls?,
+            client_ca: client_ca?,
+            client_crl: client_crl?,
         })
     }
 }
@@ -468,6 +476,8 @@ table! {
         password_file: Option<PathBuf>,
         token_file: Option<PathBuf>,
         tls: SmarthostTls,
+        client_certificate: Option<PathBuf>,
+        client_key: Option<PathBuf>,
         dkim: bool,
     }
 }
@@ -489,6 +499,8 @@ impl Route {
         let password_file = reader.value("password_file", Some(None));
         let token_file = reader.value("token_file", Some(None));
         let tls = reader.value("tls", Some(SmarthostTls::Required));
+        let client_certificate = reader.value("client_certificate", Some(None));
+        let client_key = reader.value("client_key", Some(None));
         let dkim = reader.value("dkim", Some(true));
         Some(Self {
             domains: domains?,
@@ -498,6 +510,8 @@ impl Route {
                 password_file: password_file?,
                 token_file: token_file?,
                 tls: tls?,
+                client_certificate: client_certificate?,
+                client_key: client_key?,
                 dkim: dkim?,
             },
         })

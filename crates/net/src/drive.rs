@@ -115,6 +115,9 @@ pub(crate) struct Driver<'a, IO, D: Handler> {
     side: Side<'a>,
     context: &'a DriverContext,
     cause: Option<io::Error>,
+    /// Whether a server has got the client certificate, and has not replied since. In TLS 1.3 it
+    /// refuses a certificate only after the client has finished its handshake (RFC 8446 4.4.2.4).
+    is_certificate_pending: bool,
 }
 
 /// Octets after which other tasks have their turn. Without this limit, a peer that always has more
@@ -161,6 +164,7 @@ where
             side,
             context,
             cause: None,
+            is_certificate_pending: false,
         }
     }
 
@@ -168,7 +172,7 @@ where
     pub(crate) async fn run(&mut self) -> ConnectionOutcome {
         self.tick();
         let mut progress = self.advance().await;
-        let reason = loop {
+        let mut reason = loop {
             progress = match progress {
                 Ok(until) => self.handle_event(until).await,
                 Err(reason) => break reason,
@@ -179,6 +183,14 @@ where
             // Boxed, since connections that wait for their peer shall need no memory for it.
             Box::pin(self.hear_out()).await;
         }
+        if self.is_certificate_pending
+            && reason == CloseReason::Dropped
+            && let Side::Client(tls, server) = self.side
+            && let Some(certificate) = tls.certificate_for(server)
+        {
+            self.cause = Some(certificate.refused(self.cause.as_ref()));
+            reason = CloseReason::TlsFailed;
+        }
         self.handler.closed(&self.session, reason);
         self.close(reason).await;
         ConnectionOutcome {
@@ -186,6 +198,11 @@ where
             traffic: self.link.traffic,
             cause: self.cause.take(),
         }
+    }
+
+    /// The certificate that the peer has shown, in DER form.
+    pub(crate) fn peer_certificate(&self) -> Option<&[u8]> {
+        self.link.peer_certificate()
     }
 
     /// Returns the session and its handler.
@@ -196,7 +213,7 @@ where
     /// Waits for the next event and passes it to the session.
     async fn handle_event(&mut self, until: Option<Moment>) -> Progress {
         match self.wait(until).await {
-            Event::Received => {}
+            Event::Received => self.is_certificate_pending = false,
             Event::DeadlineOver => self.tick(),
             Event::Revoked => {
                 self.tick();
@@ -311,6 +328,7 @@ where
         };
         // What has come by the deadline counts.
         let _ = self.timer.within(deadline, hearing).await;
+        self.is_certificate_pending &= last.is_empty();
         self.link.abandon();
         self.tick();
         self.session.sending_failed(&last);
@@ -412,6 +430,10 @@ where
             session.receive(bytes);
         });
         match received {
+            Poll::Ready(Err(error)) if self.is_certificate_pending => {
+                self.cause = Some(error);
+                return Poll::Ready(Event::PeerClosed);
+            }
             Poll::Ready(Ok(0) | Err(_)) => return Poll::Ready(Event::PeerClosed),
             Poll::Ready(Ok(_)) => return Poll::Ready(Event::Received),
             Poll::Pending => {}
@@ -436,6 +458,7 @@ where
         match shaken {
             Ok(parameters) => {
                 self.tick();
+                self.is_certificate_pending = parameters.is_certificate_requested;
                 self.session.tls_started(parameters);
                 Ok(())
             }

@@ -90,6 +90,7 @@ impl WebClient {
         let server = ServerIdentity {
             name: request.host.clone(),
             certificate: CertificateCheck::Authorities,
+            client_certificate: None,
         };
         let stream = self.plain.connect(&request.to).await?;
         let secured = self.tls.connect(stream, &server).await;

@@ -63,6 +63,7 @@ pub use server::{Server, ServerOptions, ShutdownReport, raise_open_files};
 pub use shutdown::{Shutdown, ShutdownSignal, ShutdownStage};
 pub use source_gate::SourceGate;
 pub use tls::{
-    Authorities, CertificateFiles, Certificates, Expiry, IssuedCertificate, IssuedError, TlsClient,
-    TlsError, TlsService, has_system_authorities,
+    Authorities, CertificateFiles, CertificateSummary, Certificates, ClientAuthorities,
+    ClientCertificate, Expiry, IssuedCertificate, IssuedError, RevocationList, TlsClient, TlsError,
+    TlsService, has_system_authorities,
 };

@@ -173,6 +173,14 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> Link<IO> {
         matches!(self.transport, Transport::Tls(_))
     }
 
+    /// The certificate that the peer has shown, in DER form.
+    pub(crate) fn peer_certificate(&self) -> Option<&[u8]> {
+        let Transport::Tls(stream) = &self.transport else {
+            return None;
+        };
+        Some(stream.get_ref().1.peer_certificates()?.first()?.as_ref())
+    }
+
     /// Adapts the size of reads to the load.
     pub(crate) fn load_changed(&mut self, load: Load) {
         self.read_size = match load {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_telemetry::Limit;
+use cassmail_telemetry::{CertificateRefusal, Limit};
 use cassmail_wire::{CloseReason, ConnectionRefusal, TlsVersion};
 
 use crate::link::Traffic;
@@ -36,6 +36,8 @@ pub enum Event {
     /// The handshake of a connection with implicit TLS succeeded. STARTTLS is reported by the
     /// session.
     TlsStarted(TlsVersion),
+    /// A client had no valid certificate.
+    CertificateRefused(CertificateRefusal),
     /// A session panicked; its connection was closed, the others go on. Must never happen.
     Panicked,
     /// The system could not accept a connection, since it has no files or no memory for it.

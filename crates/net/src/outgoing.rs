@@ -10,7 +10,7 @@ use std::time::Duration;
 use cassmail_telemetry::event;
 use cassmail_wire::{
     CloseReason, ConnectFailure, ConnectionEnd, ConnectionRequest, ConnectionRequests, Handler,
-    ServerIdentity,
+    ServerIdentity, TlsFailure,
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpSocket, TcpStream};
@@ -71,6 +71,13 @@ impl Connector {
             session,
             handler,
         } = request;
+        // A relay may ignore an expired certificate, and then reject each recipient permanently.
+        if let Some(certificate) = self.tls.certificate_for(&server)
+            && let Some(problem) = certificate.validity_problem(self.context.clock.wall_micros())
+        {
+            let end = ConnectionEnd::TlsFailed(TlsFailure::ClientCertificate, problem);
+            return (session, handler, end);
+        }
         let _counted = self.context.budget.count_connection();
         match self.open(connect(to, from)).await {
             Ok(stream) => self.drive(stream, &server, session, handler).await,

@@ -47,6 +47,7 @@
 
 mod abuse;
 mod backoff;
+mod certificate_probe;
 mod context;
 mod control;
 mod cpu_work;
@@ -65,6 +66,7 @@ mod smarthost_login;
 mod testing;
 mod tls_reports;
 
+pub use certificate_probe::CertificateProbe;
 pub use context::{EndReservation, MailboxQuotas, OutboundContext, OutboundSetup, TraceSink};
 pub use control::counts::WaitingByAge;
 pub use control::queue_control::{QueueAction, hint_is_held_or_cancelled, hint_may_match_domain};

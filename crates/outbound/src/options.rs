@@ -1,6 +1,7 @@
 //! The options of sending mail to other servers.
 
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use cassmail_mail::Domain;
@@ -73,6 +74,8 @@ pub struct Smarthost {
     pub tls: SmarthostTls,
     /// The login, if the server requires one.
     pub login: Option<SmarthostLogin>,
+    /// The file of the client certificate for this server.
+    pub client_certificate: Option<PathBuf>,
     /// Whether the server gets messages with their DKIM signature. Some servers change signed
     /// fields, and sign the messages themselves.
     pub dkim: bool,
@@ -158,6 +161,7 @@ mod tests {
             port: None,
             tls: SmarthostTls::Required,
             login: None,
+            client_certificate: None,
             dkim: true,
         };
         let route = |domain: &str, host| DomainRoute {

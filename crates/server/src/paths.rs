@@ -56,8 +56,20 @@ pub(crate) fn make_absolute(loaded: &mut Loaded, file: &Path) -> Outcome<Vec<Str
         let servers = loaded.settings.routes.iter_mut();
         let files = servers.flat_map(|route| {
             let server = &mut route.server;
-            [&mut server.password_file, &mut server.token_file]
+            [
+                &mut server.password_file,
+                &mut server.token_file,
+                &mut server.client_certificate,
+                &mut server.client_key,
+            ]
         });
+        for path in files.filter_map(Option::as_mut) {
+            *path = resolve(path, folder).path;
+        }
+    }
+    if loaded.is_of_file("listener") {
+        let listeners = loaded.settings.listeners.iter_mut();
+        let files = listeners.flat_map(|one| [&mut one.client_ca, &mut one.client_crl]);
         for path in files.filter_map(Option::as_mut) {
             *path = resolve(path, folder).path;
         }
@@ -91,7 +103,7 @@ pub fn is_store(folder: &Path) -> bool {
 }
 
 /// The settings that are a single path.
-const PATH_SETTINGS: [&str; 15] = [
+const PATH_SETTINGS: [&str; 17] = [
     "data_dir",
     "run_dir",
     "drop_dir",
@@ -100,6 +112,8 @@ const PATH_SETTINGS: [&str; 15] = [
     "tls.ca_certificates",
     "outbound.smarthost.password_file",
     "outbound.smarthost.token_file",
+    "outbound.smarthost.client_certificate",
+    "outbound.smarthost.client_key",
     "login.salt_secret_file",
     "login.oauth.jwks_file",
     "store.secret_file",
@@ -120,6 +134,8 @@ fn path_of<'s>(settings: &'s mut Settings, key: &str) -> Option<&'s mut PathBuf>
         "tls.ca_certificates" => settings.tls.ca_certificates.as_mut(),
         "outbound.smarthost.password_file" => settings.smarthost.password_file.as_mut(),
         "outbound.smarthost.token_file" => settings.smarthost.token_file.as_mut(),
+        "outbound.smarthost.client_certificate" => settings.smarthost.client_certificate.as_mut(),
+        "outbound.smarthost.client_key" => settings.smarthost.client_key.as_mut(),
         "login.salt_secret_file" => settings.login.salt_secret_file.as_mut(),
         "login.oauth.jwks_file" => settings.oauth.jwks_file.as_mut(),
         "store.secret_file" => settings.store.secret_file.as_mut(),

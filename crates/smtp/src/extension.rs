@@ -59,7 +59,7 @@ pub(crate) fn offers_sender_options(options: &Options) -> bool {
 
 /// Whether the client may start TLS now.
 pub(crate) fn offers_starttls(options: &Options, channel: Channel<'_>) -> bool {
-    options.starttls == StartTlsOffer::Offered && channel == Channel::Clear
+    options.starttls != StartTlsOffer::NotOffered && channel == Channel::Clear
 }
 
 /// Whether a message may require TLS: only if it was received under TLS (RFC 8689 2).

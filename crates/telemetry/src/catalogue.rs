@@ -15,9 +15,9 @@ use crate::kind::{
     sentence,
 };
 use crate::labels::{
-    DeliveryResult, Duty, InboundAction, InboundPart, InboundRule, Limit, Outcome, PerLabel,
-    PerLabelPair, Protection, Protocol, QueueState, ReplyClass, SmtpVerb, StoreFault,
-    StoreOperation, TraceFate,
+    CertificateRefusal, ClientTlsSetting, DeliveryResult, Duty, InboundAction, InboundPart,
+    InboundRule, Limit, Outcome, PerLabel, PerLabelPair, Protection, Protocol, QueueState,
+    ReplyClass, SmtpVerb, StoreFault, StoreOperation, TraceFate,
 };
 use crate::{FailingParts, Flow, process};
 
@@ -99,6 +99,14 @@ catalogue! {
          follow those of tls.additional_certificates in the order of their names, then \
          the ordered one of hostname.",
         "Is it renewed in time?";
+    tls_client_refusals_total: PerLabel<CertificateRefusal, Counter> =
+        "cassmail_tls_client_refusals_total",
+        "Clients that a listener with client_ca refused.", "Why can a device not connect?";
+    tls_client_not_after_seconds: PerLabel<ClientTlsSetting, Gauge> =
+        "cassmail_tls_client_not_after_seconds",
+        "When the first certificate of a setting expires, or its first revocation list is due, in \
+         seconds since 1970; 0 without the setting.",
+        "Are these files renewed in time?";
     acme_orders_total: PerLabel<Outcome, Counter> = "cassmail_acme_orders_total",
         "Certificates that this node ordered, and whether it got them.", "Does ordering work?";
     acme_failing_names: Gauge = "cassmail_acme_failing_names",

@@ -29,6 +29,8 @@ events! {
     PROXY_REFUSED = "net.proxy.refused";
     /// A TLS handshake failed.
     TLS_FAILED = "net.tls.failed";
+    /// The client certificate of a session, at its end: common name, serial number, fingerprint.
+    TLS_CLIENT_CERTIFICATE = "net.tls.client-certificate";
     /// Certificates were reloaded, or could not be.
     TLS_RELOADED = "net.tls.reloaded";
     /// A certificate was ordered from an authority, or why that failed.

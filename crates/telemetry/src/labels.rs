@@ -246,6 +246,36 @@ labels! {
         ClearAfterFailure = "clear_after_failure",
     }
 
+    /// Why a listener has refused the certificate of a client.
+    CertificateRefusal "reason" {
+        /// The client has sent no certificate.
+        NoneSent = "none_sent",
+        /// No authority of the listener has issued the certificate.
+        UnknownAuthority = "unknown_authority",
+        /// The certificate has expired.
+        Expired = "expired",
+        /// The certificate is not yet valid.
+        NotYetValid = "not_yet_valid",
+        /// The certificate is in a revocation list.
+        Revoked = "revoked",
+        /// The listener has revocation lists, but no valid one of this issuer.
+        NoRevocationList = "no_revocation_list",
+        /// The certificate is for servers or authorities.
+        NotForClients = "not_for_clients",
+        /// Version, algorithm or an extension of the certificate is not supported.
+        Unsupported = "unsupported",
+    }
+
+    /// A setting for client certificates whose file has to be renewed.
+    ClientTlsSetting "setting" {
+        /// The authorities of a listener.
+        Authorities = "client_ca",
+        /// The revocation lists of a listener.
+        RevocationLists = "client_crl",
+        /// The certificate for a smarthost or a route.
+        Certificate = "client_certificate",
+    }
+
     /// An operation of the store.
     StoreOperation "operation" {
         /// Store a message: its 250 depends on it.

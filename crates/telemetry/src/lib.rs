@@ -30,7 +30,7 @@ pub use failing_parts::FailingParts;
 pub use flow::{Flow, FlowFailure, FlowVerdict};
 pub use kind::{Certificates, Counter, Gauge, ProcessorSeconds, Seconds};
 pub use labels::{
-    DeliveryResult, Duty, InboundAction, InboundPart, InboundRule, Label, Limit, Outcome, PerLabel,
-    PerLabelPair, Protection, Protocol, QueueState, ReplyClass, SmtpVerb, StoreFault,
-    StoreOperation, TraceFate,
+    CertificateRefusal, ClientTlsSetting, DeliveryResult, Duty, InboundAction, InboundPart,
+    InboundRule, Label, Limit, Outcome, PerLabel, PerLabelPair, Protection, Protocol, QueueState,
+    ReplyClass, SmtpVerb, StoreFault, StoreOperation, TraceFate,
 };

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use cassmail_mail::TlsaRecord;
@@ -55,6 +56,8 @@ pub struct ServerIdentity {
     pub name: String,
     /// How its certificate is verified.
     pub certificate: CertificateCheck,
+    /// The file of the client certificate that it gets after that, if it asks for one.
+    pub client_certificate: Option<PathBuf>,
 }
 
 /// How a server's certificate is verified.
@@ -103,6 +106,8 @@ pub enum TlsFailure {
     Untrusted,
     /// The handshake failed before there was a certificate, or after it.
     Handshake,
+    /// The client certificate has expired, or the server has not accepted it.
+    ClientCertificate,
 }
 
 /// Why a connection could not be opened.

@@ -109,6 +109,8 @@ pub struct TlsParameters {
     /// What is wrong with the certificate of the server, if it was only observed
     /// ([`CertificateCheck::Observed`](crate::CertificateCheck::Observed)).
     pub flaw: Option<(TlsFailure, String)>,
+    /// Whether this side has a client certificate, and the server has asked for it.
+    pub is_certificate_requested: bool,
 }
 
 /// Values that both ends of a TLS connection know and an attacker in the middle cannot have: a

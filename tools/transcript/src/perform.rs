@@ -68,6 +68,7 @@ pub fn tls_parameters() -> TlsParameters {
             server_end_point: Some([9; 32].into()),
         },
         flaw: None,
+        is_certificate_requested: false,
     }
 }
 

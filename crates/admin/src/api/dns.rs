@@ -100,4 +100,8 @@ pub struct RouteHostInfo {
     pub tls: String,
     /// What the domain has published to require TLS: `DANE` or `MTA-STS`; null if nothing.
     pub policy: Option<String>,
+    /// The result of a test connection: `accepted`, `not requested`, or `failed: ` and the reason.
+    /// Omitted unless the host gets a client certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_certificate: Option<String>,
 }

@@ -104,6 +104,18 @@ pub struct CertificateInfo {
     /// Omitted unless the server orders it itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<OrderInfo>,
+    /// For a client certificate, its authority or a revocation list: the setting with its file,
+    /// such as `listener.pop3s.client_crl`. `names` then has the common name. Otherwise omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub setting: Option<String>,
+}
+
+impl CertificateInfo {
+    /// Whether this is a revocation list, which still applies after its end.
+    pub fn is_revocation_list(&self) -> bool {
+        let setting = self.setting.as_ref();
+        setting.is_some_and(|setting| setting.ends_with("client_crl"))
+    }
 }
 
 /// The orders for a name at the certificate authority.

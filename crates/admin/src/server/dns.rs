@@ -4,6 +4,7 @@ use axum::Json;
 use axum::http::StatusCode;
 use cassmail_mail::{Address, Domain};
 use cassmail_outbound::{DnsCheck, DnsRecord, RecipientRoute, RouteHost};
+use futures_util::future::join_all;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;
@@ -43,14 +44,23 @@ impl From<DnsRecord> for RecordInfo {
     }
 }
 
-impl From<RouteHost> for RouteHostInfo {
-    fn from(host: RouteHost) -> Self {
-        Self {
-            name: host.name,
-            address: host.address.to_string(),
-            tls: host.tls.to_owned(),
-            policy: host.policy.map(str::to_owned),
-        }
+/// Describes a host, and tests the client certificate if it gets one.
+async fn host_info(api: &Api, host: RouteHost) -> RouteHostInfo {
+    let probed = match (host.probe, &api.server) {
+        (Some(probe), Some(server)) => Some(server.probe(probe).await),
+        (Some(_), None) => Some(Err("the test needs a running cassmail".to_owned())),
+        (None, _) => None,
+    };
+    RouteHostInfo {
+        name: host.name,
+        address: host.address.to_string(),
+        tls: host.tls.to_owned(),
+        policy: host.policy.map(str::to_owned),
+        client_certificate: probed.map(|result| match result {
+            Ok(true) => "accepted".to_owned(),
+            Ok(false) => "not requested".to_owned(),
+            Err(reason) => format!("failed: {reason}"),
+        }),
     }
 }
 
@@ -106,7 +116,7 @@ async fn show_route(api: Api, call: Call<Address, ()>) -> ApiResult<Json<RouteIn
     };
     Ok(Json(RouteInfo {
         is_local,
-        hosts: hosts.into_iter().map(Into::into).collect(),
+        hosts: join_all(hosts.into_iter().map(|host| host_info(&api, host))).await,
         problem,
     }))
 }

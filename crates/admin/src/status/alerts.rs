@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 
+use cassmail_telemetry::ClientTlsSetting::RevocationLists;
 use cassmail_telemetry::DeliveryResult::{self, Deferred, Rejected};
 use cassmail_telemetry::StoreFault::{Corrupt, Engine, Indeterminate, Overloaded};
 use cassmail_telemetry::{Duty, Gauge, Label, Limit, Metrics, Protocol, TraceFate};
@@ -42,7 +43,7 @@ enum Condition {
     Lost,
 }
 
-const ALERTS: [Alert; 27] = [
+const ALERTS: [Alert; 28] = [
     Alert {
         name: "CassmailStoreFaults",
         value: |of| {
@@ -130,6 +131,12 @@ const ALERTS: [Alert; 27] = [
         value: |of| of.connections_turned_away_total.get(),
         condition: Hourly(18_000),
         sentence: "Limits have closed many connections",
+    },
+    Alert {
+        name: "CassmailRevocationListOverdue",
+        value: |of| level(of.tls_client_not_after_seconds.of(RevocationLists)),
+        condition: OlderThan(0),
+        sentence: "A revocation list is overdue, so newly revoked clients can still connect",
     },
     Alert {
         name: "CassmailMemory",
@@ -326,7 +333,7 @@ mod tests {
     use super::*;
 
     /// The other alerts, with their kinds. Those without one are the headline, and "running since".
-    const ELSEWHERE: [(&str, Option<AttentionKind>); 16] = [
+    const ELSEWHERE: [(&str, Option<AttentionKind>); 17] = [
         ("Down", None),
         ("NoMail", None),
         ("Restarts", None),
@@ -337,6 +344,10 @@ mod tests {
         ("Degraded", Some(AttentionKind::StorageDegraded)),
         ("Fenced", Some(AttentionKind::StorageDegraded)),
         ("CertificateEnds", Some(AttentionKind::ExpiringCertificates)),
+        (
+            "ClientCertificateEnds",
+            Some(AttentionKind::ExpiringCertificates),
+        ),
         ("CertificateOrders", Some(AttentionKind::FailedOrders)),
         ("SenderHeld", Some(AttentionKind::HeldSenders)),
         ("OutboundBlocked", Some(AttentionKind::OutboundUnreachable)),

@@ -455,6 +455,8 @@ impl Attention<'_> {
 fn expires_unattended(certificate: &CertificateInfo) -> bool {
     let is_soon = |days| days < EXPIRY_WARNING_DAYS;
     match &certificate.order {
+        // Many lists last only for days. An overdue one is an alert.
+        None if certificate.is_revocation_list() => false,
         None => certificate.days_left.is_none_or(is_soon),
         Some(order) => {
             order.next_at.is_none()

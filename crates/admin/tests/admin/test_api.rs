@@ -220,6 +220,7 @@ impl ServerControl for FakeServerControl {
             }),
             names: vec!["mx.example".to_owned()],
             not_after: Some(1_800_000_000),
+            setting: None,
             days_left: Some(if *self.has_bad_certificate.lock() {
                 13
             } else {

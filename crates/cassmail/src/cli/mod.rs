@@ -330,7 +330,7 @@ pub(crate) enum OutboundCommand {
     ///
     /// Fails if a record is missing or different.
     Check {
-        /// Show the servers to which mail for this address is sent
+        /// Show the servers to which mail for this address is sent, and test a client certificate
         address: Option<String>,
         /// Print JSON
         #[arg(long)]

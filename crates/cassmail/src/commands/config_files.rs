@@ -9,6 +9,7 @@ use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::paths::INSTALLED_CONFIGURATION;
 use cassmail_server::settings::{self, Target};
 use cassmail_server::store_owner;
+use cassmail_server::wiring::client_certificates::ClientCertificates;
 use cassmail_server::wiring::outbound::{self, Passwords};
 use cassmail_server::wiring::{self, cluster, salt};
 
@@ -40,6 +41,7 @@ pub(super) fn is_installed(target: &Target) -> bool {
 pub(super) fn check_files(loaded: &Loaded) -> Outcome<Vec<String>> {
     let (settings, clock) = (&loaded.settings, ProcessClock::system());
     let certificates = wiring::certificates::load(loaded)?;
+    let client_advice = ClientCertificates::load(settings)?.advice(clock.wall_micros());
     wiring::tokens(loaded)?;
     settings::level(settings)?;
     if settings.store.kind == StoreKind::Cassandra {
@@ -59,6 +61,6 @@ pub(super) fn check_files(loaded: &Loaded) -> Outcome<Vec<String>> {
         certificates.set_hostname(hostname.as_str());
     }
     let advice = certificates.map(|all| all.advice(hostname.as_str(), clock.wall_micros()));
-    let advice = advice.into_iter().flatten();
+    let advice = advice.into_iter().flatten().chain(client_advice);
     Ok(advice.chain(outbound::advice(settings)).collect())
 }

@@ -7,7 +7,7 @@ use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
 
 use super::api::{ApiAnswer, all_domains, call};
-use super::output::{print_json, print_list, word};
+use super::output::{prefixed, print_json, print_list, word};
 use crate::cli::OutboundCommand;
 
 /// Maximum number of domains whose records `outbound check` includes: each needs several look-ups.
@@ -93,7 +93,8 @@ async fn route(client: &Client, address: &str, json: bool) -> Outcome {
         let (name, address, tls) = (&host.name, &host.address, &host.tls);
         let policy = host.policy.as_ref().map(|policy| format!(" ({policy})"));
         let policy = policy.unwrap_or_default();
-        print::data(format!("{name}\t{address}\tTLS {tls}{policy}"));
+        let probed = prefixed("\tclient certificate ", host.client_certificate.as_ref());
+        print::data(format!("{name}\t{address}\tTLS {tls}{policy}{probed}"));
     }
     Ok(())
 }

@@ -100,7 +100,8 @@ pub(crate) async fn certificate(client: &Client, command: CertificateCommand) ->
             print_list(&list, json, |one| {
                 let end = one.not_after.map_or("-".into(), moment);
                 let order = one.order.as_ref().map(order_state).unwrap_or_default();
-                format!("{}\t{end}\t{}{order}", one.names.join(" "), validity(one))
+                let (names, setting) = (one.names.join(" "), prefixed("\t", one.setting.as_ref()));
+                format!("{names}\t{end}\t{}{order}{setting}", validity(one))
             });
         }
         CertificateCommand::Renew { name } => {
@@ -127,6 +128,7 @@ fn validity(certificate: &CertificateInfo) -> String {
     let now = jiff::Timestamp::now().as_second().unsigned_abs();
     let has_ended = certificate.not_after.is_some_and(|end| end <= now);
     match certificate.days_left {
+        _ if has_ended && certificate.is_revocation_list() => "overdue".to_owned(),
         _ if has_ended => "has ended".to_owned(),
         Some(days) => format!("{days} days left"),
         None if certificate.order.is_some() => "no certificate".to_owned(),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Moment, Network};
-use cassmail_telemetry::event;
+use cassmail_telemetry::{Label as _, event};
 use cassmail_wire::{Acceptor, CloseReason, ConnectionRefusal, Peer, SessionId, TlsParameters};
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::Semaphore;
@@ -24,7 +24,7 @@ use crate::server::SessionIds;
 use crate::shutdown::{ShutdownSignal, ShutdownStage};
 use crate::stream::Stream;
 use crate::supervisor::{ConnectionTasks, catch_panic};
-use crate::tls::TlsService;
+use crate::tls::{CertificateSummary, TlsService, client_refusal};
 
 /// One listening socket with everything that its connections need.
 pub(crate) struct Listener<R> {
@@ -361,7 +361,19 @@ impl<R: Acceptor> Connection<R> {
         let Some(error) = &outcome.cause else { return };
         let (session, client) = (self.session, self.peer.ip());
         let listener = self.listener.name.as_str();
-        if outcome.reason == CloseReason::TlsFailed {
+        if let Some((reason, error)) = client_refusal(error) {
+            self.listener
+                .observer
+                .observe(Event::CertificateRefused(reason));
+            tracing::info!(
+                event = event::TLS_FAILED,
+                %session,
+                listener,
+                client.address = %client,
+                reason = reason.text(),
+                error
+            );
+        } else if outcome.reason == CloseReason::TlsFailed {
             tracing::info!(
                 event = event::TLS_FAILED,
                 %session,
@@ -425,11 +437,23 @@ impl<R: Acceptor> Listener<R> {
                 }
             },
         };
+        let (id, client) = (peer.session, peer.address.ip());
         let (session, handler) = self.acceptor.accept(peer);
         let side = Side::Server(on_request);
-        Driver::new(link, session, handler, side, &self.context)
-            .run()
-            .await
+        let mut driver = Driver::new(link, session, handler, side, &self.context);
+        let outcome = driver.run().await;
+        if let Some(certificate) = driver.peer_certificate().and_then(CertificateSummary::of) {
+            tracing::info!(
+                event = event::TLS_CLIENT_CERTIFICATE,
+                session.id = %id,
+                listener = self.name.as_str(),
+                client.address = %client,
+                common_name = certificate.name,
+                serial = certificate.serial,
+                fingerprint = certificate.fingerprint
+            );
+        }
+        outcome
     }
 
     async fn accept_tls(

@@ -31,6 +31,7 @@ fn mx() -> ServerIdentity {
     ServerIdentity {
         name: "mx.example".to_owned(),
         certificate: CertificateCheck::Authorities,
+        client_certificate: None,
     }
 }
 

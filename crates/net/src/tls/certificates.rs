@@ -278,7 +278,7 @@ pub(super) fn read(what: &'static str, path: &Path) -> Result<Vec<u8>, TlsError>
     })
 }
 
-fn read_files(files: &CertificateFiles) -> Result<CertifiedKey, TlsError> {
+pub(super) fn read_files(files: &CertificateFiles) -> Result<CertifiedKey, TlsError> {
     let chain = read(CHAIN, &files.chain)?;
     let key = read(KEY, &files.key)?;
     certified_key((&files.chain, &chain), (&files.key, &key))

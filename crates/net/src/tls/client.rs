@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::ArcSwapOption;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use cassmail_wire::{CertificateCheck, ServerIdentity, TlsParameters};
+use parking_lot::RwLock;
 use rustls::client::Resumption;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -17,9 +18,10 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+use super::client_certificate::{CertificateOffer, ClientCertificate};
 use super::dane::PublishedCertificates;
 use super::error::TlsError;
-use super::handshake_error::{explained, flaw};
+use super::handshake_error::{explained, flaw, is_ended_by_server};
 use super::provider::client_provider;
 use super::verifier::{AnyCertificate, KnownCertificates, ObservedCertificate, OneCertificate};
 use super::{VERSIONS, parameters};
@@ -52,6 +54,7 @@ struct Configurations {
     unverified: Arc<ClientConfig>,
     /// None if there are no authorities.
     verified: ArcSwapOption<Verified>,
+    client_certificates: RwLock<Vec<Arc<ArcSwap<ClientCertificate>>>>,
 }
 
 /// TLS with servers that have to prove their names.
@@ -70,6 +73,7 @@ impl TlsClient {
             clock: clock.clone(),
             unverified,
             verified: ArcSwapOption::empty(),
+            client_certificates: RwLock::default(),
         }));
         client.load(authorities)?;
         Ok(client)
@@ -103,6 +107,23 @@ impl TlsClient {
         };
         self.0.verified.store(verified);
         Ok(())
+    }
+
+    /// Shows a certificate, also after it was replaced, to each server whose [`ServerIdentity`]
+    /// names its file.
+    pub fn add_client_certificate(&self, certificate: Arc<ArcSwap<ClientCertificate>>) {
+        self.0.client_certificates.write().push(certificate);
+    }
+
+    /// The client certificate for a server. One that need not prove its name gets none.
+    pub(crate) fn certificate_for(
+        &self,
+        server: &ServerIdentity,
+    ) -> Option<Arc<ClientCertificate>> {
+        let file = server.client_certificate.as_ref()?;
+        let all = self.0.client_certificates.read();
+        let mut current = all.iter().map(|one| one.load_full());
+        current.find(|one| one.file == *file && is_verified(server))
     }
 
     /// Whether it would accept this chain from a server with this name, at a time in seconds since
@@ -140,7 +161,7 @@ impl TlsClient {
             }
             _ => None,
         };
-        let configuration = match &server.certificate {
+        let mut configuration = match &server.certificate {
             CertificateCheck::None => Arc::clone(&self.0.unverified),
             CertificateCheck::Observed => match &observed {
                 Some(observed) => {
@@ -157,10 +178,18 @@ impl TlsClient {
                 configuration(Arc::new(verifier), &self.0.clock).map_err(io::Error::other)?
             }
         };
+        let offer = self.certificate_for(server).map(CertificateOffer::new);
+        if let Some(offer) = &offer {
+            Arc::make_mut(&mut configuration).client_auth_cert_resolver = offer.clone();
+        }
         let name = requested_name(server)?;
         let is_told = matches!(name, ServerName::DnsName(_));
         let shaken = TlsConnector::from(configuration).connect(name, io).await;
-        let stream = shaken.map_err(|error| explained(error, &server.name))?;
+        let requested = offer.filter(|offer| offer.is_requested());
+        let stream = shaken.map_err(|error| match &requested {
+            Some(offer) if is_ended_by_server(&error) => offer.certificate.refused(Some(&error)),
+            _ => explained(error, &server.name),
+        })?;
         let connection = stream.get_ref().1;
         // Without verification the server has not proved that it has the key of its certificate.
         // An attacker could show that of the real server, and pass on a login that is bound to it.
@@ -168,6 +197,7 @@ impl TlsClient {
         let certificate = shown.and_then(<[_]>::first);
         let told = is_told.then_some(server.name.as_str());
         let mut parameters = parameters(connection, told, certificate)?;
+        parameters.is_certificate_requested = requested.is_some();
         let refusal = observed.and_then(|observed| observed.refusal());
         parameters.flaw = refusal.map(|error| flaw(&error, &server.name));
         Ok((stream, parameters))
@@ -284,6 +314,7 @@ mod tests {
         ServerIdentity {
             name: name.to_owned(),
             certificate,
+            client_certificate: None,
         }
     }
 

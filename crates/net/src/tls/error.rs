@@ -1,7 +1,7 @@
 //! Errors of loading certificates and keys.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rustls::Error;
 use rustls::pki_types::pem;
@@ -84,12 +84,25 @@ pub enum TlsError {
         /// What is wrong with it.
         source: Error,
     },
+    /// The file has the right format, but its content does not suit its purpose.
+    #[error("use {path}: {reason}", path = path.display())]
+    Unsuitable {
+        /// Where.
+        path: PathBuf,
+        /// What is wrong, and what to do.
+        reason: String,
+    },
     /// TLS itself could not be configured.
     #[error("set up TLS")]
     Configure {
         /// What is wrong.
         source: Error,
     },
+}
+
+pub(super) fn unsuitable(path: &Path, reason: impl Into<String>) -> TlsError {
+    let (path, reason) = (path.to_owned(), reason.into());
+    TlsError::Unsuitable { path, reason }
 }
 
 fn hint(error: &io::Error) -> &'static str {

@@ -56,6 +56,18 @@ pub(super) fn explained(error: io::Error, server: &str) -> io::Error {
     io::Error::new(error.kind(), text)
 }
 
+/// An error that is about the client certificate of this server.
+pub(super) fn about_own_certificate(text: String) -> io::Error {
+    let failure = TlsFailure::ClientCertificate;
+    io::Error::other(CertificateRefusal { failure, text })
+}
+
+/// Whether the server has ended the handshake, and not this client.
+pub(super) fn is_ended_by_server(error: &io::Error) -> bool {
+    let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
+    matches!(inner, Some(Error::AlertReceived(_))) || is_end(error.kind())
+}
+
 /// What went wrong, by an explained error.
 pub(crate) fn tls_failure(error: &io::Error) -> TlsFailure {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref());

@@ -137,7 +137,11 @@ mod tests {
         let mut results = Vec::new();
         for certificate in [dane, CertificateCheck::Authorities, CertificateCheck::None] {
             let name = "mx.example".to_owned();
-            let server = ServerIdentity { name, certificate };
+            let server = ServerIdentity {
+                name,
+                certificate,
+                client_certificate: None,
+            };
             let (near, far) = tokio::io::duplex(16 * 1024);
             let (_, connected) = tokio::join!(acceptor.accept(far), client.connect(near, &server));
             results.push(connected.map(drop));

@@ -4,6 +4,9 @@ mod advice;
 mod bindings;
 mod certificates;
 mod client;
+mod client_authorities;
+mod client_certificate;
+mod client_refusal;
 mod dane;
 mod der;
 mod error;
@@ -13,8 +16,10 @@ mod key_proof;
 mod outline;
 mod pem;
 mod provider;
+mod revocation_list;
 mod selection;
 mod server;
+mod summary;
 mod verifier;
 
 use std::io;
@@ -27,10 +32,15 @@ use rustls::{CipherSuite, ConnectionCommon, ProtocolVersion, SupportedProtocolVe
 use bindings::bindings;
 pub use certificates::{CertificateFiles, Certificates, Expiry};
 pub use client::{Authorities, TlsClient, has_system_authorities};
+pub use client_authorities::ClientAuthorities;
+pub use client_certificate::ClientCertificate;
+pub(crate) use client_refusal::client_refusal;
 pub use error::TlsError;
 pub(crate) use handshake_error::tls_failure;
 pub use issued::{IssuedCertificate, IssuedError};
+pub use revocation_list::RevocationList;
 pub use server::TlsService;
+pub use summary::CertificateSummary;
 
 /// The versions of TLS in use, the best first (RFC 8996 4 and 5, RFC 9325 3.1).
 const VERSIONS: &[&SupportedProtocolVersion] = &[&TLS13, &TLS12];
@@ -57,6 +67,7 @@ fn parameters<D>(
         server_name: server_name.map(str::to_owned),
         bindings: bindings(connection, certificate),
         flaw: None,
+        is_certificate_requested: false,
     })
 }
 

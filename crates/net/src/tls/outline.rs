@@ -15,8 +15,8 @@ const AUTHORITY_KEY_IDENTIFIER: &[u8] = &[0x55, 0x1d, 0x23];
 
 /// What a certificate says; the names as they are encoded.
 pub(super) struct Outline<'a> {
-    issuer: &'a [u8],
-    subject: &'a [u8],
+    pub(super) issuer: &'a [u8],
+    pub(super) subject: &'a [u8],
     /// In seconds since 1970.
     pub(super) not_before: u64,
     /// In seconds since 1970.
@@ -73,16 +73,26 @@ pub(super) fn serial(certificate: &[u8]) -> Option<&[u8]> {
 
 /// The identifier of the key that has signed a certificate (RFC 5280 4.2.1.1).
 pub(super) fn issuer_key_id(certificate: &[u8]) -> Option<&[u8]> {
+    let identifiers = extension(certificate, AUTHORITY_KEY_IDENTIFIER)?;
+    Element::all(identifiers).find_map(|field| field.inside(KEY_IDENTIFIER))
+}
+
+/// Whether a certificate has extensions; one of version 1 cannot.
+pub(super) fn has_extensions(certificate: &[u8]) -> bool {
+    Fields::of(certificate).is_some_and(|fields| !fields.optional.is_empty())
+}
+
+/// The content of the extension with this object identifier, if its value is a sequence.
+pub(super) fn extension<'a>(certificate: &'a [u8], id: &[u8]) -> Option<&'a [u8]> {
     let optional = Fields::of(certificate)?.optional;
     let extensions = Element::all(optional).find_map(|field| field.inside(EXTENSIONS))?;
     let extensions = Element::read(extensions)?.0.inside(SEQUENCE)?;
     let value = Element::all(extensions).find_map(|extension| {
         let mut fields = Element::all(extension.inside(SEQUENCE)?);
-        let is_wanted = fields.next()?.inside(OBJECT_IDENTIFIER)? == AUTHORITY_KEY_IDENTIFIER;
+        let is_wanted = fields.next()?.inside(OBJECT_IDENTIFIER)? == id;
         fields.last().filter(|_| is_wanted)
     })?;
-    let identifiers = Element::read(value.content)?.0.inside(SEQUENCE)?;
-    Element::all(identifiers).find_map(|field| field.inside(KEY_IDENTIFIER))
+    Element::read(value.content)?.0.inside(SEQUENCE)
 }
 
 impl<'a> Outline<'a> {
@@ -106,7 +116,7 @@ impl<'a> Outline<'a> {
 }
 
 /// `YYMMDDHHMMSSZ` up to 2049 (RFC 5280 4.1.2.5.1), else `YYYYMMDDHHMMSSZ` (4.1.2.5.2).
-fn time(element: &Element<'_>) -> Option<u64> {
+pub(super) fn time(element: &Element<'_>) -> Option<u64> {
     let text = std::str::from_utf8(element.content)
         .ok()?
         .strip_suffix('Z')?;

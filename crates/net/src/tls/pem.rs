@@ -1,18 +1,19 @@
-//! Reads certificates and keys from PEM text. For other formats, the error says how to convert
-//! them.
+//! Reads certificates, keys and revocation lists from PEM text. For other formats, the error says
+//! how to convert them.
 
 use std::borrow::Cow;
 use std::path::Path;
 
-use encoding_rs::Encoding;
+use encoding_rs::UTF_8;
 use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 
 use super::der::{Element, OBJECT_IDENTIFIER, SEQUENCE};
 use super::error::TlsError;
 
 pub(super) const CHAIN: &str = "a certificate";
 pub(super) const KEY: &str = "a private key";
+pub(super) const LIST: &str = "a revocation list";
 
 /// A file and its content.
 pub(super) type Origin<'a> = (&'a Path, &'a [u8]);
@@ -27,6 +28,21 @@ pub(super) fn parse_chain(
         Ok(chain) if !chain.is_empty() => Ok(chain),
         Ok(_) => Err(absent(CHAIN, "CERTIFICATE", (path, &text))),
         Err(source) => Err(damaged(CHAIN, (path, &text), source)),
+    }
+}
+
+/// All revocation lists of a file. It may also be one list in DER form, as authorities publish it.
+pub(super) fn parse_lists(
+    (path, octets): Origin<'_>,
+) -> Result<Vec<CertificateRevocationListDer<'static>>, TlsError> {
+    if matches!(octets, [SEQUENCE, 0x81..=0x84, ..]) {
+        return Ok(vec![octets.to_vec().into()]);
+    }
+    let (what, label, path) = (LIST, "X509 CRL", path.to_owned());
+    match PemObject::pem_slice_iter(&text(octets)).collect::<Result<Vec<_>, _>>() {
+        Ok(lists) if !lists.is_empty() => Ok(lists),
+        Ok(_) => Err(TlsError::Absent { what, label, path }),
+        Err(source) => Err(TlsError::Damaged { what, path, source }),
     }
 }
 
@@ -52,13 +68,18 @@ pub(super) fn parse_key((path, octets): Origin<'_>) -> Result<PrivateKeyDer<'sta
     })
 }
 
-/// Decodes UTF-16 and removes a byte order mark, as editors save them. Without this the first line
-/// would not be recognized, and the first certificate left out.
+/// Decodes UTF-16 and removes byte order marks, as editors save them. Where files were joined,
+/// separates their blocks. Otherwise a first line would not be recognized, and its block left out.
 fn text(octets: &[u8]) -> Cow<'_, [u8]> {
-    match Encoding::for_bom(octets) {
-        Some((encoding, _)) => Cow::Owned(encoding.decode(octets).0.into_owned().into_bytes()),
-        None => Cow::Borrowed(octets),
+    let (text, ..) = UTF_8.decode(octets);
+    if !text.contains("-----BEGIN ") {
+        return Cow::Borrowed(octets);
     }
+    let text = text.replace('\u{feff}', "");
+    Cow::Owned(
+        text.replace("----------BEGIN ", "-----\n-----BEGIN ")
+            .into(),
+    )
 }
 
 /// Encrypted as in PKCS #8, or as OpenSSL did it before (RFC 1421 4.6.1.1).
@@ -154,6 +175,8 @@ mod tests {
             both.clone().into_bytes(),
             both.replace('\n', "\r\n").into_bytes(),
             format!("\u{feff}{both}").into_bytes(),
+            format!("{one}\u{feff}{one}").into_bytes(),
+            [one.trim_end(), &one].concat().into_bytes(),
             utf16(&both, u16::to_le_bytes),
             utf16(&both, u16::to_be_bytes),
         ] {

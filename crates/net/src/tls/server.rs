@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use cassmail_wire::TlsParameters;
 use rustls::ServerConfig;
 use rustls::crypto::aws_lc_rs::Ticketer;
@@ -13,6 +14,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::bindings::CertificateRecorder;
 use super::certificates::Certificates;
+use super::client_authorities::ClientAuthorities;
 use super::error::TlsError;
 use super::provider::{prefers_chacha20, server_provider};
 use super::{VERSIONS, parameters};
@@ -23,6 +25,7 @@ use super::{VERSIONS, parameters};
 #[derive(Clone)]
 pub struct TlsService {
     config: Arc<ServerConfig>,
+    client_authorities: Option<Arc<ArcSwap<ClientAuthorities>>>,
 }
 
 impl TlsService {
@@ -43,7 +46,33 @@ impl TlsService {
         config.send_tls13_tickets = 1;
         Ok(Self {
             config: Arc::new(config),
+            client_authorities: None,
         })
+    }
+
+    /// Requires of each client a certificate of these authorities (RFC 8314 4.2), also after they
+    /// were replaced.
+    pub fn require_client_certificates(&mut self, authorities: Arc<ArcSwap<ClientAuthorities>>) {
+        self.client_authorities = Some(authorities);
+    }
+
+    /// The configuration for one handshake. With client certificates it neither issues nor accepts
+    /// tickets: rustls would resume a session without verifying its certificate again.
+    fn handshake_config(&self) -> io::Result<ServerConfig> {
+        let Some(authorities) = &self.client_authorities else {
+            return Ok(ServerConfig::clone(&self.config));
+        };
+        let mut config = ServerConfig::builder_with_provider(self.config.crypto_provider().clone())
+            .with_protocol_versions(VERSIONS)
+            .map_err(io::Error::other)?
+            .with_client_cert_verifier(Arc::clone(&authorities.load().verifier))
+            .with_cert_resolver(Arc::clone(&self.config.cert_resolver));
+        config
+            .alpn_protocols
+            .clone_from(&self.config.alpn_protocols);
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        Ok(config)
     }
 
     /// Performs the handshake of a connection. Each handshake has a resolver of its own, which
@@ -57,7 +86,7 @@ impl TlsService {
         let hello = LazyConfigAcceptor::new(Acceptor::default(), io).await;
         let hello = hello.map_err(explained)?;
         let recorder = Arc::new(CertificateRecorder::of(&self.config.cert_resolver));
-        let mut config = ServerConfig::clone(&self.config);
+        let mut config = self.handshake_config()?;
         config.cert_resolver = Arc::clone(&recorder) as Arc<dyn ResolvesServerCert>;
         config.ignore_client_order = !prefers_chacha20(
             hello.client_hello().cipher_suites(),

@@ -234,7 +234,9 @@ impl OutboundHandler {
         };
         {
             let mut state = self.outbound.state();
-            state.hosts.succeed(host.address, host.required_tls_name());
+            state
+                .hosts
+                .succeed(host.address, host.required_tls_name().as_deref());
             state.activities.remove(&self.id);
         }
         let need = attempt.batch.tls_need();

@@ -66,9 +66,9 @@ pub(crate) struct KnownHosts<'a> {
 
 impl KnownHosts<'_> {
     fn is_paused(self, host: &Host) -> bool {
-        let failure = self
-            .cache
-            .failure(host.address, host.required_tls_name(), self.now);
+        let failure =
+            self.cache
+                .failure(host.address, host.required_tls_name().as_deref(), self.now);
         failure.is_some()
     }
 }

@@ -137,7 +137,7 @@ impl Outbound {
         let failure = |host: &Host| {
             state
                 .hosts
-                .failure(host.address, host.required_tls_name(), now)
+                .failure(host.address, host.required_tls_name().as_deref(), now)
         };
         let failures: Vec<_> = hosts.iter().map(failure).collect::<Option<_>>()?;
         let (pause, reply) = failures.into_iter().min_by_key(|(pause, _)| *pause)?;

@@ -20,6 +20,7 @@ pub use mta_sts::{MxHost, PolicyHosting};
 pub use public_port::SrvPorts;
 
 use crate::Outbound;
+use crate::certificate_probe::CertificateProbe;
 use crate::context::{OutboundContext, OutboundSetup};
 use crate::enqueue::signing::MailSigner;
 use crate::options::OutboundOptions;
@@ -83,6 +84,8 @@ pub struct RouteHost {
     pub tls: &'static str,
     /// The policy that requires TLS: `DANE` or `MTA-STS`.
     pub policy: Option<&'static str>,
+    /// The test of the client certificate, if the host gets one.
+    pub probe: Option<CertificateProbe>,
 }
 
 /// Compares the DNS with what this server needs.
@@ -231,6 +234,7 @@ impl DnsCheck {
     /// The route to a recipient, as the next message would take it.
     pub async fn route(&self, to: &Address) -> RecipientRoute {
         let host = |host: Host| RouteHost {
+            probe: CertificateProbe::of(&host, &self.options),
             name: host.name,
             address: host.address,
             policy: match host.tls.source {

@@ -1,6 +1,8 @@
 //! One address of an MX host or a smarthost, with the TLS that it needs.
 
+use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use cassmail_smtp::client::TlsUse;
@@ -55,9 +57,23 @@ impl Host {
         self.name == other.name && self.address.is_ipv4() != other.address.is_ipv4()
     }
 
-    /// The name for which the host needs TLS; none if TLS is optional.
-    pub(crate) fn required_tls_name(&self) -> Option<&str> {
-        self.tls.is_strict().then_some(&self.name)
+    /// The name for which the host needs TLS; none if TLS is optional. It includes the client
+    /// certificate, so that a refused one does not pause other routes to the same host.
+    pub(crate) fn required_tls_name(&self) -> Option<Cow<'_, str>> {
+        self.tls
+            .is_strict()
+            .then(|| match self.client_certificate() {
+                Some(file) => format!("{} {}", self.name, file.display()).into(),
+                None => self.name.as_str().into(),
+            })
+    }
+
+    /// The file of the client certificate; only a smarthost can have one.
+    pub(crate) fn client_certificate(&self) -> Option<&PathBuf> {
+        match &self.kind {
+            HostKind::Configured(server) => server.client_certificate.as_ref(),
+            HostKind::MailHost | HostKind::Local => None,
+        }
     }
 
     /// The name for SNI, and how the certificate is checked. A server with several certificates
@@ -71,6 +87,7 @@ impl Host {
         ServerIdentity {
             name: published.unwrap_or_else(|| canonical(&self.name)),
             certificate,
+            client_certificate: self.client_certificate().cloned(),
         }
     }
 }

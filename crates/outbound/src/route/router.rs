@@ -326,8 +326,11 @@ fn servers_of(server: &Smarthost, need: TlsNeed) -> Servers {
     let login = server.login.as_ref().map_or("", SmarthostLogin::user);
     let port = server.port.unwrap_or_default().to_string();
     let dkim = if server.dkim { "" } else { "unsigned" };
-    // Mail with another login, or without a signature, needs a connection of its own.
-    let parts: [&str; 5] = [&server.host, &port, login, dkim, need_key(need)];
+    let certificate = server.client_certificate.as_ref();
+    let certificate = certificate.map(|file| file.to_string_lossy());
+    // Mail with another login or certificate, or without a signature, needs its own connection.
+    let mut parts: Vec<&str> = vec![&server.host, &port, login, dkim, need_key(need)];
+    parts.extend(certificate.as_deref());
     Servers {
         provider: provider_key(&server.host),
         hosts: digest("smarthost", &parts),

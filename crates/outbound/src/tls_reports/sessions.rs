@@ -82,7 +82,8 @@ impl ResultType {
             Self::Certificate(TlsFailure::OtherCertificate) => "certificate-host-mismatch",
             Self::Certificate(TlsFailure::Expired) => "certificate-expired",
             Self::Certificate(TlsFailure::Untrusted) => "certificate-not-trusted",
-            Self::Certificate(TlsFailure::Handshake) | Self::Unlisted => "validation-failure",
+            Self::Certificate(TlsFailure::Handshake | TlsFailure::ClientCertificate)
+            | Self::Unlisted => "validation-failure",
             Self::DnssecInvalid => "dnssec-invalid",
             Self::Policy(PolicyFault::NotFetched) => "sts-policy-fetch-error",
             Self::Policy(PolicyFault::BadCertificate) => "sts-webpki-invalid",

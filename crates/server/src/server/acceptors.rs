@@ -97,6 +97,9 @@ impl Observer for MetricsObserver {
             }
             Event::Refused(_) => self.metrics.turned_away(),
             Event::Limited(limit) => self.metrics.limited(limit),
+            Event::CertificateRefused(reason) => {
+                self.metrics.tls_client_refusals_total.of(reason).inc();
+            }
             // A panic is counted by the hook that logs it.
             Event::TlsStarted(_) | Event::Panicked | Event::AcceptFailed => {}
         }

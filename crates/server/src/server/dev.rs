@@ -155,6 +155,8 @@ pub(crate) fn override_settings(
         max_connections_per_minute: 60_000,
         bare_newline: None,
         starttls: true,
+        client_ca: None,
+        client_crl: None,
     };
     settings.listeners = vec![
         listener("mx", Role::Mx, ports.mx()),

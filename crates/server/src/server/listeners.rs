@@ -4,10 +4,8 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use cassmail_admin::ClientSettings;
-use cassmail_config::{Role, Settings};
-use cassmail_net::{
-    Certificates, Inherited, ListenError, ListenerSpec, Server, TlsService, TlsUse,
-};
+use cassmail_config::{Listener, Role, Settings};
+use cassmail_net::{Inherited, ListenError, ListenerSpec, Server, TlsService, TlsUse};
 use cassmail_service::Services;
 use cassmail_telemetry::{Protocol, chain, event};
 
@@ -17,7 +15,8 @@ use crate::exit::{Failure, Outcome};
 use crate::settings;
 use crate::wiring::{self, TlsAvailability};
 
-/// Opens every listener. Those that start with TLS are left out if there is no certificate.
+/// Opens every listener. Without a certificate, those that start with TLS or require client
+/// certificates are left out.
 pub(crate) fn listen(
     server: &mut Server,
     settings: &Settings,
@@ -39,7 +38,7 @@ pub(crate) fn listen(
         } else {
             Protocol::Pop3
         };
-        let Some(tls) = tls_use(listener.role, protocol, reloadable.certificates.as_ref())? else {
+        let Some(tls) = tls_use(listener, protocol, reloadable)? else {
             let text =
                 "listener not started: it needs a certificate; set tls.certificate and tls.key";
             tracing::warn!(
@@ -149,20 +148,24 @@ pub(crate) fn listen_failure(error: &ListenError) -> Failure {
 
 /// When a listener starts TLS; none if it needs a certificate and there is none.
 fn tls_use(
-    role: Role,
+    listener: &Listener,
     protocol: Protocol,
-    certificates: Option<&Certificates>,
+    reloadable: &Reloadable,
 ) -> Outcome<Option<TlsUse>> {
-    let from_the_start = matches!(role, Role::Submissions | Role::Pop3s);
-    let Some(certificates) = certificates else {
-        return Ok((!from_the_start).then_some(TlsUse::Never));
+    let from_the_start = matches!(listener.role, Role::Submissions | Role::Pop3s);
+    let Some(certificates) = &reloadable.certificates else {
+        let works_in_clear = !from_the_start && listener.client_ca.is_none();
+        return Ok(works_in_clear.then_some(TlsUse::Never));
     };
     // The protocol IDs in the ALPN registry (RFC 7301 6).
     let alpn = match protocol {
         Protocol::Smtp => "smtp",
         Protocol::Pop3 => "pop3",
     };
-    let service = TlsService::new(certificates, &[alpn]).map_err(Failure::configuration)?;
+    let mut service = TlsService::new(certificates, &[alpn]).map_err(Failure::configuration)?;
+    if let Some(authorities) = reloadable.client_certificates.of_listener(&listener.name) {
+        service.require_client_certificates(authorities);
+    }
     Ok(Some(if from_the_start {
         TlsUse::FromTheStart(service)
     } else {

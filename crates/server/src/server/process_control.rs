@@ -7,8 +7,11 @@ use std::sync::Arc;
 use cassmail_acme::{Acme, NameStatus};
 use cassmail_admin::{CertificateInfo, ControlFuture, OrderInfo, ReloadResult, ServerControl};
 use cassmail_mail::{Domain, UnixTime};
-use cassmail_net::{Certificates, ProcessClock, TlsClient};
+use cassmail_net::{Certificates, Connector, ProcessClock, TlsClient};
+use cassmail_outbound::CertificateProbe;
 use tokio::sync::{mpsc, oneshot, watch};
+
+use crate::wiring::client_certificates::ClientCertificates;
 
 /// Requests to reload, each with the channel for its answer.
 pub(crate) type ReloadRequests = mpsc::Receiver<oneshot::Sender<Result<ReloadResult, String>>>;
@@ -18,7 +21,10 @@ pub(crate) struct ProcessControl {
     /// Whether a self-signed certificate needs no attention, as in development mode.
     pub(crate) expects_self_signed: bool,
     certificates: Option<Certificates>,
+    client_certificates: ClientCertificates,
     acme: Option<Arc<Acme>>,
+    /// Opens the test connections to smarthosts.
+    connector: Connector,
     /// Knows the authorities that other servers are taken to trust.
     tls_client: TlsClient,
     clock: ProcessClock,
@@ -30,7 +36,9 @@ impl ProcessControl {
     /// Creates the handle, and the receiver for its reload requests.
     pub(crate) fn new(
         certificates: Option<Certificates>,
+        client_certificates: ClientCertificates,
         acme: Option<Arc<Acme>>,
+        connector: Connector,
         tls_client: TlsClient,
         clock: &ProcessClock,
     ) -> (Self, ReloadRequests) {
@@ -38,7 +46,9 @@ impl ProcessControl {
         let control = Self {
             expects_self_signed: false,
             certificates,
+            client_certificates,
             acme,
+            connector: connector.with_max_timeout(CertificateProbe::TIMEOUT),
             tls_client,
             clock: clock.clone(),
             reloads,
@@ -64,9 +74,26 @@ impl ServerControl for ProcessControl {
             not_after: expiry.0,
             days_left: expiry.days_left(now),
             order: None,
+            setting: None,
         });
         let ordered = self.acme.iter().flat_map(|acme| acme.statuses());
-        with_orders(shown.collect(), ordered)
+        let mut all = with_orders(shown.collect(), ordered);
+        let entries = self.client_certificates.entries().into_iter();
+        all.extend(entries.map(|entry| CertificateInfo {
+            names: vec![entry.name],
+            not_after: entry.expiry.0,
+            days_left: entry.expiry.days_left(now),
+            order: None,
+            setting: Some(entry.setting),
+        }));
+        all
+    }
+
+    fn probe(&self, probe: CertificateProbe) -> ControlFuture<'_, bool> {
+        Box::pin(async move {
+            let (session, _, end) = self.connector.run(probe.into_request()).await;
+            CertificateProbe::result(&session, end)
+        })
     }
 
     fn renew_certificate(&self, name: &Domain) -> bool {
@@ -123,6 +150,7 @@ fn with_orders(
                 not_after: None,
                 days_left: None,
                 order,
+                setting: None,
             }),
         }
     }

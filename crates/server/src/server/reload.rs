@@ -16,6 +16,7 @@ use cassmail_telemetry::{Metrics, event, logs};
 use super::acceptors::{Pop3Acceptor, SmtpAcceptor};
 use crate::exit::{Failure, Outcome};
 use crate::settings::{self, Override, Target};
+use crate::wiring::client_certificates::ClientCertificates;
 use crate::wiring::{self, TlsAvailability};
 
 /// The settings that a reload applies, besides `listener.NAME.bare_newline`. The others need a
@@ -48,6 +49,7 @@ pub(crate) struct Reloadable {
     /// The listeners that are open, by their names.
     pub(crate) listeners: Vec<(String, RunningListener)>,
     pub(crate) certificates: Option<Certificates>,
+    pub(crate) client_certificates: ClientCertificates,
     /// Verifies OAuth tokens.
     pub(crate) tokens: Option<Arc<OAuthTokens>>,
     pub(crate) levels: logs::Levels,
@@ -118,6 +120,7 @@ impl Reloader {
         settings::check(&new, &self.overrides)?;
         let level = settings::level(&new.settings)?;
         let keys = self.read_keys()?;
+        let client_certificates = ClientCertificates::load(&self.started.settings)?;
         // New connections read these files by themselves, so a bad one must not stop a reload.
         if new.settings.store.kind == cassmail_config::StoreKind::Cassandra
             && let Err(failure) = wiring::cluster::configured_options(&new.settings, None)
@@ -151,6 +154,10 @@ impl Reloader {
             self.reloadable.levels.set(level);
         }
         let mut changes = self.changes(&new);
+        let in_use = &self.reloadable.client_certificates;
+        changes.now.extend(in_use.replace(&client_certificates));
+        let now = cassmail_net::ProcessClock::system().wall_micros();
+        in_use.report(&self.reloadable.metrics, now);
         // A renewed certificate has the path of the previous one, but other names or another end.
         let after = described();
         for (setting, is_renewed) in [

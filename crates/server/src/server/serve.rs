@@ -27,6 +27,7 @@ use crate::data_folder;
 use crate::exit::{Failure, Outcome};
 use crate::runtime::{admin_runtime, runtime};
 use crate::settings::{self, Override, Target};
+use crate::wiring::client_certificates::ClientCertificates;
 use crate::wiring::cluster::MissingSchema;
 use crate::wiring::outbound::{self, Passwords};
 use crate::wiring::{self, OpenStore};
@@ -90,6 +91,7 @@ async fn open_and_serve(
         dev::open_user_page(&mut loaded.settings, *ports);
     }
     let certificates = mode.certificates(&loaded)?;
+    let client_certificates = ClientCertificates::load(&loaded.settings)?;
     let tokens = wiring::tokens(&loaded)?;
     let settings = &loaded.settings;
 
@@ -113,6 +115,7 @@ async fn open_and_serve(
     let reloadable = Reloadable {
         listeners: Vec::new(),
         certificates,
+        client_certificates,
         tokens,
         levels: logs.levels(),
         metrics,
@@ -257,6 +260,9 @@ async fn serve_store(
     let metrics = &Arc::clone(&reloadable.metrics);
     let clock = ProcessClock::system();
     let tls_client = outbound::tls(settings, &clock)?;
+    let client_certificates = reloadable.client_certificates.clone();
+    client_certificates.add_to(&tls_client);
+    client_certificates.report(metrics, clock.wall_micros());
     let web = WebClient::new(tls_client.clone(), clock.clone());
     let outbound = outbound::setup(settings, Passwords::Read, Some(web))?;
     let tokens = reloadable.tokens.clone();
@@ -312,7 +318,9 @@ async fn serve_store(
     opened.maintenance.join_queue_service(settings, outbound);
     let (mut process_control, mut reloads) = ProcessControl::new(
         reloadable.certificates.clone(),
+        client_certificates,
         acme.clone(),
+        server.connector(tls_client.clone()),
         tls_client,
         &clock,
     );

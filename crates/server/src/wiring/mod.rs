@@ -7,6 +7,7 @@
 
 pub(crate) mod acme;
 pub mod certificates;
+pub mod client_certificates;
 mod client_settings;
 pub mod cluster;
 pub mod copy_store;
@@ -448,6 +449,7 @@ pub(crate) fn smtp_options(
     };
     Some(cassmail_smtp::server::Options {
         starttls: match tls.offered_by(listener) {
+            _ if listener.client_ca.is_some() => StartTlsOffer::Required,
             TlsAvailability::Yes => StartTlsOffer::Offered,
             TlsAvailability::No => StartTlsOffer::NotOffered,
         },
@@ -488,7 +490,7 @@ pub(crate) fn pop3_options(
             TlsAvailability::Yes => cassmail_pop3::TlsOffer::Offered,
             TlsAvailability::No => cassmail_pop3::TlsOffer::Absent,
         },
-        clear_text_login: if settings.pop3.clear_text_login {
+        clear_text_login: if settings.pop3.clear_text_login && listener.client_ca.is_none() {
             cassmail_pop3::ClearTextLogin::Allowed
         } else {
             cassmail_pop3::ClearTextLogin::Refused

@@ -180,6 +180,7 @@ fn smarthost(
             Passwords::Read => login(path, server)?,
             Passwords::LeaveOut => None,
         },
+        client_certificate: server.client_certificate.clone(),
         dkim: server.dkim,
     }))
 }
@@ -276,6 +277,7 @@ mod tests {
                 port: Some(587),
                 tls: SmarthostTls::Required,
                 login: None,
+                client_certificate: None,
                 dkim: true,
             },
         };

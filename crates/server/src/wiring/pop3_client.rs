@@ -28,6 +28,7 @@ where
             tls: ServerIdentity {
                 name: server.host.clone(),
                 certificate: CertificateCheck::Authorities,
+                client_certificate: None,
             },
             session: Session::new(options.clone()),
             handler,

@@ -216,6 +216,7 @@ async fn with_smarthost(host: &str) -> World {
             port: None,
             tls: SmarthostTls::Required,
             login: None,
+            client_certificate: None,
             dkim: true,
         });
     });
@@ -273,6 +274,7 @@ async fn no_key_is_needed_if_the_smarthost_gets_no_signature() {
             port: None,
             tls: SmarthostTls::Implicit,
             login: None,
+            client_certificate: None,
             dkim: false,
         });
     });

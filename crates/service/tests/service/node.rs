@@ -392,6 +392,7 @@ pub(crate) fn tls() -> TlsParameters {
         server_name: None,
         bindings: ChannelBindings::default(),
         flaw: None,
+        is_certificate_requested: false,
     }
 }
 

@@ -357,6 +357,7 @@ pub(crate) fn smarthost() -> Smarthost {
         port: Some(25),
         tls: SmarthostTls::Off,
         login: None,
+        client_certificate: None,
         dkim: true,
     }
 }

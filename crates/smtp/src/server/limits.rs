@@ -88,6 +88,8 @@ impl Role {
 pub enum StartTlsOffer {
     /// Yes: there is a certificate.
     Offered,
+    /// Yes, and no mail is accepted before it (RFC 3207 4).
+    Required,
     /// No.
     NotOffered,
 }

@@ -29,6 +29,7 @@ pub(super) fn peer(server: &Server) -> Peer {
             server_name: None,
             bindings: ChannelBindings::default(),
             flaw: None,
+            is_certificate_requested: false,
         }),
         accepted_at: server.launch.clock.now(),
     }

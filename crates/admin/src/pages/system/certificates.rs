@@ -34,7 +34,7 @@ pub(super) async fn table(user: &PageUser) -> Shown {
         );
         let renewal = match (&one.order, one.names.first()) {
             (Some(order), Some(name)) => renewal(user, name, order),
-            _ => quiet("From a file"),
+            _ => quiet(one.setting.as_deref().unwrap_or("From a file")),
         };
         let expires = one.not_after.map(day).unwrap_or_default();
         table.row([&names, &expires, &left(one), &renewal]);
@@ -52,6 +52,7 @@ fn left(certificate: &CertificateInfo) -> Markup {
     html! {
         @match certificate.days_left {
             Some(0) => span.bad { "no day" },
+            Some(days) if certificate.is_revocation_list() => (count(days, "day")),
             Some(days) => span.warn[days < RENEWAL_DAYS && !is_ordered] { (count(days, "day")) },
             None if is_ordered => (quiet("none yet")),
             None => span.warn { "unknown" },

@@ -130,6 +130,7 @@ mod tests {
             not_after: Some(1),
             days_left: None,
             order: None,
+            setting: None,
         };
         let result = |not_after, problem: Option<&str>| {
             let order = OrderInfo {

@@ -3,7 +3,7 @@
 use cassmail_mail::{EnhancedStatus, RemoteReply, TlsNeed};
 use cassmail_smtp::client::{Limits, Login, Options, Session, Stage, TlsUse};
 use cassmail_telemetry::Protection;
-use cassmail_wire::{CloseReason, ConnectionEnd, ConnectionRequest};
+use cassmail_wire::{CloseReason, ConnectionEnd, ConnectionRequest, TlsFailure};
 
 use super::{Ending, OutboundHandler};
 use crate::deliver::open_attempt::OpenAttempt;
@@ -145,7 +145,7 @@ impl OutboundHandler {
             return;
         };
         if let Some(reason) = tls_failure(session, &end) {
-            return self.judge_failed_tls(&host, &reason);
+            return self.judge_failed_tls(&host, &end, &reason);
         }
         let because = |detail, reason: &str| {
             let reason = format!("{}: {reason}", host.label());
@@ -173,23 +173,25 @@ impl OutboundHandler {
 
     /// Handles a TLS failure before the first transaction. The host is paused only if TLS is
     /// required.
-    fn judge_failed_tls(&mut self, host: &Host, reason: &str) {
+    fn judge_failed_tls(&mut self, host: &Host, end: &ConnectionEnd, reason: &str) {
         let Some(batch) = self.attempt.as_ref().map(|attempt| &attempt.batch) else {
             return;
         };
-        let need = batch.tls_need();
+        let need = match end {
+            // The administrator can fix this, so mail with REQUIRETLS waits, too.
+            ConnectionEnd::TlsFailed(TlsFailure::ClientCertificate, _) => TlsNeed::Usual,
+            _ => batch.tls_need(),
+        };
         let reply = |need, reason: &str| {
             let reason = format!("{}: {reason}", host.label());
             RemoteReply::missing(unprotected(need), &reason)
         };
-        if host.tls.is_strict() {
+        if let Some(name) = host.required_tls_name() {
             let reason = host.tls.explain(reason);
             self.refuse_all(Stage::StartTls, &reply(need, &reason));
             let (now, mut state) = (self.outbound.now(), self.outbound.state());
             let of_others = reply(TlsNeed::Usual, &reason);
-            return state
-                .hosts
-                .fail_tls(host.address, &host.name, &of_others, now);
+            return state.hosts.fail_tls(host.address, &name, &of_others, now);
         }
         let falls_back = self.may_send_in_clear();
         tls_failed(&host.label(), reason, falls_back);

@@ -192,6 +192,7 @@ fn smarthost() -> Smarthost {
         port: None,
         tls: SmarthostTls::Required,
         login: None,
+        client_certificate: None,
         dkim: true,
     }
 }

@@ -194,6 +194,7 @@ fn route(case: &Case) -> Option<DomainRoute> {
             host,
             port: Some(port),
             tls: SmarthostTls::Required,
+            client_certificate: None,
             dkim: true,
             login: Some(SmarthostLogin::Password(credentials)),
         },

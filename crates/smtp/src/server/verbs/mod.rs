@@ -23,7 +23,7 @@
 //! | QUIT     | yes        | yes          | yes                   | no            |
 //!
 //! "Before TLS" and "before login" are about submission, where both are required (RFC 3207 4.3, RFC
-//! 6409 4.3). Junk commands are counted, see
+//! 6409 4.3); the first also holds with [`StartTlsOffer::Required`]. Junk commands are counted, see
 //! [`Limits::junk_commands`](super::limits::Limits::junk_commands). Any command may be pipelined.
 //! RFC 2920 3.1 forbids some to clients, but a penalty would only hit careless ones: what follows
 //! STARTTLS is discarded, and what follows DATA is text.
@@ -41,7 +41,7 @@ mod starttls;
 use cassmail_wire::CloseReason;
 use cassmail_wire::sasl::Channel;
 
-use super::limits::{AuthOffer, Role};
+use super::limits::{AuthOffer, Role, StartTlsOffer};
 use super::question::{Answer, Question};
 use super::state::{CommandOutcome, Context, OpenQuestion, Replies, State, Turn};
 use crate::command::{Command, Verb};
@@ -139,15 +139,13 @@ fn check(state: &State, verb: Verb, context: &Context<'_>) -> Option<Reply> {
     if rules.after_refused_chunk == Allowed::No && matches!(state, State::Broken(_)) {
         return Some(Reply::chunk_was_refused());
     }
-    if context.options.role != Role::Submission {
-        return None;
-    }
-    let needs_tls =
-        context.options.auth == AuthOffer::UnderTls && channel(context) == Channel::Clear;
-    if needs_tls && rules.before_tls == Allowed::No {
+    let is_submission = context.options.role == Role::Submission;
+    let needs_tls = context.options.starttls == StartTlsOffer::Required
+        || (is_submission && context.options.auth == AuthOffer::UnderTls);
+    if needs_tls && channel(context) == Channel::Clear && rules.before_tls == Allowed::No {
         return Some(Reply::tls_first());
     }
-    let needs_login = context.facts.user.is_none();
+    let needs_login = is_submission && context.facts.user.is_none();
     (needs_login && rules.before_login == Allowed::No).then(Reply::login_first)
 }
 
