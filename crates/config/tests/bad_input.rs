@@ -16,6 +16,32 @@ fn variable(name: &str, value: &str) -> Result<String, Problems> {
     check(&loaded).map(|advice| advice.join("\n"))
 }
 
+#[test]
+fn settings_for_client_certificates_that_cannot_work_are_refused() {
+    let listener = "[[listener]]\nname = 'a'\naddresses = []\n";
+    let smarthost = "[outbound.smarthost]\n";
+    let pair = "[[outbound.route]]\ndomains = []\nclient_certificate = 'c'\nclient_key = 'k'\n";
+    for (table, lines, told) in [
+        (listener, "role = 'lmtp'\nclient_ca = 'c'", "client_ca"),
+        (listener, "role = 'pop3s'\nclient_crl = 'c'", "client_ca"),
+        (
+            listener,
+            "role = 'mx'\nclient_ca = 'c'\nstarttls = false",
+            "starttls",
+        ),
+        (smarthost, "client_certificate = 'c'", "client_key"),
+        (smarthost, "client_key = 'k'", "client_certificate"),
+        (pair, "host = ''", "host"),
+        (pair, "host = 'localhost'\ntls = 'off'", "tls"),
+    ] {
+        let errors = errors(&format!("{table}{lines}"));
+        assert!(
+            errors.contains(&format!(".{told}: expected")),
+            "{lines}: {errors}"
+        );
+    }
+}
+
 const CLUSTER: &str = "[store]\nkind = \"cassandra\"\n[store.cassandra]\n";
 
 #[test]

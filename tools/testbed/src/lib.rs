@@ -21,6 +21,7 @@ pub mod delivery;
 pub mod settings;
 pub mod usage;
 
+mod authority;
 mod cassmail;
 mod configuration;
 mod corpus;
@@ -47,6 +48,7 @@ mod smtp_server;
 mod wait;
 mod wire;
 
+pub use authority::{Authority, Device, DeviceClient};
 pub use cassmail::{Cassmail, Readiness};
 pub use configuration::{Configuration, write_certificate};
 pub use corpus::{Message, generated, large, letter, refused, written};

@@ -6,6 +6,7 @@
 mod acme;
 mod browser;
 mod centers;
+mod client_certificates;
 mod commands;
 mod crash;
 mod cut;

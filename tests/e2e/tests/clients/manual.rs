@@ -61,7 +61,7 @@ fn run_typed(folder: &Path, command: &str, output: &str) {
 
 /// A shell in the folder that finds the binary under test, without the settings of the current
 /// user.
-fn shell(folder: &Path) -> Command {
+pub(crate) fn shell(folder: &Path) -> Command {
     let binary = settings::binary();
     let binary = binary.parent().expect("a file has a folder").canonicalize();
     let binary = binary.expect("the binary is there");

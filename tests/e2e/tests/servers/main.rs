@@ -4,6 +4,7 @@
 //! Each runs in an enclosure, over layers that `cargo xtask setup` installs. If one is not
 //! installed, its tests are skipped with a message, as in `tests/clients`.
 
+mod client_certificates;
 mod compared;
 mod dane;
 mod inbound;

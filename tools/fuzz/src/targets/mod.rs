@@ -2,6 +2,7 @@
 
 mod addresses;
 mod cassandra_records;
+mod certificates;
 mod configuration;
 mod dkim;
 mod dots;
@@ -50,7 +51,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 33] = [
+pub const TARGETS: [Target; 34] = [
     smtp_command::TARGET,
     smtp::SESSION,
     smtp::LOGIN,
@@ -66,6 +67,7 @@ pub const TARGETS: [Target; 33] = [
     tables::TARGET,
     plain_text::TARGET,
     proxy_header::TARGET,
+    certificates::TARGET,
     dots::TARGET,
     lines::TARGET,
     addresses::TARGET,

@@ -3,6 +3,7 @@
 
 mod accounts;
 mod administration;
+mod client_certificates;
 mod first_steps;
 mod logs;
 mod proxy;
