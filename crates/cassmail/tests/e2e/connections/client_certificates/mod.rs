@@ -45,7 +45,7 @@ impl Clinic {
 /// Runs a command, which has to print these words; returns whether it has succeeded.
 #[track_caller]
 fn prints(server: &Server, command: &str, words: &str) -> bool {
-    let result = server.command(&Vec::from_iter(command.split(' ')), "");
+    let result = server.command(&command.split(' ').collect::<Vec<_>>(), "");
     let text = result.text() + &result.stderr;
     assert!(text.contains(words), "{command}: no {words:?} in {text}");
     result.status.success()
