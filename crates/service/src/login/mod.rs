@@ -15,6 +15,7 @@ pub(crate) mod password;
 mod password_cache;
 pub(crate) mod salt;
 pub(crate) mod throttle;
+mod turns;
 mod upgrades;
 
 use std::error::Error;

@@ -12,7 +12,6 @@ mod argon2id;
 mod crypt64;
 mod md5_crypt;
 mod schemes;
-mod turns;
 mod verify;
 mod workers;
 
@@ -27,11 +26,11 @@ use cassmail_wire::sasl::scram::ScramKeys;
 
 use crate::login::hash_pool::Memory;
 use crate::login::salt::{SaltSecret, Salts, ScramParameters};
+use crate::login::turns::Turns;
 use argon2id::{decoy, hash};
 pub(crate) use schemes::BCRYPT_SHA256;
 use schemes::{DigestSalt, Hash};
 pub use schemes::{HashError, usual_spelling};
-use turns::Turns;
 use workers::HashWorkers;
 pub(crate) use workers::WaitingClient;
 

@@ -9,8 +9,8 @@ use cassmail_wire::Source;
 use tokio::sync::Semaphore;
 
 use super::PasswordError;
-use super::turns::Turns;
 use crate::login::hash_pool::{HashPool, Memory};
+use crate::login::turns::Turns;
 
 /// A login waits for a worker at most this long. Most clients wait for a minute, and many ask their
 /// user for the password after any refusal.
