@@ -1,6 +1,6 @@
 //! Tests the simulation itself: it has to find each fault that a patch plants in the product.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -57,6 +57,7 @@ fn copy_sources(tree: &Path, changes: &BTreeMap<PathBuf, String>) -> Result<()> 
         "--exclude-standard",
     ];
     let files = output(command("git", &list))?;
+    let mut kept = BTreeSet::from([tree.join("target")]);
     for file in files.split('\0').map(Path::new) {
         let (source, copy) = (root().join(file), tree.join(file));
         let wanted = match changes.get(file) {
@@ -66,8 +67,45 @@ fn copy_sources(tree: &Path, changes: &BTreeMap<PathBuf, String>) -> Result<()> 
         };
         if !fs::read(&copy).is_ok_and(|found| found == wanted) {
             fs::create_dir_all(copy.parent().unwrap_or(tree))?;
-            fs::write(copy, wanted)?;
+            fs::write(&copy, wanted)?;
         }
+        kept.insert(copy);
+    }
+    remove_others(tree, &kept)
+}
+
+/// Removes what earlier sources had. Both `a.rs` next to `a/mod.rs`, and the empty folder of a
+/// crate, would fail the build.
+fn remove_others(path: &Path, kept: &BTreeSet<PathBuf>) -> Result<()> {
+    if kept.contains(path) {
+        return Ok(());
+    }
+    if !path.symlink_metadata()?.is_dir() {
+        return Ok(fs::remove_file(path)?);
+    }
+    for entry in fs::read_dir(path)? {
+        remove_others(&entry?.path(), kept)?;
+    }
+    if fs::read_dir(path)?.next().is_none() {
+        fs::remove_dir(path)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_of_earlier_sources_go_and_the_build_stays() {
+        let tree = tempfile::tempdir().unwrap();
+        let at = |name: &str| tree.path().join(name);
+        for file in ["a.rs", "a/mod.rs", "old/lib.rs", "target/program"].map(at) {
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, "").unwrap();
+        }
+        remove_others(tree.path(), &["a/mod.rs", "target"].map(at).into()).unwrap();
+        let found = ["a.rs", "a/mod.rs", "old", "target/program"].map(|name| at(name).exists());
+        assert_eq!(found, [false, true, false, true]);
+    }
 }
