@@ -223,6 +223,11 @@ fn print_report(copied: &CopyReport, pass: Option<Pass>) -> Outcome {
             print::count(copied.trashed, "message", "messages")
         ));
     }
+    for address in &copied.damaged_trash {
+        print::remark(format!(
+            "{address}: the trash is damaged, and stays in the source"
+        ));
+    }
     match copied.faults.len() {
         0 if pass == Some(Pass::First) => {
             print::data(

@@ -126,7 +126,9 @@ impl Copier<'_> {
         match trash_usage(&**self.source, id, Purge::All).await {
             Ok(trash) => self.report.lock().trashed += trash.messages,
             // A damaged trash must not keep the mail from leaving its store.
-            Err(error) if error.kind() == ErrorKind::Corrupt => {}
+            Err(error) if error.kind() == ErrorKind::Corrupt => {
+                self.report.lock().damaged_trash.push(address);
+            }
             Err(error) => return Err(CopyError::Source(error)),
         }
         self.progress.account_is_done();

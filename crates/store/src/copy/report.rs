@@ -30,6 +30,8 @@ pub struct CopyReport {
     pub queued: u64,
     /// Messages in the trash of the source, which is not copied.
     pub trashed: u64,
+    /// Accounts whose trash cannot be counted.
+    pub damaged_trash: Vec<Address>,
     /// Everything that differs in the target.
     pub faults: Vec<CopyFault>,
 }

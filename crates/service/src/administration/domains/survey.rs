@@ -5,6 +5,7 @@ use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_store::directory::{AddressEntry, DomainEntry};
 use cassmail_store::trash::{Purge, trash_usage};
 use cassmail_store::{ErrorKind, Records as _, StoreResult, Usage};
+use cassmail_telemetry::event;
 
 use super::AccountWalk;
 use crate::administration::{AdminResult, Administration};
@@ -36,7 +37,10 @@ impl Administration {
             if has_trash {
                 // One damaged trash must not hide the state of all accounts.
                 found.trash = match self.count_trash(id, max_trashed).await {
-                    Err(error) if error.kind() == ErrorKind::Corrupt => None,
+                    Err(error) if error.kind() == ErrorKind::Corrupt => {
+                        tracing::warn!(event = event::STORE_OPERATION_FAILED, user = %address, %error);
+                        None
+                    }
                     counted => Some(counted?),
                 };
             }
