@@ -195,10 +195,12 @@ impl From<AdministrationError> for Problem {
             E::ProxyAsRelay(_) => invalid(Some("network")),
             E::BadPassword(_) => invalid(Some("password")),
             E::BadHash(_) => invalid(Some("password_hash")),
+            E::OtherPasswordSource(_) | E::NoLdap(_) => conflict(Kind::Status),
             E::NoService => invalid(Some("services")),
             E::NotEverywhere(_)
             | E::RemovalInCut(..)
             | E::MxLookupFailed(..)
+            | E::LdapFailed(_)
             | E::ConcurrentChange(_)
             | E::Password(_)
             | E::Randomness(_) => (StatusCode::SERVICE_UNAVAILABLE, Kind::Status, None),

@@ -74,6 +74,7 @@ fn run(cli: Cli) -> Outcome {
             call(target, directory::account, command)
         }
         Command::Alias(command) => call(target, directory::alias, command),
+        Command::Ldap(command) => call(target, commands::ldap::run, command),
         Command::Search(args) => call(target, directory::search, args),
         Command::Mailbox(command) => {
             if matches!(command, cli::MailboxCommand::Import(_)) {

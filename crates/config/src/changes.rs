@@ -3,17 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::layer::{ListEntry, ValueWithOrigin};
-use crate::lists::{LISTENERS, ROUTES};
+use crate::lists::{LDAP, LISTENERS, ROUTES};
 use crate::loader::Loaded;
 use crate::show::are_same;
 
 /// The settings that differ in `new`, by their dotted names. Those of a listener are
-/// `listener.NAME.KEY`, or `listener.NAME` if only one side has the listener. Routes have no names,
-/// so they are compared as a whole.
+/// `listener.NAME.KEY`, or `listener.NAME` if only one side has the listener. Other tables have no
+/// names, so their lists are compared as a whole.
 pub fn changes(old: &Loaded, new: &Loaded) -> Vec<String> {
     let mut names = differing("", &old.layer.values, &new.layer.values);
-    if !are_same(old.layer.list(&ROUTES), new.layer.list(&ROUTES)) {
-        names.push(ROUTES.name.to_owned());
+    for list in [&ROUTES, &LDAP] {
+        if !are_same(old.layer.list(list), new.layer.list(list)) {
+            names.push(list.name.to_owned());
+        }
     }
     let listeners = [old, new].map(|loaded| named(loaded.layer.list(&LISTENERS)));
     let [before, after] = &listeners;

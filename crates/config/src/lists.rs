@@ -1,5 +1,5 @@
-//! The settings that are lists of tables: `[[listener]]` and `[[outbound.route]]`. `settings.rs`
-//! reads each key that is named here.
+//! The settings that are lists of tables, such as `[[listener]]`. Each key that is named here is
+//! read into `Settings`.
 
 /// A setting that is a list of tables.
 pub(crate) struct TableList {
@@ -19,7 +19,7 @@ impl TableList {
 }
 
 /// All lists of tables.
-pub(crate) const LISTS: [&TableList; 2] = [&LISTENERS, &ROUTES];
+pub(crate) const LISTS: [&TableList; 3] = [&LISTENERS, &ROUTES, &LDAP];
 
 pub(crate) const LISTENERS: TableList = TableList {
     name: "listener",
@@ -55,4 +55,18 @@ pub(crate) const ROUTES: TableList = TableList {
         "dkim",
     ],
     needed: "domains and host",
+};
+
+pub(crate) const LDAP: TableList = TableList {
+    name: "login.ldap",
+    keys: &[
+        "domains",
+        "urls",
+        "bind_dn",
+        "password_file",
+        "base",
+        "address_attribute",
+        "filter",
+    ],
+    needed: "domains, urls and base",
 };

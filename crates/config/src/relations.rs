@@ -64,6 +64,7 @@ pub fn check(loaded: &Loaded) -> Result<Vec<Advice>, Problems> {
         .collect();
     problems.extend(smarthost_problems(loaded));
     problems.extend(listeners(loaded));
+    problems.extend(crate::ldap::problems(loaded));
     if problems.is_empty() {
         Ok(advice(settings))
     } else {
@@ -71,12 +72,12 @@ pub fn check(loaded: &Loaded) -> Result<Vec<Advice>, Problems> {
     }
 }
 
-struct RelationError {
+pub(crate) struct RelationError {
     key: &'static str,
     text: String,
 }
 
-fn fault(key: &'static str, text: impl Into<String>) -> RelationError {
+pub(crate) fn fault(key: &'static str, text: impl Into<String>) -> RelationError {
     let text = text.into();
     RelationError { key, text }
 }
@@ -616,7 +617,7 @@ fn is_pop3(listener: &Listener) -> bool {
 }
 
 /// An error in one table of a list.
-fn problem_in(
+pub(crate) fn problem_in(
     loaded: &Loaded,
     list: &TableList,
     index: usize,
@@ -658,6 +659,11 @@ fn advice(settings: &Settings) -> Vec<Advice> {
                 && settings.login.scram,
             "each node derives SCRAM salts from its own secret, so an attacker can find out which \
              accounts exist; set login.salt_secret_file to the same file on all nodes",
+        ),
+        (
+            settings.login.scram && settings.has_ldap(),
+            "SCRAM is not offered, since LDAP needs the password itself; mail programs that are \
+             set to use it need another method; login.scram = false ends this warning",
         ),
         (
             settings.store.kind == StoreKind::Memory,

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 
 use cassmail_mail::{Address, Domain};
 
-use crate::lists::{LISTENERS, ROUTES};
+use crate::ldap::Ldap;
+use crate::lists::{LDAP, LISTENERS, ROUTES};
 use crate::raw_value::RawValue;
 use crate::reader::{EntryReader, Reader};
 use crate::value::{ByteSize, FileMode, FilePairs, HttpUrl, Interval, Replicas, Value};
@@ -258,6 +259,8 @@ pub struct Settings {
     pub login: Login,
     /// `[login.oauth]`.
     pub oauth: OAuth,
+    /// `[[login.ldap]]`.
+    pub ldap: Vec<Ldap>,
     /// `[directory]`.
     pub directory: Directory,
     /// `[store]`.
@@ -282,6 +285,11 @@ impl Settings {
         self.tls.certificate.is_some() || self.acme.accept_terms
     }
 
+    /// Whether the passwords of some domain are in LDAP.
+    pub fn has_ldap(&self) -> bool {
+        self.ldap.iter().any(|one| !one.domains.is_empty())
+    }
+
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
         let identity = Identity::read(reader);
         let listeners = reader.each(&LISTENERS, Listener::read);
@@ -300,6 +308,7 @@ impl Settings {
         let limits = Limits::read(reader);
         let login = Login::read(reader);
         let oauth = OAuth::read(reader);
+        let ldap = reader.each(&LDAP, Ldap::read);
         let directory = Directory::read(reader);
         let store = Store::read(reader);
         let embedded = Embedded::read(reader);
@@ -326,6 +335,7 @@ impl Settings {
             limits: limits?,
             login: login?,
             oauth: oauth?,
+            ldap: ldap?,
             directory: directory?,
             store: store?,
             embedded: embedded?,

@@ -52,29 +52,37 @@ pub(crate) fn make_absolute(loaded: &mut Loaded, file: &Path) -> Outcome<Vec<Str
         };
         *pairs = std::mem::take(pairs).into_iter().map(whole).collect();
     }
-    if loaded.is_of_file("outbound.route") {
-        let servers = loaded.settings.routes.iter_mut();
-        let files = servers.flat_map(|route| {
-            let server = &mut route.server;
-            [
-                &mut server.password_file,
-                &mut server.token_file,
-                &mut server.client_certificate,
-                &mut server.client_key,
-            ]
-        });
-        for path in files.filter_map(Option::as_mut) {
-            *path = resolve(path, folder).path;
-        }
-    }
-    if loaded.is_of_file("listener") {
-        let listeners = loaded.settings.listeners.iter_mut();
-        let files = listeners.flat_map(|one| [&mut one.client_ca, &mut one.client_crl]);
-        for path in files.filter_map(Option::as_mut) {
+    let of_file = ["outbound.route", "listener", "login.ldap"].map(|list| loaded.is_of_file(list));
+    for (is_of_file, paths) in of_file
+        .into_iter()
+        .zip(paths_in_lists(&mut loaded.settings))
+    {
+        for path in paths.into_iter().flatten().filter(|_| is_of_file) {
             *path = resolve(path, folder).path;
         }
     }
     Ok(warnings)
+}
+
+/// The paths of routes, of listeners, and of LDAP.
+fn paths_in_lists(settings: &mut Settings) -> [Vec<&mut Option<PathBuf>>; 3] {
+    let (routes, listeners) = (settings.routes.iter_mut(), settings.listeners.iter_mut());
+    let of_routes = routes.flat_map(|route| {
+        let server = &mut route.server;
+        [
+            &mut server.password_file,
+            &mut server.token_file,
+            &mut server.client_certificate,
+            &mut server.client_key,
+        ]
+    });
+    let of_listeners = listeners.flat_map(|one| [&mut one.client_ca, &mut one.client_crl]);
+    let of_ldap = settings.ldap.iter_mut().map(|one| &mut one.password_file);
+    [
+        of_routes.collect(),
+        of_listeners.collect(),
+        of_ldap.collect(),
+    ]
 }
 
 /// Fails if a relative `data_dir` has a store both below the folder of the file and below the

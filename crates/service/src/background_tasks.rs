@@ -90,6 +90,11 @@ impl Services {
             tokio::spawn(async move { retention_worker.run().await }),
             tokio::spawn(Arc::clone(&self.quotas).run()),
         ];
+        for directory in &self.administration.ldap.directories {
+            periodic.push(tokio::spawn(
+                Arc::clone(directory).watch(Arc::clone(&self.administration.clock)),
+            ));
+        }
         if let Some(expiry) = self.smtp.store.queue().and_then(Queue::expiry) {
             periodic.push(tokio::spawn(Arc::clone(&self.smtp).watch_downtime(expiry)));
         }

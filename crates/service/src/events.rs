@@ -111,6 +111,10 @@ impl Events {
                         event = name::LOGIN_REFUSED, session.id = %peer.session,
                         client.address = %client, user, error = %chain(error)
                     ),
+                    LoginFailure::Ldap(error) => tracing::warn!(
+                        event = name::LOGIN_REFUSED, session.id = %peer.session,
+                        client.address = %client, user, error
+                    ),
                     LoginFailure::Overloaded => tracing::warn!(
                         event = name::LOGIN_REFUSED, session.id = %peer.session,
                         client.address = %client, user, error = %PasswordError::Overloaded
@@ -284,9 +288,10 @@ impl Events {
         match failure {
             LoginFailure::Wrong(_) => LoginRefusal::Wrong,
             LoginFailure::TooMany(_) => LoginRefusal::TooMany,
-            LoginFailure::OldServer(_) | LoginFailure::Overloaded | LoginFailure::Fault(_) => {
-                LoginRefusal::TryLater
-            }
+            LoginFailure::OldServer(_)
+            | LoginFailure::Ldap(_)
+            | LoginFailure::Overloaded
+            | LoginFailure::Fault(_) => LoginRefusal::TryLater,
         }
     }
 
@@ -412,6 +417,7 @@ fn refused_login(user: &str, failure: &LoginFailure) -> EventKind {
             (RejectReason::TooMany, format!("too many: {}", limit.text()))
         }
         LoginFailure::OldServer(error) => (RejectReason::Fault, error.to_string()),
+        LoginFailure::Ldap(error) => (RejectReason::Fault, error.clone()),
         LoginFailure::Overloaded => (RejectReason::Fault, PasswordError::Overloaded.to_string()),
         LoginFailure::Fault(_) => (
             RejectReason::Fault,

@@ -13,6 +13,7 @@
 //! | what becomes of mail from `sendmail`? | `pickup/` |
 //! | who gets a surrogate? | `surrogate.rs` |
 //! | which password hashes are accepted? | `login/password/schemes.rs`, `login/upgrades.rs` |
+//! | when is LDAP asked? | `login/by_ldap.rs`, `login/ldap/history.rs` |
 //! | what ends a session whose login was revoked? | `login/open_logins.rs` |
 //! | how full may a mailbox be? | `policy/quota/` |
 //! | what removes old mail? | `policy/retention/` |
@@ -66,6 +67,9 @@ pub use inbound::{
     COUNTED_DAYS, FilterAnswer, InboundMode, InboundOptions, RspamdOptions, VacationReply,
 };
 pub use login::last_logins::LastLogins;
+pub use login::ldap::{
+    LdapAnswer, LdapError, LdapFuture, LdapOptions, LdapResult, LdapServer, WRONG_PASSWORD,
+};
 pub use login::oauth::{JwksError, OAuthOptions, OAuthTokens};
 pub use login::password::{
     HashError, PasswordError, PasswordOptions, Passwords, ScramOptions, imported_scheme,

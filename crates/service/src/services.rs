@@ -22,6 +22,7 @@ use crate::events::Events;
 use crate::import::Importer;
 use crate::inbound::{Inbound, InboundOptions};
 use crate::login::last_logins::LastLogins;
+use crate::login::ldap::Ldap;
 use crate::login::login_delay::LoginDelay;
 use crate::login::open_logins::OpenLogins;
 use crate::login::password::{PasswordError, PasswordOptions, Passwords, ScramOptions};
@@ -181,7 +182,9 @@ impl Services {
             clock.clone(),
             trusted_clock,
         ));
+        let ldap = Ldap::new(&options.logins, clock.clone(), metrics).map_err(no_randomness)?;
         let administration = Administration {
+            ldap: Arc::new(ldap),
             trash: trash.clone(),
             acting_user: None,
             inbound: inbound.clone(),
@@ -214,7 +217,7 @@ impl Services {
             store.clone(),
             directory.clone(),
             passwords.clone(),
-            old_mailboxes.clone(),
+            (old_mailboxes.clone(), administration.ldap.clone()),
             (
                 administration.open_logins.clone(),
                 administration.last_logins.clone(),
@@ -361,6 +364,7 @@ impl ServiceOptions {
                 throttle: ThrottleOptions::default(),
                 password_cache_capacity: 2,
                 tokens: None,
+                ldap: Vec::new(),
             },
             admin_throttle: ThrottleOptions::default(),
             quotas: QuotaOptions {

@@ -134,6 +134,11 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
         &["fjall", "scylla", "rustls", "toml"],
     ),
     (
+        "cassmail-ldap",
+        &["mail", "wire", "dns", "net", "service"],
+        ENGINES_AND_SOCKETS,
+    ),
+    (
         "cassmail-server",
         &[
             "mail",
@@ -148,6 +153,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
             "outbound",
             "service",
             "acme",
+            "ldap",
             "net",
             "config",
             "telemetry",

@@ -93,6 +93,7 @@ pub const END_SESSIONS: Endpoint<Address, (), ()> =
 
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Account)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct AccountInfo {
     pub address: String,
     #[schema(schema_with = schemas::account_state)]
@@ -123,6 +124,9 @@ pub struct AccountInfo {
     /// The scheme of a password hash from another server, until the next login replaces it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub old_hash: Option<String>,
+    /// Whether its password is in LDAP.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ldap: bool,
     /// Whether its logins are refused, although it receives mail.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub logins_disabled: bool,
@@ -178,7 +182,8 @@ pub struct NewAccount {
     pub address: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
-    /// Also of another server, such as `$6$...` or `{SSHA}...`; `*` for no password.
+    /// Also of another server, such as `$6$...` or `{SSHA}...`; `*` for no password, `{LDAP}` for
+    /// that in LDAP.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password_hash: Option<String>,
     /// Omitted: enabled.

@@ -26,6 +26,7 @@ pub mod import_checks;
 pub mod imports;
 pub mod inbound;
 pub mod jobs;
+pub mod ldap;
 pub mod limits;
 pub mod mailboxes;
 pub mod messages;

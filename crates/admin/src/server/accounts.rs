@@ -61,6 +61,7 @@ impl AccountInfo {
             awaits_import: summary.awaits_import,
             old_login: summary.old_login.as_ref().map(ToString::to_string),
             old_hash: summary.old_hash.map(str::to_owned),
+            ldap: summary.uses_ldap,
             logins_disabled: summary.logins_disabled,
             forward_to: forward_to.map(ToString::to_string).collect(),
             keep_copy: forwarding.is_some_and(|one| one.keeps_copy),

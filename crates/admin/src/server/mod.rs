@@ -21,6 +21,7 @@ mod file_imports;
 mod import_checks;
 mod imports;
 mod inbound;
+mod ldap;
 mod limits;
 mod mailboxes;
 mod message_rows;
@@ -101,6 +102,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         retention::serve,
         mailboxes::serve,
         trash::serve,
+        ldap::serve,
         imports::serve,
         exports::serve,
         messages::serve,

@@ -17,6 +17,7 @@ mod file_imports;
 mod imports;
 mod inbound;
 mod inbound_owners;
+mod ldap;
 mod listen;
 mod mailboxes;
 mod messages;

@@ -60,6 +60,9 @@ impl Clock for SleeplessClock {
 /// Records the folders of backups. Its checks find an error, or are not possible.
 #[derive(Default)]
 pub(crate) struct FakeStoreControl {
+    pub(crate) ldap: Vec<cassmail_service::LdapOptions>,
+    /// In place of 1 GiB.
+    pub(crate) free_disk_bytes: Mutex<Option<u64>>,
     pub(crate) backups: Mutex<Vec<std::path::PathBuf>>,
     pub(crate) is_ill: bool,
     /// Message traces are off.
@@ -128,7 +131,7 @@ impl StoreControl for FakeStoreControl {
                 .as_ref()
                 .map_or("mx.here.example", |(name, _)| name)
                 .to_owned(),
-            free_disk_bytes: Some(1 << 30),
+            free_disk_bytes: self.free_disk_bytes.lock().or(Some(1 << 30)),
         }
     }
 
@@ -389,6 +392,7 @@ impl TestApi {
         options.trace = options.trace.filter(|_| !store_control.has_no_trace);
         options.outbound = Some(outbound(&store_control));
         options.smtp.remote_recipients = store_control.remote_recipients.take();
+        options.logins.ldap.clone_from(&store_control.ldap);
         options.second_factor = store_control.second_factor;
         let ids = Arc::new(IdMinter::new(NodeId::from_random(1)));
         let services = Services::new(store.clone(), ids, manual.clone(), &metrics, options);

@@ -234,6 +234,12 @@ pub(crate) enum AccountCommand {
         /// Read the password from standard input instead of asking for it
         #[arg(long)]
         password_stdin: bool,
+        /// Use the password in LDAP from now on
+        #[arg(long, conflicts_with_all = ["password_stdin", "local"])]
+        ldap: bool,
+        /// Set a local password in place of that in LDAP
+        #[arg(long)]
+        local: bool,
     },
     /// Give an account another address; the old one becomes an alias
     ///

@@ -9,6 +9,7 @@ mod directory;
 mod fingerprint;
 mod hints;
 mod inbound;
+mod ldap;
 mod local_mail;
 mod moving;
 #[cfg(test)]
@@ -40,6 +41,7 @@ pub(crate) use directory::{
 pub(crate) use fingerprint::Fingerprint;
 pub(crate) use hints::parse;
 pub(crate) use inbound::{EntryArgs, InboundCommand, VacationArgs};
+pub(crate) use ldap::LdapCommand;
 pub(crate) use local_mail::{RelayClientArgs, RelayCommand, SendmailArgs};
 pub(crate) use moving::{
     CompareArgs, ExportArgs, ImportArgs, MailboxSelection, OldServer, OldServerArgs, RestoreArgs,
@@ -88,6 +90,9 @@ pub(crate) enum Command {
     /// Create, change, list and remove aliases
     #[command(subcommand)]
     Alias(AliasCommand),
+    /// Try LDAP or Active Directory, and create accounts for its users
+    #[command(subcommand)]
+    Ldap(LdapCommand),
     /// Find accounts, aliases and domains by a part of their names
     Search(SearchArgs),
     /// List, show and remove messages of a mailbox

@@ -48,6 +48,7 @@ pub(super) fn check_files(loaded: &Loaded) -> Outcome<Vec<String>> {
         cluster::configured_options(settings, None)?;
     }
     outbound::tls(settings, &clock)?;
+    wiring::ldap::check(settings, &clock)?;
     outbound::signing(settings, &outbound::setup(settings, Passwords::Read, None)?)?;
     if settings.login.scram {
         salt::configured(settings)?;

@@ -18,6 +18,7 @@ pub(crate) mod dns;
 pub(crate) mod help;
 mod import;
 pub(crate) mod inbound;
+pub(crate) mod ldap;
 mod local_store;
 pub(crate) mod mailbox;
 pub(crate) mod message;

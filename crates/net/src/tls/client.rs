@@ -144,7 +144,7 @@ impl TlsClient {
     }
 
     /// Performs the handshake of a connection. The text of an error is made for administrators.
-    pub(crate) async fn connect<IO>(
+    pub async fn connect<IO>(
         &self,
         io: IO,
         server: &ServerIdentity,

@@ -12,6 +12,7 @@ mod client_settings;
 pub mod cluster;
 pub mod copy_store;
 mod inbound;
+pub mod ldap;
 pub mod outbound;
 pub mod pop3_client;
 pub mod salt;
@@ -118,7 +119,7 @@ pub fn services(
     let options = ServiceOptions {
         directory: directory_options(settings),
         passwords: password_options(settings)?,
-        logins: login_options(settings, tokens),
+        logins: login_options(settings, clock, tokens)?,
         admin_throttle: throttle_options(settings),
         second_factor: cassmail_service::administration::administrators::SecondFactorOptions {
             is_required: settings.admin.second_factor
@@ -209,13 +210,18 @@ fn password_options(settings: &Settings) -> Outcome<PasswordOptions> {
     })
 }
 
-fn login_options(settings: &Settings, tokens: Option<Arc<OAuthTokens>>) -> LoginOptions {
-    LoginOptions {
+fn login_options(
+    settings: &Settings,
+    clock: &ProcessClock,
+    tokens: Option<Arc<OAuthTokens>>,
+) -> Outcome<LoginOptions> {
+    Ok(LoginOptions {
         default_domain: settings.identity.default_domain.clone(),
         throttle: throttle_options(settings),
         password_cache_capacity: settings.login.remembered as usize,
         tokens,
-    }
+        ldap: ldap::directories(settings, clock)?,
+    })
 }
 
 fn throttle_options(settings: &Settings) -> ThrottleOptions {
@@ -406,7 +412,11 @@ pub(crate) fn jwks(file: &Path) -> Outcome<Vec<u8>> {
 
 /// The login mechanisms that are offered besides passwords.
 fn sasl_offer(settings: &Settings) -> Offer {
-    let scram = match (settings.login.scram, settings.login.scram_plus) {
+    // Mechanisms are listed before the user is known, and LDAP needs the password itself.
+    let scram = match (
+        settings.login.scram && !settings.has_ldap(),
+        settings.login.scram_plus,
+    ) {
         (false, _) => ScramOffer::Absent,
         (true, false) => ScramOffer::Offered,
         (true, true) => ScramOffer::WithBinding,

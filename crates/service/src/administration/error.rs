@@ -162,6 +162,18 @@ pub enum AdministrationError {
     /// A hash that cannot be verified here.
     #[error(transparent)]
     BadHash(#[from] HashError),
+    /// A reset would take an account out of LDAP, or put it there.
+    #[error(
+        "nothing was changed, since the password of {0} is in LDAP, or would be; to switch: \
+         cassmail account password {0} --local, or --ldap"
+    )]
+    OtherPasswordSource(Address),
+    /// This node knows no directory for the domain.
+    #[error("no [[login.ldap]] of the configuration has {0}; add it, and restart the service")]
+    NoLdap(Domain),
+    /// No server has sent a complete list of the users.
+    #[error("nothing was changed, since LDAP has not listed all users: {0}")]
+    LdapFailed(String),
     /// The name of an app password is empty, too long or has control characters.
     #[error(
         "expected a name of 1 to 64 characters for the app password, without control characters"

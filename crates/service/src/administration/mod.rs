@@ -29,6 +29,7 @@ use crate::activity::Activity;
 use crate::import::ImportTarget;
 use crate::inbound::Inbound;
 use crate::login::last_logins::LastLogins;
+use crate::login::ldap::Ldap;
 use crate::login::open_logins::OpenLogins;
 use crate::login::password::Passwords;
 use crate::old_server::OldServerTable;
@@ -49,6 +50,7 @@ pub struct Administration {
     pub(crate) shared_store: Arc<dyn Store>,
     pub(crate) directory: Directory,
     pub(crate) passwords: Arc<Passwords>,
+    pub(crate) ldap: Arc<Ldap>,
     pub(crate) quotas: Arc<Quotas>,
     pub(crate) trash: Arc<TrashPolicy>,
     pub(crate) clock: Arc<dyn Clock>,

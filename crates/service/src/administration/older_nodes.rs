@@ -28,6 +28,7 @@ pub(super) enum NewerSetting {
     SelfService,
     MtaSts,
     Trash,
+    LdapPassword,
 }
 
 impl NewerSetting {
@@ -51,6 +52,7 @@ impl NewerSetting {
             Self::SelfService => "the self-service setting of a domain",
             Self::MtaSts => "the MTA-STS policy of a domain",
             Self::Trash => "the trash",
+            Self::LdapPassword => "a password in LDAP",
         }
     }
 
@@ -74,6 +76,7 @@ impl NewerSetting {
             Self::Caps => Some(Feature::CapsAndSecondFactors),
             Self::SelfService | Self::MtaSts => Some(Feature::PublicPort),
             Self::Trash => Some(Feature::Trash),
+            Self::LdapPassword => Some(Feature::LdapPasswords),
         }
     }
 }

@@ -3,11 +3,13 @@
 //! A password is compared with the app passwords of the account, which costs next to nothing, and
 //! then with its SCRAM keys or its password hash. A SCRAM proof is verified with the stored keys of
 //! both, which costs two hashes each; a token with the keys of its issuer. All refusals take the
-//! same time and read the same.
+//! same time and read the same. Accounts whose password is in LDAP take the way of `by_ldap`.
 
 pub(crate) mod app_password;
+mod by_ldap;
 mod hash_pool;
 pub(crate) mod last_logins;
+pub(crate) mod ldap;
 pub(crate) mod login_delay;
 pub(crate) mod oauth;
 pub(crate) mod open_logins;
@@ -18,6 +20,7 @@ pub(crate) mod throttle;
 mod turns;
 mod upgrades;
 
+use std::collections::HashSet;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,11 +40,14 @@ use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof, saslprep};
 
 use crate::old_server::{OldMailboxes, OldServerError};
 use last_logins::LastLogins;
+use ldap::{Ldap, LdapOptions};
 use oauth::OAuthTokens;
 use open_logins::{LoginBasis, OpenLogin, OpenLogins};
 use password::{PasswordError, Passwords, WaitingClient};
 pub(crate) use password_cache::PasswordCache;
-use throttle::{AttemptOutcome, LoginThrottle, ThrottleOptions, ThrottledName};
+use throttle::{
+    AttemptOutcome, LoginThrottle, ThrottleKey, ThrottleOptions, Throttled, ThrottledName,
+};
 use upgrades::{CredentialUpgrades, OutdatedCredentials};
 
 /// A login that takes longer reads the credentials again.
@@ -58,6 +64,8 @@ pub struct LoginOptions {
     pub password_cache_capacity: usize,
     /// Verifies tokens; none if no tokens are accepted.
     pub tokens: Option<Arc<OAuthTokens>>,
+    /// The directories that have the passwords of some domains.
+    pub ldap: Vec<LdapOptions>,
 }
 
 /// An account that has logged in.
@@ -100,6 +108,8 @@ pub enum LoginFailure {
     TooMany(Limit),
     /// The old server of the domain, which alone knows the password, could not check it.
     OldServer(OldServerError),
+    /// The password is in LDAP, which could not check it.
+    Ldap(String),
     /// Too many logins wait for the check of their password.
     Overloaded,
     /// The store failed, the password could not be checked, or there was no random number.
@@ -121,6 +131,7 @@ pub struct Logins {
     upgrades: CredentialUpgrades,
     throttle: LoginThrottle,
     old_mailboxes: Arc<OldMailboxes>,
+    ldap: Arc<Ldap>,
     sessions: Arc<OpenLogins>,
     login_days: Arc<LastLogins>,
     clock: Arc<dyn Clock>,
@@ -163,7 +174,7 @@ impl Logins {
         store: Arc<dyn Store>,
         directory: Directory,
         passwords: Arc<Passwords>,
-        old_mailboxes: Arc<OldMailboxes>,
+        (old_mailboxes, ldap): (Arc<OldMailboxes>, Arc<Ldap>),
         (open_logins, login_days): (Arc<OpenLogins>, Arc<LastLogins>),
         clock: Arc<dyn Clock>,
         options: LoginOptions,
@@ -179,6 +190,7 @@ impl Logins {
             verified,
             throttle,
             old_mailboxes,
+            ldap,
             sessions: open_logins,
             clock,
             options,
@@ -266,10 +278,15 @@ impl Logins {
                 let found = found.filter(|found| self.is_at(found, address.as_ref()));
                 verdict(found, Some(MatchedCredential::Own))
             }
-            None => {
-                let client = WaitingClient::new(source, &self.clock);
-                self.verify(&client, &login, found, service).await
-            }
+            None => match self.ldap_address(address.as_ref(), found.as_ref()) {
+                Some(own) => {
+                    Box::pin(self.verify_by_ldap(attempt, &own, &login.proof, found, service)).await
+                }
+                None => {
+                    let client = WaitingClient::new(source, &self.clock);
+                    self.verify(&client, &login, found, service).await
+                }
+            },
         };
         let verdict = self.unless_revoked(verdict, begun_at).await;
         if let Ok((user, _)) = &verdict {
@@ -277,8 +294,7 @@ impl Logins {
         }
         let outcome = match &verdict {
             Ok(_) => AttemptOutcome::Correct,
-            // A guess that has reached an old server counts, whatever that has answered.
-            Err(LoginFailure::Wrong(_) | LoginFailure::OldServer(_)) => {
+            Err(failure) if self.is_guess(name, failure) => {
                 AttemptOutcome::Wrong(secret_of(&login.proof).or(former.as_ref()))
             }
             Err(_) => AttemptOutcome::Unknown,
@@ -289,6 +305,17 @@ impl Logins {
             self.sleep_until(begun_at.after(delay)).await;
         }
         verdict
+    }
+
+    /// Whether a failed check counts for the throttle.
+    fn is_guess(&self, name: ThrottledName, failure: &LoginFailure) -> bool {
+        match failure {
+            // A guess that has reached an old server counts, whatever that has answered. So does
+            // one that LDAP has not seen, if the right password would have been recognized here.
+            LoginFailure::Wrong(_) | LoginFailure::OldServer(_) | LoginFailure::TooMany(_) => true,
+            LoginFailure::Ldap(_) => self.ldap.knows_password(name),
+            LoginFailure::Overloaded | LoginFailure::Fault(_) => false,
+        }
     }
 
     /// Checks the domain of a login, and its account once more if the login has had to wait.
@@ -354,9 +381,18 @@ impl Logins {
         &self.login_days
     }
 
-    /// The login throttle of users.
-    pub(crate) fn throttle(&self) -> &LoginThrottle {
-        &self.throttle
+    /// All sources and accounts with wrong passwords, in no order.
+    pub(crate) fn throttled(&self) -> Vec<Throttled> {
+        let (mut all, mut seen) = (self.ldap.blocked(), HashSet::new());
+        all.extend(self.throttle.throttled(self.clock.now()));
+        all.retain(|one| seen.insert(one.key));
+        all
+    }
+
+    /// Forgets the wrong passwords of a source or an account; returns whether it had any.
+    pub(crate) fn unblock(&self, key: ThrottleKey) -> bool {
+        let in_ldap = matches!(key, ThrottleKey::Account(id) if self.ldap.unblock(id));
+        self.throttle.unblock(key, self.clock.now()) || in_ldap
     }
 
     /// For a login with a token: the user that the token names (RFC 7628 3.2.1), or why it is not

@@ -84,8 +84,20 @@ pub(crate) enum AttemptOutcome<'a> {
 #[must_use = "tell how it ended"]
 pub(crate) struct Attempt {
     source: Source,
-    name: ThrottledName,
+    pub(super) name: ThrottledName,
     relation: Relation,
+}
+
+impl Attempt {
+    /// Whether it is from an unknown source in the internet. Known sources are forgotten at a
+    /// restart, after which the owner's office must not become a stranger.
+    pub(super) fn is_from_stranger(self) -> bool {
+        // The network of `::1` is `::`.
+        let network = self.source.network;
+        self.relation == Relation::UnknownSource
+            && !cassmail_dns::is_private(network)
+            && !network.is_unspecified()
+    }
 }
 
 /// Whether an account knows a source.
@@ -111,7 +123,7 @@ pub(crate) struct Throttled {
 }
 
 /// What the wrong passwords are counted for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum ThrottleKey {
     Source(IpAddr),
     Account(AccountId),

@@ -73,6 +73,9 @@ pub enum UserPageError {
         "your mail is still fetched from your old provider with this password; change it later"
     )]
     Moving,
+    /// The password is in LDAP.
+    #[error("this is the password of your organization; change it there")]
+    LdapPassword,
     /// The users of the domain may not forward.
     #[error("only an administrator can change the forwarding in your domain")]
     ForwardingOff,
@@ -131,6 +134,9 @@ impl UserPageService {
 
     /// Counts a change of the password, unless the account has made too many, or must make none.
     pub fn admit_password_change(&self, session: &UserSession) -> UserPageResult<()> {
+        if session.uses_ldap {
+            return Err(UserPageError::LdapPassword);
+        }
         if session.is_moving {
             return Err(UserPageError::Moving);
         }

@@ -48,6 +48,8 @@ pub struct UserSession {
     pub may_forward: bool,
     /// Whether its mail is still fetched from an old server, with its password.
     pub is_moving: bool,
+    /// Whether its password is in LDAP.
+    pub uses_ldap: bool,
     /// The limits above which its mail is really removed.
     pub retention: RetentionLimits,
     /// The value that all forms of the session contain.
@@ -183,6 +185,7 @@ impl UserPageService {
         Ok(Some(UserSession {
             is_moving: domain.old_server.is_some()
                 && (profile.awaits_import || profile.has_old_mailbox),
+            uses_ldap: credentials.uses_ldap(),
             address: profile.address,
             forwarding: profile.forwarding,
             may_forward: domain.self_service == SelfService::WithForwarding,
@@ -242,6 +245,7 @@ impl UserPageService {
                 return UserPageError::TooManyLogins;
             }
             LoginFailure::OldServer(error) => chain(error).to_string(),
+            LoginFailure::Ldap(error) => error.clone(),
             LoginFailure::Overloaded => PasswordError::Overloaded.to_string(),
             LoginFailure::Fault(error) => chain(&**error).to_string(),
         };

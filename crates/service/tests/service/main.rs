@@ -15,6 +15,7 @@ mod further_senders;
 mod import;
 mod inbound;
 mod international;
+mod ldap;
 mod limits;
 mod lmtp;
 mod login;

@@ -13,6 +13,7 @@ use cassmail_mail::{
 };
 use cassmail_outbound::{DnsCheck, MailSigner, RecipientCheck, SigningOptions};
 use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::administration::mail::LiveStatus;
 use cassmail_service::administration::search::TraceSearch;
 use cassmail_service::{
     Administration, Logins, MaildropLock, OAuthTokens, OldMailboxes, Pop3Handler, Pop3Service,
@@ -119,6 +120,7 @@ pub(crate) struct TestNode {
     pub(crate) directory: Directory,
     pub(crate) administration: Administration,
     pub(crate) logins: Arc<Logins>,
+    pub(crate) live_status: Box<LiveStatus>,
     pub(crate) quotas: Arc<Quotas>,
     pub(crate) smtp_service: Arc<SmtpService>,
     pub(crate) signer: Option<Arc<MailSigner>>,
@@ -156,9 +158,7 @@ impl TestNode {
     ) -> Self {
         let mut options = options();
         adjust(&mut options);
-        Self::at(Arc::default(), store, options)
-            .with_accounts()
-            .await
+        Box::pin(Self::at(Arc::default(), store, options).with_accounts()).await
     }
 
     /// A node over this store, without further accounts, with this clock. Its users may write to
@@ -253,6 +253,7 @@ impl TestNode {
         let services = Services::new(store.clone(), ids, clock.clone(), &metrics, options.clone());
         let services = services.unwrap();
         Self {
+            live_status: Box::new(services.live_status.clone()),
             directory: services.live_status.directory,
             administration: services.administration,
             logins: services.live_status.logins,

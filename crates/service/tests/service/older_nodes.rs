@@ -81,6 +81,12 @@ async fn newer_settings(node: &TestNode) -> Vec<Result<(), AdministrationError>>
         admin.add_deputy(&bob, deputy).await,
         admin.create_account(awaiting).await,
         admin.set_password(&bob, hash).await,
+        admin
+            .add_account(
+                &address("eve@here.example"),
+                NewPassword::Hash("{LDAP}".to_owned()),
+            )
+            .await,
         admin.set_old_server(here.clone(), Some(old_server)).await,
         admin.rename_account(&bob, &robert).await,
         (admin.rename_domain(&here, domain("new.example")).await).map(drop),

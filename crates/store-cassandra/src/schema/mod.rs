@@ -43,7 +43,7 @@ pub(crate) struct SchemaFile {
 }
 
 /// All files, in the order in which they are applied; their number is the version.
-pub(crate) const FILES: [SchemaFile; 19] = [
+pub(crate) const FILES: [SchemaFile; 20] = [
     SchemaFile {
         name: "0001_accounts.cql",
         text: include_str!("0001_accounts.cql"),
@@ -119,6 +119,10 @@ pub(crate) const FILES: [SchemaFile; 19] = [
     SchemaFile {
         name: "0019_trash.cql",
         text: include_str!("0019_trash.cql"),
+    },
+    SchemaFile {
+        name: "0020_ldap.cql",
+        text: include_str!("0020_ldap.cql"),
     },
 ];
 

@@ -31,7 +31,7 @@ pub use login_records::LoginRecord;
 pub use quota::Quota;
 pub use record::{
     AccountState, AddressEntry, AddressFilter, AliasSenders, AppPassword, Credentials, Deputy,
-    DomainEntry, FormerPassword, Forwarding, LoginService, Profile, RecordError,
+    DomainEntry, FormerPassword, Forwarding, LDAP_MARKER, LoginService, Profile, RecordError,
 };
 pub use renaming::Renaming;
 pub use retention::{Bound, Retention};

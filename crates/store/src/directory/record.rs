@@ -169,7 +169,7 @@ pub struct Deputy {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Credentials {
     /// The argon2id hash in the PHC string format, salt included; until the first login the hash of
-    /// another server; `*` if no password is set.
+    /// another server; `*` if no password is set; or [`LDAP_MARKER`].
     pub password_hash: String,
     /// The keys for SCRAM-SHA-256 in the format of RFC 5803, created from the same password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -193,6 +193,9 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 /// The hash of an account without a password, as in crypt(5).
 const NO_PASSWORD: &str = "*";
+
+/// What an account whose password is in LDAP has in place of a hash.
+pub const LDAP_MARKER: &str = "{LDAP}";
 
 /// A former password, which allows no login. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -310,6 +313,11 @@ impl Credentials {
     /// Whether a password is set.
     pub fn has_password(&self) -> bool {
         self.password_hash != NO_PASSWORD
+    }
+
+    /// Whether the password is in LDAP.
+    pub fn uses_ldap(&self) -> bool {
+        self.password_hash == LDAP_MARKER
     }
 
     /// Remembers the keys of a password that was changed or removed, if it had some.

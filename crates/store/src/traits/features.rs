@@ -21,6 +21,8 @@ pub enum Feature {
     Zstd = 18,
     /// The trash, whose bodies an older scrub would delete.
     Trash = 19,
+    /// Passwords in LDAP. An older node would accept app passwords without asking there.
+    LdapPasswords = 20,
 }
 
 impl Feature {

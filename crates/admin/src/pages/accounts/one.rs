@@ -149,12 +149,14 @@ async fn access(user: &PageUser, row: &AccountRow) -> Shown {
     let change = |page| user.offer(&app_passwords::ADD, at(address, page));
     let password = match &account.old_hash {
         Some(scheme) => html! { "A hash of the old server (" (scheme) "), until the next login" },
+        None if account.ldap => html! { "LDAP" },
         None => quiet("For fetching and sending mail"),
     };
     rows.setting(
         "Password",
         password,
-        user.offer(&accounts::SET_PASSWORD, at(address, "password")),
+        user.offer(&accounts::SET_PASSWORD, at(address, "password"))
+            .filter(|_| !account.ldap),
     );
     let List(apps) = user.get(&app_passwords::LIST, [address], &()).await?;
     let names = apps.iter().map(|app| html! { (app.name) });

@@ -128,8 +128,16 @@ async fn access(user: &User) -> Result<Rows, Problem> {
         quiet("What to enter in them"),
         show_button(name, "/mail-programs"),
     );
-    let purpose = quiet("For this page and your mail programs");
-    rows.setting("Password", purpose, Some("/password".into()));
+    if user.session.uses_ldap {
+        rows.setting(
+            "Password",
+            quiet("That of your organization; change it there"),
+            None,
+        );
+    } else {
+        let purpose = quiet("For this page and your mail programs");
+        rows.setting("Password", purpose, Some("/password".into()));
+    }
     let List(apps) = user.call(&app_passwords::LIST, &()).await?;
     let names = match apps.len() {
         0 => quiet("None"),

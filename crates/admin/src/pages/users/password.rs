@@ -1,6 +1,7 @@
 //! Changes the password.
 
 use axum::Json;
+use cassmail_service::UserPageError;
 use cassmail_service::administration::accounts::ADVISED_PASSWORD_LENGTH;
 use maud::html;
 
@@ -20,6 +21,9 @@ fn min_length(user: &User) -> usize {
 }
 
 pub(super) async fn show(user: User) -> Outcome {
+    if user.session.uses_ldap {
+        return Err(UserPageError::LdapPassword.into());
+    }
     let List(apps) = user.call(&app_passwords::LIST, &()).await?;
     let names = joined(
         apps.iter().map(|app| html! { bdi { (app.name) } }),

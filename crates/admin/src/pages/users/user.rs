@@ -211,7 +211,9 @@ impl From<UserPageError> for Problem {
                 return Self::invalid("targets", error);
             }
             E::WrongCode => return Self::invalid("code", error),
-            E::WrongLogin | E::Closed | E::ForwardingOff | E::Moving => StatusCode::FORBIDDEN,
+            E::WrongLogin | E::Closed | E::ForwardingOff | E::Moving | E::LdapPassword => {
+                StatusCode::FORBIDDEN
+            }
             E::TooManyLogins | E::TooManyRequests | E::TooManyCodes => {
                 StatusCode::TOO_MANY_REQUESTS
             }

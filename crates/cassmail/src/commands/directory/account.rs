@@ -6,6 +6,7 @@ use cassmail_admin::api::accounts::{
     self, AccountInfo, LoginsChange, NewAccount, NewState, PasswordChange, Renaming,
 };
 use cassmail_admin::api::copies::{self, NewCopy};
+use cassmail_admin::api::ldap::{PasswordSourceChange, SET_SOURCE};
 use cassmail_admin::api::quota::SHOW_OF_ACCOUNT;
 use cassmail_admin::api::senders::{self, SendersChange};
 use cassmail_admin::api::{app_passwords, mailboxes, sending_limits as limits_api};
@@ -39,9 +40,11 @@ async fn print_changed_account(client: &Client, address: &str) {
 pub(crate) fn check(command: &AccountCommand) -> Outcome {
     match command {
         AccountCommand::Add { password_stdin, .. }
-        | AccountCommand::Password { password_stdin, .. } => {
-            PasswordSource::of(*password_stdin).check()
-        }
+        | AccountCommand::Password {
+            password_stdin,
+            ldap: false,
+            ..
+        } => PasswordSource::of(*password_stdin).check(),
         _ => Ok(()),
     }
 }
@@ -84,23 +87,52 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
         }
         AccountCommand::Password {
             address,
+            ldap: true,
+            ..
+        } => {
+            let new = Json(PasswordSourceChange {
+                ldap: true,
+                password: None,
+            });
+            call(client, &SET_SOURCE, [&address], &new).await?;
+            print_changed_password(client, &address).await;
+        }
+        AccountCommand::Password {
+            address,
             password_stdin,
+            local,
+            ..
         } => {
             let password = PasswordSource::of(password_stdin).read()?;
-            let new = Json(PasswordChange {
-                password: Some(clear_password(&password)?.to_owned()),
-                password_hash: None,
-            });
-            call(client, &accounts::SET_PASSWORD, [&address], &new).await?;
+            let clear = Some(clear_password(&password)?.to_owned());
+            if local {
+                let new = Json(PasswordSourceChange {
+                    ldap: false,
+                    password: clear,
+                });
+                call(client, &SET_SOURCE, [&address], &new).await?;
+            } else {
+                let new = Json(PasswordChange {
+                    password: clear,
+                    password_hash: None,
+                });
+                call(client, &accounts::SET_PASSWORD, [&address], &new).await?;
+            }
             print_changed_password(client, &address).await;
             crate::commands::password::warn_if_short(client, &password).await;
         }
         AccountCommand::Rename { old, new } => {
             let to = Json(Renaming { to: new });
-            call(client, &accounts::RENAME, [&old], &to).await?;
+            let renamed = call(client, &accounts::RENAME, [&old], &to).await?;
             print::remark(format!(
                 "{old} still receives mail, and mail programs can still log in with it"
             ));
+            if renamed.ldap {
+                print::remark(format!(
+                    "warning: logins need the new address in LDAP; try: cassmail ldap check {}",
+                    renamed.address
+                ));
+            }
         }
         AccountCommand::Disable { address } => {
             set_state(client, &address, AccountState::Disabled).await?;
@@ -312,6 +344,7 @@ pub(super) fn account_notes(account: &AccountInfo, with_old_hash: bool) -> Strin
         only_if(account.state == AccountState::Disabled, "\tdisabled"),
         only_if(account.awaits_import, "\tawaits its import"),
         only_if(account.logins_disabled, "\tlogins off"),
+        only_if(account.ldap, "\tLDAP"),
         &prefixed("\t", forward::described(account)),
         &prefixed("\t", account.old_hash.as_ref().filter(|_| with_old_hash)),
         &retention::note(account.retention.as_ref()),

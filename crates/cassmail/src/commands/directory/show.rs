@@ -54,6 +54,7 @@ pub(super) async fn account(client: &Client, address: &str, json: bool) -> Outco
     if account.logins_disabled {
         line("logins", "off");
     }
+    optional_line("password", account.ldap.then_some("LDAP"));
     optional_line("old hash", account.old_hash.as_deref());
     line("last login", last_login(row));
     if let Some(reason) = &row.held_reason {

@@ -6,6 +6,7 @@ mod account_changes;
 pub(super) mod account_status;
 mod acting_user;
 mod deputies;
+mod ldap;
 mod password_length;
 mod quota;
 mod relays;
@@ -16,6 +17,7 @@ mod stored_passwords;
 pub use account_changes::AccountChange;
 pub use account_status::AccountStatus;
 pub use acting_user::ActingUser;
+pub use ldap::LdapImportOutcome;
 pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};
 pub use quota::{QuotaChange, QuotaReport};
 pub use relays::RelaySummary;
@@ -27,7 +29,7 @@ use cassmail_directory::Receiver;
 use cassmail_mail::{AccountId, Address, Domain, LocalPart, MessageId, Secret, UnixTime};
 use cassmail_store::directory::{
     AccountState, AddressEntry, AddressFilter, AppPassword, Bound, Change, Credentials, Forwarding,
-    LoginService, MailboxSettings, Profile, Quota, Retention, SendingLimits,
+    LDAP_MARKER, LoginService, MailboxSettings, Profile, Quota, Retention, SendingLimits,
 };
 use cassmail_store::sets::SetOwner;
 use cassmail_store::{ErrorKind, NewAccount, StoreError};
@@ -44,7 +46,7 @@ use crate::policy::quota::QuotaUsage;
 pub enum NewPassword {
     /// A password, which is hashed here.
     Clear(Secret),
-    /// A password hash from another server, or `*` for no password.
+    /// A password hash from another server, `*` for no password, or [`LDAP_MARKER`].
     Hash(String),
 }
 
@@ -73,6 +75,19 @@ pub struct AccountRequest {
     pub awaits_import: bool,
 }
 
+impl AccountRequest {
+    fn new(address: Address, password: NewPassword) -> Self {
+        Self {
+            address,
+            password,
+            state: AccountState::Enabled,
+            quota: Quota::default(),
+            awaits_import: false,
+            logins_disabled: false,
+        }
+    }
+}
+
 /// An account as an administrator sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AccountSummary {
@@ -92,6 +107,8 @@ pub struct AccountSummary {
     pub old_login: Option<Address>,
     /// The scheme of its password hash, if that is from another server: the next login replaces it.
     pub old_hash: Option<&'static str>,
+    /// Whether its password is in LDAP.
+    pub uses_ldap: bool,
     /// Whether its logins are refused, although it receives mail.
     pub logins_disabled: bool,
     /// Where its new mail is forwarded.
@@ -111,6 +128,7 @@ impl AccountSummary {
             awaits_import: profile.awaits_import,
             old_login: profile.old_login,
             old_hash: old_scheme(credentials),
+            uses_ldap: credentials.uses_ldap(),
             logins_disabled: profile.logins_disabled,
             forwarding: profile.forwarding,
             sending_limits: profile.sending_limits,
@@ -165,15 +183,8 @@ pub(super) const MAX_APP_PASSWORDS: usize = 50;
 impl Administration {
     /// Creates an account that is enabled and has no quota of its own.
     pub async fn add_account(&self, address: &Address, password: NewPassword) -> AdminResult<()> {
-        let request = AccountRequest {
-            address: address.clone(),
-            password,
-            state: AccountState::Enabled,
-            quota: Quota::default(),
-            awaits_import: false,
-            logins_disabled: false,
-        };
-        self.create_account(request).await
+        self.create_account(AccountRequest::new(address.clone(), password))
+            .await
     }
 
     /// Creates an account.
@@ -311,14 +322,31 @@ impl Administration {
         Some((*id, entries.iter().map(|entry| entry.id).collect()))
     }
 
-    /// Changes an account's password, and ends its sessions.
+    /// Changes an account's local password, and ends its sessions.
     pub async fn set_password(&self, address: &Address, password: NewPassword) -> AdminResult<()> {
         let (id, profile, existing) = self.account(address).await?;
+        if existing.uses_ldap()
+            || matches!(&password, NewPassword::Hash(hash) if hash == LDAP_MARKER)
+        {
+            return Err(AdministrationError::OtherPasswordSource(profile.address));
+        }
+        self.replace_password((id, profile, existing), password)
+            .await
+    }
+
+    /// Refused if the account has entered or left LDAP since it was read.
+    async fn replace_password(
+        &self,
+        (id, profile, existing): (AccountId, Profile, Credentials),
+        password: NewPassword,
+    ) -> AdminResult<()> {
+        let uses_ldap = existing.uses_ldap();
         let password = self.checked_password(&password).await?;
         let new = self
             .credentials(&profile.address, password, existing.app_passwords)
             .await?;
-        let change = Change::set_password(new, getrandom::u64()?, self.clock.wall());
+        let change = Change::set_password(new, getrandom::u64()?, self.clock.wall())
+            .only_if(move |stored| stored.uses_ldap() == uses_ldap);
         self.change_credentials((id, &profile), change).await
     }
 
@@ -517,10 +545,15 @@ impl Administration {
         Ok(CheckedPassword::Clear(password))
     }
 
-    /// The credentials for a hash of another server, or for `*`.
+    /// The credentials for a hash of another server, or for what stands in its place.
     async fn checked_hash(&self, hash: &str) -> AdminResult<Credentials> {
         if hash == "*" {
             return Ok(Credentials::without_password());
+        }
+        if hash == LDAP_MARKER {
+            self.check_all_nodes_know(NewerSetting::LdapPassword)
+                .await?;
+            return Ok(Credentials::of_hash(hash));
         }
         let imported = self.passwords.import(hash)?;
         let setting = match old_scheme(&imported) {

@@ -110,6 +110,10 @@ impl Administration {
         self.changed(self.store.check_data_centers("rename the domain").await)?;
         let old = self.served(from).await?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
+        // All of its users would be locked out until the next restart.
+        if self.ldap.directory(&old.name).is_some() {
+            self.ldap_directory(&to)?;
+        }
         // A data center without the new domain would refuse the mail of all accounts that move.
         let check_health = || match self.store.health() {
             Health::Degraded(why) | Health::Unreachable(why) => {

@@ -103,7 +103,7 @@ impl LiveStatus {
     ) -> StoreResult<Vec<ThrottleSummary>> {
         let now = self.clock.now();
         let mut summaries = Vec::new();
-        for throttled in sorted(self.logins.throttle().throttled(now)) {
+        for throttled in sorted(self.logins.throttled()) {
             let target = match throttled.key {
                 ThrottleKey::Source(network) => Some(ThrottleTarget::Source(network)),
                 ThrottleKey::Account(id) => self.address(id).await?.map(ThrottleTarget::Account),
@@ -139,7 +139,7 @@ impl LiveStatus {
 
     /// The accounts whose logins from unknown sources are refused without a check.
     pub async fn blocked_accounts(&self) -> StoreResult<Vec<Address>> {
-        let mut throttled = self.logins.throttle().throttled(self.clock.now());
+        let mut throttled = self.logins.throttled();
         throttled.retain(|one| one.used >= one.limit && matches!(one.key, ThrottleKey::Account(_)));
         let mut ids = Vec::new();
         for one in sorted(throttled) {
@@ -161,7 +161,7 @@ impl LiveStatus {
     pub fn unblock_source(&self, network: IpAddr) -> bool {
         let now = self.clock.now();
         let key = ThrottleKey::Source(network);
-        let mail = self.logins.throttle().unblock(key, now);
+        let mail = self.logins.unblock(key);
         self.admin_logins.throttle().unblock(key, now) || mail
     }
 
@@ -170,7 +170,7 @@ impl LiveStatus {
         let id = self.directory.account_at(address).await?;
         Ok(id.is_some_and(|id| {
             let key = ThrottleKey::Account(id);
-            self.logins.throttle().unblock(key, self.clock.now())
+            self.logins.unblock(key)
         }))
     }
 

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use argon2::{Algorithm, Params};
 use cassmail_mail::{Domain, Secret};
 use cassmail_outbound::CpuWork;
-use cassmail_store::directory::{AppPassword, Credentials};
+use cassmail_store::directory::{AppPassword, Credentials, LDAP_MARKER};
 use cassmail_wire::sasl::saslprep;
 use cassmail_wire::sasl::scram::ScramKeys;
 
@@ -325,6 +325,9 @@ fn keys(password: &Secret, begin: &ScramParameters) -> String {
 
 /// The scheme of a password hash from another server; an error if it cannot be verified here.
 pub fn imported_scheme(hash: &str) -> Result<&'static str, HashError> {
+    if hash == LDAP_MARKER {
+        return Ok("LDAP");
+    }
     Hash::imported(&usual_spelling(hash)).map(|hash| hash.scheme())
 }
 
@@ -362,7 +365,9 @@ pub(crate) fn old_scheme(credentials: &Credentials) -> Option<&'static str> {
 }
 
 fn is_old(credentials: &Credentials) -> bool {
-    credentials.has_password() && !credentials.password_hash.starts_with("$argon2id$")
+    credentials.has_password()
+        && !credentials.uses_ldap()
+        && !credentials.password_hash.starts_with("$argon2id$")
 }
 
 #[cfg(test)]

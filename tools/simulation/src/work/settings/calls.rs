@@ -137,6 +137,7 @@ mod tests {
         "POST domains/*/rename/effects",
         "POST domains/*/retention/effects",
         "POST exports",
+        "POST ldap/check",
         "POST self/second-factor/key",
         "POST store/backup",
         "POST store/check",
@@ -147,6 +148,8 @@ mod tests {
         "POST accounts/import-file",
         "POST aliases/import-file",
         "POST domains/*/rename",
+        "POST domains/*/ldap/import",
+        "PUT accounts/*/password-source",
         // They change mail as the jobs for imports, polls and the queue do.
         "POST mailboxes/*/import/begin",
         "POST mailboxes/*/import/end",

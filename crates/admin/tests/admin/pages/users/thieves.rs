@@ -111,3 +111,11 @@ async fn the_password_stays_while_mail_is_fetched_from_an_old_server_with_it() {
     let refused = bob.submit("/password", "Change", &TO_NEW_PASSWORD).await;
     assert!(refused.problem().contains("old provider"), "{refused}");
 }
+
+#[tokio::test]
+async fn a_password_in_ldap_opens_the_page_but_has_no_form() {
+    let api = crate::ldap::with_ldap().await;
+    let mut bob = api.bob().await;
+    bob.open("/").await.shows("That of your organization");
+    bob.open("/password").await.lacks("New password");
+}

@@ -1,0 +1,95 @@
+//! The calls for passwords that are in LDAP or Active Directory.
+
+use axum::Json;
+use cassmail_mail::{Address, Domain};
+use cassmail_store::directory::Scope;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{Endpoint, List, accounts, domains_of};
+
+pub const CHECK: Endpoint<(), Json<LdapQuestion>, List<LdapServerAnswer>> =
+    Endpoint::post("/v1/ldap/check", Scope::AccountsWrite)
+        .summary("Searches each LDAP server of a domain for an address.")
+        .audited("searched LDAP for {0}")
+        .domains_in(|question| domains_of([&question.address]));
+
+pub const IMPORT: Endpoint<Domain, Json<LdapImport>, Json<LdapImportReport>> =
+    Endpoint::post("/v1/domains/{name}/ldap/import", Scope::AccountsWrite)
+        .summary("Creates accounts for the users in LDAP. It removes and disables nothing.")
+        .audited("imported the users of {0} from LDAP")
+        .domain_in_path();
+
+pub const SET_SOURCE: Endpoint<Address, Json<PasswordSourceChange>, ()> = Endpoint::put(
+    "/v1/accounts/{address}/password-source",
+    Scope::AccountsWrite,
+)
+.summary("Switches an account between a local password and that in LDAP.")
+.audited("changed the source of the password of {0}")
+.domain_in_path()
+.changes(&accounts::SHOW);
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LdapQuestion {
+    pub address: String,
+    /// Is tried until a server refuses it. Only for administrators of the whole server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub password: Option<String>,
+}
+
+/// It has one of the three results.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+pub struct LdapServerAnswer {
+    pub url: String,
+    /// The DN of the user.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub found: Option<String>,
+    /// Why a login would be refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refused: Option<String>,
+    /// Why the server has given no answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LdapImport {
+    /// Whether existing accounts of these users lose their local passwords.
+    #[serde(default)]
+    pub convert: bool,
+    /// Changes nothing, and reports what the import would do.
+    #[serde(default)]
+    pub check: bool,
+}
+
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+pub struct LdapImportReport {
+    pub created: Vec<String>,
+    pub converted: Vec<String>,
+    /// Accounts of users in LDAP that keep their local password.
+    pub local: Vec<String>,
+    /// The number of users whose accounts had their password in LDAP already.
+    pub unchanged: u64,
+    /// Accounts with their password in LDAP whose user is gone or disabled.
+    pub missing: Vec<String>,
+    /// Addresses that get no account on purpose, such as aliases.
+    pub skipped: Vec<LdapImportNote>,
+    pub failed: Vec<LdapImportNote>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct LdapImportNote {
+    pub address: String,
+    pub reason: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PasswordSourceChange {
+    pub ldap: bool,
+    /// The new local password; needed unless `ldap` is true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub password: Option<String>,
+}

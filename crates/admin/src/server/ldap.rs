@@ -1,0 +1,85 @@
+//! The calls for passwords that are in LDAP or Active Directory.
+
+use axum::Json;
+use axum::http::StatusCode;
+use cassmail_mail::{Address, Domain, Secret};
+use cassmail_service::LdapAnswer;
+use cassmail_service::administration::accounts::LdapImportOutcome as Outcome;
+use cassmail_store::directory::DomainAccess;
+
+use super::{Api, ApiResult, Call, Routes};
+use crate::api::ldap::{
+    CHECK, IMPORT, LdapImport, LdapImportNote, LdapImportReport, LdapQuestion, LdapServerAnswer,
+    PasswordSourceChange, SET_SOURCE,
+};
+use crate::api::{List, field};
+use crate::problem::Problem;
+
+pub(super) fn serve(routes: Routes) -> Routes {
+    routes
+        .serve(CHECK, check)
+        .serve(IMPORT, import)
+        .serve(SET_SOURCE, set_source)
+}
+
+async fn check(api: Api, call: Call<(), Json<LdapQuestion>>) -> ApiResult<List<LdapServerAnswer>> {
+    let address = field("address", &call.input.address)?;
+    let password = call.input.0.password.map(Secret::new);
+    // No limit for guesses applies here, and these passwords open more than mail.
+    if password.is_some() && call.by.rights.domain_access != DomainAccess::All {
+        let text = "only an administrator of the whole server may try a password";
+        return Err(Problem::new(StatusCode::FORBIDDEN, text));
+    }
+    let mut shown = Vec::new();
+    for (url, answer) in api
+        .administration
+        .check_ldap(&address, password.as_ref())
+        .await?
+    {
+        let mut one = LdapServerAnswer {
+            url,
+            ..LdapServerAnswer::default()
+        };
+        match answer {
+            Ok(LdapAnswer::Found(dn)) => one.found = Some(dn),
+            Ok(LdapAnswer::Refused(reason)) => one.refused = Some(reason.to_owned()),
+            Err(error) => one.failed = Some(error.to_string()),
+        }
+        shown.push(one);
+    }
+    Ok(List(shown))
+}
+
+async fn import(
+    mut api: Api,
+    call: Call<Domain, Json<LdapImport>>,
+) -> ApiResult<Json<LdapImportReport>> {
+    if call.input.check {
+        api.administration = api.administration.for_checks();
+    }
+    let mut report = LdapImportReport::default();
+    let imported = api
+        .administration
+        .import_from_ldap(&call.at, call.input.convert);
+    for (address, outcome) in imported.await? {
+        match outcome {
+            Outcome::Created => report.created.push(address),
+            Outcome::Converted => report.converted.push(address),
+            Outcome::Local => report.local.push(address),
+            Outcome::Unchanged => report.unchanged += 1,
+            Outcome::Missing => report.missing.push(address),
+            Outcome::Skipped(reason) => report.skipped.push(LdapImportNote { address, reason }),
+            Outcome::Failed(reason) => report.failed.push(LdapImportNote { address, reason }),
+        }
+    }
+    Ok(Json(report))
+}
+
+async fn set_source(api: Api, call: Call<Address, Json<PasswordSourceChange>>) -> ApiResult<()> {
+    let (accounts, Json(new)) = (&api.administration, call.input);
+    match (new.ldap, new.password.map(Secret::new)) {
+        (true, None) => Ok(accounts.use_ldap_password(&call.at).await?),
+        (false, Some(password)) => Ok(accounts.use_local_password(&call.at, password).await?),
+        _ => Err(Problem::invalid("password", "expected either this or ldap")),
+    }
+}

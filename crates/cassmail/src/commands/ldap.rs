@@ -1,0 +1,85 @@
+//! `ldap`: tries the servers, and imports their users.
+
+use anyhow::anyhow;
+use axum::Json;
+use cassmail_admin::Client;
+use cassmail_admin::api::ldap::{CHECK, IMPORT, LdapImport, LdapQuestion};
+use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
+
+use super::api::call;
+use super::output::{only_if, prefixed};
+use super::password::PasswordSource;
+use crate::cli::LdapCommand;
+
+/// Runs an `ldap` command.
+pub(crate) async fn run(client: &Client, command: LdapCommand) -> Outcome {
+    match command {
+        LdapCommand::Check {
+            address,
+            password_stdin,
+        } => {
+            let password = password_stdin
+                .then(|| PasswordSource::StandardInput.read())
+                .transpose()?;
+            let password = password.map(|password| password.expose().to_owned());
+            check(client, Json(LdapQuestion { address, password })).await
+        }
+        LdapCommand::Import {
+            domain,
+            convert,
+            check,
+        } => import(client, &domain, Json(LdapImport { convert, check })).await,
+    }
+}
+
+async fn check(client: &Client, question: Json<LdapQuestion>) -> Outcome {
+    let answers = call(client, &CHECK, [], &question).await?;
+    for one in &answers {
+        let results = [
+            prefixed("ok\tfound ", one.found.as_ref()),
+            prefixed("refused\t", one.refused.as_ref()),
+            prefixed("failed\t", one.failed.as_ref()),
+        ];
+        print::data(format!("{}\t{}", one.url, results.concat()));
+    }
+    if answers.iter().all(|one| one.found.is_some()) {
+        return Ok(());
+    }
+    Err(Failure::failed(anyhow!(
+        "not every server has accepted {}",
+        question.address
+    )))
+}
+
+async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Outcome {
+    let report = call(client, &IMPORT, [domain], &options).await?;
+    let accounts = |number: usize| print::count(number as u64, "account", "accounts");
+    let would = only_if(options.check, "would be ");
+    print::data(format!(
+        "{} {would}created, {} converted, {} unchanged",
+        accounts(report.created.len()),
+        report.converted.len(),
+        report.unchanged
+    ));
+    for (what, addresses) in [
+        ("keeps its local password", &report.local),
+        ("no longer in LDAP", &report.missing),
+    ] {
+        for address in addresses {
+            print::data(format!("{what}: {address}"));
+        }
+    }
+    for (what, notes) in [("skipped", &report.skipped), ("failed", &report.failed)] {
+        for note in notes {
+            print::data(format!("{what}: {}: {}", note.address, note.reason));
+        }
+    }
+    match report.failed.len() {
+        0 => Ok(()),
+        failed => Err(Failure::failed(anyhow!(
+            "{} cannot be imported",
+            accounts(failed)
+        ))),
+    }
+}

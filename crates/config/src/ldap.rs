@@ -1,0 +1,85 @@
+//! The settings of `[[login.ldap]]`, and how they fit together.
+
+use std::collections::HashSet;
+use std::path::PathBuf;
+
+use cassmail_mail::Domain;
+
+use crate::error::Problem;
+use crate::lists::LDAP;
+use crate::loader::Loaded;
+use crate::reader::EntryReader;
+use crate::relations::{fault, problem_in};
+
+/// One `[[login.ldap]]`. Without domains and servers it has no effect, as the default one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Ldap {
+    /// The domains whose passwords it has.
+    pub domains: Vec<Domain>,
+    /// The servers, the preferred one first.
+    pub urls: Vec<String>,
+    /// The entry as which cassmail searches.
+    pub bind_dn: Option<String>,
+    /// The file with its password.
+    pub password_file: Option<PathBuf>,
+    /// The entry below which users are searched.
+    pub base: String,
+    /// The attribute with the address of a user.
+    pub address_attribute: String,
+    /// The entries that may log in.
+    pub filter: String,
+}
+
+impl Ldap {
+    pub(crate) fn read(reader: &mut EntryReader<'_, '_>) -> Option<Self> {
+        let domains = reader.value("domains", None);
+        let urls = reader.value("urls", None);
+        let bind_dn = reader.value("bind_dn", Some(None));
+        let password_file = reader.value("password_file", Some(None));
+        let base = reader.value("base", None);
+        let address_attribute = reader.value("address_attribute", Some("mail".to_owned()));
+        let filter = reader.value("filter", Some("(objectClass=person)".to_owned()));
+        Some(Self {
+            domains: domains?,
+            urls: urls?,
+            bind_dn: bind_dn?,
+            password_file: password_file?,
+            base: base?,
+            address_attribute: address_attribute?,
+            filter: filter?,
+        })
+    }
+}
+
+pub(crate) fn problems(loaded: &Loaded) -> Vec<Problem> {
+    let (mut problems, mut seen) = (Vec::new(), HashSet::new());
+    for (index, one) in loaded.settings.ldap.iter().enumerate() {
+        let mut add = |key, text| problems.push(problem_in(loaded, &LDAP, index, fault(key, text)));
+        let pairs = [
+            [
+                ("domains", !one.domains.is_empty()),
+                ("urls", !one.urls.is_empty()),
+            ],
+            [
+                ("bind_dn", one.bind_dn.is_some()),
+                ("password_file", one.password_file.is_some()),
+            ],
+        ];
+        for pair in pairs {
+            if let [(set, true), (empty, false)] | [(empty, false), (set, true)] = pair {
+                add(empty, format!("expected a value, since {set} has one"));
+            }
+        }
+        for domain in one
+            .domains
+            .iter()
+            .filter(|domain| !seen.insert(domain.canonical()))
+        {
+            add(
+                "domains",
+                format!("expected each domain once, got {domain} again"),
+            );
+        }
+    }
+    problems
+}

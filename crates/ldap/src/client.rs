@@ -1,0 +1,168 @@
+//! The requests of a check and of an import.
+
+use std::fmt;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_mail::{Address, Secret};
+use cassmail_service::{LdapAnswer, LdapError, LdapFuture, LdapResult, LdapServer, WRONG_PASSWORD};
+use futures_util::FutureExt as _;
+use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
+use ldap3::{Ldap, Scope, SearchEntry};
+
+use crate::connection::{Connection, LdapUrl, Transport};
+use crate::results::{failed, lost, of_user_bind, printable, succeeded};
+use crate::users::{User, UserSearch};
+
+/// Maximum time for a whole check, and for the login of an import.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Maximum time for listing all users.
+const LIST_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// Entries that are asked for at once (RFC 2696). Active Directory sends at most 1,000.
+const PAGE_SIZE: i32 = 500;
+
+/// The entry as which cassmail searches.
+#[derive(Clone)]
+pub struct ServiceLogin {
+    /// Its name.
+    pub dn: String,
+    /// Reads its password for each connection, so that a new one needs no restart.
+    pub password: Arc<dyn Fn() -> Result<Secret, String> + Send + Sync>,
+}
+
+/// The client of one server.
+pub struct LdapClient {
+    /// The server.
+    pub url: LdapUrl,
+    /// None for anonymous searches.
+    pub login: Option<ServiceLogin>,
+    /// Where its users are.
+    pub search: UserSearch,
+    /// How it is reached.
+    pub transport: Transport,
+}
+
+impl LdapServer for LdapClient {
+    fn url(&self) -> &str {
+        &self.url.text
+    }
+
+    fn check<'a>(
+        &'a self,
+        address: &'a Address,
+        password: Option<&'a Secret>,
+    ) -> LdapFuture<'a, LdapAnswer> {
+        self.guarded(
+            CHECK_TIMEOUT,
+            Box::pin(async move {
+                let mut connection = self.log_in().await?;
+                self.check_user(&mut connection.ldap, address, password)
+                    .await
+            }),
+        )
+    }
+
+    fn users(&self) -> LdapFuture<'_, Vec<Vec<String>>> {
+        self.guarded(
+            LIST_TIMEOUT,
+            Box::pin(async {
+                let mut connection = self.guarded(CHECK_TIMEOUT, Box::pin(self.log_in())).await?;
+                let mut users = self.find(&mut connection.ldap, None).await?;
+                users.retain(|user| user.refusal.is_none());
+                Ok(users.into_iter().map(|user| user.addresses).collect())
+            }),
+        )
+    }
+}
+
+impl LdapClient {
+    /// Limits the time of requests, and catches the panics of `ldap3` at malformed answers.
+    fn guarded<'a, T: Send + 'a>(
+        &'a self,
+        timeout: Duration,
+        requests: LdapFuture<'a, T>,
+    ) -> LdapFuture<'a, T> {
+        Box::pin(self.transport.within(timeout, async {
+            let caught = AssertUnwindSafe(requests).catch_unwind().await;
+            caught.unwrap_or_else(|_| Err(failed("the answer of the server is malformed")))
+        }))
+    }
+
+    async fn log_in(&self) -> LdapResult<Connection> {
+        let mut connection = self.transport.open(&self.url).await?;
+        if let Some(ServiceLogin { dn, password }) = &self.login {
+            let password = password().map_err(failed)?;
+            let reply = connection.ldap.simple_bind(dn, password.expose()).await;
+            succeeded(
+                "the login with bind_dn and password_file",
+                &reply.map_err(lost)?,
+            )?;
+        }
+        Ok(connection)
+    }
+
+    async fn check_user(
+        &self,
+        ldap: &mut Ldap,
+        address: &Address,
+        password: Option<&Secret>,
+    ) -> LdapResult<LdapAnswer> {
+        let mut users = self.find(ldap, Some(address)).await?;
+        users.retain(|user| user.has(address));
+        let refusal = users.iter().find_map(|user| user.refusal);
+        users.retain(|user| user.refusal.is_none());
+        match (&users[..], password.map(Secret::expose)) {
+            ([], _) => Ok(LdapAnswer::Refused(refusal.unwrap_or("not found in LDAP"))),
+            ([user], None) => Ok(LdapAnswer::Found(printable(&user.dn))),
+            // RFC 4513 5.1.2: this would be an anonymous bind, which may succeed.
+            ([_], Some("")) => Ok(LdapAnswer::Refused(WRONG_PASSWORD)),
+            ([user], Some(password)) => of_user_bind(
+                &user.dn,
+                &ldap.simple_bind(&user.dn, password).await.map_err(lost)?,
+            ),
+            ([one, other, ..], _) => {
+                let text = format!(
+                    "several entries have this address: {}; {}",
+                    one.dn, other.dn
+                );
+                Err(LdapError::Entry(printable(text)))
+            }
+        }
+    }
+
+    /// The entries with an address, or all. A partial answer is an error.
+    async fn find(&self, ldap: &mut Ldap, address: Option<&Address>) -> LdapResult<Vec<User>> {
+        let UserSearch {
+            base,
+            address_attribute,
+            ..
+        } = &self.search;
+        let mut adapters: Vec<Box<dyn Adapter<'static, String, Vec<String>>>> =
+            vec![Box::new(EntriesOnly::new())];
+        if address.is_none() {
+            adapters.push(Box::new(PagedResults::new(PAGE_SIZE)));
+        }
+        let (filter, attributes) = (self.search.filter(address), self.search.attributes());
+        let begun = ldap.streaming_search_with(adapters, base, Scope::Subtree, &filter, attributes);
+        let (mut entries, mut users) = (begun.await.map_err(lost)?, Vec::new());
+        while let Some(entry) = entries.next().await.map_err(lost)? {
+            let user = User::of(SearchEntry::construct(entry), self.transport.clock.wall());
+            if user.addresses.is_empty() {
+                let text = format!("bind_dn may not read {address_attribute} of {}", user.dn);
+                return Err(LdapError::Entry(printable(text)));
+            }
+            users.push(user);
+        }
+        succeeded(&format!("the search below {base}"), &entries.finish().await)?;
+        Ok(users)
+    }
+}
+
+impl fmt::Debug for LdapClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.url())
+    }
+}

@@ -1,0 +1,72 @@
+//! Says what the result codes of a server mean (RFC 4511 4.1.9).
+
+use std::fmt::Display;
+
+use cassmail_service::{LdapAnswer, LdapError, LdapResult, WRONG_PASSWORD};
+use ldap3::LdapResult as Reply;
+
+const SUCCESS: u32 = 0;
+const CONSTRAINT_VIOLATION: u32 = 19;
+const INAPPROPRIATE_AUTHENTICATION: u32 = 48;
+const INVALID_CREDENTIALS: u32 = 49;
+const UNWILLING_TO_PERFORM: u32 = 53;
+
+/// Maximum number of characters of a server's text in an error.
+const MAX_TEXT_LENGTH: usize = 300;
+
+pub(crate) const DISABLED: &str = "disabled in LDAP";
+pub(crate) const EXPIRED: &str = "account has expired in LDAP";
+
+/// Active Directory adds an error code of Windows to its refusals.
+const WINDOWS_REASONS: [(&str, &str); 7] = [
+    ("data 530", "LDAP allows no login at this time"),
+    ("data 531", "LDAP allows no login from this machine"),
+    ("data 532", "password has expired in LDAP"),
+    ("data 533", DISABLED),
+    ("data 701", EXPIRED),
+    ("data 773", "password must be changed in LDAP"),
+    ("data 775", "locked out in LDAP"),
+];
+
+/// The meaning of the reply to a bind as the user with this DN.
+pub(crate) fn of_user_bind(dn: &str, reply: &Reply) -> LdapResult<LdapAnswer> {
+    match reply.rc {
+        INVALID_CREDENTIALS => {
+            let known = WINDOWS_REASONS
+                .iter()
+                .find(|(code, _)| reply.text.contains(code));
+            Ok(LdapAnswer::Refused(
+                known.map_or(WRONG_PASSWORD, |(_, reason)| reason),
+            ))
+        }
+        // Some servers answer so for a locked entry, or one without a password.
+        CONSTRAINT_VIOLATION | INAPPROPRIATE_AUTHENTICATION | UNWILLING_TO_PERFORM => Err(
+            LdapError::Entry(printable(format!("the login of {dn} failed: {reply}"))),
+        ),
+        _ => succeeded("the login of a user", reply).map(|()| LdapAnswer::Found(printable(dn))),
+    }
+}
+
+pub(crate) fn succeeded(request: &str, reply: &Reply) -> LdapResult<()> {
+    match reply.rc {
+        SUCCESS => Ok(()),
+        _ => Err(failed(format!("{request} failed: {reply}"))),
+    }
+}
+
+pub(crate) fn failed(error: impl Display) -> LdapError {
+    LdapError::Server(printable(error))
+}
+
+/// The errors of a request without a reply name only the channels within `ldap3`.
+pub(crate) fn lost(_: ldap3::LdapError) -> LdapError {
+    failed("the server has closed the connection, or does not speak LDAP on this port")
+}
+
+pub(crate) fn printable(text: impl Display) -> String {
+    text.to_string()
+        .chars()
+        .filter(|c| !c.is_control())
+        .take(MAX_TEXT_LENGTH)
+        .collect()
+}

@@ -1,0 +1,162 @@
+//! Chooses among the servers of one directory, and reports those that fail.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use cassmail_mail::{Address, Clock, Domain, Secret};
+use cassmail_telemetry::Metrics;
+use tokio::sync::Semaphore;
+
+use super::server::{LdapAnswer, LdapError, LdapResult, LdapServer};
+
+/// Maximum number of logins that one node checks in a directory at once.
+const MAX_CONCURRENT_CHECKS: usize = 16;
+
+/// The time between two tries of a server that has failed.
+const PROBE_INTERVAL: Duration = Duration::from_secs(30);
+
+/// A directory, and the domains whose passwords it has.
+#[derive(Debug, Clone)]
+pub struct LdapOptions {
+    /// The domains.
+    pub domains: Vec<Domain>,
+    /// Servers with the same entries, the preferred one first.
+    pub servers: Vec<Arc<dyn LdapServer>>,
+}
+
+/// The servers of a directory.
+pub(crate) struct LdapDirectory {
+    domains: Vec<Domain>,
+    servers: Vec<WatchedServer>,
+    pub(super) permits: Semaphore,
+    metrics: Arc<Metrics>,
+}
+
+struct WatchedServer {
+    server: Arc<dyn LdapServer>,
+    has_failed: AtomicBool,
+}
+
+impl LdapDirectory {
+    pub(super) fn new(options: &LdapOptions, metrics: &Arc<Metrics>) -> Self {
+        let watched = |server| WatchedServer {
+            server,
+            has_failed: AtomicBool::new(false),
+        };
+        Self {
+            domains: options.domains.iter().map(Domain::canonical).collect(),
+            servers: options.servers.iter().cloned().map(watched).collect(),
+            permits: Semaphore::new(MAX_CONCURRENT_CHECKS),
+            metrics: metrics.clone(),
+        }
+    }
+
+    pub(super) fn has(&self, domain: &Domain) -> bool {
+        self.domains.contains(&domain.canonical())
+    }
+
+    /// Whether the last check has failed on each server.
+    pub(super) fn is_down(&self) -> bool {
+        self.servers.iter().all(WatchedServer::has_failed)
+    }
+
+    /// The first answer of a server. A refusal is not repeated at the next one.
+    pub(super) async fn check(
+        &self,
+        address: &Address,
+        password: Option<&Secret>,
+    ) -> Result<LdapAnswer, String> {
+        let mut errors = Vec::new();
+        for one in self.working_first() {
+            match self.check_at(one, address, password).await {
+                Ok(answer) => return Ok(answer),
+                Err(error @ LdapError::Entry(_)) => return Err(one.named(&error)),
+                Err(error) => errors.push(one.named(&error)),
+            }
+        }
+        Err(errors.join("; "))
+    }
+
+    /// The URL and the answer of each server, up to the first that refuses the password.
+    pub(crate) async fn check_each(
+        &self,
+        address: &Address,
+        password: Option<&Secret>,
+    ) -> Vec<(String, LdapResult<LdapAnswer>)> {
+        let mut answers = Vec::new();
+        for one in &self.servers {
+            let answer = self.check_at(one, address, password).await;
+            let is_last = password.is_some() && matches!(answer, Ok(LdapAnswer::Refused(_)));
+            answers.push((one.server.url().to_owned(), answer));
+            if is_last {
+                break;
+            }
+        }
+        answers
+    }
+
+    /// The first complete list. A server that limits lists still works for logins.
+    pub(crate) async fn users(&self) -> Result<Vec<Vec<String>>, String> {
+        let mut errors = Vec::new();
+        for one in self.working_first() {
+            match one.server.users().await {
+                Ok(users) => return Ok(users),
+                Err(error) => errors.push(one.named(&error)),
+            }
+        }
+        Err(errors.join("; "))
+    }
+
+    /// Tries all servers once, and then those that have failed, so that no login waits for that.
+    pub(crate) async fn watch(self: Arc<Self>, clock: Arc<dyn Clock>) {
+        let Some((domain, name)) = self.domains.first().zip("postmaster".parse().ok()) else {
+            return;
+        };
+        let anybody = Address::new(name, domain.clone());
+        self.check_each(&anybody, None).await;
+        loop {
+            clock.sleep(PROBE_INTERVAL).await;
+            for one in &self.servers {
+                if one.has_failed() {
+                    let _ = self.check_at(one, &anybody, None).await;
+                }
+            }
+        }
+    }
+
+    fn working_first(&self) -> Vec<&WatchedServer> {
+        let mut all = Vec::from_iter(&self.servers);
+        all.sort_by_cached_key(|one| one.has_failed());
+        all
+    }
+
+    async fn check_at(
+        &self,
+        one: &WatchedServer,
+        address: &Address,
+        password: Option<&Secret>,
+    ) -> LdapResult<LdapAnswer> {
+        let answer = one.server.check(address, password).await;
+        let failure = match &answer {
+            Err(LdapError::Server(reason)) => Some(reason.clone()),
+            Ok(_) | Err(LdapError::Entry(_)) => None,
+        };
+        one.has_failed.store(failure.is_some(), Ordering::Relaxed);
+        // Two directories may be on one server.
+        let domain = self.domains.first().unwrap_or(address.domain());
+        let part = format!("The LDAP server {} of {domain}", one.server.url());
+        self.metrics.failing_parts.set(&part, failure);
+        answer
+    }
+}
+
+impl WatchedServer {
+    fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::Relaxed)
+    }
+
+    fn named(&self, error: &LdapError) -> String {
+        format!("{}: {error}", self.server.url())
+    }
+}

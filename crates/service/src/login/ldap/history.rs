@@ -1,0 +1,166 @@
+//! Remembers what LDAP has said about one name, and decides whether it is asked again.
+//!
+//! A directory locks a person out of everything after a few wrong passwords, so neither a stranger
+//! nor a phone with an old password may send it many.
+
+use std::time::Duration;
+
+use cassmail_mail::Moment;
+use cassmail_telemetry::Limit;
+
+use super::server::WRONG_PASSWORD;
+use crate::login::LoginFailure;
+
+/// How long an answer is used, from the time of its question.
+const ANSWER_TTL: Duration = Duration::from_mins(5);
+
+/// Maximum number of strangers' wrong passwords that are passed on.
+pub(super) const MAX_GUESSES: u32 = 3;
+
+/// The count begins again this long after the last of them, as that of Active Directory does. A
+/// steady rate, however slow, would reach its limit.
+const GUESS_TTL: Duration = Duration::from_mins(30);
+
+/// The pause before a refused password is tried again. It grows with each refusal.
+const MIN_PAUSE: Duration = Duration::from_mins(1);
+const MAX_PAUSE: Duration = Duration::from_hours(1);
+const PAUSE_GROWTH: u32 = 4;
+
+/// Maximum number of refusals that are remembered.
+const MAX_REFUSALS: usize = 8;
+
+/// A question for LDAP.
+#[derive(Clone, Copy)]
+pub(super) struct Question {
+    /// A keyed digest of the address, the session epoch and the password.
+    pub(super) digest: [u8; 32],
+    /// Without a password, it asks whether the user may use an app password.
+    pub(super) has_password: bool,
+    pub(super) is_from_stranger: bool,
+}
+
+/// The answers about one name.
+#[derive(Default)]
+pub(super) struct History {
+    /// The last accepted question without a password, and the last with one.
+    accepted: [Option<([u8; 32], Moment)>; 2],
+    /// The latest is last.
+    refusals: Vec<Refusal>,
+    guesses: u32,
+    guesses_end: Moment,
+}
+
+struct Refusal {
+    digest: [u8; 32],
+    reason: &'static str,
+    at: Moment,
+    pause: Duration,
+}
+
+impl History {
+    /// The result of a login; none if LDAP has to be asked.
+    pub(super) fn recall(
+        &self,
+        question: Question,
+        now: Moment,
+    ) -> Option<Result<(), LoginFailure>> {
+        // The password that was right last time is no guess, wherever its owner is now.
+        if let Some((digest, at)) = self.accepted[usize::from(question.has_password)]
+            && digest == question.digest
+        {
+            return (now.since(at) < ANSWER_TTL).then_some(Ok(()));
+        }
+        let guesses = if question.is_guess() {
+            self.guesses(now)
+        } else {
+            0
+        };
+        match self
+            .refusals
+            .iter()
+            .find(|one| one.digest == question.digest)
+        {
+            // An old password leaves the last guess to the new one.
+            Some(last) => (now.since(last.at) < last.pause || guesses + 1 >= MAX_GUESSES)
+                .then_some(Err(LoginFailure::Wrong(last.reason))),
+            None => (guesses >= MAX_GUESSES)
+                .then_some(Err(LoginFailure::TooMany(Limit::GuessesPerAccount))),
+        }
+    }
+
+    /// Counts a guess before it is sent: its client may hang up before the answer.
+    pub(super) fn begin(&mut self, question: Question, now: Moment) -> (u32, Moment) {
+        let before = (self.guesses, self.guesses_end);
+        if question.is_guess() {
+            (self.guesses, self.guesses_end) = (self.guesses(now) + 1, now.after(GUESS_TTL));
+        }
+        before
+    }
+
+    /// Undoes [`Self::begin`], since the password was not refused.
+    pub(super) fn take_back(&mut self, before: (u32, Moment)) {
+        (self.guesses, self.guesses_end) = before;
+    }
+
+    pub(super) fn accept(&mut self, question: Question, asked_at: Moment) {
+        self.refusals.retain(|one| one.digest != question.digest);
+        self.accepted[usize::from(question.has_password)] = Some((question.digest, asked_at));
+    }
+
+    pub(super) fn refuse(&mut self, question: Question, reason: &'static str, at: Moment) {
+        let digest = question.digest;
+        self.accepted[usize::from(question.has_password)].take_if(|known| known.0 == digest);
+        let last = self
+            .refusals
+            .extract_if(.., |one| one.digest == digest)
+            .next();
+        // A user who is enabled again must not wait for an hour.
+        let max_pause = if reason == WRONG_PASSWORD {
+            MAX_PAUSE
+        } else {
+            ANSWER_TTL
+        };
+        let pause = last.map_or(MIN_PAUSE, |last| max_pause.min(last.pause * PAUSE_GROWTH));
+        if self.refusals.len() >= MAX_REFUSALS {
+            self.refusals.remove(0);
+        }
+        self.refusals.push(Refusal {
+            digest,
+            reason,
+            at,
+            pause,
+        });
+    }
+
+    /// Whether the right password would be accepted without a question.
+    pub(super) fn knows_password(&self, now: Moment) -> bool {
+        let [_, password] = self.accepted;
+        password.is_some_and(|(_, at)| now.since(at) < ANSWER_TTL)
+    }
+
+    /// For how long strangers are refused; none if they are not.
+    pub(super) fn blocked_for(&self, now: Moment) -> Option<Duration> {
+        (self.guesses(now) >= MAX_GUESSES).then(|| self.guesses_end.since(now))
+    }
+
+    /// Forgets refusals and guesses; returns whether there were any.
+    pub(super) fn unblock(&mut self) -> bool {
+        let before = std::mem::take(self);
+        self.accepted = before.accepted;
+        before.guesses > 0 || !before.refusals.is_empty()
+    }
+
+    fn guesses(&self, now: Moment) -> u32 {
+        if now < self.guesses_end {
+            self.guesses
+        } else {
+            0
+        }
+    }
+}
+
+impl Question {
+    fn is_guess(self) -> bool {
+        self.has_password && self.is_from_stranger
+    }
+}

@@ -1,0 +1,133 @@
+//! Imports, switches and renames accounts whose passwords are in LDAP.
+
+use cassmail_mail::Secret;
+use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::administration::domains::CapsChange;
+use cassmail_service::{Administration, AdministrationError};
+
+use super::{ANN, BOB, Clinic};
+use crate::node::{PASSWORD, address};
+
+/// The name and the outcome of each address.
+async fn import(admin: &Administration, converts: bool) -> String {
+    let report = admin
+        .import_from_ldap(address(BOB).domain(), converts)
+        .await
+        .unwrap();
+    let lines = report.iter().map(|(address, outcome)| {
+        let line = format!("{address} {outcome:?}").replace("@here.example", "");
+        line.split('(').next().unwrap().to_owned()
+    });
+    lines.collect::<Vec<_>>().join(", ")
+}
+
+#[tokio::test]
+async fn an_import_gives_each_new_user_one_account_and_takes_nothing_away() {
+    let clinic = Clinic::build().await;
+    let admin = &clinic.node.administration;
+    admin
+        .add_alias(&address("team@here.example"), vec![address(BOB)])
+        .await
+        .unwrap();
+    admin
+        .remove_account(&address("dave@here.example"))
+        .await
+        .unwrap();
+    clinic.users.lock().remove(ANN);
+    for user in [
+        "carol@", "dave@", "team@", "Eve@ e@", "twin@", "TWIN@", "<x@",
+    ] {
+        clinic.put_user(&user.replace('@', "@here.example"), "new");
+    }
+    clinic.put_user("zoe@also.example", "new");
+    let expected = "<x Failed, ann Missing, bob Unchanged, carol Local, dave Skipped, e Skipped, \
+                    eve Created, team Skipped, twin Failed";
+    assert_eq!(
+        import(&admin.for_checks(), true).await,
+        expected.replace("Local", "Converted")
+    );
+    assert_eq!(import(admin, false).await, expected);
+    assert_eq!(
+        import(admin, false).await,
+        expected.replace("Created", "Unchanged")
+    );
+    assert_eq!(clinic.log_in("carol", PASSWORD).await, "in");
+    clinic
+        .node
+        .deliver(&[ANN], "Subject: results\r\n\r\n")
+        .await;
+    assert_eq!(clinic.node.maildrop(ANN).await.len(), 1);
+}
+
+#[tokio::test]
+async fn an_import_and_its_check_respect_the_cap() {
+    let clinic = Clinic::build().await;
+    let admin = &clinic.node.administration;
+    let caps = CapsChange {
+        accounts: Some(Some(5)),
+        ..CapsChange::default()
+    };
+    admin.set_caps(address(BOB).domain(), caps).await.unwrap();
+    clinic.put_user("eve@here.example", "new");
+    clinic.put_user("fay@here.example", "new");
+    for admin in [&admin.for_checks(), admin] {
+        let report = import(admin, false).await;
+        assert!(
+            report.contains("Created") && report.contains("Failed"),
+            "{report}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn without_a_complete_list_nobody_is_reported_as_missing() {
+    let clinic = Clinic::build().await;
+    let admin = &clinic.node.administration;
+    clinic.servers[0].set_down(true);
+    assert_eq!(import(admin, false).await, "ann Unchanged, bob Unchanged");
+    clinic.set_down(true);
+    let failed = admin.import_from_ldap(address(BOB).domain(), false).await;
+    assert!(matches!(failed, Err(AdministrationError::LdapFailed(_))));
+}
+
+#[tokio::test]
+async fn an_account_has_a_local_password_or_that_in_ldap() {
+    let clinic = Clinic::build().await;
+    let (admin, bob) = (&clinic.node.administration, address(BOB));
+    let local = Secret::new("local".to_owned());
+    let both = async || {
+        [
+            clinic.log_in(BOB, "local").await,
+            clinic.log_in(BOB, "of bob").await,
+        ]
+    };
+    assert!(
+        admin
+            .set_password(&bob, NewPassword::Clear(local.clone()))
+            .await
+            .is_err()
+    );
+    assert_eq!(both().await, ["wrong", "in"]);
+    admin.use_local_password(&bob, local).await.unwrap();
+    assert_eq!(both().await, ["in", "wrong"]);
+    admin.use_ldap_password(&bob).await.unwrap();
+    assert_eq!(both().await, ["wrong", "in"]);
+}
+
+#[tokio::test]
+async fn a_renamed_account_is_searched_at_its_new_address() {
+    let clinic = Clinic::build().await;
+    let (admin, robert) = (&clinic.node.administration, "robert@here.example");
+    assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
+    admin
+        .rename_account(&address(BOB), &address(robert))
+        .await
+        .unwrap();
+    clinic.put_user(robert, "of robert");
+    assert_eq!(clinic.log_in(BOB, "of bob").await, "wrong");
+    assert_eq!(clinic.log_in(BOB, "of robert").await, "in");
+    let renamed = admin
+        .rename_domain(address(BOB).domain(), "new.example".parse().unwrap())
+        .await;
+    assert!(matches!(renamed, Err(AdministrationError::NoLdap(_))));
+}

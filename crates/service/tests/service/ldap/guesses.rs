@@ -1,0 +1,114 @@
+//! Neither strangers nor old passwords lock a user out of the directory.
+
+use cassmail_store::directory::LoginService;
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use proptest::prelude::*;
+
+use super::{BOB, Clinic, MINUTE};
+use crate::node::address;
+
+const STRANGER: [u8; 4] = [198, 51, 100, 1];
+const HOTEL: [u8; 4] = [203, 0, 113, 1];
+
+async fn guess_at_once(clinic: &Clinic) {
+    let guesses = ["a", "b", "c", "d", "e"].map(|guess| clinic.log_in_from(STRANGER, BOB, guess));
+    assert_eq!(
+        join_all(guesses).await,
+        ["wrong", "wrong", "wrong", "too many", "too many"]
+    );
+}
+
+#[tokio::test]
+async fn the_owner_logs_in_while_a_stranger_guesses_also_after_a_restart() {
+    let mut clinic = Clinic::build().await;
+    let app = clinic.app_password(LoginService::Pop3).await;
+    for _ in 0..2 {
+        guess_at_once(&clinic).await;
+        assert_eq!(clinic.log_in_from([192, 0, 2, 1], BOB, &app).await, "in");
+        assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
+        clinic.node.advance(10 * MINUTE);
+        assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
+        clinic.restart();
+    }
+}
+
+#[tokio::test]
+async fn the_limit_is_listed_and_can_be_lifted() {
+    let clinic = Clinic::build().await;
+    let (status, bob) = (&clinic.node.live_status, address(BOB));
+    guess_at_once(&clinic).await;
+    clinic.put_user(BOB, "a");
+    assert_eq!(clinic.log_in_from(HOTEL, BOB, "a").await, "wrong");
+    assert_eq!(status.blocked_accounts().await.unwrap(), [address(BOB)]);
+    assert!(status.unblock_account(&bob).await.unwrap());
+    assert_eq!(clinic.log_in_from(HOTEL, BOB, "a").await, "in");
+}
+
+#[tokio::test]
+async fn a_guess_counts_although_its_client_hangs_up() {
+    let clinic = Clinic::build().await;
+    for guess in ["a", "b", "c", "d", "e"] {
+        clinic.log_in_from(STRANGER, BOB, guess).now_or_never();
+    }
+    assert_eq!(clinic.servers[0].checks(), 3);
+}
+
+#[tokio::test]
+async fn a_phone_with_an_old_password_is_rarely_passed_on_and_can_get_the_new_one() {
+    for (source, minutes, checks) in [(super::OFFICE, 80, 4), (HOTEL, 20, 2)] {
+        let clinic = Clinic::build().await;
+        for _ in 0..minutes {
+            assert_eq!(clinic.log_in_from(source, BOB, "old").await, "wrong");
+            clinic.node.advance(MINUTE);
+        }
+        assert_eq!(clinic.servers[0].checks(), checks);
+        assert_eq!(clinic.log_in_from(source, BOB, "of bob").await, "in");
+    }
+}
+
+#[tokio::test]
+async fn a_remembered_password_cannot_be_guessed_without_a_limit() {
+    for is_down in [false, true] {
+        let clinic = Clinic::build().await;
+        assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
+        clinic.set_down(is_down);
+        for guess in 0..100 {
+            clinic.log_in_from(STRANGER, BOB, &guess.to_string()).await;
+        }
+        assert_eq!(
+            clinic.log_in_from(STRANGER, BOB, "of bob").await,
+            "too many"
+        );
+    }
+}
+
+/// Counts as Active Directory does, which begins again 30 minutes after the last wrong password.
+async fn check_guesses(steps: Vec<(u32, u8)>) {
+    let clinic = Clinic::build().await;
+    let (mut count, mut quiet_minutes) = (0, 0);
+    for (minutes, guess) in steps {
+        clinic.node.advance(minutes * MINUTE);
+        quiet_minutes += minutes;
+        let (before, guess) = (clinic.servers[0].checks(), guess.to_string());
+        let reply = clinic.log_in_from(STRANGER, BOB, &guess).await;
+        assert_eq!(clinic.log_in_from(STRANGER, "nobody", &guess).await, reply);
+        if clinic.servers[0].checks() > before {
+            count = if quiet_minutes < 30 { count + 1 } else { 1 };
+            quiet_minutes = 0;
+        }
+        assert!(count <= 3);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::with_cases(32) })]
+
+    #[test]
+    fn strangers_neither_lock_a_user_out_nor_learn_who_has_an_account(
+        steps in prop::collection::vec((0..15_u32, 0..12_u8), 60),
+    ) {
+        let runtime = tokio::runtime::Builder::new_current_thread().build();
+        runtime.unwrap().block_on(check_guesses(steps));
+    }
+}

@@ -1,0 +1,175 @@
+//! Passwords in LDAP, with servers in memory.
+
+mod accounts;
+mod guesses;
+mod logins;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_mail::{Address, Secret};
+use cassmail_service::{
+    LdapAnswer, LdapError, LdapFuture, LdapOptions, LdapResult, LdapServer, LoginFailure,
+    WRONG_PASSWORD,
+};
+use cassmail_store::directory::LoginService;
+use cassmail_wire::Source;
+use cassmail_wire::sasl::LoginAttempt;
+use parking_lot::Mutex;
+
+use crate::node::{TestNode, address};
+
+const ANN: &str = "ann@here.example";
+const BOB: &str = "bob@here.example";
+const MINUTE: Duration = Duration::from_mins(1);
+const OFFICE: [u8; 4] = [10, 0, 0, 1];
+
+/// The passwords of users, by their addresses with spaces between them.
+type Users = Arc<Mutex<BTreeMap<String, String>>>;
+
+#[derive(Debug, Default)]
+struct FakeServer {
+    url: &'static str,
+    users: Users,
+    error: Mutex<Option<LdapError>>,
+    /// The password of each check.
+    asked: Mutex<Vec<Option<String>>>,
+}
+
+impl FakeServer {
+    fn set_down(&self, is_down: bool) {
+        *self.error.lock() = is_down.then(|| LdapError::Server("no answer".to_owned()));
+    }
+
+    fn checks(&self) -> usize {
+        self.asked.lock().len()
+    }
+
+    async fn connect(&self) -> LdapResult<()> {
+        tokio::task::yield_now().await;
+        self.error.lock().clone().map_or(Ok(()), Err)
+    }
+}
+
+impl LdapServer for FakeServer {
+    fn url(&self) -> &str {
+        self.url
+    }
+
+    fn check<'a>(
+        &'a self,
+        address: &'a Address,
+        password: Option<&'a Secret>,
+    ) -> LdapFuture<'a, LdapAnswer> {
+        Box::pin(async move {
+            let password = password.map(|password| password.expose().to_owned());
+            self.asked.lock().push(password.clone());
+            self.connect().await?;
+            Ok(match self.users.lock().get(&address.to_string()) {
+                None => LdapAnswer::Refused("not found"),
+                Some(right) if password.is_some_and(|sent| sent != *right) => {
+                    LdapAnswer::Refused(WRONG_PASSWORD)
+                }
+                Some(_) => LdapAnswer::Found("cn=user".to_owned()),
+            })
+        })
+    }
+
+    fn users(&self) -> LdapFuture<'_, Vec<Vec<String>>> {
+        Box::pin(async {
+            self.connect().await?;
+            let addresses = |user: &String| user.split(' ').map(str::to_owned).collect();
+            Ok(self.users.lock().keys().map(addresses).collect())
+        })
+    }
+}
+
+/// A node with two servers. Ann and Bob have their passwords there; Carol has a local one.
+struct Clinic {
+    node: TestNode,
+    users: Users,
+    servers: [Arc<FakeServer>; 2],
+}
+
+impl Clinic {
+    async fn build() -> Self {
+        let users = Users::default();
+        let server = |url| {
+            Arc::new(FakeServer {
+                url,
+                users: users.clone(),
+                ..FakeServer::default()
+            })
+        };
+        let servers = ["ldaps://dc1", "ldaps://dc2"].map(server);
+        let directory = LdapOptions {
+            domains: vec![address(BOB).domain().clone()],
+            servers: vec![servers[0].clone(), servers[1].clone()],
+        };
+        let node = TestNode::adjusted(|options| options.logins.ldap = vec![directory]).await;
+        let clinic = Self {
+            node,
+            users,
+            servers,
+        };
+        clinic.put_user(ANN, "of ann");
+        clinic.put_user(BOB, "of bob");
+        clinic
+            .node
+            .administration
+            .import_from_ldap(address(BOB).domain(), true)
+            .await
+            .unwrap();
+        clinic
+    }
+
+    fn put_user(&self, addresses: &str, password: &str) {
+        self.users
+            .lock()
+            .insert(addresses.to_owned(), password.to_owned());
+    }
+
+    fn set_down(&self, is_down: bool) {
+        self.servers
+            .iter()
+            .for_each(|server| server.set_down(is_down));
+    }
+
+    fn restart(&mut self) {
+        let logins = self.node.options.logins.clone();
+        self.node = TestNode::adjusted_beside(&self.node, |options| options.logins = logins);
+    }
+
+    async fn app_password(&self, service: LoginService) -> String {
+        let (bob, name) = (address(BOB), format!("{service:?}"));
+        let added = self
+            .node
+            .administration
+            .add_app_password(&bob, &name, vec![service]);
+        added.await.unwrap().expose().to_owned()
+    }
+
+    async fn log_in(&self, user: &str, password: &str) -> &'static str {
+        self.log_in_from(OFFICE, user, password).await
+    }
+
+    /// What the client learns.
+    async fn log_in_from(&self, source: [u8; 4], user: &str, password: &str) -> &'static str {
+        let (attempt, source) = (
+            LoginAttempt::of_password(user, password),
+            Source::of(source.into()),
+        );
+        match self
+            .node
+            .logins
+            .check(attempt, LoginService::Pop3, source)
+            .await
+        {
+            Ok(_) => "in",
+            Err(LoginFailure::Wrong(_)) => "wrong",
+            Err(LoginFailure::TooMany(_)) => "too many",
+            Err(_) => "later",
+        }
+    }
+}

@@ -1,0 +1,1 @@
+-- No table changes. Programs of this version ask LDAP for accounts whose password is there.
