@@ -87,3 +87,22 @@ async fn a_full_disk_and_the_removal_of_the_account_name_the_trash() {
     api.script.set_health(Some(Health::Full));
     browser.open("/").await.shows("The trash keeps 2 messages");
 }
+
+#[tokio::test]
+async fn a_restore_takes_at_most_half_of_the_free_disk() {
+    let (api, _) = with_trash().await;
+    let (path, all) = (format!("/v1{MAILBOX}/trash/restore"), json!({ "since": 0 }));
+    let planned = api
+        .post(&path, &json!({ "since": 0, "dry_run": true }))
+        .await;
+    let needed = 2 * planned.json()["octets"].as_u64().unwrap();
+    *api.store_control.free_disk_bytes.lock() = Some(needed - 1);
+    assert!(
+        api.post(&path, &all)
+            .await
+            .problem(409)
+            .contains("free disk")
+    );
+    *api.store_control.free_disk_bytes.lock() = Some(needed);
+    assert_eq!(api.post(&path, &all).await.json()["restored"], 2);
+}
