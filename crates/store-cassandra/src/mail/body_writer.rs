@@ -26,7 +26,7 @@ pub(super) const WRITE: Verb = "write a part of the message";
 const DISCARD: Verb = "remove parts of an incomplete message";
 
 /// Maximum stored size of a body that is kept next to its row, in bytes.
-const MAX_INLINE_SIZE: usize = 32 * 1024;
+pub(super) const MAX_INLINE_SIZE: usize = 32 * 1024;
 
 /// An account and the bucket with its row. For the queue, the message is the bucket.
 pub(super) type BodyOwner = (AccountId, MessageId);

@@ -51,7 +51,7 @@ pub(crate) const COMMIT: Verb = "commit the message";
 
 /// Maximum size of all inline copies of a message together, in bytes. Copies need fewer requests
 /// than a shared body, but each takes disk space and crosses the link.
-const MAX_COPIES_SIZE: usize = 128 * 1024;
+pub(super) const MAX_COPIES_SIZE: usize = 128 * 1024;
 
 /// At most this many owners are looked up at once.
 pub(crate) const MAX_CONCURRENT_OWNERS: usize = 16;
@@ -366,19 +366,25 @@ impl Commit {
     fn inline_copy(&self, share: &Share) -> CqlChange {
         let (mut share, hash) = (share.clone(), self.body.hash());
         share.listed.location.body = Body::Inline;
-        let recipient = share.listed.recipient.take();
-        let at = row_time::of_inline(self.id, &hash);
-        let body = row![
-            share.account,
-            share.listed.location.bucket,
-            self.id,
-            self.body.inline(),
-            &hash[..],
-            recipient.as_ref().map(ToString::to_string),
-            at,
-        ];
-        vec![row_of(&share, at), (Cql::PutInline, body)]
+        let body = inline_body(&share, self.body.inline().unwrap_or_default(), &hash);
+        share.listed.recipient = None;
+        vec![row_of(&share, row_time::of_inline(self.id, &hash)), body]
     }
+}
+
+/// The statement that stores one owner's copy of a small body.
+pub(super) fn inline_body(
+    share: &Share,
+    frames: &[u8],
+    hash: &[u8],
+) -> (Cql, crate::rows::BoundRow) {
+    let MessageLocation { id, bucket, .. } = share.listed.location;
+    let recipient = share.listed.recipient.as_ref().map(ToString::to_string);
+    let at = row_time::of_inline(id, hash);
+    (
+        Cql::PutInline,
+        row![share.account, bucket, id, frames, hash, recipient, at],
+    )
 }
 
 /// The rows of a message with several owners that are not acknowledged.

@@ -13,6 +13,7 @@ pub(crate) mod delivery;
 pub(crate) mod envelope;
 pub(crate) mod first_use;
 pub(crate) mod frames;
+mod inline_copies;
 pub(crate) mod listing;
 pub(crate) mod maildrops;
 pub(crate) mod message_lock;

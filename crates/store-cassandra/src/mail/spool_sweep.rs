@@ -196,14 +196,19 @@ impl Core {
         owner: RecordOwner,
     ) -> StoreResult<()> {
         let message = envelope::decode(key.id, &record);
-        let message = message.ok_or_else(|| corrupt(SWEEP, "a spool record is damaged"))?;
+        let mut message = message.ok_or_else(|| corrupt(SWEEP, "a spool record is damaged"))?;
+        let may_lack_copies = self.may_lack_copies(key.id, &message);
         let mut puts = Vec::with_capacity(message.shares.len());
         for share in &message.shares {
             puts.push(self.sweep_share(share));
         }
         let listed = try_each(MAX_CONCURRENT_OWNERS, puts);
-        let (listed, queued) = join(listed, self.sweep_queued(key, message.queued, owner)).await;
+        let (listed, queued) =
+            join(listed, self.sweep_queued(key, message.queued.take(), owner)).await;
         listed?;
+        if may_lack_copies {
+            self.complete_copies(&message).await?;
+        }
         if queued? {
             self.put_done(key).await?;
         }
