@@ -195,7 +195,9 @@ impl From<AdministrationError> for Problem {
             E::ProxyAsRelay(_) => invalid(Some("network")),
             E::BadPassword(_) => invalid(Some("password")),
             E::BadHash(_) => invalid(Some("password_hash")),
-            E::OtherPasswordSource(_) | E::NoLdap(_) => conflict(Kind::Status),
+            E::OtherPasswordSource(_) | E::NoLdap(_) | E::OtherLdap(..) | E::NotConvertible(..) => {
+                conflict(Kind::Status)
+            }
             E::NoService => invalid(Some("services")),
             E::NotEverywhere(_)
             | E::RemovalInCut(..)

@@ -199,7 +199,8 @@ impl Pop3Handler {
         let checked = checked.await;
         let (logged_in, success) = checked.map_err(|failure| self.refuse_login(&user, &failure))?;
         self.emit(Event::LoggedIn);
-        self.password = password.filter(|_| logged_in.app_password.is_none());
+        self.password =
+            password.filter(|_| logged_in.app_password.is_none() && !logged_in.uses_ldap);
         self.open_login = Some(self.service.logins.open(&logged_in));
         self.user = Some(logged_in);
         Ok(success)

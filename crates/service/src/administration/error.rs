@@ -171,6 +171,15 @@ pub enum AdministrationError {
     /// This node knows no directory for the domain.
     #[error("no [[login.ldap]] of the configuration has {0}; add it, and restart the service")]
     NoLdap(Domain),
+    /// Another directory might have other people at the same addresses.
+    #[error(
+        "nothing was changed, since the [[login.ldap]] of {0} does not have {1}; add it there, \
+         restart the service, and give the users their new addresses in LDAP"
+    )]
+    OtherLdap(Domain, Domain),
+    /// The account could no longer log in.
+    #[error("{0} keeps its local password: {1}")]
+    NotConvertible(Address, String),
     /// No server has sent a complete list of the users.
     #[error("nothing was changed, since LDAP has not listed all users: {0}")]
     LdapFailed(String),

@@ -85,6 +85,8 @@ pub struct LoggedIn {
     pub has_old_mailbox: bool,
     /// The name of the app password that was used, if it was one.
     pub app_password: Option<String>,
+    /// Whether its password is in LDAP, and so must go to no other server.
+    pub(crate) uses_ldap: bool,
     /// The last count of its mailbox, if the login has read one.
     pub(crate) count: Option<MailboxCount>,
     /// What the login has read of its mailbox.
@@ -667,6 +669,7 @@ fn verdict(
     }
     let logged_in = LoggedIn {
         basis: LoginBasis::new(&credentials, app_password.as_deref()),
+        uses_ldap: credentials.uses_ldap(),
         id,
         address: profile.address,
         retention: profile.retention,

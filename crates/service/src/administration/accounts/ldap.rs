@@ -60,9 +60,47 @@ impl Administration {
 
     /// Replaces the local password of an account with that in LDAP, and ends its sessions.
     pub async fn use_ldap_password(&self, address: &Address) -> AdminResult<()> {
-        let account = self.account(address).await?;
-        self.ldap_directory(account.1.address.domain())?;
-        self.replace_password(account, marker()).await
+        let own = self.account(address).await?.1.address;
+        let reason = match self.ldap_directory(own.domain())?.check(&own, None).await {
+            Ok(LdapAnswer::Found(_)) => return self.convert(address).await,
+            Ok(LdapAnswer::Refused(reason)) => reason.to_owned(),
+            Err(error) => error.to_string(),
+        };
+        Err(AdministrationError::NotConvertible(own, reason))
+    }
+
+    async fn convert(&self, address: &Address) -> AdminResult<()> {
+        let (id, profile, credentials) = self.account(address).await?;
+        let may_move = profile.awaits_import || profile.has_old_mailbox;
+        if may_move
+            && self
+                .served(profile.address.domain())
+                .await?
+                .old_server
+                .is_some()
+        {
+            let reason =
+                "its mail is still fetched from the old server with it; end the move first";
+            return Err(AdministrationError::NotConvertible(
+                profile.address,
+                reason.to_owned(),
+            ));
+        }
+        if self.cap_ledger.is_dry_run {
+            return Ok(());
+        }
+        self.replace_password((id, profile, credentials), marker())
+            .await
+    }
+
+    /// Checks that passwords in LDAP keep their directory if their accounts change the domain.
+    pub(crate) fn check_same_ldap(&self, from: &Domain, to: &Domain) -> AdminResult<()> {
+        match self.ldap.directory(from) {
+            Some(directory) if !directory.has(to) => {
+                Err(AdministrationError::OtherLdap(from.clone(), to.clone()))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Gives an account a local password, also if it has one in LDAP, and ends its sessions.
@@ -109,7 +147,7 @@ impl Administration {
         Ok(report)
     }
 
-    pub(crate) fn ldap_directory(&self, domain: &Domain) -> AdminResult<&LdapDirectory> {
+    fn ldap_directory(&self, domain: &Domain) -> AdminResult<&LdapDirectory> {
         self.ldap
             .directory(domain)
             .ok_or_else(|| AdministrationError::NoLdap(domain.clone()))
@@ -177,11 +215,7 @@ impl Administration {
                 None => self.create_from_ldap(address, main, known).await,
                 Some(_) if known.owners[address] > 1 => Ok(ambiguous()),
                 Some(true) => Ok(Outcome::Unchanged),
-                Some(false) if self.cap_ledger.is_dry_run => Ok(Outcome::Converted),
-                Some(false) => self
-                    .use_ldap_password(address)
-                    .await
-                    .map(|()| Outcome::Converted),
+                Some(false) => self.convert(address).await.map(|()| Outcome::Converted),
             };
             let outcome = match done {
                 Err(error @ AdministrationError::Store(_)) => return Err(error),

@@ -43,10 +43,20 @@ impl Administration {
     /// The new address may be an alias of this account alone.
     pub async fn rename_account(&self, from: &Address, to: &Address) -> AdminResult<()> {
         self.changed(self.store.check_data_centers("rename the account").await)?;
-        let (from, _) = self.stored_entry(from).await?;
+        let (from, entry) = self.stored_entry(from).await?;
         let (to, there) = self.stored_entry_in_served_domain(to).await?;
         check_account_name(&to)?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
+        if let Err(error) = self.check_same_ldap(from.domain(), to.domain())
+            && let Some(AddressEntry::Account { id, .. }) = entry
+            && self
+                .store
+                .account(id)
+                .await?
+                .is_some_and(|(_, it)| it.uses_ldap())
+        {
+            return Err(error);
+        }
         let turns = self.admit_renaming(&from, &to).await?;
         if let Some(AddressEntry::Alias { targets, .. }) = there
             && let [only] = targets.as_slice()
@@ -110,10 +120,7 @@ impl Administration {
         self.changed(self.store.check_data_centers("rename the domain").await)?;
         let old = self.served(from).await?;
         self.check_all_nodes_know(NewerSetting::Renaming).await?;
-        // All of its users would be locked out until the next restart.
-        if self.ldap.directory(&old.name).is_some() {
-            self.ldap_directory(&to)?;
-        }
+        self.check_same_ldap(&old.name, &to)?;
         // A data center without the new domain would refuse the mail of all accounts that move.
         let check_health = || match self.store.health() {
             Health::Degraded(why) | Health::Unreachable(why) => {

@@ -16,6 +16,9 @@ const MAX_CONCURRENT_CHECKS: usize = 16;
 /// The time between two tries of a server that has failed.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 
+/// After so many intervals all servers are tried: a standby must not fail unnoticed.
+const INTERVALS_PER_ROUND: u32 = 120;
+
 /// A directory, and the domains whose passwords it has.
 #[derive(Debug, Clone)]
 pub struct LdapOptions {
@@ -52,7 +55,7 @@ impl LdapDirectory {
         }
     }
 
-    pub(super) fn has(&self, domain: &Domain) -> bool {
+    pub(crate) fn has(&self, domain: &Domain) -> bool {
         self.domains.contains(&domain.canonical())
     }
 
@@ -62,20 +65,30 @@ impl LdapDirectory {
     }
 
     /// The first answer of a server. A refusal is not repeated at the next one.
-    pub(super) async fn check(
+    pub(crate) async fn check(
         &self,
         address: &Address,
         password: Option<&Secret>,
-    ) -> Result<LdapAnswer, String> {
-        let mut errors = Vec::new();
+    ) -> LdapResult<LdapAnswer> {
+        let (mut errors, mut was_sent) = (Vec::new(), false);
         for one in self.working_first() {
             match self.check_at(one, address, password).await {
                 Ok(answer) => return Ok(answer),
-                Err(error @ LdapError::Entry(_)) => return Err(one.named(&error)),
-                Err(error) => errors.push(one.named(&error)),
+                Err(error @ LdapError::Entry(_)) => {
+                    return Err(LdapError::Entry(one.named(&error)));
+                }
+                Err(error) => {
+                    was_sent |= matches!(error, LdapError::Unanswered(_));
+                    errors.push(one.named(&error));
+                }
             }
         }
-        Err(errors.join("; "))
+        let text = errors.join("; ");
+        Err(if was_sent {
+            LdapError::Unanswered(text)
+        } else {
+            LdapError::Server(text)
+        })
     }
 
     /// The URL and the answer of each server, up to the first that refuses the password.
@@ -108,20 +121,19 @@ impl LdapDirectory {
         Err(errors.join("; "))
     }
 
-    /// Tries all servers once, and then those that have failed, so that no login waits for that.
+    /// Finds out which servers work, so that no login waits for that.
     pub(crate) async fn watch(self: Arc<Self>, clock: Arc<dyn Clock>) {
         let Some((domain, name)) = self.domains.first().zip("postmaster".parse().ok()) else {
             return;
         };
         let anybody = Address::new(name, domain.clone());
-        self.check_each(&anybody, None).await;
-        loop {
-            clock.sleep(PROBE_INTERVAL).await;
+        for interval in (0..INTERVALS_PER_ROUND).cycle() {
             for one in &self.servers {
-                if one.has_failed() {
+                if interval == 0 || one.has_failed() {
                     let _ = self.check_at(one, &anybody, None).await;
                 }
             }
+            clock.sleep(PROBE_INTERVAL).await;
         }
     }
 
@@ -139,7 +151,7 @@ impl LdapDirectory {
     ) -> LdapResult<LdapAnswer> {
         let answer = one.server.check(address, password).await;
         let failure = match &answer {
-            Err(LdapError::Server(reason)) => Some(reason.clone()),
+            Err(LdapError::Server(reason) | LdapError::Unanswered(reason)) => Some(reason.clone()),
             Ok(_) | Err(LdapError::Entry(_)) => None,
         };
         one.has_failed.store(failure.is_some(), Ordering::Relaxed);

@@ -21,10 +21,11 @@ pub(super) const MAX_GUESSES: u32 = 3;
 /// steady rate, however slow, would reach its limit.
 const GUESS_TTL: Duration = Duration::from_mins(30);
 
-/// The pause before a refused password is tried again. It grows with each refusal.
+/// The pause before a refused password is tried again. It grows so that the third one is longer
+/// than [`GUESS_TTL`].
 const MIN_PAUSE: Duration = Duration::from_mins(1);
 const MAX_PAUSE: Duration = Duration::from_hours(1);
-const PAUSE_GROWTH: u32 = 4;
+const PAUSE_GROWTH: u32 = 6;
 
 /// Maximum number of refusals that are remembered.
 const MAX_REFUSALS: usize = 8;
@@ -52,7 +53,8 @@ pub(super) struct History {
 
 struct Refusal {
     digest: [u8; 32],
-    reason: &'static str,
+    /// None if the server has got the password, but has not answered.
+    reason: Option<&'static str>,
     at: Moment,
     pause: Duration,
 }
@@ -80,9 +82,11 @@ impl History {
             .iter()
             .find(|one| one.digest == question.digest)
         {
-            // An old password leaves the last guess to the new one.
-            Some(last) => (now.since(last.at) < last.pause || guesses + 1 >= MAX_GUESSES)
-                .then_some(Err(LoginFailure::Wrong(last.reason))),
+            Some(last) => {
+                // An old password leaves the last guess to the new one.
+                let is_spent = last.reason == Some(WRONG_PASSWORD) && guesses + 1 >= MAX_GUESSES;
+                (now.since(last.at) < last.pause || is_spent).then(|| Err(last.failure()))
+            }
             None => (guesses >= MAX_GUESSES)
                 .then_some(Err(LoginFailure::TooMany(Limit::GuessesPerAccount))),
         }
@@ -107,15 +111,16 @@ impl History {
         self.accepted[usize::from(question.has_password)] = Some((question.digest, asked_at));
     }
 
-    pub(super) fn refuse(&mut self, question: Question, reason: &'static str, at: Moment) {
+    pub(super) fn refuse(&mut self, question: Question, reason: Option<&'static str>, at: Moment) {
         let digest = question.digest;
-        self.accepted[usize::from(question.has_password)].take_if(|known| known.0 == digest);
+        self.accepted[usize::from(question.has_password)]
+            .take_if(|known| known.0 == digest && reason.is_some());
         let last = self
             .refusals
             .extract_if(.., |one| one.digest == digest)
             .next();
         // A user who is enabled again must not wait for an hour.
-        let max_pause = if reason == WRONG_PASSWORD {
+        let max_pause = if reason == Some(WRONG_PASSWORD) {
             MAX_PAUSE
         } else {
             ANSWER_TTL
@@ -156,6 +161,14 @@ impl History {
         } else {
             0
         }
+    }
+}
+
+impl Refusal {
+    fn failure(&self) -> LoginFailure {
+        let unanswered =
+            || LoginFailure::Ldap("LDAP has just failed to check this password".to_owned());
+        self.reason.map_or_else(unanswered, LoginFailure::Wrong)
     }
 }
 

@@ -103,15 +103,24 @@ impl Ldap {
         let asked_at = self.clock.now();
         let before = self.with(name, |history| history.begin(question, asked_at));
         let answer = directory.check(login.address, login.password).await;
-        self.with(name, |history| {
-            if let Ok(LdapAnswer::Refused(reason)) = answer {
-                history.refuse(question, reason, asked_at);
-                return Err(LoginFailure::Wrong(reason));
+        self.with(name, |history| match answer {
+            Ok(LdapAnswer::Found(_)) => {
+                history.take_back(before);
+                history.accept(question, asked_at);
+                Ok(())
             }
-            history.take_back(before);
-            answer.map_err(LoginFailure::Ldap)?;
-            history.accept(question, asked_at);
-            Ok(())
+            Ok(LdapAnswer::Refused(reason)) => {
+                history.refuse(question, Some(reason), asked_at);
+                Err(LoginFailure::Wrong(reason))
+            }
+            Err(LdapError::Unanswered(error)) => {
+                history.refuse(question, None, asked_at);
+                Err(LoginFailure::Ldap(error))
+            }
+            Err(LdapError::Server(error) | LdapError::Entry(error)) => {
+                history.take_back(before);
+                Err(LoginFailure::Ldap(error))
+            }
         })
     }
 
@@ -129,7 +138,7 @@ impl Ldap {
             }
             None => {
                 history.begin(question, now);
-                history.refuse(question, WRONG_PASSWORD, now);
+                history.refuse(question, Some(WRONG_PASSWORD), now);
                 Ok(())
             }
         }

@@ -23,6 +23,9 @@ pub enum LdapError {
     /// The server is of no use now; another one may be.
     #[error("{0}")]
     Server(String),
+    /// The same, but the server has got the password, and may have counted it as a wrong one.
+    #[error("{0}")]
+    Unanswered(String),
     /// Something is wrong with one user, as it would be on each server.
     #[error("{0}")]
     Entry(String),

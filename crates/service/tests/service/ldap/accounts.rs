@@ -1,12 +1,19 @@
 //! Imports, switches and renames accounts whose passwords are in LDAP.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use cassmail_mail::Secret;
+use cassmail_pop3::client::Login;
 use cassmail_service::administration::accounts::NewPassword;
 use cassmail_service::administration::domains::CapsChange;
-use cassmail_service::{Administration, AdministrationError};
+use cassmail_service::{
+    Administration, AdministrationError, FetchHandler, OldServerSession, OldServers, ServerUrl,
+};
+use cassmail_store::directory::Profile;
 
 use super::{ANN, BOB, Clinic};
-use crate::node::{PASSWORD, address};
+use crate::node::{PASSWORD, address, let_others_work};
 
 /// The name and the outcome of each address.
 async fn import(admin: &Administration, converts: bool) -> String {
@@ -129,5 +136,76 @@ async fn a_renamed_account_is_searched_at_its_new_address() {
     let renamed = admin
         .rename_domain(address(BOB).domain(), "new.example".parse().unwrap())
         .await;
-    assert!(matches!(renamed, Err(AdministrationError::NoLdap(_))));
+    assert!(matches!(renamed, Err(AdministrationError::OtherLdap(..))));
+    let renamed = admin
+        .rename_account(&address(ANN), &address("ann@also.example"))
+        .await;
+    assert!(matches!(renamed, Err(AdministrationError::OtherLdap(..))));
+}
+
+#[tokio::test]
+async fn an_account_that_ldap_does_not_know_keeps_its_password() {
+    let clinic = Clinic::build().await;
+    let switched = clinic
+        .node
+        .administration
+        .use_ldap_password(&address("carol@here.example"))
+        .await;
+    assert!(matches!(
+        switched,
+        Err(AdministrationError::NotConvertible(..))
+    ));
+}
+
+/// Counts the logins that it gets.
+#[derive(Default)]
+struct OldProvider(AtomicUsize);
+
+impl OldServers for OldProvider {
+    fn run<'a>(
+        &'a self,
+        _: &'a ServerUrl,
+        _: Login,
+        handler: FetchHandler,
+    ) -> OldServerSession<'a> {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        Box::pin(async { (handler, Ok(())) })
+    }
+}
+
+#[tokio::test]
+async fn an_old_provider_gets_no_password_of_ldap_and_a_move_keeps_its_own() {
+    let (clinic, provider) = (Clinic::build().await, Arc::new(OldProvider::default()));
+    let (node, carol) = (&clinic.node, "carol@here.example");
+    node.old_mailboxes.connect_with(provider.clone());
+    let (domain, url) = (
+        address(BOB).domain().clone(),
+        "pop3s://old.example".parse().ok(),
+    );
+    node.administration
+        .set_old_server(domain, url)
+        .await
+        .unwrap();
+    for (user, password, logins) in [(BOB, "of bob", 0), (carol, PASSWORD, 1)] {
+        let id = node
+            .directory
+            .account(&address(user))
+            .await
+            .unwrap()
+            .unwrap();
+        node.store
+            .change_profile(id, Profile::HAS_OLD_MAILBOX.set(true))
+            .await
+            .unwrap();
+        node.pop3(format!("USER {user}\r\nPASS {password}\r\n").as_bytes())
+            .await;
+        let_others_work().await;
+        assert_eq!(provider.0.load(Ordering::Relaxed), logins);
+    }
+    clinic.put_user(carol, "of carol");
+    assert!(
+        import(&node.administration, true)
+            .await
+            .ends_with("carol Failed")
+    );
 }

@@ -1,5 +1,6 @@
 //! Neither strangers nor old passwords lock a user out of the directory.
 
+use cassmail_service::LdapError;
 use cassmail_store::directory::LoginService;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
@@ -56,7 +57,7 @@ async fn a_guess_counts_although_its_client_hangs_up() {
 
 #[tokio::test]
 async fn a_phone_with_an_old_password_is_rarely_passed_on_and_can_get_the_new_one() {
-    for (source, minutes, checks) in [(super::OFFICE, 80, 4), (HOTEL, 20, 2)] {
+    for (source, minutes, checks) in [(super::OFFICE, 40, 3), (HOTEL, 20, 2)] {
         let clinic = Clinic::build().await;
         for _ in 0..minutes {
             assert_eq!(clinic.log_in_from(source, BOB, "old").await, "wrong");
@@ -81,6 +82,33 @@ async fn a_remembered_password_cannot_be_guessed_without_a_limit() {
             "too many"
         );
     }
+}
+
+#[tokio::test]
+async fn passwords_that_get_no_answer_count_but_are_not_called_wrong() {
+    let clinic = Clinic::build().await;
+    for server in &clinic.servers {
+        *server.error.lock() = Some(LdapError::Unanswered("no answer".to_owned()));
+    }
+    for password in ["of bob", "of bob", "a", "b", "c", "d"] {
+        assert_ne!(clinic.log_in_from(HOTEL, BOB, password).await, "wrong");
+    }
+    assert_eq!(clinic.servers[0].checks(), 3);
+    clinic.set_down(false);
+    clinic.node.advance(MINUTE);
+    assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
+}
+
+#[tokio::test]
+async fn a_user_who_was_not_found_logs_in_five_minutes_after_that_is_repaired() {
+    let clinic = Clinic::build().await;
+    clinic.users.lock().clear();
+    for _ in 0..3 {
+        assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "wrong");
+        clinic.node.advance(5 * MINUTE);
+    }
+    clinic.put_user(BOB, "of bob");
+    assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
 }
 
 /// Counts as Active Directory does, which begins again 30 minutes after the last wrong password.

@@ -117,5 +117,5 @@ async fn a_password_in_ldap_opens_the_page_but_has_no_form() {
     let api = crate::ldap::with_ldap().await;
     let mut bob = api.bob().await;
     bob.open("/").await.shows("That of your organization");
-    bob.open("/password").await.lacks("New password");
+    assert_eq!(bob.get("/password").await.status, 403);
 }
