@@ -21,6 +21,7 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio::task::JoinSet;
 use url::Url;
 
+use crate::framing::copy_messages;
 use crate::results::{failed, lost, succeeded};
 
 /// How long one address may take to answer, if there are others.
@@ -185,11 +186,9 @@ async fn attach(
         .await
         .map_err(failed)?;
     let copying = async move {
-        let ((from_server, mut to_server), (mut requests, mut answers)) =
-            (split(stream), ours.split());
-        let mut from_server = from_server.take(max_size);
+        let ((from_server, mut to_server), (mut requests, answers)) = (split(stream), ours.split());
         tokio::select! {
-            _ = copy(&mut from_server, &mut answers) => {}
+            _ = copy_messages(from_server.take(max_size), answers) => {}
             _ = copy(&mut requests, &mut to_server) => {}
         }
     };

@@ -9,6 +9,7 @@
 
 mod client;
 mod connection;
+mod framing;
 mod results;
 mod users;
 
